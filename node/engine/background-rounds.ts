@@ -99,8 +99,8 @@ export abstract class BackgroundRounds<Deps extends BackgroundDeps> {
       await this.runRound();
     } catch (error) {
       this.forgetProgress();
-      // Only bugs and damage are fatal. Other errors are transient: after a full disk, the database is closed until the flusher
-      // reopens it.
+      // Report only bugs and damaged data to `fatal`. Other errors are transient, so the next round retries the work.
+      // For example, after a full disk, the database is closed until the flusher reopens it.
       if (!(error instanceof OperatingError) || isStoreDamage(error)) this.deps.fatal(error);
     }
     if (!this.isStopped) this.start();
@@ -115,7 +115,7 @@ export function keyBehind(key: Buffer): Buffer {
 /** Picks the slots that have background work, in round-robin order. */
 export class SlotTurns {
   readonly #deps: BackgroundDeps;
-  /** The slots that are passed over, and until when, in monotonic ms. */
+  /** For each slot whose work has hit damaged data: the time until which `next` skips the slot, in monotonic ms. */
   readonly #pausedUntilMs = new WeakMap<SlotSpace, number>();
   readonly #hasWork: (space: SlotSpace) => boolean;
   readonly #waiting: SlotSpace[] = [];
@@ -139,8 +139,9 @@ export class SlotTurns {
   }
 
   /**
-   * Reads the ranges of several slots in one request. If the request hits damage, it reads each slot separately to find the slots
-   * to skip, and then rejects.
+   * Reads the key ranges of several slots in one request to the store.
+   * If the request hits damaged data, this rejects. Before that, it reads each slot separately, so that only the damaged slots
+   * are paused.
    */
   async readTogether(
     parts: readonly { readonly space: SlotSpace; readonly reads: readonly RangeRead[] }[],
@@ -160,7 +161,7 @@ export class SlotTurns {
     return untilMs !== undefined && this.#deps.clock.monotonicMs() < untilMs;
   }
 
-  /** The next slot that has work; undefined where none has. */
+  /** Returns the next slot that has work, or undefined if no slot has any. */
   next(): SlotSpace | undefined {
     for (let space = this.#waiting.pop(); space !== undefined; space = this.#waiting.pop()) {
       if (this.#hasWork(space)) return space;

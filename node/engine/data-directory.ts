@@ -2,24 +2,25 @@
  * A node's data directory: its identity, and the lock that admits one process at a time.
  *
  *   identity.json   {"formatVersion": 1, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean}
- *                   with RocksDB: "formatVersion": 2, which 0.2.0 refuses, and "engine": "RocksDB"
- *                   with long records: "formatVersion": 3, which 0.5.0 refuses, and "engine"
- *   lock            the process that uses the directory: its pid and start time
- *   crash-check     how far its files were read since a process on it was killed (crash-check.ts)
- *   protected       the mark of data that a node without managers began, to which protected mode applies (standalone-access.ts)
- *   reserve         room for when the disk is full (shard/disk/reserve.ts)
- *   data-check.json how far the background check is (storage/data-check.ts)
+ *                   With RocksDB, it has "formatVersion": 2 and "engine": "RocksDB". Release 0.2.0 refuses that version.
+ *                   With long records, it has "formatVersion": 3 and "engine". Release 0.5.0 refuses that version.
+ *   lock            the pid and start time of the process that uses the directory
+ *   crash-check     the progress of the file check that follows a crash (crash-check.ts)
+ *   protected       marks data that a standalone node created, to which protected mode applies (standalone-access.ts)
+ *   reserve         reserves disk space for use when the disk is full (shard/disk/reserve.ts)
+ *   data-check.json the progress of the background check for damage (storage/data-check.ts)
  *   slot-peaks.json the largest size of each slot since its last compaction (storage/space/slot-peaks.ts)
- *   database.next/  the copy that a conversion makes; identity.json has "isSwitching": true while it replaces database/
+ *   database.next/  the new database during a conversion to another storage engine.
+ *                   While it replaces database/, identity.json has "isSwitching": true.
  *   database/  binlog/  lost-writes/  topology.json  notifications.json
- *   retired-<node id>/   a retired node's quarantined data: its identity, the files of the line above, and
- *     set-aside            a marker of the quarantine, for people and for a node that starts on this data
+ *   retired-<node id>/   a retired node's quarantined data: its identity.json, and the files in the line above
+ *     set-aside            marks the data as quarantined, for people and for a node that is started on it
  *
  * Invariants
  * - identity.json is durable before any data is written.
  * - The node id is created before any manager is contacted, so a crash during registration leaves no second id.
- * - identity.json changes with the engine, when the node joins its cluster, and when database and log first exist.
- *   From then on, database and log must exist.
+ * - identity.json is rewritten when the storage engine or the format version changes, and when the node joins its cluster.
+ * - "hasData" is set once the database and the log exist. From then on, they must exist at every start.
  * - A quarantine writes its marker first, and moves the identity last. After a crash in between, the next start
  *   finishes the quarantine before it reads or creates any data.
  * - Quarantined data is never removed.
@@ -63,8 +64,8 @@ const FORMAT_VERSION = 3;
 /** The format version of the releases that support both engines, but not long records. */
 const ENGINES_FORMAT_VERSION = 2;
 /**
- * The format version of the releases that support only LevelDB. A directory keeps this version as long as those releases could
- * open it.
+ * The oldest format version, from the releases that support only LevelDB.
+ * It is still written for a LevelDB directory without long records, so that those releases can open the directory.
  */
 const LEVELDB_FORMAT_VERSION = 1;
 const DATABASE = "database";
@@ -72,7 +73,10 @@ const NEXT_DATABASE = "database.next";
 const IDENTITY = "identity.json";
 const LOCK = "lock";
 const MARK = "set-aside";
-/** How often locking is tried while another process is taking over a dead process's lock. Such a takeover lasts microseconds. */
+/**
+ * The most attempts to take the directory's lock.
+ * Retries are needed while another process is removing the stale lock of a dead process, which takes microseconds.
+ */
 const LOCK_ATTEMPTS = 100;
 /** The files and directories that belong to a node id, and are quarantined with it. */
 const OWNED = [DATABASE, "binlog", "lost-writes", "topology.json", "notifications.json"];
@@ -89,7 +93,7 @@ export interface DataIdentity {
    * The converted database is complete, but may still be in database.next/.
    */
   readonly isSwitching?: true;
-  /** The database may hold records in the forms of feature level 6 (`noteLongRecords`). */
+  /** Set once the database may hold long records, which were introduced by feature level 6 (`noteLongRecords`). */
   readonly hasLongRecords?: true;
 }
 
@@ -155,8 +159,9 @@ export class DataDirectory {
   }
 
   /**
-   * Makes releases before 0.6.0 refuse the directory, durably and for ever.
-   * @throws OperatingError StoreFull, or another error of a store.
+   * Records durably that the database may hold long records, by raising the directory's format version.
+   * Releases before 0.6.0 then refuse the directory. This cannot be undone.
+   * @throws OperatingError StoreFull, or another error code of the Store interface.
    */
   noteLongRecords(): void {
     if (this.#identity.hasLongRecords) return;
@@ -177,7 +182,10 @@ export class DataDirectory {
     if (engine !== this.#identity.engine) this.#replaceIdentity({ ...this.#identity, engine });
   }
 
-  /** Replaces the database with the complete, closed one at `nextDatabasePath`. After a crash, the next start finishes this. */
+  /**
+   * Replaces the database with the converted database at `nextDatabasePath`, which must be complete and closed.
+   * If the process crashes during the switch, the next start finishes it.
+   */
   async switchDatabase(engine: StorageEngine): Promise<void> {
     syncDirectory(this.nextDatabasePath);
     syncDirectory(this.path);
@@ -374,8 +382,8 @@ function checkIdentity(path: string, known: DataIdentity, options: DataDirectory
 }
 
 /**
- * Throws if database/CURRENT is missing although the node has had data.
- * A log proves that, because it is written only after the database exists.
+ * Throws if the node once had a database, but database/CURRENT is now missing.
+ * Either `hasData` or a non-empty binlog shows that there was a database, because the binlog is written only afterwards.
  * Without this check, the storage engine would create an empty or partial database, and the node would serve it.
  */
 function refuseLostDatabase(path: string, { hasData }: DataIdentity): void {

@@ -13,11 +13,15 @@ const MIB = 1024 * 1024;
 const SMALLEST_CHUNK_BYTES = 4 * 1024;
 const LARGEST_CHUNK_BYTES = 256 * 1024;
 /**
- * Dirty entries are not evicted, and each entry above 32 KiB takes one of the slab's 2^17 chunk numbers. This limit leaves
- * half of the numbers free.
+ * Caps the dirty data even in a huge cache, so that the slab does not run out of its 2^17 chunk numbers.
+ * Each entry above 32 KiB needs a chunk of its own, and a dirty entry cannot be evicted.
+ * At this cap, such entries take at most half of the numbers.
  */
 const MAX_DIRTY_BYTES = 2048 * MIB;
-/** The cache has at least this many chunks, so that size classes do not starve each other. */
+/**
+ * The chunk size is chosen so that the cache holds at least this many chunks.
+ * A chunk serves only one size class, so with few chunks, some classes would get no memory.
+ */
 const MIN_CHUNKS = 256;
 
 /**
@@ -28,8 +32,8 @@ export const LEVEL_MEMTABLE_BYTES = 16 * MIB;
 export const LEVEL_BLOCK_CACHE_BYTES = 8 * MIB;
 
 /**
- * The size of an SST file. With LevelDB's default of 2 MiB, a database of 100 GB has 50,000 files. They cannot be larger, because
- * a compaction rewrites 12 to 25 files at once, and the watermark must leave that much room on the disk.
+ * The size of LevelDB's SST files. With the default of 2 MiB, a database of 100 GB would have 50,000 files.
+ * Files above 8 MiB would need a higher watermark, because a compaction needs disk space to rewrite 12 to 25 files at once.
  */
 export const LEVEL_TABLE_BYTES = 8 * MIB;
 /** The memory for the index of one open SST file. It was measured at 1/32 of the file, with data that Snappy compresses to 41 %. */
@@ -37,8 +41,9 @@ const LEVEL_TABLE_INDEX_BYTES = LEVEL_TABLE_BYTES / 32;
 const LEAST_OPEN_TABLES = 100;
 
 /**
- * How many SST files may stay open if their indexes may take `indexBytes` beside the cache. A read in a closed file costs
- * five to twelve times the CPU (test/bench/table-files/table-files.ts). A database of 100 GB on disk has 12,000 files, whose indexes take 3.1 GB.
+ * Returns how many SST files LevelDB may keep open, given `indexBytes` of memory for their indexes.
+ * For example, a database of 100 GB on disk has 12,000 files, whose indexes take 3.1 GB in addition to the record cache.
+ * Reading a closed file costs five to twelve times as much CPU as reading an open file (test/bench/table-files/table-files.ts).
  */
 export function openTablesWithin(indexBytes: number): number {
   return Math.max(LEAST_OPEN_TABLES, Math.floor(indexBytes / LEVEL_TABLE_INDEX_BYTES));
@@ -46,7 +51,7 @@ export function openTablesWithin(indexBytes: number): number {
 
 /** The share of libuv's threads that reads may take. The others are left for the log's fsync and for the flusher. */
 const READ_SHARE = 7 / 8;
-/** libuv's own default. */
+/** The size of libuv's thread pool if UV_THREADPOOL_SIZE is not set. */
 const DEFAULT_POOL_THREADS = 4;
 
 /**
@@ -60,12 +65,13 @@ export function engineOptions(cacheBytes: number, poolThreads = DEFAULT_POOL_THR
     tickMs: 250,
     // Data stays dirty for three seconds, or up to fifteen on a busy node. A recovery replays that much of the log.
     ageTicks: 12,
-    // An eighth of the cache is a compromise. It keeps a batch, LevelDB's copy of it and the memtable small relative to the
-    // cache.
-    // It also avoids writing back a large collection's pages for each command when the writes are scattered.
-    // With 1,000,000 fields, a million HSETs take 14.2 CPU seconds at 32 MiB. They take 6.1 at 128 MiB, where all pages fit.
+    // A slot is flushed once its dirty data reaches an eighth of the cache.
+    // With a higher limit, the batch, LevelDB's copy of it and the memtable would take too much memory.
+    // With a lower limit, scattered writes to a large collection would flush the same pages again and again.
+    // For example, a million HSETs on a hash with a million fields take 14.2 CPU seconds with a limit of 32 MiB.
+    // They take 6.1 seconds with 128 MiB, which holds all pages of the hash.
     slotDirtyBytes: Math.min(128 * MIB, cacheBytes / 8),
-    // Half of the cache: the rest serves reads while LevelDB is behind.
+    // Dirty data may fill only half of the cache, so that the other half still serves reads when flushes fall behind.
     dirtyLimitBytes: Math.max(SMALLEST_CHUNK_BYTES, Math.min(cacheBytes / 2, MAX_DIRTY_BYTES)),
   };
 }

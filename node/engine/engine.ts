@@ -1,14 +1,14 @@
 /**
  * The engine holds the node's data: one database, one cache in front of it, and the state of each slot.
- * It also runs the background workers: flusher, collectors, expirer, index builder and merger. A log entry is executed like this:
+ * It also runs the background workers: flusher, collectors, expirer, index builder and merger. A write is executed like this:
  *
  *   const space = engine.openSlot({ table, slot, hashKey }, replica)
  *   const tx = engine.begin(space, nowMs, seed)
- *   try { run the command on tx } catch MISS → tx.rollback(), await tx.loadMissed(), again
- *   if (tx.commit()) append the entry; space.setApplied(index, term, crc); space.advanceTime(nowMs)
+ *   run the command on tx. If it throws MISS: tx.rollback(), await tx.loadMissed(), and begin again
+ *   if (tx.commit()) { append the log entry; space.setApplied(index, term, crc); space.advanceTime(nowMs) }
  *
  * Invariants
- * - A slot has one transaction at a time, which ends in the turn in which it began.
+ * - A slot has one transaction at a time, which begins and ends within one event-loop iteration.
  * - The exception is a lasting transaction (`beginLasting`). While it is open, other transactions only read its slot.
  * - A generation is never used twice.
  */
@@ -96,7 +96,7 @@ export interface EngineStats {
   readonly cacheBytes: number;
   readonly cacheEntries: number;
   readonly dirtyBytes: number;
-  /** Snapshots and drafts of values that are open. */
+  /** The number of open value snapshots and drafts. */
   readonly openValues: number;
   readonly hits: number;
   readonly misses: number;
@@ -271,7 +271,7 @@ export class Engine {
     await Promise.all(parts.map((part) => part.stop()));
   }
 
-  /** Slots whose data the database has and that were not opened (or dropped) yet. */
+  /** Returns the slots that were found in the database at startup, and have been neither opened nor dropped since. */
   storedSlots(): readonly StoredSlot[] {
     return [...this.#stored.values()];
   }
@@ -342,9 +342,9 @@ export class Engine {
   }
 
   /**
-   * Switches the slot to the incoming generation in `record`, atomically and durably, and drops its old data.
-   * No command may run on the slot meanwhile.
-   * The `log` callback writes the switch to the log, before the database changes.
+   * Installs a received snapshot: switches the slot to the generation in `record`, and drops the slot's old data.
+   * The switch is atomic and durable. No command may run on the slot meanwhile.
+   * The `log` callback must record the switch in the binlog. It is called before the database changes.
    * If the disk is full, this rejects with StoreFull before calling `log`.
    */
   async adopt(space: SlotSpace, record: SlotRecord, log: () => Promise<void>): Promise<void> {
@@ -358,7 +358,7 @@ export class Engine {
       await this.flusher.write(batch, { sync: true });
       this.garbage.noteObsolete(space, space.flushed);
       space.flushed = record;
-      // A leader's replica may have been dropped while the switch was being written.
+      // Reset the in-memory state to the new record, unless the replica was dropped while the batch was being written.
       if (!space.isDropped) this.#restore(space);
     });
     this.garbage.noteDropped();
@@ -373,7 +373,10 @@ export class Engine {
     return this.#transaction;
   }
 
-  /** Starts an additional transaction, on a slot that has none open. It must end before the transaction from `begin` does. */
+  /**
+   * Starts a transaction on a further slot while the transaction from `begin` is open, for a command that spans slots.
+   * The slot must have no open transaction. The new transaction must end before the transaction from `begin` does.
+   */
   beginBeside(space: SlotSpace, nowMs: number, seed: number): OverlayTransaction {
     assert(this.#transaction.isOpen, "a further transaction begins beside the first");
     const tx = this.#sides.take();
@@ -440,8 +443,8 @@ export class Engine {
   }
 
   /**
-   * Deletes the pages that were written ahead of a flush, when their entries are truncated from the slot's log.
-   * Does nothing if the disk is full.
+   * Deletes the pages that an unfinished flush has stored ahead of its final batch (pages-ahead.ts).
+   * Call it when the log entries that created those pages are truncated. Does nothing if the disk is full.
    */
   async dropPagesAhead(space: SlotSpace): Promise<void> {
     const { flusher } = this;
@@ -460,7 +463,7 @@ export class Engine {
     this.#cache.dirty.enqueue(space);
   }
 
-  /** Checks the slot's size against what the database has: see size-check.ts. */
+  /** Measures the slot's data in the database, and corrects the slot's `sizeBytes` (size-check.ts). */
   verifySize(space: SlotSpace, signal: AbortSignal): Promise<void> {
     const runAlone = (work: () => Promise<void>) => this.flusher.runAlone(work);
     const pace = new Pace(this.account, "check", space.table);
@@ -554,7 +557,7 @@ export class Engine {
   }
 }
 
-/** Whether the generation surely has neither records nor pages. */
+/** Whether the slot record proves that its generation is empty: it has no keys, and has never had a tree. */
 function isEmpty(record: SlotRecord): boolean {
   return record.keyCount === 0 && record.sizeBytes === 0 && record.nextTreeId === 1;
 }

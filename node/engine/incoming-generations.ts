@@ -1,9 +1,8 @@
 /**
- * Tracks the generations that incoming snapshots are written to. Each has a mark in the database until it is adopted or
- * discarded.
- * If the mark names a slot, the generation is kept after an interrupted transfer or a restart, so that the slot's next transfer
- * can resume in it.
- * Nothing is assumed about the content of a kept generation. Source: docs/formats/keys.md.
+ * Tracks the generations into which this node writes the snapshots that it receives.
+ * A marker key in the database identifies such a generation until it is installed or discarded (docs/formats/keys.md).
+ * If the marker names a slot, the generation survives an interrupted transfer or a restart, so that the slot's next transfer can
+ * resume. That transfer must not assume that any data in the generation is complete.
  */
 
 import {
@@ -70,7 +69,7 @@ export class IncomingGenerations {
     return generation;
   }
 
-  /** The slots that have a kept generation. */
+  /** Returns the slots for which a partly received snapshot is being kept. */
   owners(): readonly Slot[] {
     return [...this.#kept.values()];
   }
@@ -97,7 +96,7 @@ export class IncomingGenerations {
     if (generation !== undefined) await this.discard(generation);
   }
 
-  /** Marks a generation for the collector. If that fails, the next `create` retries it. */
+  /** Marks an incoming generation for deletion by the garbage collector. If that write fails, the next `create` retries it. */
   async discard(generation: Generation): Promise<void> {
     const { store, write, onDiscarded } = this.#deps;
     this.#undiscarded.add(generation);

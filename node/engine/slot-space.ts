@@ -4,9 +4,10 @@
  *
  * Invariants
  * - `flushed` equals the slot record in the database. Before the first flush, it describes the empty slot.
- * - A dirty entry is in `dirty` if its parity flag equals `parity`. Otherwise it is in `frozen.list`.
+ * - `parity` flips each time a flush freezes the slot's changes. A dirty cache entry is listed in `dirty` if its FLAG_PARITY bit
+ *   equals `parity`, and otherwise in `frozen.list`.
  * - If `isComplete` is set, every record and page of the generation is cached. So a key that is not cached does not exist.
- * - If `isTracked` is set, the slot was once complete, and every record that was evicted since is in the EvictedFilter.
+ * - If `isTracked` is set, `isComplete` was once true, and every record that was evicted since is in the EvictedFilter.
  */
 
 import { assert } from "../base/assert.ts";
@@ -35,15 +36,18 @@ export interface FrozenSet {
   /** The obsolete entries of the expiry index, which this flush deletes. */
   readonly staleExpiryKeys: KeyPack;
   readonly index: FrozenIndex | undefined;
-  /** See SlotSpace. */
+  /** The keys of pages that were deleted without being read. This flush looks up their sizes, to correct the slot's size. */
   unseenPages: KeyPack;
   /** `dirtySinceMs` of the slot when it was frozen. */
   readonly dirtySinceMs: number;
   /** The earliest expiry among the records that this flush writes. */
   nextExpiryMs: number;
-  /** Copies of the frozen content of entries that have changed since the freeze. */
+  /**
+   * If a command changes an entry before this flush has finished encoding, the entry's frozen content is saved here for the
+   * batch.
+   */
   early: EarlyWrites;
-  /** By position in `list`: 1 for the pages that were written ahead of the batch. */
+  /** One flag for each position in `list`. It is 1 if that page was already written in an earlier batch (pages-ahead.ts). */
   writtenAhead?: Uint8Array;
   /** `held`: waiting to be flushed. `encoding`: being put into a batch. `writing`: the batch is complete and being written. */
   phase: "held" | "encoding" | "writing";
@@ -51,10 +55,13 @@ export interface FrozenSet {
   isAbandoned: boolean;
 }
 
-/** The pages of a committed draft that have yet to be moved to the slot's generation in the cache (value-draft.ts). */
+/**
+ * After a draft is committed, its cached pages move into the slot a few at a time (value-draft.ts).
+ * This is such an unfinished move.
+ */
 export interface ArrivingPages {
   readonly trees: readonly TreeId[];
-  /** Moves all remaining pages to the slot at once, as dirty pages. */
+  /** Completes the move now: all remaining pages of the draft become dirty pages of the slot. */
   finish(): void;
 }
 
@@ -81,14 +88,17 @@ export class SlotSpace {
   keyCount: number;
   /** The number of keys with an expiry, including expired keys that are not removed yet. */
   expiringCount: number;
-  /** Undefined while the generation has used database 0 alone. */
+  /** The key space and the counts of each numbered database. Undefined if the generation has only ever used database 0. */
   databases: DatabaseMap | undefined;
   nextTreeId: number;
   /** The estimated size of all records and pages, with their keys. */
   sizeBytes: number;
-  /** See SlotRecord. */
+  /** Whether `sizeBytes` is known to be correct. Old releases could store a wrong size (cleanup/size-check.ts). */
   isSizeVerified: boolean;
-  /** Set while the slot's table has a size limit, or has been a standby. */
+  /**
+   * Estimates how much of `sizeBytes` is deleted data. It is set only if the slot's table has a size quota, or has been a
+   * standby.
+   */
   deadBytes: DeadBytes | undefined;
   isComplete: boolean;
   isTracked: boolean;
@@ -103,21 +113,30 @@ export class SlotSpace {
   queuedSinceTick = 0;
   /** The value of DirtyTracker.changedBytes when the slot was queued. */
   queuedAtBytes = 0;
-  /** No change that waits in `dirty` is older than this. Wall clock, milliseconds since 1970. */
+  /** A lower bound for the time of the oldest change in `dirty`, in wall-clock milliseconds since 1970. */
   dirtySinceMs = 0;
   /** Increases whenever a flush makes dirty entries clean. A database read that began before an increase may be stale. */
   settleCount = 0;
-  /** The highest `settleCount` of the slot's earlier generations. A revert to such a generation continues above this value. */
+  /**
+   * The highest `settleCount` before a new generation reset it to 0.
+   * If the slot is reverted, `settleCount` continues above this value, so that an old read cannot be mistaken for a current read.
+   */
   #settledBefore = 0;
-  /** The share of long records among the latest reads of records on the thread pool. */
+  /**
+   * The share of the slot's recent thread-pool reads that found a long record.
+   * If it is high, `readWhole` looks up each record's body together with its head.
+   */
   longReadShare = 0;
-  /** Routine flushes of the slot wait until this tick, so that a range that a scan has read stays valid. */
+  /**
+   * A scan sets this to postpone the slot's periodic flush until this tick of the flusher.
+   * A flush would invalidate the records that the scan has loaded.
+   */
   holdUntilTick = 0;
   /** No entry of the stored expiry index is due before this time, in milliseconds since 1970. It is 0 while unknown. */
   nextExpiryMs = 0;
   /**
-   * Holds the previous `nextExpiryMs` while the expirer searches the index.
-   * Meanwhile, `nextExpiryMs` covers only newly flushed entries.
+   * The value that `nextExpiryMs` had when the expirer's current search began, or Infinity between searches.
+   * The search resets `nextExpiryMs`, so that it can detect entries that are flushed meanwhile.
    */
   searchedExpiryMs = Number.POSITIVE_INFINITY;
   /** No dirty record expires before this. Milliseconds since 1970. */
@@ -128,33 +147,39 @@ export class SlotSpace {
    */
   staleExpiryKeys = new KeyPack();
   expiryCursor: Buffer | undefined;
-  /** Set once eviction has read the expiry index of this generation. */
+  /** The ranges of the expiry index that eviction can skip. It is created when eviction first reads this generation's index. */
   expiryGaps: ExpiryGaps | undefined;
   /**
    * The keys of pages that were deleted without being read, as by LTRIM.
    * They count in `sizeBytes` until the next flush measures them.
    */
   unseenPages = new KeyPack();
-  /** Whether the database may have marks of dropped trees in the generation. */
+  /** Whether the garbage collector must search this slot for dropped trees whose pages are still stored. */
   mayHaveDroppedTrees = false;
   isDropped = false;
   /** The part of `sizeBytes` that belongs to a value which is still arriving from another slot. Only a leader sets it. */
   stagedBytes = 0;
-  /** The number of open lasting transactions on the slot. While there are any, background work removes no records. */
+  /**
+   * The number of open transactions from `Engine.beginLasting`. While there are any, background work removes no records of the
+   * slot.
+   */
   lastingCount = 0;
   /**
-   * The generations that were marked as incoming, because their pages were written before any slot record named them
-   * (pages-ahead.ts).
+   * The new generations for which a large flush has written pages before the slot record (pages-ahead.ts).
+   * Each got an "incoming" marker in the database, which must be deleted when the flush completes or the slot is dropped.
    */
   markedGenerations: ReadonlySet<Generation> | undefined;
-  /** Set if this SlotSpace belongs to a draft (value-draft.ts). The draft reads its unchanged pages from this slot. */
+  /** If this SlotSpace holds a draft (value-draft.ts), `origin` is the real slot, from which the draft reads its unchanged pages. */
   origin: SlotSpace | undefined;
   arriving: ArrivingPages | undefined;
-  /** The ordered index, also while it is built or removed. Set by ordered/index-switch.ts alone. */
+  /** The slot's ordered index. It is also set while the index is being built or removed. Only ordered/index-switch.ts assigns it. */
   index: SlotIndex | undefined;
   /** Whether the slot's table wants an ordered index. Undefined until the slot learns the table's setting. */
   isIndexWanted: boolean | undefined;
-  /** A batch with index entries was refused since the last flush. They may appear when the database is opened again. */
+  /**
+   * Whether a batch that changed the ordered index has failed since the last flush.
+   * The stored index cannot be trusted then, because that batch may still appear when the database is reopened.
+   */
   isIndexInDoubt = false;
   /** Whether a batch of this slot has failed on a full disk. The batch may still appear when the database is reopened. */
   isInDoubt = false;

@@ -4,7 +4,7 @@
  * OverlayTransaction implements it over the record cache. The tests' MapTransaction passes the same contract suite.
  *
  * Invariants
- * 1. Nothing outside the overlay changes before `commit`. `rollback` leaves no trace, except in tree ids.
+ * 1. The slot's data changes only at `commit`. `rollback` discards all writes, and frees the tree ids that were allocated.
  * 2. A View from a read stays valid and unchanged until the transaction ends, or writes the same record or page.
  * 3. A command's reads and writes depend only on the slot's state, `nowMs` and `seed`.
  * 4. A read of uncached data either blocks or throws MISS. After a MISS, the command runs again from the start.
@@ -22,8 +22,8 @@ export class View {
   start = 0;
   end = 0;
   /**
-   * A prefetch hint for the next `readPage`: the reader will first access the byte this far before the page's end.
-   * 0 means no hint.
+   * A CPU prefetch hint for the next `readPage` into this View, or 0 for none.
+   * It is the position that the caller will read first, in bytes before the page's end.
    */
   accessBeforeEnd = 0;
 }
@@ -33,7 +33,10 @@ const EMPTY = Buffer.alloc(0);
 /** Thrown out of a command when it needs data that is not cached. It is a signal and not an error, so it carries no stack. */
 export const MISS: unique symbol = Symbol("miss");
 
-/** A tree's id: unique within a generation on this node, never reused; not the same on other replicas. */
+/**
+ * Identifies a tree within one generation on this node. Ids are never reused.
+ * Another replica may have a different id for the tree.
+ */
 export type TreeId = number;
 /** A page's number within its tree, from 1; 0 is no page. */
 export type PageNumber = number;
@@ -46,7 +49,11 @@ export class PageChange {
   to: number = Number.MAX_SAFE_INTEGER;
 }
 
-/** What a command has done to a field of a hash. `expired` means that it removed or replaced an expired field. */
+/**
+ * A command's change to a field of a hash. `scheduled` means that the field got an expiry, and `persisted` that it lost its
+ * expiry.
+ * `expired` means that the command removed or replaced a field that had already expired.
+ */
 export type FieldChange = "expired" | "set" | "scheduled" | "persisted" | "deleted";
 
 /**
@@ -83,9 +90,10 @@ export interface Transaction {
    */
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean;
   /**
-   * Makes the record's value the bytes of `head` followed by `body[bodyStart, bodyEnd)`.
-   * Key and body ranges may lie in the command's input: they are copied at commit; `head` must not change until then.
-   * The first byte of the value shows whether the record has an expiry; the engine keeps the expiry index.
+   * Sets a key's record to the bytes of `head`, followed by `body[bodyStart, bodyEnd)`.
+   * The key, `head` and `body` may be copied as late as the commit, so they must not change before then.
+   * The key and `body` may point into the command's input.
+   * The engine reads any expiry from the record's header, and updates the expiry index by itself.
    */
   writeRecord(
     key: { readonly buf: Buffer; readonly start: number; readonly end: number },
@@ -95,24 +103,29 @@ export interface Transaction {
     bodyEnd: number,
   ): void;
   /**
-   * Lends a buffer of at least `sizeBytes` until the transaction ends, for the body of one record. `writeRecord` may overwrite
-   * the bytes in front of that body. Undefined if the transaction has no buffer to spare.
+   * Returns a scratch buffer of at least `sizeBytes`, or undefined if none is available. It is valid until the transaction ends.
+   * Use it to build the `body` for one `writeRecord`. That call may overwrite the bytes before `bodyStart` with the header.
    */
   borrowBuffer?(sizeBytes: number): Buffer | undefined;
   /** Removes the record if there is one. Its trees must be discarded by the caller (`discardTree`). */
   deleteRecord(buf: Buffer, start: number, end: number): void;
 
-  /** Allocates a tree id. A transaction that commits no writes returns its ids, so the ids depend only on the slot's writes. */
+  /**
+   * Allocates an id for a new tree. The id is used up only if the transaction commits a write.
+   * So reads and failed attempts do not affect which ids later trees get.
+   */
   newTreeId(): TreeId;
   /** Points `out` at a page. The page must exist: a missing one is corruption (OperatingError StoreCorrupt). */
   readPage(tree: TreeId, page: PageNumber, out: View): void;
   /**
-   * After a read has thrown MISS, adds a page that the command will also need to the pending load.
-   * Returns false if the page is already cached.
-   * Without this method, each miss is loaded separately.
+   * Call it after a read has thrown MISS, to load a further page together with the missed page. This saves the command a retry.
+   * Returns false if the page is already cached. If a Transaction lacks this method, it loads one page per MISS.
    */
   missAlso?(tree: TreeId, page: PageNumber): boolean;
-  /** Writes a whole page. `bytes` belongs to the transaction from then on: it may be handed out by readPage and must not be changed except through `editPage`. */
+  /**
+   * Writes a whole page. The transaction takes ownership of `bytes`, and `readPage` may return that same memory.
+   * So the caller may change it only through `editPage`.
+   */
   writePage(tree: TreeId, page: PageNumber, bytes: Buffer): void;
   /**
    * Like `writePage`, but only borrows `bytes` from the command's input. They must not change until the transaction ends.
@@ -138,12 +151,16 @@ export interface Transaction {
    * `expectedCount` estimates how many records `visit` will take. It only sizes the first read from disk.
    */
   scanRecords(fromHash: number, visit: (key: View, value: View) => boolean, expectedCount?: number): number;
-  /** Whether the slot's ordered index is complete. Replicas differ in this, so no write's effect may depend on it. */
+  /**
+   * Whether this replica's ordered index is fully built.
+   * The answer can differ between replicas, so the effect of a write must not depend on it.
+   */
   hasKeyIndex(): boolean;
   /**
-   * Visits the database's keys within `span` in byte order, the overlay and expired keys included. It needs `hasKeyIndex`.
-   * Returns the rest of the span, or undefined at its end. It stops when `visit` returns false, and may stop earlier, even
-   * before the first key, to keep a call short. It throws MISS only before the first visit.
+   * Visits the selected database's keys within `span` in byte order, until `visit` returns false. `hasKeyIndex` must be true.
+   * The keys include the transaction's own writes, and expired keys that are not removed yet.
+   * Returns the part of the span that is left, or undefined if the span is finished.
+   * To keep a call short, it may return early, even before visiting any key. It never throws MISS after it has visited a key.
    */
   scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined;
   /** Returns the number of records in the selected database, including expired records that are not removed yet. */
@@ -152,14 +169,14 @@ export interface Transaction {
   expiringCount(): number;
   /** Empties the selected database. Like `flushAll` and `swapDatabases`, it takes constant time. */
   flushDatabase(): void;
-  /** Empties all databases but the internal one. */
+  /** Empties the databases 0 to 15. INTERNAL_DATABASE, which clients do not see, keeps its records. */
   flushAll(): void;
   /** Swaps the contents of two databases. */
   swapDatabases(one: number, other: number): void;
 
   /**
-   * Reports that a field expires at `atMs`, so that the command would have a different effect from then on.
-   * Only commands that run in steps need this.
+   * Reports that the command's result is valid only until `atMs`, because a hash field expires then.
+   * Only commands that run in several steps need this, because time passes before they commit.
    */
   noteDeadline?(atMs: number): void;
   /** Records a change to a field of the last key that was looked up, for keyspace events. */

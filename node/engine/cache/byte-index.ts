@@ -27,19 +27,22 @@ import {
 import type { Ref, Slab } from "./slab.ts";
 
 const FIRST_PLACES = 256;
-/** A rehash of this many places takes under a millisecond. */
+/** The most buckets in one part of the index. Rehashing a part of this size takes under a millisecond. */
 const MAX_PLACES = 1 << 16;
 const MAX_LOAD = 0.7;
 /**
- * The offset of a page within its cache entry, and the step in which page lengths grow (page.ts).
- * With both, the length of most pages follows from the size of their slab item.
+ * `findPage` uses these two constants to guess where a cached page ends, given only the size of its slab item.
+ * A page starts at PAGE_VALUE_OFFSET in its item, and its length is usually a multiple of PAGE_STEP_BYTES (page.ts).
  */
 const PAGE_VALUE_OFFSET = ENTRY_HEADER_BYTES + PAGE_KEY_BYTES;
 const PAGE_STEP_BYTES = 512;
 /** The initial and the maximum number of buckets in the `#pages` table. The maximum takes 4 MiB. Beyond it, pages share buckets. */
 const FIRST_PAGE_PLACES = 256;
 const MAX_PAGE_PLACES = 1 << 20;
-/** The `#pages` table has this many buckets for each cached page, because the numbers of cached pages have gaps. */
+/**
+ * The buckets that the `#pages` table has for each cached page.
+ * The table needs spare buckets because it is indexed by page number, and not every page of a tree is cached.
+ */
 const PLACES_PER_PAGE = 4;
 /** How much of an entry a lookup prefetches: three CPU cache lines. The processor prefetches the rest of a longer value by itself. */
 const TOUCHED_BYTES = 160;
@@ -51,7 +54,7 @@ class Part {
   mask: number;
   count = 0;
   growAt: number;
-  /** How many top bits of the hash all its entries share. */
+  /** All entries in this part have the same top `depth` bits in their hashes. */
   readonly depth: number;
 
   constructor(places: number, depth: number) {
@@ -81,23 +84,23 @@ interface LoadedKey {
 
 export class ByteIndex {
   count = 0;
-  /** Bytes of all tables. */
+  /** The memory of the whole index: the hash tables of all parts, and `#pages`. */
   sizeBytes = 4 * FIRST_PAGE_PLACES;
   readonly #slab: Slab;
   /** The parts, indexed by the top `#depth` bits of the mixed hash. */
   #directory: Part[];
   #depth = 0;
   /**
-   * A shortcut table of page refs, indexed by tree and page number. The pages of one tree are adjacent here, whereas hashing
-   * would put each in its own CPU cache line.
-   * A bucket holds 0 or the ref of an entry that is in the index. So an entry that leaves the index must leave this table too.
-   * Pages can share a bucket, so a lookup must compare the key.
+   * A table of the refs of cached pages, which `findPage` tries before the hash index.
+   * Consecutive pages of a tree get adjacent buckets, so lookups cause fewer CPU cache misses than in the hash index.
+   * Two pages can map to the same bucket, so a lookup must compare the key.
+   * Invariant: a bucket holds 0, or the ref of an entry that is in the index. So removing an entry must also clear its bucket.
    */
   #pages = new Int32Array(FIRST_PAGE_PLACES);
   #pageCount = 0;
   /** The generation of the key that is being looked up. */
   #generation = 0;
-  /** Nobody reads this. Storing into it keeps the compiler from removing a prefetching read. */
+  /** A dummy field. Lookups prefetch memory by reading it, and store the result here so that V8 does not remove the read. */
   touched = 0;
 
   constructor(slab: Slab) {
@@ -139,9 +142,9 @@ export class ByteIndex {
   }
 
   /**
-   * Returns the entry of a page, or 0.
-   * A nonzero `accessBeforeEnd` prefetches the memory that many bytes before the page's end.
-   * The end is estimated without reading the entry's header, so the two CPU cache misses overlap.
+   * Returns the ref of a cached page, or 0 if the page is not cached.
+   * `accessBeforeEnd` is a prefetch hint, or 0: the caller will first read that many bytes before the page's end.
+   * The prefetch guesses the page's length, so that it need not wait for the CPU to load the entry's header.
    */
   findPage(generation: number, key: PageKey, accessBeforeEnd: number): Ref {
     const { tree, page } = key;
@@ -154,7 +157,8 @@ export class ByteIndex {
         const length = chunk.itemBytes - ((chunk.itemBytes - PAGE_VALUE_OFFSET) % PAGE_STEP_BYTES);
         this.touched = chunk.buf[(word << 2) + Math.max(0, length - accessBeforeEnd)] as number;
       }
-      // Comparing the hash replaces comparing the page number: within one tree, no two pages have the same hash.
+      // Check that the bucket holds the wanted page. No two pages of a tree have the same hash, so the page number need not be
+      // compared.
       if (
         chunk.words[word + WORD_HASH] === (key.hash | 0) &&
         chunk.words[word + WORD_GENERATION] === (generation | 0) &&
@@ -187,7 +191,7 @@ export class ByteIndex {
     this.#growPages();
   }
 
-  /** Whether an entry with this mixed hash is at `ref`. It reads no item, so `ref` may be stale. */
+  /** Whether the index lists `ref` under the hash `mixed`. It does not read the slab, so `ref` may point at freed memory. */
   has(ref: Ref, mixed: number): boolean {
     const { table, mask } = this.#partOf(mixed);
     for (let at = mixed & mask; table[2 * at] !== 0; at = (at + 1) & mask) {
@@ -196,7 +200,7 @@ export class ByteIndex {
     return false;
   }
 
-  /** Takes an entry out; its header must still be in place. */
+  /** Removes an entry from the index. This reads the entry's header, so call it before freeing the entry. */
   remove(ref: Ref): void {
     if (this.#setPage(ref, 0)) this.#pageCount--;
     const mixed = this.#mixedOf(ref);
@@ -306,7 +310,7 @@ export class ByteIndex {
     this.#put(high, mixed | bit);
   }
 
-  /** Stores `part` at every directory position that shares its top `part.depth` bits with `mixed`. */
+  /** Points `#directory` at `part` for all hashes that have the same top `part.depth` bits as `mixed`. */
   #put(part: Part, mixed: number): void {
     const span = 1 << (this.#depth - part.depth);
     const first = Math.floor(((mixed >>> 1) >>> (31 - this.#depth)) / span) * span;

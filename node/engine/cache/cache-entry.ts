@@ -1,11 +1,11 @@
 /**
- * How an entry of the cache lies in its slab item: five 32-bit words, the key's bytes, the value's bytes.
+ * The memory layout of a cache entry: a header of five 32-bit words, then the key, then the value.
  *
- *   word 0  sign bit (the slab's), flags, key length (low 16 bits)
- *   word 1  value length
- *   word 2  hash: of the user key under the table's seed, salted (keyspace-salt.ts), or of the page's key (hashPage)
- *   word 3  generation, its low 32 bits
- *   word 4  position in its slot's dirty list, while dirty
+ *   word 0  the slab's ALLOCATED bit (the sign bit), the flags below, and the key's length (low 16 bits)
+ *   word 1  the value's length
+ *   word 2  for a record: the user key's hash, seeded per table and salted (keyspace-salt.ts). For a page: `hashPage`
+ *   word 3  the low 32 bits of the generation
+ *   word 4  for a dirty entry: its position in the slot's dirty list
  *
  * The key of a page is its tree id u48 and page number u32 (10 bytes, big-endian).
  */
@@ -27,18 +27,21 @@ export const FLAG_DIRTY = 1 << 29;
 export const FLAG_PARITY = 1 << 28;
 /** The record does not exist: it was deleted, or a lookup in the database did not find it. */
 export const FLAG_ABSENT = 1 << 27;
-/** A page; otherwise a record. */
+/** Set if the entry holds a page of a tree, and clear if it holds a record. */
 export const FLAG_PAGE = 1 << 26;
 /**
- * The entry was loaded on the thread pool for a command that has not run yet.
- * That command's use does not protect it from eviction.
+ * The entry was loaded on the thread pool, and the command that missed it has not read it yet.
+ * That first read does not count as a reuse, so it does not protect the entry from eviction.
  */
 export const FLAG_AWAITED = 1 << 25;
-/** The dirty record has replaced a long record. The old record's body may be in the database, or in a flush in progress. */
+/**
+ * Set on a dirty record whose previous value was a long record.
+ * The old body may be stored, or be part of a running flush. So the next flush must delete that body if it is no longer needed.
+ */
 export const FLAG_WAS_LONG = 1 << 24;
 /** The entry is a long record, and a BodyMap follows its value. The map refers to the stored body (long-entries.ts). */
 export const FLAG_MAPPED = 1 << 23;
-/** The dirty record got a new body when it was last encoded for a flush. */
+/** Set on a dirty long record when a flush encodes it with a whole new body, rather than with only a new head. */
 export const FLAG_NEW_BODY = 1 << 22;
 export const KEY_LENGTH_MASK = 0xffff;
 

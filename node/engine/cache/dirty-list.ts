@@ -1,14 +1,14 @@
 /**
- * The dirty entries of one slot in the order in which they became dirty, in typed arrays.
- * Invariant: an entry knows its position (word 4), so that it can be replaced when it moves and taken out in O(1);
- * a position that was taken out holds ref 0.
+ * Lists the dirty cache entries of one slot, in the order in which they became dirty. The list is kept in typed arrays.
+ * Invariant: each entry's header stores its position in the list (WORD_DIRTY_POSITION).
+ * So the list is updated in O(1) when an entry moves or is removed. The position of a removed entry holds ref 0.
  */
 
 import type { StoreBatch } from "../store/store.ts";
 import type { Ref } from "./slab.ts";
 
 const FIRST_CAPACITY = 16;
-/** Sort keys of pages start here: behind all hashes of records. */
+/** The lowest sort key of a page. A record's sort key is its 32-bit hash, so all pages sort after all records. */
 export const PAGE_SORT_BASE = 2 ** 32;
 /**
  * How many entries are sorted at a time, which takes about a millisecond.
@@ -64,7 +64,10 @@ export class DirtyList {
   }
 }
 
-/** A list of keys, packed into one buffer. There can be as many keys as dirty entries, and each lives only for seconds. */
+/**
+ * A list of keys, packed into one buffer.
+ * One Buffer per key would be wasteful, because there can be a key for every dirty entry, and each is needed only for seconds.
+ */
 export class KeyPack {
   #bytes = Buffer.alloc(0);
   readonly #ends: number[] = [];
@@ -95,7 +98,10 @@ export class KeyPack {
   }
 }
 
-/** Writes that are kept as copies until the batch that they belong to is made. */
+/**
+ * Holds copies of puts and deletes until a flush adds them to its batch.
+ * When a command changes an entry that is frozen for a flush, the entry's frozen content is saved here first.
+ */
 export class EarlyWrites {
   /** The bytes of the copied keys and values. This memory is outside the cache. */
   sizeBytes = 0;

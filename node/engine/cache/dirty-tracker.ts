@@ -39,7 +39,7 @@ export class DirtyTracker {
   tick = 0;
   /** When the flusher's last round began, in wall-clock milliseconds since 1970. */
   tickMs = 0;
-  /** Slots that differ from the database, the longest waiting first. */
+  /** The slots that have unflushed changes. The slot that has waited longest is first. */
   queue: SlotSpace[] = [];
   /** `onLimit` is called when a slot's dirty bytes exceed `slotLimitBytes`, or the node's exceed `limitBytes`. */
   slotLimitBytes = Number.POSITIVE_INFINITY;
@@ -51,7 +51,7 @@ export class DirtyTracker {
     this.#slab = slab;
   }
 
-  /** The entry at `ref` is about to change. If it is frozen, its old content is kept for the flush. */
+  /** Must be called before the entry at `ref` changes. If a flush still needs the entry's old content, this saves a copy. */
   beforeChange(space: SlotSpace, ref: Ref): void {
     const { words } = this.#slab.chunkOf(ref);
     const at = this.#slab.wordOf(ref);
@@ -104,7 +104,7 @@ export class DirtyTracker {
     space.listOf(words[at + WORD_FLAGS] as number).refs[words[at + WORD_DIRTY_POSITION] as number] = to;
   }
 
-  /** Queues a slot for a flush. Its slot record may need one even if no entry is dirty. */
+  /** Queues a slot for a flush. A slot without dirty entries may need a flush too, to update its slot record. */
   enqueue(space: SlotSpace): void {
     if (space.isQueued || space.isDropped) return;
     space.isQueued = true;

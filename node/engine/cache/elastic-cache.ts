@@ -1,9 +1,10 @@
 /**
- * Sizes the record cache by the memory that the rest of the node leaves (limits/memory-account.ts).
+ * Resizes the record cache to fit the memory that the rest of the node does not use (limits/memory-account.ts).
  *
  * Invariants
- * - The cache's limit is at most `cacheBytes`, less what is lent to the storage engine.
- * - Below that, it keeps a floor for clean entries beside the dirty ones, so that a command still finds what was read for it.
+ * - The cache's limit is at most `cacheBytes`, minus the memory that is lent to the storage engine.
+ * - Within that maximum, the limit leaves room for all dirty entries, plus `#floorBytes` of clean entries.
+ *   Otherwise a record that was loaded for a command could be evicted before the command runs again.
  * - The dirty limit shrinks with the cache, because only a flush makes dirty entries evictable.
  */
 
@@ -45,7 +46,10 @@ export class ElasticCache {
     return Math.max(0, this.sizeBytes - this.#leastBytes);
   }
 
-  /** The bytes that `shrinkTo` cannot free even after a flush: the cache's index, plus its minimum size less one chunk. */
+  /**
+   * The bytes that `shrinkTo` cannot free, even after a flush.
+   * They consist of the memory outside the slab, such as the index, and of the slab's minimum (`#floorBytes` minus one chunk).
+   */
   get keptBytes(): number {
     const { sizeBytes, slab } = this.#deps.cache;
     return sizeBytes - Math.max(0, slab.usedBytes - this.#floorBytes + slab.chunkBytes);
@@ -57,7 +61,10 @@ export class ElasticCache {
     this.#setLimit();
   }
 
-  /** Lets the cache grow by `spareBytes`. A negative value stops its growth, and keeps the target of an unfinished `shrinkTo`. */
+  /**
+   * Lets the cache grow by up to `spareBytes` from its current size.
+   * If `spareBytes` is not positive, the cache may not grow, and any lower target from an earlier `shrinkTo` stays in force.
+   */
   allow(spareBytes: number): void {
     const { sizeBytes } = this;
     this.#leftBytes = spareBytes > 0 ? sizeBytes + spareBytes : Math.min(sizeBytes, this.#leftBytes);

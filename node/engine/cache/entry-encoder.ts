@@ -75,8 +75,8 @@ function keyOfRecord(
   saltedHash: number,
   key: { readonly buf: Buffer; readonly start: number; readonly end: number },
 ): Buffer {
-  // A slot without a database map has dirty records only in key space 0.
-  // Its hashes are unsalted, so the key need not be hashed again.
+  // The database key needs the unsalted hash, which usually means hashing the key again.
+  // Skip that if the slot has no database map. Its dirty records are then all in key space 0, whose salt is 0.
   const hash = record.databases === undefined ? saltedHash : hash32(hashKey, key.buf, key.start, key.end);
   return recordKey({ generation: record.generation, keyspace: keyspaceOf(saltedHash, hash) }, hash, key);
 }

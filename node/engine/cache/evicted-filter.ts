@@ -1,7 +1,8 @@
 /**
- * A Bloom filter of the records that the cache has evicted. If a slot was empty at some time since the start, a record that is
- * neither cached nor in this filter does not exist. So a bulk load need not ask the database about each new key.
- * Nothing is ever removed. A full filter only sends every lookup to the database, as if there were none.
+ * A Bloom filter of the records that the cache has evicted. It saves a bulk load from looking up each new key in the database.
+ * It works for slots that were empty at some time since the process started. All records of such a slot have passed through the
+ * cache. So a record that is neither cached nor in the filter does not exist.
+ * Nothing is ever removed from the filter. Once it is saturated, every uncached key is looked up in the database again.
  */
 
 import type { Generation } from "../format/key-codec.ts";

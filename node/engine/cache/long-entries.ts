@@ -1,11 +1,12 @@
 /**
- * What the cache knows about the stored bodies of its long records. Such an entry has room for a BodyMap behind its value.
+ * Tracks which bytes of a cached long record still equal its body in the database, so that a flush can write only the head.
+ * A BodyMap lists those bytes. It is stored in the cache entry, after the value.
  *
  * Invariants
- * 1. An entry with FLAG_MAPPED has a map to the body that the database holds, and no flush changes that body.
- * 2. An entry gets a map only when it is read, or when the flush that stored its body has ended and it has not changed since.
- *    A write updates the map or drops it. So once any version of a dirty record needs a new body, all later versions do.
- * 3. A record that is read while a refused batch may still appear gets no map (`SlotSpace.isInDoubt`).
+ * 1. If an entry has FLAG_MAPPED, its map refers to the body that is in the database, and no flush changes that body.
+ * 2. An entry gets a map in only two cases: it is read from the database, or a flush has stored its current value as the body.
+ *    A write only updates or drops the map. So once a dirty record needs a new body, its later versions need one too.
+ * 3. A read creates no map while a failed batch may still appear in the database (`SlotSpace.isInDoubt`).
  */
 
 import { assert } from "../../base/assert.ts";
@@ -27,8 +28,8 @@ import type { Ref, Slab } from "./slab.ts";
 
 export const LONG_FLAGS = FLAG_WAS_LONG | FLAG_MAPPED | FLAG_NEW_BODY;
 /**
- * After this many writes between two flushes, a record gets a new body.
- * The writes share its cost, and later writes need not be compared with the old record.
+ * If a long record is written more often than this between two flushes, the next flush rewrites its whole body.
+ * With so many writes, one rewrite costs little per write, and it saves comparing each further write with the old value.
  */
 const MAX_EDITS = 8;
 
@@ -54,8 +55,9 @@ export function noteRead(slab: Slab, ref: Ref, head: Buffer): void {
 }
 
 /**
- * Returns the body map for a write (`entry`) that replaces a long record, or undefined if the record needs a new body.
- * Call it while the old record is still in place. The map is valid until the next call.
+ * Compares the new value in `entry` with the long record that it replaces. Call it before the old record is overwritten.
+ * Returns a map of the bytes that still equal the stored body, or undefined if the flush must write a new body.
+ * The map is valid until the next call.
  */
 export function mapWrite(slab: Slab, entry: OverlayEntry): BodyMap | undefined {
   const { head, body, bodyStart, bodyEnd } = entry;
@@ -75,7 +77,7 @@ export function mapWrite(slab: Slab, entry: OverlayEntry): BodyMap | undefined {
   return isWorthKeeping ? composed : undefined;
 }
 
-/** The entry at `ref` has replaced or deleted a long record. */
+/** Marks the entry at `ref` as having replaced or deleted a long record. Stores `map` in the entry, if it is given. */
 export function noteReplaced(slab: Slab, ref: Ref, map: BodyMap | undefined): void {
   setFlags(slab, ref, (flagsOf(slab, ref) & ~LONG_FLAGS) | FLAG_WAS_LONG);
   if (map !== undefined) saveMap(slab, ref, map);
@@ -92,7 +94,10 @@ export function noteFlushed(slab: Slab, ref: Ref): void {
   saveMap(slab, ref, loaded);
 }
 
-/** The payload of the record that `entry` replaces, with its map in `loaded`. Undefined if that record has no map. */
+/**
+ * Returns the payload of the record that an overlay entry replaces, and decodes that record's BodyMap into `loaded`.
+ * Returns undefined if the old record has no map.
+ */
 function loadOld(slab: Slab, { ref, stored }: OverlayEntry): Payload | undefined {
   if (ref !== 0) {
     const end = valueEnd(slab, ref);

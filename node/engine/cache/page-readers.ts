@@ -10,11 +10,11 @@ import type { Ref, Slab } from "./slab.ts";
 export interface PageReader {
   readonly generation: Generation;
   readonly trees: readonly TreeId[];
-  /** The page is about to be changed, or to be dropped while it is dirty. */
+  /** Asks the reader to preserve a page's content. Called before the page changes, or is dropped without being flushed. */
   keepPage(tree: TreeId, page: PageNumber): void;
-  /** The database has the dirty page now, so the cache may evict it. */
+  /** Called when a flush has stored a dirty page. From then on, the cache may evict the page. */
   noteFlushed(tree: TreeId, page: PageNumber): void;
-  /** The trees were dropped, and are about to be deleted from the database. */
+  /** Asks the reader to preserve all its pages. Called before the collector deletes the reader's trees from the database. */
   keepAll(): void;
 }
 
@@ -54,7 +54,10 @@ export class PageReaders {
     }
   }
 
-  /** The entry at `ref` is about to stop being dirty. `isStored` says whether the database has its content. */
+  /**
+   * Notifies the readers of the page at `ref` before that page stops being dirty. Does nothing for a record.
+   * `isStored` is true if a flush has stored the page, and false if the page is being dropped.
+   */
   beforeClean(ref: Ref, isStored: boolean): void {
     if (this.count === 0) return;
     const { buf, words } = this.#slab.chunkOf(ref);

@@ -1,9 +1,10 @@
 /**
- * Keeps records that are read only once from displacing the rest of the cache. A record that was read from the database
- * waits in a short queue, long enough for a write that follows the read. If nobody has used it by the end of the queue, the
- * cache evicts it and its hash is remembered. A record that is read again while its hash is remembered skips the queue.
+ * Keeps records that are read only once from displacing the rest of the cache.
+ * A record that is loaded from the database enters a short FIFO queue. If it is not used again before it leaves the queue, the
+ * cache evicts it. The queue is long enough for a client to read a key and then write it.
+ * The hashes of these evicted records are remembered. If such a record is loaded again, it is cached without entering the queue.
  *
- * The queue holds hints only. An entry may have moved or gone since it was added, so the cache asks its index before it evicts.
+ * A ref in the queue can be stale, because the entry may have moved or been freed. So the cache checks its index before evicting.
  */
 
 import type { Ref } from "./slab.ts";
@@ -11,13 +12,13 @@ import type { Ref } from "./slab.ts";
 /** The share of the cache that the records in the queue may take. */
 const QUEUE_SHARE = 1 / 10;
 /**
- * The queue has one position per BYTES_PER_PLACE of cache, and one hash is remembered per BYTES_PER_HASH.
- * The two tables take at most 1 % of the cache.
+ * The cache bytes per position in the probation queue, and per remembered hash of an evicted record.
+ * With these ratios, the queue and the hashes take at most 1 % of the cache.
  */
 const BYTES_PER_PLACE = 2048;
 const BYTES_PER_HASH = 512;
 const MIN_PLACES = 32;
-/** Each queue position has three words: the ref, the mixed hash, and the size of the slab item. */
+/** The 32-bit words per queued record: its ref, its hash from `mixEntryHash`, and the size of its slab item. */
 const WORDS = 3;
 
 export class Probation {
@@ -25,7 +26,7 @@ export class Probation {
   readonly sizeBytes: number;
   readonly #places: Int32Array;
   readonly #capacity: number;
-  /** A fingerprint of each evicted record, at a place that its hash chooses. */
+  /** A hash table with the 16-bit fingerprints of records that were evicted from the queue. A collision overwrites. */
   readonly #rejected: Uint16Array;
   #first = 0;
   #count = 0;
@@ -38,12 +39,18 @@ export class Probation {
     this.sizeBytes = this.#places.byteLength + this.#rejected.byteLength;
   }
 
-  /** Whether the oldest record should leave the queue. Half of the queue is kept free for the reads of one command. */
+  /**
+   * Whether the queue is too long, so that its oldest record should leave. `limitBytes` is the cache's limit.
+   * The queue is shortened only between commands, so half of its positions are kept free for the next command's reads.
+   */
   isOver(limitBytes: number): boolean {
     return this.#queuedBytes > QUEUE_SHARE * limitBytes || 2 * this.#count > this.#capacity;
   }
 
-  /** Queues a record that was just read. The record stays cached without probation if the queue is full or its hash is remembered. */
+  /**
+   * Adds a record that was just loaded from the database to the queue.
+   * Does nothing if the queue is full, or if the record was recently evicted from it. The record then simply stays cached.
+   */
   add(ref: Ref, mixed: number, itemBytes: number): void {
     if (this.#count === this.#capacity || this.#rejected[this.#placeOf(mixed)] === fingerprintOf(mixed)) return;
     const at = WORDS * ((this.#first + this.#count++) % this.#capacity);

@@ -49,7 +49,10 @@ import { ALLOCATED, type Ref, type Slab } from "./slab.ts";
 
 /** Up to this length, a loop copies faster than `Buffer.copy`, whose call was measured at about 35 ns. */
 const LOOP_COPY_BYTES = 40;
-/** A deleted entry's tombstone moves to a smaller slab item if its item has more than this many bytes after the header. */
+/**
+ * A deletion normally turns the cache entry into a tombstone in place.
+ * If the slab item has more than this many bytes after the header, the tombstone gets a smaller item instead, to free the memory.
+ */
 const LARGE_TOMBSTONE_BYTES = 256;
 /**
  * The bytes that an edit of a page or a long collection adds to `changedBytes`.
@@ -58,13 +61,16 @@ const LARGE_TOMBSTONE_BYTES = 256;
 const EDIT_BYTES = 256;
 /** How many items one `trim` examines, which limits it to a few hundred µs. Later calls do the remaining work. */
 const TRIM_STEPS = 4096;
-/** The most rounds of the CLOCK hand in one trim. The rest of the current round and two full rounds evict every evictable entry. */
+/**
+ * The most passes that the CLOCK eviction makes over the cache in one trim.
+ * Three are enough to evict all clean entries: one finishes the current pass, one clears FLAG_REFERENCED, and one evicts.
+ */
 const TRIM_ROUNDS = 3;
 /** A full cache keeps this many chunks' worth of space free, so that an insert finds a free item of its size class. */
 const RESERVE_CHUNKS = 4;
 /**
- * The share of the cache for the EvictedFilter. At the default cache size, the filter avoids 97 % of the database lookups for new
- * keys after 6 million evictions, and half after 30 million.
+ * The share of the cache's memory that the EvictedFilter gets. The filter saves database lookups for new keys.
+ * At the default cache size, it saves 97 % of them after 6 million evictions, and half of them after 30 million.
  */
 const FILTER_SHARE = 1 / 32;
 const USE_FLAGS = FLAG_REFERENCED | FLAG_AWAITED;
@@ -83,13 +89,13 @@ export class RecordCache {
   readonly dirty: DirtyTracker;
   readonly readers: PageReaders;
   evictionCount = 0;
-  /** Set by elastic-cache.ts. */
+  /** The cache's current size limit. elastic-cache.ts adjusts it to the memory that is available. */
   limitBytes: number;
   /** Slots by the low 32 bits of their generation (signed). */
   readonly #spaces: ReadonlyMap<number, SlotSpace>;
   readonly #reserveBytes: number;
   readonly #evicted: EvictedFilter;
-  /** Created when a record is first read into a full cache. */
+  /** The queue of newly loaded records (probation.ts). It is created when a record is first loaded into a full cache. */
   #probation: Probation | undefined;
   readonly #cacheBytes: number;
   readonly #moved: (from: Ref, to: Ref) => void;
@@ -123,7 +129,7 @@ export class RecordCache {
     return this.slab.usedBytes + this.index.sizeBytes + this.#evicted.sizeBytes + (this.#probation?.sizeBytes ?? 0);
   }
 
-  /** Whether the database may have a record that is not cached. */
+  /** Whether an uncached record with this hash may be in the database. False means that the record does not exist. */
   mayBeStored(space: SlotSpace, hash: number): boolean {
     return !space.isComplete && (!space.isTracked || this.#evicted.mayHave(space.generation, hash));
   }
@@ -162,7 +168,7 @@ export class RecordCache {
     return (this.slab.chunkOf(ref).words[this.slab.wordOf(ref) + WORD_HASH] as number) >>> 0;
   }
 
-  /** Bytes of key and value. */
+  /** Returns the size of the entry's key plus the size of its value. */
   sizeOf(ref: Ref): number {
     const { words } = this.slab.chunkOf(ref);
     const at = this.slab.wordOf(ref);
@@ -170,8 +176,8 @@ export class RecordCache {
   }
 
   /**
-   * Records the cached state at `ref` as the previous state of `entry`. `ref` is 0 if nothing is cached.
-   * Returns the cache entry's flags.
+   * Notes in the overlay's `entry` whether its key existed before the transaction, and with what size.
+   * Both come from the cache entry at `ref`, which is 0 if nothing is cached. Returns that cache entry's flags.
    */
   describe(ref: Ref, entry: OverlayEntry): number {
     const flags = ref === 0 ? FLAG_ABSENT : this.flagsOf(ref);
@@ -180,7 +186,7 @@ export class RecordCache {
     return flags;
   }
 
-  /** Gives `entry` the expiries of the record at `ref`, which exists. See `setPreviousExpiry`. */
+  /** Calls `entry.setPreviousExpiry` with the cached record at `ref`. That record must not be marked absent. */
   copyExpiry(ref: Ref, entry: OverlayEntry, isStored: boolean): void {
     const { buf, words } = this.slab.chunkOf(ref);
     const at = this.slab.wordOf(ref);
@@ -190,8 +196,8 @@ export class RecordCache {
 
   /**
    * Writes the value of `entry` into the cache and marks it dirty.
-   * Pass `isAlone` only if no other entry of the commit can refer to the old value's memory.
-   * The old value may then be overwritten in place.
+   * `isAlone` allows overwriting the old value in place. It must be false if another write of the same commit may still point
+   * into the old value.
    */
   write(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): void {
     if (!wasLong(entry)) {
@@ -201,8 +207,9 @@ export class RecordCache {
     const map = mapWrite(this.slab, entry);
     const ref = this.#writeItem(space, entry, isAlone);
     noteReplaced(this.slab, ref, map);
-    // Count a further edit of a dirty collection as a small change. A log replay reads the collection only once, and then repeats
-    // each edit from a short command.
+    // `changedBytes` estimates how long a log replay would take. A replay loads a collection once, and each further edit is
+    // cheap.
+    // So if the collection is dirty already, count only EDIT_BYTES and its growth, instead of its whole size.
     const isEdit = (this.flagsOf(ref) & FLAG_DIRTY) !== 0 && !storesBytes(entry.type);
     this.dirty.afterChange(
       space,
@@ -211,7 +218,7 @@ export class RecordCache {
     );
   }
 
-  /** Returns the item that holds the new value. */
+  /** Copies the value of `entry` into its existing slab item if possible, or else into a new item. Returns the item's ref. */
   #writeItem(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): Ref {
     const { ref } = entry;
     const valueBytes = entry.head.length + entry.bodyEnd - entry.bodyStart;
@@ -300,7 +307,10 @@ export class RecordCache {
     this.#retired.length = 0;
   }
 
-  /** Caches an entry that a transaction read from the database. Eviction gives the entry no second chance until it is read again. */
+  /**
+   * Caches an entry that a transaction read from the database.
+   * The entry starts without FLAG_REFERENCED, so it is evicted early unless it is read again.
+   */
   insertLoaded(space: SlotSpace, entry: OverlayEntry): void {
     const made = this.#make(space.generation, entry, entry.bodyEnd - entry.bodyStart);
     if (entry.existed) this.#copyValue(made, entry);
@@ -339,7 +349,7 @@ export class RecordCache {
     this.#probation.add(ref, mixed, this.slab.chunkOf(ref).itemBytes);
   }
 
-  /** Evicts the records at the end of the queue that nobody has used since they were read. */
+  /** Shortens the probation queue to its limit. Each record that leaves is evicted, unless it was used again after being loaded. */
   #endProbations(probation: Probation): void {
     for (let steps = 0; probation.isOver(this.limitBytes) && steps < TRIM_STEPS; steps++) {
       const ref = probation.oldestRef;
@@ -379,7 +389,10 @@ export class RecordCache {
     return this.slab.chunkOf(page).buf.readUIntBE((this.slab.wordOf(page) << 2) + ENTRY_HEADER_BYTES, 6);
   }
 
-  /** Frees the entries of abandoned dirty lists. Otherwise they would reappear if the slot returned to their generation. */
+  /**
+   * Frees the cache entries in the dirty lists that `DirtyTracker.abandon` has returned.
+   * Otherwise these discarded changes would become visible again if the slot were reverted to their generation.
+   */
   dropListed(lists: readonly DirtyList[]): void {
     for (const { refs, count } of lists) {
       for (const ref of refs.subarray(0, count)) {
@@ -431,7 +444,10 @@ export class RecordCache {
     }
   }
 
-  /** Frees the entries of dropped generations among the next `count` items. Returns true when `hand` has passed the last chunk. */
+  /**
+   * Checks the next `count` slab items from the cursor `hand` on, and frees those that belong to dropped generations.
+   * Advances `hand`, and returns true once it has passed the last chunk.
+   */
   sweep(hand: { chunk: number; item: number }, count: number): boolean {
     const { chunks } = this.slab;
     for (let steps = 0; steps < count; steps++) {
@@ -450,7 +466,7 @@ export class RecordCache {
     return false;
   }
 
-  /** Moves the clock's hand by one item: evicts a clean entry that was not used since the hand last passed. */
+  /** Advances the CLOCK eviction by one slab item. The item is evicted if it is clean and was not used since the previous pass. */
   #advance(): void {
     const { chunks } = this.slab;
     let chunk = chunks[this.#handChunk];
@@ -475,7 +491,7 @@ export class RecordCache {
     const chunk = this.slab.chunkOf(ref);
     const at = this.slab.wordOf(ref);
     const flags = chunk.words[at + WORD_FLAGS] as number;
-    // The sign bit of a free item is clear.
+    // Skip a free item. An allocated item has the sign bit set, so its flags are negative.
     if (flags >= 0) return false;
     const space = this.#spaces.get(chunk.words[at + WORD_GENERATION] as number);
     if (space !== undefined) {
@@ -572,8 +588,8 @@ function itemBytes(keyBytes: number, valueBytes: number, pageFlag: number): numb
 }
 
 /**
- * Whether the entry replaces a record that may have a stored body. `oldBytes` includes the key, so a false positive is possible.
- * It only costs a needless deletion.
+ * Whether the record that `entry` replaces may be a long record, with a body in the database.
+ * `oldBytes` includes the key, so the result can be a false positive. The flush then merely deletes a body that does not exist.
  */
 function wasLong(entry: OverlayEntry): boolean {
   return entry.oldBytes >= LONG_RECORD_BYTES && entry.pageFlag === 0;

@@ -24,8 +24,8 @@ const UNIT_MASK = (1 << UNIT_BITS) - 1;
 const MAX_CHUNK_BYTES = UNIT_BYTES << UNIT_BITS;
 const MAX_CHUNKS = 1 << (31 - UNIT_BITS);
 /**
- * From this many chunks on, chunk numbers count as scarce. The remaining numbers suffice for a few large commands, until eviction
- * has freed more.
+ * Once the slab has this many chunks, the cache evicts entries so that the slab does not run out of chunk numbers.
+ * The remaining quarter of the numbers is enough for a few large commands while eviction catches up.
  */
 const MANY_CHUNKS = (MAX_CHUNKS / 4) * 3;
 /** Up to this size, the size classes are 16 bytes apart. Above it, each doubling has eight classes, so at most 1/8 is wasted. */
@@ -34,11 +34,11 @@ const FINE_CLASSES = FINE_BYTES / UNIT_BYTES;
 const STEPS_PER_DOUBLING = 8;
 const OWN_CHUNK = -1;
 const NO_ITEM = 0x7fffffff;
-/** The sign bit of an item's first word. */
+/** The flag that marks a slab item as allocated. It is the sign bit of the item's first word. */
 export const ALLOCATED = 0x80000000 | 0;
-/** Empty chunks that are kept for the next class that needs one, not counted as used. */
+/** The most empty chunks that are kept for reuse by any size class. They do not count in `usedBytes`. */
 const MAX_SPARE_CHUNKS = 4;
-/** Keeps `pinMark` within V8's small integers. */
+/** The counter `pinMark` wraps around at this mask, so that V8 can always store it as a small integer. */
 const PIN_MASK = 0x3fffffff;
 
 class SlabChunk {
@@ -92,7 +92,10 @@ export class Slab {
   usedBytes = 0;
   /** The bytes of the allocated items, each rounded up to its size class. */
   liveBytes = 0;
-  /** Marks the chunks in which the running command may hold refs or Views. */
+  /**
+   * `pin` stamps a chunk with this value, which means that the running command may hold refs or Views into the chunk.
+   * Changing the value unpins all chunks at once.
+   */
   pinMark = 0;
   readonly #classes: SizeClass[] = [];
   readonly #largestItemBytes: number;
@@ -142,7 +145,7 @@ export class Slab {
     this.pinMark = (this.pinMark + 1) & PIN_MASK;
   }
 
-  /** Whether an item of `sizeBytes` would be of the class of the item at `ref`. */
+  /** Whether the item at `ref` can be reused for `sizeBytes`, which requires the same size class. */
   fits(ref: Ref, sizeBytes: number): boolean {
     const chunk = this.chunkOf(ref);
     return chunk.sizeClass !== OWN_CHUNK && this.#classOf(sizeBytes) === chunk.sizeClass;
@@ -192,9 +195,9 @@ export class Slab {
   }
 
   /**
-   * Releases one chunk by moving its items elsewhere. It picks the least filled chunk of the size class with the most free room.
-   * Calls `moved` for each item after copying it. Returns false if no class has both a chunk's worth of free room and an unpinned
-   * chunk to empty.
+   * Frees one chunk by moving its items to other chunks of the same size class. Calls `moved` after copying each item.
+   * It picks the size class with the most free space, and that class's emptiest unpinned chunk.
+   * The class must have a whole chunk's worth of free space. Returns false if no chunk can be freed.
    */
   compact(moved: (from: Ref, to: Ref) => void): boolean {
     const owner = this.#roomiestClass();

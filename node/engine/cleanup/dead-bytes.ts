@@ -13,19 +13,23 @@ import { BYTES, KEYED, LEAF_MAX_BYTES } from "../trees/page.ts";
 import { DESCRIPTOR_BYTES, storedBytesOfByteTree, treeLastPage, treeSizeBytes } from "../trees/tree-pages.ts";
 
 const FULL_PAGE_BYTES = PAGE_KEY_BYTES + LEAF_MAX_BYTES;
-/** The average bytes that a page of a keyed tree takes in addition to its content. Such a page is at least half full. */
+/**
+ * The estimated overhead of a keyed tree's page: its stored size minus its content.
+ * To estimate the number of pages, `visitTrees` assumes that each page is at least half full.
+ */
 const PAGE_SLACK_BYTES = 256;
 /** The most dropped trees that are tracked. Further dropped trees count as live until they are collected. */
 const MAX_TREES = 65_536;
 /**
- * The largest share of a slot that counts as deleted after FLUSHDB, if its other databases have keys. The estimate is based on
- * key counts. Without this cap, repeated FLUSHDBs of many small keys could hide large values of any size.
+ * After FLUSHDB, at most this share of the slot's size counts as deleted, as long as other databases still have keys.
+ * The estimate assumes that all keys have the same size. So without this cap, a client could hide large values from its quota by
+ * repeatedly writing and flushing many tiny keys in another database.
  */
 const MAX_FLUSHED_SHARE = 7 / 8;
 /** The offset of the tree's kind within its descriptor. */
 const KIND_OFFSET = 7;
 
-/** What the estimate needs of a SlotSpace. */
+/** The fields of SlotSpace from which DeadBytes computes its estimate. */
 interface Counts {
   readonly sizeBytes: number;
   readonly keyCount: number;
@@ -49,7 +53,7 @@ export class DeadBytes {
   /** The bytes of each dropped tree that are not collected yet. */
   readonly #trees = new Map<TreeId, number>();
   #treeBytes = 0;
-  /** The mean size of a record at the last FLUSHDB. */
+  /** The assumed size of each record that FLUSHDB has abandoned. It is based on the slot's mean record size at the last FLUSHDB. */
   #abandonedMeanBytes: number | undefined;
 
   /** Returns the slot's estimated size without deleted data. */
@@ -74,7 +78,10 @@ export class DeadBytes {
     this.#treeBytes += sizeBytes;
   }
 
-  /** Records that `sizeBytes` of a dropped tree no longer count in the slot's size. Infinity means the whole tree. */
+  /**
+   * Called when `sizeBytes` of a dropped tree were deleted and subtracted from the slot's size.
+   * Removes those bytes from the estimate. Pass Infinity once the whole tree is deleted.
+   */
   noteCollected(tree: TreeId, sizeBytes: number): void {
     const leftBytes = this.#trees.get(tree);
     if (leftBytes === undefined) return;
@@ -83,7 +90,7 @@ export class DeadBytes {
     else this.#trees.delete(tree);
   }
 
-  /** The size of all records with their trees, the abandoned ones included. */
+  /** Returns the slot's size without dropped trees and trimmed pages. Records that FLUSHDB has abandoned still count. */
   #recordBytes({ sizeBytes, unseenPages, frozen }: Counts): number {
     const unseenCount = unseenPages.count + (frozen === undefined || frozen.isAbandoned ? 0 : frozen.unseenPages.count);
     return sizeBytes - this.#treeBytes - unseenCount * FULL_PAGE_BYTES;

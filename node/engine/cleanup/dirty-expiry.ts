@@ -1,6 +1,6 @@
 /**
  * Finds the expired records among a slot's dirty entries. The expiry index in the database does not cover these records yet.
- * The search walks all of the slot's dirty entries, which flushes limit to a few MiB.
+ * The search walks all of the slot's dirty entries, whose size the flusher limits to about `slotDirtyBytes`.
  */
 
 import {
@@ -18,7 +18,7 @@ import { recordDueMs, recordEndMs } from "../format/record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
 
 export interface DueDirty {
-  /** Keys of the expiry index that the due records have, or would have. */
+  /** The due records, each encoded as a key of the expiry index. These keys may not be in the database. */
   readonly keys: readonly Buffer[];
   /** The earliest expiry among the records that are not due. It is 0 if more than `limit` records are due. */
   readonly nextMs: number;

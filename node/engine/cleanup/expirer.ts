@@ -1,18 +1,17 @@
 /**
- * Active expiry: removes expired records, a few at a time. It finds them in the database's expiry index, and among the dirty
- * records.
+ * Active expiry: removes expired records in the background, a few at a time.
+ * It finds flushed records through the database's expiry index, and unflushed records in the slot's dirty lists.
+ *
  * Invariants
- * - A record is removed only if its expiry is at or before the slot's `nowMs`.
- *   Every later log entry and read already treats it as expired.
- *   So the removal is invisible. It is local and never logged, and replicas still agree.
- * - An index entry may be stale, so the record's own expiry decides.
- * - An obsolete index entry is deleted by the same flush as its record.
- *   So a crash leaves no expired record without an index entry.
+ * - A record is removed only if its expiry is at or before the slot's `nowMs`. All later commands already treat it as absent.
+ *   So each replica removes it on its own, without a log entry, and the replicas still agree.
+ * - An index entry may be stale, so the expiry in the record itself is checked before the removal.
+ * - One flush deletes both a record and its index entry. So a crash leaves no expired record that the index does not list.
  * - If only some fields of a hash have expired, the `fields` handler removes them. The hash keeps its index entry until then.
- * - If fields cannot be removed now, as on a follower, the slot is searched again after a pause.
- *   So a new leader finds the remaining fields.
+ * - If this replica may not remove fields now, for example as a follower, the slot is searched again after a pause.
+ *   So a follower that becomes the leader finds the remaining fields.
  * - A slot whose keys expire continually is searched about once per `POLL_MS`, not once per key.
- *   A backlog is removed without a pause.
+ *   Keys that were already due at the last search are removed without that pause.
  */
 
 import { copyUnpooled } from "../../base/bytes/bytes.ts";
@@ -95,14 +94,17 @@ export interface ExpirerDeps extends BackgroundDeps {
 export class Expirer extends BackgroundRounds<ExpirerDeps> {
   /** Records removed since the start. */
   expiredCount = 0;
-  /** Hash fields removed since the start. A follower counts only the fields that were removed together with their whole hash. */
+  /**
+   * The number of expired hash fields that were removed since startup.
+   * On a follower, it counts only the fields of hashes that were removed because all their fields had expired.
+   */
   expiredFieldCount = 0;
   fields: ExpiredFields | undefined;
-  /** Set by DEBUG SET-ACTIVE-EXPIRE. */
+  /** Whether expired keys are removed in the background. DEBUG SET-ACTIVE-EXPIRE turns this on and off. */
   isEnabled = true;
   /**
-   * Called after an expired key was removed from a database that clients can see.
-   * They run on followers too, while no transaction is open.
+   * Each listener is called after an expired key was removed from a database that clients can see.
+   * Listeners are called on followers too. No transaction is open during the call.
    */
   readonly listeners: ((space: SlotSpace, database: number, key: Buffer) => void)[] = [];
   readonly #turns: SlotTurns;
@@ -112,14 +114,17 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   /** Slots whose cursor has passed a record that could not be read, and when to search them again. */
   readonly #damaged = new Map<SlotSpace, number>();
   /**
-   * The recently searched slots, each with its `nowMs` at the search.
-   * Records that have become due since then wait for the next poll.
+   * For each slot that was searched in the current poll interval: the slot's `nowMs` at that search.
+   * A record that expires after that time causes no new search until the next interval.
    */
   readonly #searchedUpToMs = new Map<SlotSpace, number>();
-  /** When `#searchedUpToMs` was last cleared, in monotonic ms. */
+  /** When the current poll interval began and `#searchedUpToMs` was cleared, in monotonic ms. */
   #polledAtMs = 0;
   readonly #readLimits = new WeakMap<SlotSpace, number>();
-  /** Whether committing the last removal also deletes the index entry through which the record was found. */
+  /**
+   * Set by `#removeExpired`: whether the commit will also delete the expiry index entry that led to the removed record.
+   * If it will not, `#visit` queues that entry for deletion.
+   */
   #isEntryDropped = false;
 
   constructor(deps: ExpirerDeps) {
@@ -147,7 +152,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   #takeDueSlots(): SlotSpace[] {
     const searched = this.#searchedUpToMs;
     const nowMs = this.deps.clock.monotonicMs();
-    // Clear the map every POLL_MS even within a round, because one slot's backlog can make a round last for many polls.
+    // Start a new poll interval every POLL_MS, even in the middle of a round.
+    // One slot with many expired keys can keep a round going for long, and the other slots must still be searched again.
     if (searched.size === 0 || nowMs >= this.#polledAtMs + POLL_MS) {
       searched.clear();
       this.#polledAtMs = nowMs;
@@ -172,7 +178,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   #resume(waiting: Map<SlotSpace, number>): void {
     const nowMs = this.deps.clock.monotonicMs();
     for (const [space, retryMs] of waiting) {
-      // Let a search in progress finish first. If it kept restarting, it might never get past the same hashes.
+      // A retry restarts the slot's search from the beginning of its expiry index, so wait until the current search has ended.
+      // Otherwise the search might revisit the same entries forever, and never reach the later entries.
       const isSearching = space.nextExpiryMs <= (this.#searchedUpToMs.get(space) ?? space.nowMs);
       if (!space.isDropped && (nowMs < retryMs || isSearching)) continue;
       waiting.delete(space);
@@ -217,7 +224,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     this.#readLimits.set(space, Math.min(TURN_ENTRIES, due.length + spareCount));
     if (!(await this.#visitAll(search, due))) return;
     const last = due.at(-1);
-    // Do not advance the cursor if the flusher has meanwhile written an index entry before `last`, and rewound the cursor for it.
+    // Move the cursor past the entries that were just handled, unless a flush has meanwhile stored an earlier entry.
+    // In that case the next search must still find the new entry.
     if (last !== undefined && space.nextExpiryMs > expiryKeyTime(last)) {
       space.expiryCursor = copyUnpooled(keyBehind(last));
     }
@@ -237,7 +245,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
         if (this.pace.isOver()) await this.pace.nextSlice();
         if (space.generation !== generation || space.isDropped || this.isStopped) return false;
         if (space.lastingCount > 0) {
-          // The slot is searched again when the lasting transaction has ended.
+          // No record may be removed while a lasting transaction (`Engine.beginLasting`) is open on the slot.
+          // Mark the slot as due, so that it is searched again afterwards.
           space.nextExpiryMs = space.dirtyExpiryMs = 0;
           return false;
         }
@@ -248,14 +257,14 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
       }
       for (const hash of hashes) await this.#removeFields(space, hash).catch((error) => this.#noteDamage(space, error));
     }
-    // After a change of generation, the caller must not save its cursor.
-    // The next search would run from there through other slots' keys.
+    // Return false if the slot has a new generation, so that the caller does not save a cursor into the old generation.
+    // A search from such a cursor up to the new generation would cross the keys of other slots.
     return space.generation === generation;
   }
 
   /**
-   * Removes about TURN_FIELDS expired fields of a hash at most. That makes the hash dirty, so the search of the dirty records
-   * finds any remaining fields.
+   * Removes a hash's expired fields, and stops after about TURN_FIELDS.
+   * The removal makes the hash dirty, so `#expireDirty` finds it again if expired fields remain.
    */
   async #removeFields(space: SlotSpace, key: DatabaseKey): Promise<void> {
     for (let total = 0; total < TURN_FIELDS && !this.isStopped; ) {
@@ -270,7 +279,10 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     }
   }
 
-  /** Removes the record of a due index entry if it has expired, or adds to `remainder`. */
+  /**
+   * Handles one due entry of the expiry index, and removes its record if that has expired.
+   * If the record must be loaded first, or only some of its fields have expired, the work is added to `remainder` instead.
+   */
   #visit({ space, reads }: Search, indexKey: Buffer, remainder: Remainder): void {
     const tx = this.deps.begin(space, space.nowMs, 0);
     let finding: Finding = "missed";

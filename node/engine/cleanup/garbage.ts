@@ -25,7 +25,7 @@ import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type StoreBatch, type StoreEntry, type StoreRange } from "../store/store.ts";
 
 const POLL_MS = 500;
-/** Keys deleted at a time, marks included. */
+/** The most database keys that one batch deletes. The keys that mark a tree or generation as dropped count too. */
 const TURN_KEYS = 1024;
 /**
  * A deletion step ends once the values read reach this size. The last value may exceed it, because a collection's element can
@@ -33,11 +33,15 @@ const TURN_KEYS = 1024;
  */
 const TURN_BYTES = 1024 * 1024;
 /**
- * A dropped generation's key range is compacted in steps of this size. Each step delays other compactions for about a second.
- * Without this, the storage engine would keep the range's files forever, because the range is never written again.
+ * While a dropped generation is being deleted, the emptied key range is compacted each time it reaches this size.
+ * One such compaction delays the other compactions for about a second.
+ * The storage engine would never compact the range and free its files by itself, because the range is never written again.
  */
 export const COMPACT_STEP_BYTES = 128 * 1024 * 1024;
-/** A smaller deleted range is not compacted. It shares its SST files with other data, so rewriting them is not worthwhile. */
+/**
+ * A deleted key range is compacted only if it held at least this many bytes.
+ * A smaller range shares its SST files with live data, so rewriting those files is not worthwhile.
+ */
 export const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
 /** How many cache items one step of a sweep examines. */
 const SWEEP_ITEMS = 2048;
@@ -48,18 +52,21 @@ export interface GarbageDeps extends BackgroundDeps {
 }
 
 export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
-  /** Keys deleted since the start, without marks. */
+  /** The number of database keys that the collector has deleted since startup. Its own deletion marks are not counted. */
   deletedCount = 0;
   readonly #turns: SlotTurns;
   #mayHaveGenerations = true;
   /** The marks of dropped generations that have been read and still await deletion. */
   #generations: readonly Buffer[] = [];
   /**
-   * For each partly deleted range, by its mark: the key at which deletion resumes.
-   * Without it, the storage engine would scan all earlier tombstones.
+   * For each partly deleted tree or generation: the key at which its deletion resumes. The map is keyed by the deletion mark.
+   * Starting over at the range's first key would make the storage engine scan the tombstones of all earlier steps.
    */
   readonly #reached = new Map<string, Buffer>();
-  /** The marks of damaged ranges. These ranges are skipped until the node restarts. */
+  /**
+   * The deletion marks of the dropped trees and generations in which a read has hit damage.
+   * The collector skips them until the node restarts.
+   */
   readonly #damaged = new Set<string>();
   /** The part of a generation that has been deleted but not compacted yet. */
   #uncompacted: { readonly generation: Generation; readonly gte: Buffer; sizeBytes: number } | undefined;
@@ -76,7 +83,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     this.#turns = new SlotTurns(deps, (space) => space.mayHaveDroppedTrees);
   }
 
-  /** Called when a slot is opened with stored data, which may include dropped trees. */
+  /** Schedules a search for the slot's dropped trees. Called when a slot is opened with existing data. */
   noteStored(space: SlotSpace): void {
     space.mayHaveDroppedTrees = true;
   }
@@ -87,8 +94,9 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   }
 
   /**
-   * Called when a generation was dropped. Starts a sweep of its cache entries, and a search for its mark.
-   * The mark may reach the database only with the slot's next flush.
+   * Called when a generation was dropped. Makes the collector free its cache entries, and look for its deletion mark in the
+   * database.
+   * That mark may not be stored until the slot's next flush, which then calls `noteMarked`.
    */
   noteDropped(): void {
     this.noteMarked();
@@ -96,8 +104,8 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   }
 
   /**
-   * Prioritizes the deletion of a generation that a snapshot transfer has made obsolete. Its mark must be in the database.
-   * A small generation is ignored, because it is not worth waiting for.
+   * Makes the collector delete this generation first, because the slot's next snapshot transfer waits for the deletion.
+   * The generation's deletion mark must already be stored. Does nothing for a small generation, which is not worth waiting for.
    */
   noteObsolete(space: SlotSpace, { generation, sizeBytes }: Pick<SlotRecord, "generation" | "sizeBytes">): void {
     if (sizeBytes < COMPACT_FROM_BYTES) return;
@@ -117,7 +125,7 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     const space = this.#turns.next();
     if (space !== undefined) await this.#turns.blame(space, this.#deleteTrees(space));
     const hadWork = hadGenerations || space !== undefined;
-    // With no work left, any remaining positions belong to slots that have been dropped.
+    // All deletions are finished. So any resume positions in `#reached` are left over from dropped slots, and can be forgotten.
     if (!hadWork) this.#reached.clear();
     return hadWork;
   }
@@ -134,7 +142,8 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   async #deleteGenerations(): Promise<boolean> {
     if (this.#hasNewObsolete || (this.#generations.length === 0 && this.#mayHaveGenerations)) await this.#readMarks();
     if (this.#generations.length === 0) {
-      // Forget the remaining obsolete generations. A damaged generation is never deleted, and must not block its slot.
+      // No generation is left to delete, so clear `#obsolete`. It may still list a damaged generation, which is never deleted.
+      // That generation would otherwise block its slot's snapshot transfers forever.
       if (!this.#hasNewObsolete) this.#obsolete.clear();
       return false;
     }
@@ -188,9 +197,10 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   }
 
   /**
-   * Deletes up to TURN_KEYS keys in one batch. It works through the ranges of `marks` in order, and also deletes the mark of each
-   * finished range.
-   * `complete` can add to the batch before it is written. Returns the number of finished marks, and the deleted entries.
+   * Deletes up to TURN_KEYS keys of dropped trees or generations in one batch.
+   * Each of `marks` stands for the key range `rangeOf(mark)`. The ranges are deleted in order, and a mark is deleted once its
+   * range is empty.
+   * `complete` can add to the batch before it is written. Returns the number of finished ranges, and the deleted entries.
    */
   async #deleteMarked(
     marks: readonly Buffer[],
@@ -223,8 +233,9 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     for (const { key } of entries) batch.delete(key);
     for (const mark of done) batch.delete(mark);
     complete(batch, entries);
-    // Sync if a range takes several batches. Otherwise a power cut could keep the last batch, which deletes the mark, and lose an
-    // earlier batch. That batch's keys would then stay forever.
+    // If deleting a range takes several batches, sync each of them. Otherwise a power cut could lose an early batch but keep the
+    // last.
+    // The last batch deletes the range's mark, so the lost deletions would never be repeated.
     const isPart = begun !== undefined || done.some((mark) => this.#reached.has(nameOf(mark)));
     await store.write(batch, { sync: isPart });
     this.deletedCount += entries.length;

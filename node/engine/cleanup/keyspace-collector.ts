@@ -1,13 +1,13 @@
 /**
- * Removes the records of abandoned key spaces in the background. FLUSHDB abandons a key space if the slot also holds other
- * databases.
+ * Removes the records of abandoned key spaces in the background.
+ * FLUSHDB abandons a database's key space if the slot also holds other databases.
  *
  * Invariants
- * 1. Records are deleted by unlogged transactions, as in the expirer.
- *    So one flush covers a record, its trees, its expiry entry and the counts.
- *    The work can therefore resume after a crash or a revert.
- * 2. Only the slot's current database map decides which key spaces are abandoned. The deleting transaction checks the map.
- * 3. A pass sees only flushed records. Dirty records are found by the next pass, which waits for a flush.
+ * 1. Records are deleted through ordinary transactions, but without log entries. So a record, its trees, its expiry entry and the
+ *    slot's counts change in the same flush, and the work can resume after a crash or a revert.
+ * 2. A record is deleted only if the slot's current database map does not use its key space.
+ *    The deleting transaction checks that.
+ * 3. A pass over a slot sees only flushed records. If dirty records remain, another pass starts after the next flush.
  */
 
 import type { Keyspace } from "../../meta/tables/databases.ts";
@@ -33,7 +33,7 @@ const POLL_MS = 500;
 /** The most records, and the most bytes of values, that one `turn` reads. */
 const TURN_RECORDS = 1024;
 const TURN_BYTES = 1024 * 1024;
-/** Records deleted by one transaction. */
+/** The most records that one transaction deletes. */
 const GROUP_RECORDS = 32;
 
 export interface KeyspaceCollectorDeps extends BackgroundDeps {
@@ -45,7 +45,7 @@ export interface KeyspaceCollectorDeps extends BackgroundDeps {
 /** One walk over the abandoned key spaces of a slot. It handles one run of consecutive key spaces at a time. */
 interface Pass {
   readonly generation: Generation;
-  /** The slot's `settleCount` when the pass began. */
+  /** The slot's flush counter (`settleCount`) when the pass began. The next pass starts only after a further flush. */
   readonly settleCount: number;
   /** The key space at which the search for the next abandoned key spaces starts. */
   nextKeyspace: Keyspace;
@@ -53,7 +53,10 @@ interface Pass {
   run: StoreRange | undefined;
   /** The part of `run` that has been deleted but not compacted yet. */
   uncompacted: { readonly gte: Buffer; sizeBytes: number } | undefined;
-  /** A range to compact once its deletions are flushed. They are flushed by the time the slot reaches this `settleCount`. */
+  /**
+   * A deleted key range that must be compacted once its deletions are flushed.
+   * That is certain when the slot's flush counter reaches `settleCount`.
+   */
   compaction: { readonly range: StoreRange; readonly settleCount: number } | undefined;
 }
 
@@ -112,10 +115,11 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
     return true;
   }
 
-  /** Deletes the next records of a run. */
+  /** Deletes the next records in `run`, a key range of abandoned key spaces. Schedules a compaction once enough is deleted. */
   async #workOff(space: SlotSpace, pass: Pass, run: StoreRange): Promise<void> {
-    // Read the bodies of long records now, so that the transactions below do not wait for the disk.
-    // A body without a head is ignored, because its record is being flushed.
+    // WholeIterator also reads the bodies of long records. That warms the caches, so the deletions below do not block on the
+    // disk.
+    // A body without a head belongs to a record that is being flushed right now, and is ignored.
     const records = new WholeIterator(this.deps.store, run, { onLoneBody: () => {} });
     const entries = await this.readFrom(records, TURN_RECORDS, TURN_BYTES);
     for (let at = 0; at < entries.length; at += GROUP_RECORDS) {
@@ -137,7 +141,8 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   async #remove(space: SlotSpace, generation: Generation, entries: readonly StoreEntry[]): Promise<void> {
     while (space.generation === generation && !space.isDropped && !this.isStopped) {
       if (space.lastingCount > 0) {
-        // A new pass finds these records when the transaction has ended.
+        // No record may be removed while a lasting transaction (`Engine.beginLasting`) is open on the slot.
+        // Give up this pass. A new pass starts after that transaction has ended.
         this.#passes.delete(space);
         return;
       }

@@ -1,10 +1,10 @@
 /**
- * Corrects a slot's `sizeBytes` by counting the slot's data in the database.
- * Release 0.1.0 never subtracted trimmed pages, and 0.2.0 missed some dropped trees at a stop.
- * A quota needs the true size, so each replica of a table with a quota is counted once.
+ * Corrects a slot's `sizeBytes` by measuring the slot's data in the database.
+ * Old releases stored sizes that are too high: 0.1.0 never subtracted trimmed pages, and 0.2.0 missed some dropped trees at
+ * shutdown. A quota needs the true size, so each replica of a table with a quota is measured once.
  *
- * Invariant: the count uses a database snapshot that matches one stored slot record.
- * The error in that record's size is the same in all later states.
+ * Invariant: the measured data and the stored size that it is compared with come from the same state of the database.
+ * Later writes change the true size and `sizeBytes` equally, so the difference can be applied to the current `sizeBytes`.
  */
 
 import type { Pace } from "../../base/time/pace.ts";
@@ -33,8 +33,8 @@ interface Part {
 }
 
 /**
- * Marks the size as verified if the slot's generation has not been flushed yet.
- * This process created such a generation, so its size is correct.
+ * Sets `isSizeVerified` without measuring, if the slot's generation has never been flushed.
+ * Such a generation was created by this process, so it cannot have a wrong size from an old release.
  */
 export function verifyNewSize(space: SlotSpace): void {
   space.isSizeVerified ||= space.flushed.applied.index === 0 || space.flushed.generation !== space.generation;

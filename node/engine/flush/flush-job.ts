@@ -43,8 +43,8 @@ export interface FlushJobDeps {
 }
 
 /**
- * Returns the batch and the parts that it holds, which are now in the phase `writing`.
- * Parts that were abandoned meanwhile are left out.
+ * Encodes the frozen changes of the job's slots into one batch, leaving out any slot whose data is dropped meanwhile.
+ * Returns the batch and the parts of the job that it includes. Their frozen sets are then in the phase `writing`.
  */
 export async function assembleBatch(
   job: readonly FlushPart[],
@@ -74,8 +74,8 @@ async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, de
   const { list } = frozen;
   const target = { frozen, out: batch };
   const erase = (key: Buffer) => batch.delete(key);
-  // Delete the dirty pages of dropped trees here. The cache subtracts them from the slot's size, and the collector would subtract
-  // them again if it found them.
+  // If a dirty page belongs to a dropped tree, write a delete instead of the page.
+  // This flush subtracts such a page from the slot's size. If a stored version remained, the collector would subtract it again.
   let erasedBytes = 0;
   const erasePage = (key: Buffer, value: Buffer) => {
     erasedBytes += PAGE_KEY_BYTES + value.length;
@@ -107,8 +107,9 @@ async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, de
 }
 
 /**
- * Subtracts from the slot's size the pages that were deleted without being read.
- * Their sizes are read from the database, which still has them. If there are many, a sample is used.
+ * Updates the slot's size for pages that a command deleted without reading them, as LTRIM does.
+ * The database still has those pages, so their sizes are read from there.
+ * Above MEASURED_PAGES, the total is estimated from a sample.
  */
 export async function measureUnseen({ space, frozen }: FlushPart, store: Store): Promise<void> {
   const { unseenPages } = frozen;
@@ -129,8 +130,8 @@ export async function measureUnseen({ space, frozen }: FlushPart, store: Store):
 }
 
 function finishPart({ space, frozen }: FlushPart, batch: StoreBatch, erasedBytes: number): void {
-  // Subtract the erased pages in the slot record now, because a recovery or a snapshot sees only this record.
-  // The size in memory follows when the flush settles.
+  // Subtract the deleted pages of dropped trees from the size in the slot record, which recovery and snapshots rely on.
+  // `RecordCache.settle` subtracts them from the size in memory after the batch is written.
   if (erasedBytes > 0)
     frozen.record = { ...frozen.record, sizeBytes: Math.max(0, frozen.record.sizeBytes - erasedBytes) };
   const { generation } = frozen.record;

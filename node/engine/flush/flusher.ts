@@ -1,8 +1,10 @@
 /**
  * Writes the dirty records of slots to the database. A slot's records and its slot record go into one atomic batch.
- * A flush never stalls the event loop. The dirty set is frozen, encoded in time slices, written on the storage engine's thread,
- * and marked clean in time slices.
- * The new pages of a large set are written before its batch (pages-ahead.ts).
+ * A flush has four steps, none of which stalls the event loop:
+ * 1. Freeze the slot's dirty entries. Later changes belong to the next flush.
+ * 2. Encode the entries into a batch, in time slices. Many new pages go into separate, earlier batches (pages-ahead.ts).
+ * 3. Write the batch on the storage engine's thread.
+ * 4. Mark the entries clean, in time slices.
  *
  * Invariants
  * - A batch is written only after everything that was executed before the freeze is durable in the log (`LogGate`).
@@ -14,8 +16,8 @@
  *   Damage is reported to `onUnwritable`, and any other failure of the database to `fatal`.
  * - A batch that failed on a full disk is in doubt: LevelDB's own log may have it, so it may appear after the reopening.
  *   Each affected slot's `flushed` record is therefore read again after the reopening.
- * - A batch in doubt must not appear during a replay, which would apply some entries twice.
- *   So the database is not closed while a slot's applied index is below such a batch, and no slot is reverted while it is closed.
+ * - A batch in doubt must not appear while its slot replays the same log entries, or they would be applied twice.
+ *   So the reopening waits until the slot has replayed them, and no slot is reverted while the database is closed.
  */
 
 import { type Clock, delay, every, nextTurn, type Timer } from "../../base/clock.ts";
@@ -56,8 +58,8 @@ export interface FlusherOptions {
   /** The interval at which the flusher checks which slots are due. */
   readonly tickMs: number;
   /**
-   * The ticks after which a dirty slot is flushed. They add up to a few seconds, because rewriting hot records is the largest
-   * cost.
+   * A slot is flushed once it has been dirty for this many intervals of `tickMs`.
+   * The delay is a few seconds, because flushing the same hot records again and again is the largest cost.
    */
   readonly ageTicks: number;
   /** A slot is flushed when it has more dirty bytes than this, so that no batch is much larger. */
@@ -75,7 +77,7 @@ export interface FlusherDeps {
   readonly clock: Clock;
   readonly pace: Pace;
   readonly log: LogGate;
-  /** Encodes the node's counters; part of every batch. */
+  /** Encodes the node's counters, which hold the next generation number. Every flush stores them in its batch. */
   readonly counters: () => Buffer;
   /** Returns the highest applied index that may be flushed now. Replication uses it to delay a slot's flush. */
   readonly ceilingOf: (space: SlotSpace) => number;
@@ -86,7 +88,7 @@ export interface FlusherDeps {
   readonly commitIndexOf?: ((space: SlotSpace) => number) | undefined;
   /** Returns whether the disk has room, and may free space first. Called after StoreFull, before the database is reopened. */
   readonly makeDiskRoom: () => boolean;
-  /** Called when a flush has stored marks of dropped generations, so that the collector searches for them. */
+  /** Called after a flush has marked generations for deletion in the database. It notifies the garbage collector. */
   readonly onDroppedMarked: () => void;
   /** Called when a batch with the slot's ordered index has failed, but may still have reached the database. */
   readonly onIndexRefused: (space: SlotSpace) => void;
@@ -97,24 +99,27 @@ export interface FlusherDeps {
 }
 
 /**
- * The bounds for the size of a batch that several slots share, which is otherwise 1/32 of the dirty limit.
- * Sharing saves syncs on a node with many busy slots.
+ * The flusher adds slots to a batch until the batch reaches 1/32 of the dirty limit. That size is clamped to these bounds.
+ * Sharing a batch saves syncs on a node with many busy slots.
  */
 const JOB_BYTES = { least: 1024 * 1024, most: 4 * 1024 * 1024 };
 /**
- * Shares of the dirty limit. Above PRESSURE, slots are flushed regardless of their age.
- * Above CEILING_PRESSURE, `ceilingOf` is ignored too.
+ * Two thresholds for the node's dirty data, as shares of the dirty limit.
+ * Above PRESSURE, slots are flushed without waiting for `ageTicks`.
+ * Above CEILING_PRESSURE, they are flushed even if replication has asked for a delay (`ceilingOf`).
  */
 const PRESSURE = 0.5;
 const CEILING_PRESSURE = 0.75;
 /**
- * Flushing a record costs more CPU than a SET does. So a busy node lets slots wait longer, and more rewrites share a flush.
- * It stops waiting after a number of changes that a recovery replays in a few seconds.
+ * While the node has more than `fromDirtyBytes` of dirty data, slots wait `ageFactor` times as long for their flush.
+ * Flushing a record costs more CPU than a SET does, so it pays to cover more overwrites with one flush.
+ * The extra wait ends after `maxChangedBytes` of writes on the node, which a recovery can replay in a few seconds.
  */
 const BUSY = { fromDirtyBytes: 2 * 1024 * 1024, ageFactor: 5, maxChangedBytes: 128 * 1024 * 1024 };
 /**
- * The number of dirty entries is limited too, because a recovery reads the old record of each entry, however small.
- * The limit is one entry per `bytesPerEntry` of the dirty limit. Small caches reach the byte limit first.
+ * Limits the number of dirty entries to the dirty limit divided by `bytesPerEntry`, but allows at least `least` entries.
+ * This bounds the recovery time, because a replay reads the old record of every entry, however small the entry is.
+ * A small cache reaches its limit on dirty bytes first.
  */
 const ENTRY_LIMIT = { bytesPerEntry: 512, least: 256 * 1024 };
 /** The longest delay of a write, when the dirty limit is reached. */
@@ -134,7 +139,7 @@ const COMMIT_WAIT = { limitMs: 5000, pollMs: 2 };
 export class Flusher {
   flushCount = 0;
   flushedBytes = 0;
-  /** Whether the disk was full at the last attempt: writes are refused meanwhile. */
+  /** Whether the last write to the database hit a full disk. Writes are refused until the database is reopened. */
   isFull = false;
   /** Tracks the time up to which all writes are in the database. */
   readonly saveTime: SaveTime;
@@ -188,7 +193,8 @@ export class Flusher {
     dirty.tick++;
     this.#entryCount = dirty.countQueuedEntries();
     dirty.tickMs = this.#deps.clock.wallMs();
-    // Do not advance the save time while a failed batch may or may not be stored. The state of its slots is unknown until then.
+    // Do not advance LASTSAVE after a full disk. Until the database is reopened, it is unknown whether the failed batch was
+    // stored.
     if (this.isFull || this.#doubtful.size > 0) return;
     const frozen = [...this.#held.map((space) => space.frozen), ...this.#writing.map((part) => part.frozen)];
     this.saveTime.update(dirty.tickMs, { count: this.flushCount, dirty, frozen });
@@ -242,7 +248,10 @@ export class Flusher {
     }
   }
 
-  /** Reopens the database between two flush jobs, so that new options take effect. This ends its iterators and pins. */
+  /**
+   * Closes and reopens the database between two flush jobs, so that new options take effect.
+   * All open iterators and StorePins become invalid.
+   */
   async reopenStore(): Promise<void> {
     await this.#exclusively(async () => {
       if (this.isFull || this.#isFailed || this.#isStopped) return;
@@ -258,7 +267,10 @@ export class Flusher {
     if (share < 1 && dirty.sizeBytes > dirty.limitBytes) this.#schedule();
   }
 
-  /** How long a write should wait before it is executed, in ms: 0 up to half of the dirty limit, then growing. */
+  /**
+   * Returns how long a write should be delayed, so that the flusher can catch up.
+   * The delay is 0 while the dirty data is at most half of its limit, and rises to MAX_WRITE_DELAY_MS at the limit.
+   */
   writeDelayMs(): number {
     const load = this.#load();
     if (load <= PRESSURE) return 0;
@@ -266,23 +278,29 @@ export class Flusher {
   }
 
   /**
-   * Returns a promise that throttles a log replay, which can read faster than the database writes.
-   * Returns undefined up to half of the dirty limit.
-   * Above half, the promise waits for the current batch. At the limit, it waits for up to RELIEF_BATCHES batches.
-   * The wait is bounded, because clients may keep the node at its limit.
-   * A stalled follower would prevent log removal, and a new leader would keep clients waiting.
-   * There is no wait if a full disk or a ceiling blocks all batches, because the flusher may itself be waiting for the replay.
+   * Throttles a log replay, which can apply entries faster than they are flushed. The result depends on the node's dirty data:
+   * - Up to half of the dirty limit, it is undefined, and the replay need not wait.
+   * - Above half, it is a promise that waits for the current batch.
+   * - At the limit, the promise waits for up to RELIEF_BATCHES batches.
+   *
+   * The wait must be bounded, because client writes may keep the node at its limit.
+   * An endless wait on a follower would prevent the removal of old log entries. On a new leader, it would block clients.
+   * The promise does not wait while a full disk or `ceilingOf` blocks all batches, because the flusher may be waiting for the
+   * replay.
    */
   relief(): Promise<void> | undefined {
     return this.writeDelayMs() === 0 ? undefined : this.#awaitBatches();
   }
 
-  /** Flushes the slot as it is now, once that is committed. Rejects with StoreFull or NotCommitted. */
+  /**
+   * Flushes all current changes of the slot. In a consistent table, it first waits until they are committed.
+   * Rejects with StoreFull if the disk is full, or with NotCommitted if that wait times out.
+   */
   async flush(space: SlotSpace): Promise<void> {
     await this.#flushAllOf([space]);
   }
 
-  /** Flushes every slot as it is now. Rejects with StoreFull where the disk is full. */
+  /** Flushes the current changes of all slots. Rejects with StoreFull if the disk is full. */
   async flushAll(): Promise<void> {
     const nowMs = this.#deps.clock.wallMs();
     // Include the slots of the running job, because its batch may fail.
@@ -323,14 +341,15 @@ export class Flusher {
   async #flushAllOf(spaces: readonly SlotSpace[]): Promise<void> {
     const held: SlotSpace[] = [];
     await this.#flushCommitted([...new Set(spaces)], held);
-    // Slots that were already frozen need a second flush, for their changes since that freeze.
-    // Any newer frozen set covers everything that was dirty at the call.
+    // `held` now lists the slots that were already frozen for an earlier flush.
+    // Flush them again, for their changes since that freeze.
+    // Two flushes are enough, because the second freeze happens after this call began.
     await this.#flushCommitted(held, []);
   }
 
   /**
-   * Repeats `#flushEach` until the slots' entries are committed and flushed.
-   * If the flusher stops, uncommitted entries remain only in the log.
+   * Flushes the slots. A slot with uncommitted log entries is retried until they are committed, for up to `COMMIT_WAIT.limitMs`.
+   * If the flusher is stopped, the retries end, and those entries remain only in the log.
    */
   async #flushCommitted(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<void> {
     let left = await this.#flushEach(spaces, held);
@@ -347,8 +366,8 @@ export class Flusher {
   }
 
   /**
-   * Flushes each slot's existing frozen set, or its dirty state if it has no such set.
-   * Adds the slots that were already frozen to `held`. Returns the parts that were skipped as uncommitted.
+   * Makes one attempt to flush each slot. Returns the slots that were skipped because their log entries are not committed yet.
+   * If a slot was already frozen, only its frozen changes are flushed, and the slot is added to `held`.
    */
   async #flushEach(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<readonly FlushPart[]> {
     const uncommitted: FlushPart[] = [];
@@ -384,7 +403,10 @@ export class Flusher {
     return frozen.record.applied.index <= (this.#deps.commitIndexOf?.(space) ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Returns the slot's existing frozen set, or freezes the slot. Returns undefined if the slot has nothing to flush. */
+  /**
+   * Returns the changes that the slot's next flush must write, or undefined if there are none.
+   * If the slot has no frozen set waiting for a flush, this freezes its current dirty entries.
+   */
   #take(space: SlotSpace): FrozenSet | undefined {
     if (space.isDropped) return undefined;
     if (space.frozen !== undefined) {
@@ -462,7 +484,8 @@ export class Flusher {
   }
 
   #isDue(space: SlotSpace): boolean {
-    // A slot with arriving pages is not due, because a freeze would move all of those pages in one turn.
+    // Wait while a draft's pages are still moving into the slot (`arriving`).
+    // Freezing the slot would move all remaining pages at once, and stall the event loop.
     if (space.frozen !== undefined || space.arriving !== undefined) return false;
     const { dirty } = this.#deps.cache;
     if (space.dirtyBytes > this.#options.slotDirtyBytes) return true;
@@ -481,8 +504,8 @@ export class Flusher {
   }
 
   /**
-   * Writes one job. Returns false if it was refused. The round must then end, because the rollback of the refused writes is
-   * queued behind it.
+   * Flushes the slots of one job. Returns false if the log or the database has refused the writes.
+   * The caller must then start no further job, because the rollback of those writes waits in the same queue (`#jobs`).
    */
   #flushJob(job: readonly FlushPart[]): Promise<boolean> {
     const flushing = this.#writeJob(job);
@@ -524,8 +547,8 @@ export class Flusher {
   }
 
   /**
-   * Frees memory for an oversized batch, which the database copies on its own threads.
-   * The memory budget covers only normal batches, and one large command can exceed them.
+   * Frees memory before an unusually large batch is written, because the storage engine makes its own copies of the batch.
+   * The node's memory budget allows only for batches of normal size, and one large command can produce a larger batch.
    */
   #makeRoomFor({ sizeBytes }: StoreBatch): void {
     if (sizeBytes > this.#options.slotDirtyBytes + 2 * this.#jobBytes)
@@ -584,7 +607,10 @@ export class Flusher {
     return await this.#closeAndOpen();
   }
 
-  /** Returns false if the disk is too full to reopen the database. Reads then stay paused. */
+  /**
+   * Closes and reopens the database, and pauses reads meanwhile.
+   * Returns false if the disk is too full to open it. Reads then stay paused.
+   */
   async #closeAndOpen(): Promise<boolean> {
     const { store, reads } = this.#deps;
     reads.pause();
@@ -613,8 +639,8 @@ export class Flusher {
       if (value === undefined) continue;
       space.flushed = decodeSlotRecord(value);
       space.settleCount++;
-      // The stored generation can be obsolete: replaying a FLUSHDB gives the slot another generation than its first execution
-      // did.
+      // Drop the stored generation if the slot no longer uses it. For example, the failed batch included a FLUSHDB that was
+      // replayed since. Each execution of a FLUSHDB allocates a different generation.
       const { generation } = space.flushed;
       if (generation !== space.generation && !space.droppedGenerations.includes(generation)) {
         space.droppedGenerations.push(generation);

@@ -1,13 +1,14 @@
 /**
- * Writes the new pages of a large frozen set in small batches, ahead of the set's final batch.
- * A value of 100 MB must not be one batch, because LevelDB grows a batch by copying it on this thread, and then holds several
- * copies.
+ * Splits up a large flush: its new pages are written in small batches, before the atomic final batch.
+ * A value of 100 MB must not go into one batch. LevelDB would copy that batch on the main thread each time it grows, and then
+ * hold several copies of it.
  *
  * Invariants
- * 1. Only pages that no stored data refers to are written ahead. So only the final batch changes the slot's stored state.
+ * 1. A page is written early only if no stored data refers to it. So only the final batch changes the slot's stored state.
  * 2. The log entries that created the pages are durable. After a crash, the replay creates the same pages again.
  *    If those entries are truncated from the log instead, `dropPagesAhead` deletes the new trees.
- * 3. A generation that no slot record names yet is marked as incoming until the final batch, so that a restart drops it.
+ * 3. If the pages belong to a generation that was never flushed, that generation is marked as incoming until the final batch.
+ *    So a restart before the final batch drops it.
  */
 
 import { readU48 } from "../../base/bytes/bytes.ts";
@@ -22,11 +23,11 @@ import { type FlushJobDeps, type FlushPart, measureUnseen } from "./flush-job.ts
 
 const NOTHING = Buffer.alloc(0);
 /**
- * A batch is closed at this size. Its last group of entries still leaves it below 4 MiB, which LevelDB copies in a millisecond or
- * two.
+ * A batch of pages is written once it reaches this size. Pages are added in groups, so it can end up larger, but below 4 MiB.
+ * LevelDB copies such a batch in a millisecond or two.
  */
 const BATCH_BYTES = 3 * 1024 * 1024;
-/** Entries of the dirty list that are looked at together. */
+/** How many dirty entries one call of `findNewPages` checks. */
 const GROUP_ENTRIES = 128;
 const DELETED_PAGES_A_BATCH = 512;
 const LAST_TREE = 2 ** 48 - 1;
@@ -37,12 +38,13 @@ export function isLargePart({ frozen }: FlushPart): boolean {
 }
 
 /**
- * Writes the part's new pages, and marks them in `frozen.writtenAhead`. Returns the bytes written.
- * Rejects with the store's errors.
+ * Writes a slot's new pages before the final batch of its flush, and returns the bytes written.
+ * The pages are flagged in `frozen.writtenAhead`, so that the final batch skips them. Rejects with the store's errors.
  */
 export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJobDeps): Promise<number> {
   const { store, cache, pace } = deps;
-  // Measure the deleted pages first. A deleted page may have been recreated, and writing it ahead would hide its old size.
+  // Read the stored sizes of deleted pages before writing anything. A new page may reuse a deleted page's number, and would
+  // overwrite it.
   await measureUnseen({ space, frozen }, store);
   const { list, record } = frozen;
   const [value] = await store.getMany([slotKey(space.table, space.slot)]);
@@ -87,7 +89,10 @@ export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJ
   return sizeBytes;
 }
 
-/** Deletes the pages of trees that are newer than the stored slot record. No flush may be running. */
+/**
+ * Deletes the new trees that an unfinished flush has written: all trees from the stored slot record's `nextTreeId` on.
+ * No flush may run during the call.
+ */
 export async function dropPagesAhead(
   space: SlotSpace,
   store: Store,
@@ -113,7 +118,10 @@ export async function dropPagesAhead(
   }
 }
 
-/** The positions, within one group of the list, of pages that belong to new trees or that the database lacks. */
+/**
+ * Checks GROUP_ENTRIES entries of the frozen dirty list, starting at `group.from`, and returns the positions of the new pages.
+ * A page is new if its tree is new, or if the database does not have the page.
+ */
 async function findNewPages(
   frozen: FrozenSet,
   group: { readonly from: number; readonly firstNewTree: TreeId },
@@ -136,7 +144,8 @@ async function findNewPages(
       keys.push(Buffer.from(rawPageKey(frozen.record.generation, key)));
     }
   }
-  // New pages are usually consecutive. If the group's last page is already stored, skip the lookups for the other pages.
+  // Look up only the last page at first. If it is already stored, assume that the other pages are too, because new pages are
+  // usually consecutive. A new page that is missed here goes into the final batch.
   if (keys.length === 0 || (await store.getMany(keys.slice(-1)))[0] !== undefined) return found;
   const values = await store.getMany(keys);
   return [...found, ...unsure.filter((_, i) => values[i] === undefined)];

@@ -8,7 +8,7 @@ import type { DirtyTracker } from "../cache/dirty-tracker.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 
 export class SaveTime {
-  /** Wall clock, milliseconds since 1970. */
+  /** All writes before this wall-clock time are in the database. It is in milliseconds since 1970. */
   lastMs: number;
   #seenFlushCount = 0;
 
@@ -22,9 +22,9 @@ export class SaveTime {
   }
 
   /**
-   * Advances `lastMs` to the time of the oldest unflushed change, or to `nowMs` if there is none.
-   * The flusher calls it once per round.
-   * It does nothing unless there was a flush since the last call, so an idle node reports the time of its last flush.
+   * Advances `lastMs` to the time of the oldest unflushed change, or to `nowMs` if everything is flushed.
+   * The flusher calls this at every tick, but `lastMs` advances only after a flush.
+   * So on an idle node, LASTSAVE stays at the time of the last flush.
    */
   update(
     nowMs: number,

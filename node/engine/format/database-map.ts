@@ -2,10 +2,9 @@
  * Maps each numbered database of a slot to its key space and its record counts. A slot that has used only database 0 has no map.
  *
  * Invariants
- * 1. No two databases share a key space. A key space without a database is abandoned, and the collector will remove its records.
- * 2. The choice of key spaces depends only on the slot's log. It never depends on counts, which the expirer changes at its own
- *    pace.
- *    A replay must store each record where the first execution did, because a batch of that execution may have been stored.
+ * 1. No two databases share a key space. A key space without a database is abandoned, and the collector removes its records.
+ * 2. A replay of the log chooses the same key spaces as the first execution, whose records may already be stored.
+ *    So the choice depends only on the log. It must not depend on key counts, which the expirer changes without log entries.
  */
 
 import { DATABASE_COUNT, INTERNAL_DATABASE, type Keyspace, type SlotDatabases } from "../../meta/tables/databases.ts";
@@ -16,7 +15,7 @@ export const NO_DATABASE = -1;
 const ALL = Array.from({ length: INTERNAL_DATABASE + 1 }, (_, database) => database);
 
 export class DatabaseMap {
-  /** These three are indexed by database. */
+  /** Each database's key space, number of keys, and number of keys with an expiry, indexed by database number. */
   readonly keyspaces: Keyspace[];
   readonly keyCounts: number[];
   readonly expiringCounts: number[];
@@ -37,12 +36,12 @@ export class DatabaseMap {
     return new DatabaseMap({ nextKeyspace: states.length, states });
   }
 
-  /** Records of the databases that clients see. */
+  /** The number of records in the databases that clients see, which excludes the internal database. */
   get visibleCount(): number {
     return this.keyCounts.reduce((sum, count, database) => (database < DATABASE_COUNT ? sum + count : sum), 0);
   }
 
-  /** Records of all databases. */
+  /** The number of records in all databases, including the internal database. Abandoned key spaces do not count. */
   get keptCount(): number {
     return this.visibleCount + (this.keyCounts[INTERNAL_DATABASE] as number);
   }
@@ -51,7 +50,7 @@ export class DatabaseMap {
     return this.keyspaces.indexOf(keyspace);
   }
 
-  /** Counts a change of a record, unless its key space is abandoned. */
+  /** Adds the deltas to the counts of the database that uses `keyspace`. Does nothing if the key space is abandoned. */
   count(keyspace: Keyspace, keyDelta: number, expiringDelta: number): void {
     const database = this.databaseOf(keyspace);
     if (database === NO_DATABASE) return;

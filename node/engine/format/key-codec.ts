@@ -1,9 +1,9 @@
 /**
- * The keys of the database: this file alone makes and takes them apart. Source: docs/formats/keys.md.
+ * Encodes and decodes the keys of the database. No other file does so. The format is specified in docs/formats/keys.md.
  *
  * Grammar: generation u64, kind u8, rest; all integers big-endian. Generation 0 holds the node's own records.
  * Example: generation 7, user key `a`, hash 0x9d3c01f2 → 00 00 00 00 00 00 00 07 01 9d 3c 01 f2 61.
- * Refuses (by assertion) ids out of the range of their field.
+ * An id that does not fit its field fails an assertion.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -21,12 +21,12 @@ const KIND_RECORD = 0x01;
 export const KIND_PAGE = 0x02;
 const KIND_EXPIRY = 0x03;
 export const KIND_DROPPED_TREE = 0x04;
-/** A record in any key space other than 0. */
+/** The kind byte of a record outside key space 0. Unlike with KIND_RECORD, the key includes the key space's number. */
 const KIND_KEYSPACE_RECORD = 0x05;
 const KIND_INDEX_BLOCK = 0x06;
 const KIND_INDEX_STATE = 0x07;
 
-/** The kind byte within generation 0. */
+/** The values of a key's kind byte in generation 0, which holds the node's own metadata. */
 const NODE_COUNTERS = 0x01;
 const NODE_SLOT = 0x02;
 const NODE_DROPPED_GENERATION = 0x03;
@@ -58,7 +58,7 @@ function newKey(generation: Generation, kind: number, restBytes: number): Buffer
   return key;
 }
 
-/** The shortest key of each kind that holds data, without its generation. */
+/** The minimum length of a valid key without its generation prefix, indexed by kind byte. It lists the kinds of slot data. */
 const MIN_DATA_KEY_BYTES: readonly (number | undefined)[] = Object.assign([], {
   [KIND_RECORD]: 1 + 4,
   [KIND_PAGE]: 1 + TREE_BYTES,
@@ -127,14 +127,17 @@ export function incomingGenerationRange(): StoreRange {
 }
 
 /**
- * Returns the key whose presence shows that the first marked batch is stored (storage/batch-marks.ts).
- * It sorts before all batch marks.
+ * Returns the key that only the first synced batch writes. It sorts before the keys from `batchMarkKey`.
+ * If it is missing, the database has lost its first batches (storage/batch-marks.ts).
  */
 export function batchOriginKey(): Buffer {
   return newKey(0, NODE_BATCH_MARK, 0);
 }
 
-/** Returns the key of a synced batch's mark. The keys repeat after 2^16 batches, which bounds the number of their tombstones. */
+/**
+ * Returns the marker key that synced batch `number` writes, so that lost batches can be detected (storage/batch-marks.ts).
+ * Each batch deletes the previous marker. The keys repeat after 2^16 batches, which bounds the number of those tombstones.
+ */
 export function batchMarkKey(number: number): Buffer {
   const key = newKey(0, NODE_BATCH_MARK, 2);
   key.writeUInt16BE(number % 2 ** 16, PREFIX_BYTES);
@@ -168,7 +171,7 @@ export function recordKey(place: RecordPlace, hash: number, userKey: BufferRange
   return key;
 }
 
-/** Whether a key of a slot's generation is that of a record. */
+/** Whether a database key within a slot's generation belongs to a record, as opposed to a page or an index entry. */
 export function isRecordKey(key: Buffer, start = 0): boolean {
   const kind = key[start + GENERATION_BYTES];
   return kind === KIND_RECORD || kind === KIND_KEYSPACE_RECORD;
@@ -192,7 +195,10 @@ export function bodyRange({ gte, lt }: StoreRange): StoreRange {
   return { gte: bodyKey(gte), lt: generationOf(lt) === generation ? bodyKey(lt) : kindRange(generation, KIND_BODY).lt };
 }
 
-/** Returns a range within one generation without the bodies of long records, which sort first in it. */
+/**
+ * Narrows a key range within one generation, so that it excludes the bodies of long records.
+ * Bodies sort first in a generation, so only the lower bound changes.
+ */
 export function withoutBodies({ gte, lt }: StoreRange): StoreRange {
   return { gte: gte[GENERATION_BYTES] === KIND_BODY ? kindRange(generationOf(gte), KIND_BODY).lt : gte, lt };
 }
@@ -259,7 +265,7 @@ export function treeRange(generation: Generation, tree: TreeId, limit?: number):
 }
 
 /**
- * Returns a record's key in the expiry index. The expirer visits it from `expireAtMs` on.
+ * Returns the key of a record's entry in the expiry index. The expirer checks the record once `expireAtMs` has passed.
  * `hash` is the salted hash (keyspace-salt.ts).
  */
 export function expiryKey(
@@ -307,8 +313,8 @@ export function droppedTreeRange(generation: Generation, limit: number): StoreRa
 }
 
 /**
- * Whether keys of this kind belong to the ordered index, which each replica keeps for itself.
- * A base copy ends at the first such key, so no kind that holds data may sort after them.
+ * Whether keys with this kind byte belong to the ordered index, which each replica maintains by itself.
+ * These kinds must sort after all kinds of data, because a base copy stops at the first key of the index.
  */
 export function isIndexKind(kind: number): boolean {
   return kind === KIND_INDEX_BLOCK || kind === KIND_INDEX_STATE;
@@ -320,7 +326,7 @@ export interface RunPlace {
   readonly run: number;
 }
 
-/** The key of the block that ends with this index key. */
+/** Returns the database key of a block of the ordered index. `buf[start, end)` is the last index key in that block. */
 export function indexBlockKey({ generation, run }: RunPlace, { buf, start, end }: BufferRange): Buffer {
   const key = newKey(generation, KIND_INDEX_BLOCK, BLOCK_KEY_OFFSET - PREFIX_BYTES + end - start);
   copyRange(buf, start, end, key, writeU64(key, PREFIX_BYTES, run));

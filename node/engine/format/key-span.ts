@@ -15,7 +15,7 @@ export function keyAbove(key: Buffer): Buffer {
   return Buffer.concat([key], key.length + 1);
 }
 
-/** What is left of a span after `key`, in the span's direction. It copies the key. */
+/** Returns the part of the span that a scan has yet to visit after `key`. The result does not share memory with `key`. */
 export function spanAfter(span: KeySpan, key: Buffer): KeySpan {
   return span.isReverse ? { ...span, lt: Buffer.from(key) } : { ...span, gte: keyAbove(key) };
 }

@@ -1,9 +1,11 @@
 /**
- * Lets the records of all key spaces share the cache, the overlay and the expiry index, without storing a key space number.
- * All three identify a record by its key and its salted hash. The salted hash is the key's hash xor the salt of its key space.
- * Each key space has a different salt. So a key's salted hash differs between key spaces, and the key space can be recovered from
- * key and salted hash.
- * Key space 0 has the salt 0. Source: docs/formats/keys.md.
+ * Encodes a record's key space in its hash, so that the cache, the overlay and the expiry index need no key space field.
+ * They identify a record by its key and its salted hash:
+ *
+ *   salted hash = hash(key) xor salt(key space)
+ *
+ * Each key space has a different salt, so the same key in two key spaces gives two different entries.
+ * Hashing the key again reveals the salt, and so the key space. Key space 0 has the salt 0. See docs/formats/keys.md.
  *
  * Example: key space 1 has the salt 0x9e3779b1, so the hash 0x9d3c01f2 becomes 0x030b7843.
  */
@@ -11,8 +13,9 @@
 import type { Keyspace } from "../../meta/tables/databases.ts";
 
 /**
- * A salt is the key space times this factor. The factor is odd, so the multiplication is invertible.
- * It also keeps a key that is rewritten after each FLUSHDB from clustering in the cache's index.
+ * A salt is the key space's number times this factor, modulo 2^32. The factor is odd, so INVERSE_FACTOR can undo that.
+ * The factor spreads the salts of consecutive key spaces. Otherwise a key that is written again after each FLUSHDB would fill
+ * adjacent buckets of the cache's index.
  */
 const FACTOR = 0x9e3779b1;
 const INVERSE_FACTOR = 0x0e8b2f51;

@@ -1,12 +1,14 @@
 /**
- * The header of a record's value: type, expiry, tree flag. The payload behind it belongs to the datatypes.
- * Source: docs/formats/keys.md, "Record value".
+ * Encodes and decodes the header of a record's value (docs/formats/keys.md, "Record value").
+ * The payload follows the header, and each data type defines its own.
  *
- * Grammar: byte 0 = type (low nibble) | 0x10 has expiry | 0x20 tree form | 0x40 has field expiries; then expire-at u64
- * (ms since 1970) only with 0x10; then the first and the last field expiry, u48 each, only with 0x40; then the payload.
- * The last is 0 while any field has no expiry. Example: `SET k hi` → 01 68 69; expiring at 1,700,000,000,000 →
- * 11 00 00 01 8b cf e5 68 00 68 69.
- * All functions take the value where it lies, `buf` from `start`, and allocate nothing.
+ *   byte 0                  the type (low nibble), and flags: 0x10 has expiry, 0x20 tree form, 0x40 has field expiries
+ *   expire-at u64           only with 0x10. In ms since 1970
+ *   first field expiry u48  only with 0x40
+ *   last field expiry u48   only with 0x40. It is 0 if any field has no expiry
+ *
+ * Example: `SET k hi` → 01 68 69. With an expiry at 1,700,000,000,000 → 11 00 00 01 8b cf e5 68 00 68 69.
+ * The functions read the header in place at `buf[start]`, without allocating a copy.
  */
 
 import { readU48, readU64, writeU48, writeU64 } from "../../base/bytes/bytes.ts";
@@ -21,7 +23,7 @@ export const RECORD_STREAM = 6;
 export const RECORD_JSON = 7;
 export const RECORD_BLOOM = 8;
 
-/** The low nibble of a value's first byte. */
+/** A record's data type. It is stored in the low four bits of the record's first byte. */
 export type RecordType =
   | typeof RECORD_STRING
   | typeof RECORD_LIST
@@ -62,12 +64,12 @@ export function hasRecordExpiry(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & HAS_EXPIRY) !== 0;
 }
 
-/** Whether the payload has the descriptors of trees rather than the elements. */
+/** Whether the value is stored in B+trees. The record's payload then holds only the trees' descriptors, and not the elements. */
 export function isRecordTree(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & TREE_FORM) !== 0;
 }
 
-/** The key's own expiry, as TTL shows it. Milliseconds since 1970, or 0 where it has none. */
+/** Returns the key's own expiry, on which TTL is based, in milliseconds since 1970. Returns 0 if the key has none. */
 export function recordExpireAtMs(buf: Uint8Array, start: number): number {
   return hasRecordExpiry(buf, start) ? readU64(buf, start + 1) : 0;
 }
@@ -81,12 +83,12 @@ export function hasAnyExpiry(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & (HAS_EXPIRY | HAS_FIELD_EXPIRIES)) !== 0;
 }
 
-/** The earliest expiry among the stored fields of a hash, or 0 where none has one. */
+/** Returns the earliest expiry among the stored fields of a hash, or 0 if no field has an expiry. */
 export function firstFieldExpiryMs(buf: Uint8Array, start: number): number {
   return hasFieldExpiries(buf, start) ? readU48(buf, fieldExpiriesStart(buf, start)) : 0;
 }
 
-/** When the last field of a hash expires, or 0 where any field has no expiry. */
+/** Returns the time at which the last field of a hash expires, or 0 if any field has no expiry. */
 export function lastFieldExpiryMs(buf: Uint8Array, start: number): number {
   return hasFieldExpiries(buf, start) ? readU48(buf, fieldExpiriesStart(buf, start) + FIELD_EXPIRY_BYTES) : 0;
 }
@@ -118,7 +120,7 @@ export function isRecordExpired(buf: Uint8Array, start: number, nowMs: number): 
   return endMs !== 0 && endMs <= nowMs;
 }
 
-/** Whether all fields of a hash expire before the key itself does. */
+/** Whether a hash will disappear because all its fields expire, before any expiry of the key itself. */
 export function endsWithLastField(buf: Uint8Array, start: number): boolean {
   return recordEndMs(buf, start) !== recordExpireAtMs(buf, start);
 }
@@ -152,7 +154,7 @@ export function scannedBytes(buf: Uint8Array, start: number): number {
   return Math.max(SCANNED_VALUE_BYTES, recordPayloadStart(buf, start) - start);
 }
 
-/** Times are milliseconds since 1970, and 0 or absent for never. */
+/** The fields of a record's header. Times are in milliseconds since 1970. A time that is 0 or absent means no expiry. */
 export interface RecordHeader {
   readonly type: RecordType;
   readonly isTree: boolean;
@@ -165,10 +167,7 @@ export function recordHeaderBytes({ expireAtMs, firstFieldExpiryMs: firstMs = 0 
   return 1 + (expireAtMs !== 0 ? EXPIRY_BYTES : 0) + (firstMs !== 0 ? 2 * FIELD_EXPIRY_BYTES : 0);
 }
 
-/**
- * Writes a header at `out[at…]` and returns the offset behind it.
- * `out` needs room for `recordHeaderBytes`.
- */
+/** Writes a record's header at `out[at]`, and returns the offset after it. `out` must have room for `recordHeaderBytes(header)`. */
 export function writeRecordHeader(out: Buffer, at: number, header: RecordHeader): number {
   const hasExpiry = header.expireAtMs !== 0;
   const { firstFieldExpiryMs: firstMs = 0, lastFieldExpiryMs: lastMs = 0 } = header;

@@ -1,17 +1,18 @@
 /**
- * The slot record: where a slot's data lives in the database and up to where the log is applied in it.
- * Written in the same batch as the slot's dirty records, so that data and position always agree.
- * Source: docs/formats/keys.md, "Slot record". 80 bytes, big-endian:
+ * Encodes and decodes the slot record. It stores a slot's generation, its counts, and the last log entry that was applied.
+ * A flush writes it in the same batch as the slot's dirty records, so the data and the log position always agree.
+ * The format is specified in docs/formats/keys.md, "Slot record". Version 1 has 80 bytes, big-endian:
  *
- * version u8 (1) · flags u8 (1: size verified) · 0 u16 · crc u32 · replica u64 · generation u64 · index u64 · term u64 · nowMs u64 ·
- * key count u64 · next tree id u64 · bytes u64 · expiring count u64
- * Version 2 goes on with (term u64 · index u64) for each term end. A record without any is written in version 1.
- * Version 3 is that of a slot with databases. Before the term ends it has the next key space u32, and for each of 17 databases
- * key space u32 · key count u64 · expiring count u64.
+ *   version u8 · flags u8 (1: size verified) · 0 u16 · crc u32 · replica u64 · generation u64 · index u64 · term u64 ·
+ *   nowMs u64 · key count u64 · next tree id u64 · bytes u64 · expiring count u64
  *
- * Example: replica 2, generation 7, nothing applied, next tree 1 starts with
- * 01 00 0000 00000000 0000000000000002 0000000000000007 and goes on in zeros but for the next tree id.
- * Refuses a version or a length that it does not know.
+ * Version 2 is written only if the record has `termEnds`. It appends (term u64 · index u64) for each of them.
+ * Version 3 is written if the record has `databases`. Before the term ends, it inserts the next key space u32, and then
+ * (key space u32 · key count u64 · expiring count u64) for each of the 17 databases.
+ *
+ * Example: the record of replica 2 with generation 7 and no applied entry starts with
+ * 01 00 0000 00000000 0000000000000002 0000000000000007. The other fields are 0, except for the next tree id, which is 1.
+ * The decoder refuses an unknown version or length.
  */
 
 import { readU32, readU64, writeU32, writeU64 } from "../../base/bytes/bytes.ts";
@@ -23,7 +24,7 @@ const DATABASE_BYTES = 20;
 const DATABASES_BYTES = 4 + (INTERNAL_DATABASE + 1) * DATABASE_BYTES;
 const TERM_END_BYTES = 16;
 const SIZE_VERIFIED = 1;
-/** How many of its latest terms a slot remembers the last entry of. */
+/** A slot records the log index at which each earlier term ended. Only this many of the latest terms are kept. */
 export const MAX_TERM_ENDS = 16;
 
 /** The position of a term's last entry in a slot's history. */
@@ -44,7 +45,7 @@ export interface SlotRecord {
   readonly replica: number;
   readonly generation: number;
   readonly applied: AppliedPosition;
-  /** The slot's time: never goes back. Milliseconds since 1970. */
+  /** The slot's time, in milliseconds since 1970. It never decreases. */
   readonly nowMs: number;
   /** The number of records in the generation, across all databases. It includes abandoned records that are not collected yet. */
   readonly keyCount: number;
@@ -53,11 +54,14 @@ export interface SlotRecord {
   readonly nextTreeId: number;
   /** Estimated bytes of keys and values of records and pages. */
   readonly sizeBytes: number;
-  /** `sizeBytes` was checked against the stored entries (size-check.ts). Older releases ignore and clear it. */
+  /**
+   * Whether `sizeBytes` was verified by measuring the stored data (size-check.ts).
+   * Older releases ignore this flag, and clear it when they rewrite the slot record.
+   */
   readonly isSizeVerified?: boolean;
   /** The last entries of the terms before `applied.term`, oldest first. They are stored from feature level 2 on. */
   readonly termEnds?: readonly TermEnd[] | undefined;
-  /** Undefined while the generation has used database 0 alone. */
+  /** The key space and the counts of each numbered database. Undefined if the generation has only ever used database 0. */
   readonly databases?: SlotDatabases | undefined;
 }
 
@@ -81,7 +85,10 @@ export function encodeSlotRecord(record: SlotRecord): Buffer {
   return out;
 }
 
-/** @throws OperatingError StoreCorrupt where the bytes are no slot record of version 1, 2 or 3. */
+/**
+ * Decodes a stored slot record.
+ * @throws OperatingError StoreCorrupt if `buf` is not a valid slot record of version 1, 2 or 3.
+ */
 export function decodeSlotRecord(buf: Buffer): SlotRecord {
   const hasDatabases = buf[0] === 3;
   const termEndsAt = SLOT_RECORD_BYTES + (hasDatabases ? DATABASES_BYTES : 0);
@@ -109,7 +116,7 @@ export function decodeSlotRecord(buf: Buffer): SlotRecord {
   };
 }
 
-/** The oldest version that can hold the record. */
+/** Returns the lowest version of the slot record's format that can store these fields. */
 function versionOf(hasDatabases: boolean, termEndCount: number): number {
   if (hasDatabases) return 3;
   return termEndCount === 0 ? 1 : 2;

@@ -31,7 +31,7 @@ export interface HeldFilesOptions {
   readonly directory: string;
   /** LevelDB's budget of file descriptors for SST files. HeldFiles uses only the part that LevelDB does not need. */
   readonly tableDescriptors: number;
-  /** Whether the directory has a LevelDB database now. Default: always. */
+  /** Returns whether the directory currently holds a LevelDB database. If not, no files are kept open. Defaults to true. */
   readonly isNeeded?: () => boolean;
 }
 

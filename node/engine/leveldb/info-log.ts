@@ -1,13 +1,13 @@
 /**
- * Counts LevelDB's compactions and stalls from its info log, the file LOG, which it starts again at each opening.
- * Its properties have no stalls, and reading them would take the database's mutex on this thread.
+ * Counts LevelDB's compactions and write stalls by parsing its info log. That is the file LOG, which is new at each opening.
+ * LevelDB's properties are not used: they do not report stalls, and reading them takes the database's mutex on the main thread.
  *
  *   2026/01/31-12:00:00.000100 7f3c Compacting 4@0 + 1@1 files             a compaction begins
- *   2026/01/31-12:00:00.000200 7f3d Too many L0 files; waiting...          a stall begins; so does "Current memtable full"
+ *   2026/01/31-12:00:00.000200 7f3d Too many L0 files; waiting...          a stall begins (also "Current memtable full")
  *   2026/01/31-12:00:00.000300 7f3c compacted to: files[ 0 2 0 0 0 0 0 ]   the compaction ends
  *   2026/01/31-12:00:00.000400 7f3c Level-0 table #9: started              the stall has ended: the writer has a new memtable
  *
- * LevelDB does not log the millisecond by which it delays a write before it stops writes.
+ * Before LevelDB stops writes, it first delays each write by 1 ms. Those delays are not logged, so they are not counted.
  */
 
 import { open } from "node:fs/promises";

@@ -1,12 +1,11 @@
 /**
  * Reads a key range of LevelDB in slices, and works around two problems of the LevelDB library.
  *
- * The library keeps an off-heap copy of an iterator's last slice, even after `close`, until a full garbage collection. V8 does
- * not count that memory, so scanning or deleting gigabytes would exhaust the node's memory.
- * This class keeps the copy small, and reports its size to `onAbandoned`.
- *
- * LevelDB skips an unreadable block, and the library reports the error only when a read runs into the end of the range or the
- * limit. So a read that reaches its limit asks for one more entry. That also empties the copy.
+ * 1. The library keeps an off-heap copy of an iterator's last slice until a full garbage collection, even after `close`. V8 does
+ *    not count that memory, so scanning or deleting gigabytes would exhaust the node's memory.
+ *    This class keeps the copy small, and reports its size to `onAbandoned`.
+ * 2. LevelDB silently skips an unreadable block. The library reports the error only when a read goes past the end of the range,
+ *    or past the iterator's limit. So at the limit, this class asks for one more entry. That read also empties the off-heap copy.
  */
 
 import type { StoreEntry, StoreIterator } from "../store/store.ts";
@@ -15,8 +14,9 @@ import type { StoreEntry, StoreIterator } from "../store/store.ts";
 const ENTRY_BYTES = 64;
 const ITERATOR_BYTES = 1024;
 /**
- * If the last slice has at least this size, `close` reads one more entry to replace the library's copy of the slice.
- * That costs a round trip to the library's thread.
+ * The library keeps a copy of an iterator's last slice even after `close`.
+ * If the slice has at least this size, `close` first reads one more entry, so that only that entry is kept.
+ * For a smaller slice, the extra round trip to the library's thread is not worthwhile.
  */
 const REPLACED_FROM_BYTES = 8 * 1024;
 
@@ -24,7 +24,7 @@ export interface NativeIterator {
   nextv(count: number): Promise<readonly (readonly [Buffer, Buffer])[]>;
   /** The library's internal read. `nextv` calls it unless `count` has reached the iterator's limit. */
   _nextv(count: number): ReturnType<NativeIterator["nextv"]>;
-  /** The entries that `nextv` has returned. */
+  /** The total number of entries that `nextv` has returned so far. */
   readonly count: number;
   close(): Promise<void>;
 }
@@ -62,7 +62,7 @@ export class LevelIterator implements StoreIterator {
     const wantedCount = Math.min(count, this.#leftCount);
     const entries: StoreEntry[] = [];
     let sizeBytes = 0;
-    // The library ends a slice early at its high-water mark.
+    // One read may not be enough, because the library returns fewer entries once they exceed `highWaterMarkBytes`.
     while (entries.length < wantedCount && sizeBytes < maxBytes) {
       const slice = await this.#read(wantedCount - entries.length);
       if (slice.length === 0) break;
@@ -78,7 +78,8 @@ export class LevelIterator implements StoreIterator {
   }
 
   async close(): Promise<void> {
-    // This read only shrinks the library's copy of the last slice, so its errors are ignored.
+    // The library keeps a copy of the last slice after `close`. If that slice is large, replace it by reading a single entry.
+    // The entry is not needed, so errors are ignored.
     if (this.#lastSliceBytes >= REPLACED_FROM_BYTES) await this.#read(1).catch(() => undefined);
     await this.#native.close();
     this.#events.onAbandoned?.(ITERATOR_BYTES + ENTRY_BYTES * this.#longestSliceCount + this.#lastSliceBytes);
@@ -86,7 +87,7 @@ export class LevelIterator implements StoreIterator {
 
   async #read(count: number): ReturnType<NativeIterator["nextv"]> {
     const slice = await this.#native.nextv(count);
-    // At the end of the range, the library may keep its copy of the previous slice, so keep counting that slice.
+    // Leave `#lastSliceBytes` unchanged after an empty read, because the library may still hold its copy of the previous slice.
     if (slice.length === 0) return slice;
     this.#lastSliceBytes = slice.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
     this.#longestSliceCount = Math.max(this.#longestSliceCount, slice.length);

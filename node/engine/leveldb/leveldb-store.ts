@@ -38,7 +38,7 @@ import { type IteratorEvents, LevelIterator, type NativeIterator } from "./level
 import { TableCheck } from "./table-check.ts";
 
 export interface LevelStoreOptions extends IteratorEvents {
-  /** Directory of the database; made when it is not there. */
+  /** The database's directory. It is created if it is missing. */
   readonly location: string;
   /**
    * The size of a memtable. Up to two are in memory. A memtable of 16 MiB holds two of the largest flush batches, and causes a
@@ -48,9 +48,10 @@ export interface LevelStoreOptions extends IteratorEvents {
   /** The size of LevelDB's block cache. It can be small, because the record cache and the OS page cache also hold the data. */
   readonly blockCacheBytes: number;
   /**
-   * How many SST files LevelDB keeps open (see `openTablesWithin`). Not each of them needs a file descriptor.
-   * LevelDB 1.20 memory-maps the first thousand files and closes their descriptors.
-   * Further files keep a descriptor, up to a fifth of the process's limit. The rest are reopened for each read.
+   * How many SST files LevelDB keeps open (see `openTablesWithin`). This can exceed the available file descriptors:
+   * - LevelDB 1.20 memory-maps the first thousand files, and closes their descriptors.
+   * - Further files keep a descriptor each, until they use a fifth of the process's limit.
+   * - The remaining files get a temporary descriptor for each read.
    */
   readonly maxOpenFiles?: number;
 }
@@ -58,8 +59,9 @@ export interface LevelStoreOptions extends IteratorEvents {
 type LevelSnapshotHandle = ReturnType<LevelDatabase["snapshot"]>;
 
 /**
- * Without `maxOpenFiles`, the indexes of open SST files may take this multiple of `memtableBytes`, which is smaller on nodes
- * with little memory. The default of 16 MiB gives 96 MiB, enough for 3 GB on disk.
+ * Determines the default of `maxOpenFiles`: the indexes of open SST files may take this many times `memtableBytes`.
+ * So nodes with little memory, which have smaller memtables, keep fewer files open.
+ * A memtable of 16 MiB allows 96 MiB of indexes, which is enough for 3 GB on disk.
  */
 const INDEX_BUFFERS = 6;
 /** How much an iterator reads at a time on the library's thread. The library's default of 16 KiB holds only four pages. */
@@ -86,10 +88,12 @@ const MAX_SPARE_BATCHES = 2;
 const MAX_SPARE_BYTES = 8 * 1024 * 1024;
 
 /**
- * Keeps the library from counting an iterator as a user of its snapshot, so that the snapshot can be closed at once.
- * An iterator needs the snapshot only at its creation, because it then holds the SST files of that moment.
- * Open snapshots trigger a bug in LevelDB 1.20. It keeps several versions of a key, and may split an SST file between them.
- * It may then move the newer version to a deeper level, so that reads find the older version.
+ * Disables the library's reference counting on a snapshot, so that the snapshot can be closed while its iterators stay open.
+ * That is safe, because an iterator holds on to its SST files by itself once it is created.
+ *
+ * Snapshots must be closed at once to avoid a bug in LevelDB 1.20. While a snapshot is open, a compaction keeps several versions
+ * of a key, and may put them into different SST files. If the newer version's file later moves to a deeper level, reads return
+ * the older version.
  */
 const UNCOUNTED: PropertyDescriptorMap = { ref: { value() {} }, unref: { value() {} } };
 
@@ -164,7 +168,7 @@ export class LevelStore implements DiskStore {
   #db: LevelDatabase | undefined;
   /** The info log of the open database. */
   #infoLog: InfoLog | undefined;
-  /** The spare batches of the open database. */
+  /** Cleared native batches that `newBatch` can reuse. They are dropped when the database closes. */
   #spareBatches: NativeBatch[] = [];
   /** The StoreFull error with which every write fails until the database is reopened. */
   #refusal: OperatingError | undefined;
@@ -284,7 +288,8 @@ export class LevelStore implements DiskStore {
     const entries: StoreEntry[] = [];
     try {
       for (let sizeBytes = 0; sizeBytes < read.maxBytes; ) {
-        // The iterator's byte limit ignores keys, so count the bytes here. A byte limit of 1 returns one library slice at a time.
+        // `read.maxBytes` includes keys, but the byte limit of `next` counts only values. So this loop counts the bytes itself.
+        // Passing a byte limit of 1 makes `next` return as soon as the library has delivered any value.
         const slice = await iterator.next(read.limit, 1);
         if (slice.length === 0) break;
         for (const entry of slice) {
@@ -296,8 +301,8 @@ export class LevelStore implements DiskStore {
       await iterator.close();
     }
     const slice = sliceOf(entries, read);
-    // A read that stops at its byte limit does not report a damaged block that LevelDB skipped.
-    // So repeat it with a count limit, which does.
+    // If the read stopped at its byte limit, LevelDB may have skipped a damaged block without an error.
+    // Read the same entries again with a limit on their count, because reaching that limit does surface the error.
     if (!slice.isEnd && entries.length < read.limit)
       await this.#readRange({ ...read, limit: slice.count, maxBytes: Number.POSITIVE_INFINITY });
     return slice;

@@ -9,7 +9,10 @@ const PART_BYTES = 256 * 1024;
 
 export class TableCheck {
   readonly #location: string;
-  /** The SST files as listed at the pass's first step. With a fresh list, the pass might never catch up with newly written files. */
+  /**
+   * The SST files to check, listed once when the check begins.
+   * If each step listed them again, new files could keep the check from ever finishing.
+   */
   #tables: readonly LevelTable[] | undefined;
 
   constructor(location: string) {

@@ -1,9 +1,9 @@
 /**
- * Maps the byte ranges of a long record that equal ranges of its stored body.
- * While these ranges cover nearly the whole record, a flush stores only the remaining bytes, in the head.
- * The cache stores each map as bytes after its record, and decodes it into a shared object.
+ * A BodyMap lists the byte ranges of a long record that are unchanged since its body was stored.
+ * As long as these ranges cover nearly the whole record, a flush keeps the stored body, and writes the changed bytes to the head.
+ * The cache keeps each map in encoded form after its record, and decodes it into a shared BodyMap object when needed.
  *
- * Invariant: within the record, the ranges ascend and do not overlap. Their sources lie within the body.
+ * Invariant: the ranges are sorted by their offset in the record, and do not overlap there. Each range's source lies in the body.
  */
 
 /** The longest record that can have a map, because its offsets have 16 bits. No command makes a record longer than about 16 KiB. */
@@ -45,7 +45,7 @@ export class BodyMap {
     this.count = 0;
   }
 
-  /** Maps a record that equals its body. */
+  /** Resets the map to one range that covers everything, for a record that is identical to its stored body. */
   setWhole(bodyBytes: number): void {
     this.clear(bodyBytes);
     this.add(0, 0, bodyBytes);
@@ -59,7 +59,10 @@ export class BodyMap {
     this.lengths[this.count++] = length;
   }
 
-  /** Maps a new record to the body, given its map to the old record (`edit`) and the old record's map to the body (`before`). */
+  /**
+   * Sets this map to the ranges of a rewritten record that still equal the stored body. It chains two maps:
+   * `edit` leads from the new record to the old record, and `before` leads from the old record to the body.
+   */
   compose(edit: BodyMap, before: BodyMap): void {
     this.clear(before.bodyBytes);
     this.editCount = before.editCount + 1;

@@ -1,11 +1,13 @@
 /**
- * A long record is stored under two keys (docs/formats/keys.md, "Long records"). The body is the whole record as it once was.
- * The head has the record's own key, and holds the changes since then. So a walk over the records reads no long value, and a small
- * write stores none.
+ * Encodes and decodes the heads of long records (docs/formats/keys.md, "Long records").
+ * A long record is stored as two database entries. The body is a full copy of the record at some earlier time.
+ * The head is stored under the record's normal key, and holds the changes since that time.
+ * So a scan reads only the short heads, and a small change rewrites only the head.
  *
- *   head      the record's header, or its first 9 bytes if those are more, with the flag 0x80; the record's length u32; [changes]
- *   changes   the body's length u16; range count u8; (offset in the record, offset in the body, length: u16 each) for each range
- *             that is copied from the body; all other bytes of the record, in their order
+ *   head      = prefix, the record's length u32, [changes]
+ *   prefix    = the start of the record, with the flag 0x80 set: its whole header, and at least 9 bytes
+ *   changes   = the body's length u16, range count u8, the ranges, and then all bytes of the record that no range covers
+ *   range     = offset in the record u16, offset in the body u16, length u16. These bytes are copied from the body
  *
  * Example: a string of 8,000 times `x` without an expiry has the head 81 78 78 78 78 78 78 78 78 00 00 1f 41.
  * After APPEND of `y`, the head ends with 00 00 1f 42  1f 41 01  00 03 00 03 1f 3e  01 78 78 79.
@@ -32,7 +34,7 @@ const RANGE_BYTES = 6;
 
 const joined = new BodyMap();
 
-/** Whether the stored value of a record's key, at `buf[start]`, is a head. */
+/** Whether the stored value at `buf[start]` is the head of a long record, rather than a whole record. */
 export function isHead(buf: Uint8Array, start: number): boolean {
   return ((buf[start] as number) & IS_HEAD) !== 0;
 }
@@ -65,7 +67,10 @@ export function wholeRecordBytes(buf: Buffer, start: number, end: number): numbe
   return isHead(buf, start) ? readU32(buf, start + scannedBytes(buf, start)) : end - start;
 }
 
-/** Fills `map` from a head. False if the head is malformed, or its record is too long for a map. */
+/**
+ * Reads from a long record's head which byte ranges come from its body, and stores them in `map`.
+ * Returns false if the head is malformed, or if the record is longer than MAX_MAPPED_BYTES.
+ */
 export function decodeBodyMap(head: Buffer, map: BodyMap): boolean {
   const recordBytes = wholeRecordBytes(head, 0, head.length);
   let at = changesStart(head);

@@ -7,16 +7,19 @@ import { isHead, joinRecord } from "./head.ts";
 export interface StoredValue {
   /** A page or a whole record. Undefined if there is none. */
   readonly value: Buffer | undefined;
-  /** Set if the record is stored as a head and a body. */
+  /** The stored head of a long record. Undefined for other records and for pages. */
   readonly head?: Buffer | undefined;
 }
 
-/** The result for a head that was found without a matching body. The caller decides whether a concurrent change can explain that. */
+/**
+ * The result of a read that found a long record's head, but no matching body.
+ * The caller decides whether a concurrent write has caused this, or the database is damaged.
+ */
 export const TORN: StoredValue = { value: undefined, head: undefined };
 
 /**
- * From this share of long records on, a body is looked up together with every record.
- * The wasted lookups then cost less than a second thread-pool job.
+ * If at least this share of a slot's recent reads found long records, every record read also looks up the record's body.
+ * Most of those lookups may find nothing, but they cost less than fetching the bodies in a second thread-pool job.
  */
 const TOGETHER_FROM_SHARE = 1 / 4;
 /** The weight of one read in `longReadShare`, a moving average of about 16 reads. */
@@ -24,7 +27,7 @@ const WEIGHT = 1 / 16;
 
 export interface PointRead {
   readonly databaseKey: Buffer;
-  /** The reads of one slot share this object. */
+  /** The key's slot. `readWhole` updates its `longReadShare`, the share of recent reads that found a long record. */
   readonly space: { longReadShare: number };
 }
 

@@ -1,6 +1,7 @@
 /**
- * Finds the ranges that a write has left unchanged in a long record. It knows no data type, and is quick rather than thorough:
- * it takes the common start and end of the payloads, and searches the rest a bounded number of times.
+ * Compares the old and the new value of a long record, to find the byte ranges that a write has left unchanged.
+ * It works on raw bytes, for any data type. It takes the common prefix and suffix of the two payloads, and then makes at most
+ * MAX_SEARCHES searches in between. So it is fast, but may miss unchanged ranges.
  * Invariant: every range that it reports has been compared byte for byte.
  */
 
@@ -33,8 +34,8 @@ export function diffRecords(before: Payload, after: Payload, edit: BodyMap): voi
   const suffixBytes = commonSuffix(old, next, Math.min(old.length, next.length) - at);
   const end = next.length - suffixBytes;
   add(0, 0, at);
-  // Search the old record for short samples (needles) of the new record.
-  // A needle without a match lies in new bytes, so the next needle is taken twice as far from the last match.
+  // Find unchanged ranges between the prefix and the suffix: take a short sample (a needle) of the new record, and search for it
+  // in the old record. If it is not found, the sample was new data, so double `skip` to get past that data.
   for (let skip = 0, left = MAX_SEARCHES; left > 0 && end - at > SEARCHED_GAP_BYTES; left--) {
     const needle = at + skip;
     if (needle + NEEDLE_BYTES > end || skip > 2 * changedBytesLimit(next.length)) break;
@@ -43,7 +44,7 @@ export function diffRecords(before: Payload, after: Payload, edit: BodyMap): voi
     if (found < 0) continue;
     const ahead = commonPrefix(old.subarray(found), next.subarray(needle), Math.min(old.length - found, end - needle));
     const behind = commonSuffix(old.subarray(0, found), next.subarray(0, needle), Math.min(found, needle - at));
-    // Ignore a short match. It is more likely a similar element than the continuation of the old record.
+    // Ignore a short match. It probably comes from a different element with similar bytes, and not from an unchanged range.
     if (behind + ahead < SEARCHED_GAP_BYTES) continue;
     add(needle - behind, found - behind, behind + ahead);
     [at, source, skip] = [needle + ahead, found + ahead, 0];

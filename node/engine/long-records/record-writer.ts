@@ -1,9 +1,9 @@
 /**
- * Adds records to batches. From feature level 6 on, it stores each long record as a head and a body.
+ * Adds records to database batches. From feature level 6 on, it stores each long record as a head and a body.
  *
  * Invariants
- * 1. The data directory's format version is raised durably before a head or a long inline collection is written.
- *    Release 0.5.0 would misread both, and refuses the raised version.
+ * 1. Release 0.5.0 would misread heads and long inline collections. So before the first of them is written, the data directory's
+ *    format version is durably raised to a version that 0.5.0 refuses.
  * 2. A body precedes its head in a batch. So a partly written batch can leave a body without its head, but never the reverse.
  */
 
@@ -18,7 +18,10 @@ export type BatchOutput = Pick<StoreBatch, "put" | "delete">;
 export interface RecordWriterDeps {
   /** The cluster's feature level, as far as this node knows it. */
   readonly level: () => number;
-  /** Raises the version of the data directory durably. @throws OperatingError as a write of the store does. */
+  /**
+   * Durably raises the data directory's format version, so that releases without long records refuse the directory.
+   * @throws OperatingError with the same codes as `Store.write`.
+   */
   readonly raiseVersion?: (() => void) | undefined;
 }
 
@@ -45,7 +48,10 @@ export class RecordWriter {
     return true;
   }
 
-  /** Must be called before each write of a batch that may hold records. */
+  /**
+   * Raises the data directory's format version once `put` has encoded the first long record.
+   * Call it before writing any batch that may hold records.
+   */
   beforeWrite(): void {
     if (this.#version !== "needed") return;
     this.#deps.raiseVersion?.();
@@ -53,8 +59,9 @@ export class RecordWriter {
   }
 
   /**
-   * Whether the feature level allows a head and a body. A long collection proves level 6 by itself, because a follower can
-   * receive such data before the topology with that level.
+   * Whether the record may be stored as a head and a body, which needs feature level 6.
+   * A follower may receive data of level 6 before it learns of that level from the topology.
+   * So a long inline collection is always allowed, because only level 6 creates such a collection.
    */
   #maySplit(record: Buffer): boolean {
     return this.#deps.level() >= LONG_RECORDS_LEVEL || isLongCollection(record, 0, record.length);

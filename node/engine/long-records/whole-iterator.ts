@@ -11,14 +11,14 @@ import { isHead, joinRecord, lostBody } from "./head.ts";
 const READ_BODIES = 256;
 const READ_BODY_BYTES = 256 * 1024;
 
-/** How a range is read. */
+/** The two modes of a WholeIterator. They differ in how they treat a long record that lacks its head or its body. */
 export type WholeRead =
   /** Reads a snapshot of a live generation. A head without its body counts as damage. */
   | { readonly snapshot: StoreSnapshot; readonly onDamage: (error: unknown) => void }
   /**
-   * Reads a range in which heads or bodies may be missing, as after an interrupted snapshot transfer.
-   * A head without a body is returned as it is.
-   * A body without a head is reported to `onLoneBody`, before any entry at or after its record's key is returned.
+   * Tolerates long records that lack their head or body, as after an interrupted snapshot transfer.
+   * A head without a body is returned unchanged. For a body without a head, `onLoneBody` is called.
+   * That call happens before the iterator returns any entry at or after the key of the missing head.
    */
   | { readonly snapshot?: undefined; readonly onLoneBody: (key: Buffer) => void };
 
@@ -26,7 +26,7 @@ export class WholeIterator implements StoreIterator {
   readonly #how: WholeRead;
   readonly #entries: StoreIterator;
   readonly #bodies: StoreIterator;
-  /** Entries and bodies that were read and not used yet, the highest key first. */
+  /** The read-ahead buffers of the two iterators. They are in reverse key order, so that `pop` returns the next entry. */
   #entriesAhead: StoreEntry[] = [];
   #bodiesAhead: StoreEntry[] = [];
   #hasMoreBodies = true;

@@ -30,8 +30,8 @@ export function positionOf(key: Buffer): Buffer {
 }
 
 /**
- * Returns the contiguous range of records that starts at `position`: the rest of key space 0, or the rest of the other key
- * spaces.
+ * Returns the range of database keys that an index build reads next, starting at `position`.
+ * Records are stored in two separate ranges: key space 0, and all other key spaces. The result ends with the range of `position`.
  */
 export function buildRange(generation: Generation, position: Buffer): StoreRange {
   const { lt } = isInFirstKeyspace(position)
@@ -41,8 +41,9 @@ export function buildRange(generation: Generation, position: Buffer): StoreRange
 }
 
 /**
- * Returns the position at which the build continues after the `buildRange` of `position`, or undefined if the build is then
- * complete.
+ * Called when an index build has reached the end of its `buildRange`.
+ * After key space 0, returns the start of the other key spaces if the slot has any.
+ * Otherwise returns undefined: the build is done.
  */
 export function afterRange(position: Buffer, hasDatabases: boolean): Buffer | undefined {
   return hasDatabases && isInFirstKeyspace(position) ? OTHER_KEYSPACES : undefined;

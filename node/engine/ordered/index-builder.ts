@@ -2,11 +2,11 @@
  * Builds and removes ordered indexes in the background.
  *
  * Invariants
- * 1. A build or removal begins only after a flush has stored the index's new state.
- *    Every later flush updates an index that is being built, and adds nothing to an index that is being removed.
- * 2. A `turn` reads and writes while no flush is running. So each index entry matches the stored record.
- * 3. New entries and the build's position are written in one synced batch.
- *    So a build resumes after a crash, or on a snapshot's receiver.
+ * 1. The work begins only after a flush has stored the index's phase, `building` or `removing`.
+ *    From then on, flushes add their changed keys to an index that is being built, but not to an index that is being removed.
+ * 2. No flush runs during a call of `turn`. So a stored record cannot change between being read and being indexed.
+ * 3. New index entries and the build's progress are written in one synced batch.
+ *    So the build can resume after a crash, or on a node that receives the slot's snapshot.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -30,17 +30,17 @@ const POLL_MS = 250;
 /** The limits on what one `turn` reads. Several small slots are handled together, so that they share one sync. */
 export const TURN = { entryCount: 4096, sizeBytes: 4 * 1024 * 1024, slotCount: 64 };
 
-/** While `isDiskLow` returns true, index builds pause and removals continue. */
+/** The dependencies of IndexBuilder. While the inherited `isDiskLow` returns true, builds pause, but removals continue. */
 export interface IndexBuilderDeps extends IndexWorkDeps {
   readonly pieces: PieceLoader;
 }
 
-/** One slot's part of a turn. */
+/** The work that one call of `IndexBuilder.turn` does for one slot. */
 interface Step {
   readonly space: SlotSpace;
   readonly index: SlotIndex;
   readonly read: RangeRead;
-  /** The slot's `settleCount` when the turn began. */
+  /** The slot's flush counter when the step was planned. It is used to assert that no flush ran during the step. */
   readonly settleCount: number;
 }
 
@@ -87,7 +87,10 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
     return spaces;
   }
 
-  /** Performs the steps in one batch. Adds the deleted key ranges that are worth compacting to `emptied`. */
+  /**
+   * Advances the index build or removal of each slot in `steps`, and writes all results in one batch.
+   * If a removal has deleted enough data, its key range is added to `emptied`, for the caller to compact.
+   */
   async #work(steps: readonly Step[], emptied: StoreRange[]): Promise<void> {
     const { store, write } = this.deps;
     const slices = await this.#turns.readTogether(steps.map(({ space, read }) => ({ space, reads: [read] })));
@@ -123,7 +126,10 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
     }
   }
 
-  /** Returns the range to compact, if there is one. */
+  /**
+   * Records the progress of an index's removal, and ends the removal if `next` is undefined.
+   * Returns the deleted key range if it is large enough to compact, and otherwise an empty array.
+   */
   #noteRemoved({ space, index }: Step, slice: RangeSlice, next: Buffer | undefined): StoreRange[] {
     index.removeFrom = next;
     index.removedBytes += sliceBytes(slice);

@@ -44,7 +44,8 @@ export async function writeRun({ index, blocks }: NewRun, batch: StoreBatch, pac
 /** Adds the index's state to the batch. `record` is the slot record in the same batch. */
 export function putIndexState({ index, runs }: FrozenIndex, batch: StoreBatch, record: SlotRecord): void {
   const { generation, isMaintained, buildFrom } = index;
-  // Do not store a removal's state twice. Since the freeze, the removal may have finished and deleted that state.
+  // Write the phase `removing` only once. The removal deletes the state key when it finishes, which may have happened since this
+  // flush began. A second write would bring that key back.
   if (!isMaintained && index.isStored) return;
   index.mayBeStored = true;
   batch.put(

@@ -1,8 +1,9 @@
 /**
- * The stored state of an ordered index. Source: docs/formats/keys.md, "Ordered index".
+ * Encodes and decodes the stored state of an ordered index (docs/formats/keys.md, "Ordered index"). It depends on the phase:
  *
- *   phase u8; unless it is `removing`: applied index u64, key count u64, next run id u64, run count u32, then id u64 and
- *   entry count u64 of each run; if it is `building`: where the build goes on
+ *   removing  phase u8
+ *   complete  phase u8, applied index u64, key count u64, next run id u64, run count u32, (id u64, entry count u64) per run
+ *   building  the same fields as for `complete`, and then the position at which the build continues
  */
 
 import { assert } from "../../base/assert.ts";

@@ -19,7 +19,10 @@ import { BLOCK } from "./run-format.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
 const POLL_MS = 250;
-/** The limits on what one `turn` reads. While the flusher is busy, the merger gets only a few such steps a second. */
+/**
+ * The most data that one call of `turn` reads.
+ * Merge steps run only between flushes, so the merger gets just a few steps a second while the flusher is busy.
+ */
 export const MERGE_TURN = { blockCount: 1024, sizeBytes: 2 * 1024 * 1024, slotCount: 128 };
 /** While disk space is low, a slot's runs are merged only if there are more than this many. */
 const LOW_DISK_RUNS = 32;
@@ -130,8 +133,9 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
 }
 
 /**
- * Returns the merge to work on, if any. It prefers a new merge of the runs that are newer than all running merges.
- * Otherwise it returns the latest running merge.
+ * Returns the merge to work on next, or undefined if there is none.
+ * If the runs that were added after the latest unfinished merge need merging, it returns a new merge of those runs.
+ * Otherwise it returns that unfinished merge.
  */
 function nextMerge({ runs, merges, waste }: SlotIndex, space: SlotSpace): RunMerge | undefined {
   const last = merges.at(-1);

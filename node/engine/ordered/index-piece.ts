@@ -1,7 +1,8 @@
 /**
- * A piece of a slot's ordered index, as it was read from the database.
- * Invariant: between `gte` and `lt`, the current index equals `slice`, overridden first by `flushedSince` and then by the slot's
- * unflushed keys. So a flush during or soon after the read does not force a scan to read again.
+ * A key range of a slot's ordered index, read from the database and cached for scans.
+ *
+ * Invariant: the current keys between `gte` and `lt` result from three layers, of which a later layer wins:
+ * `slice`, then `flushedSince`, then the slot's unflushed keys. So the piece stays usable after a flush, without another read.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -28,7 +29,7 @@ export class IndexPiece {
   readonly flushedSince: KeyBlock[] = [];
   /** The number of flushes since the piece was read. */
   flushCount = 0;
-  /** The flusher's tick at which the piece was read. */
+  /** When the piece was read, in ticks of the flusher's timer. PieceLoader uses it to evict old pieces. */
   tick = 0;
   /** Whether a scan has used the piece yet. */
   isUsed = false;
@@ -63,7 +64,7 @@ export class IndexPiece {
     return this.gte.equals(gte) && compareBounds(this.lt, lt) === 0;
   }
 
-  /** Whether the span begins where the piece ends. */
+  /** Whether `span` starts exactly where this piece ends, as it does when a scan has used up the piece. */
   precedes(keyspace: Keyspace, span: KeySpan): boolean {
     if (!this.#isAlike(keyspace, span)) return false;
     return (span.isReverse ? compareBounds(this.gte, span.lt) : compareBounds(this.lt, span.gte)) === 0;

@@ -1,11 +1,11 @@
 /**
- * Switches a slot's ordered index between these states, based on the stored state and the table's setting:
+ * Turns a slot's ordered index on and off, following the table's setting. The index goes through these states:
  *
  *   none ─► building ─► complete ─► removing ─► none        an empty slot goes from none to complete
  *
  * Invariants
  * 1. Until a slot learns its table's setting, the stored state applies. So a replay at startup keeps the index up to date.
- * 2. A build begins only after all old entries are removed. So an index that was switched off is never trusted again.
+ * 2. A build begins only after all old entries are removed. So turning the index off and on never reuses outdated entries.
  * 3. A new state takes effect in memory at once, and reaches the database with the slot's next flush.
  */
 
@@ -41,14 +41,14 @@ export class IndexSwitch {
     this.#follow(space);
   }
 
-  /** Removes the slot's index, and then builds it again if it is wanted. */
+  /** Starts removing the slot's ordered index. If the table has ordered keys, the index is rebuilt afterwards. */
   discard(space: SlotSpace): void {
     if (space.index?.isMaintained) this.#change(space, REMOVING);
   }
 
   /**
-   * Discards the index after a batch with its runs has failed. The batch may still appear when the database is reopened, so the
-   * stored runs are unknown.
+   * Discards the slot's ordered index after a batch that changed the index has failed.
+   * Such a batch may still appear when the database is reopened, so it is unknown which runs are stored.
    */
   distrust(space: SlotSpace): void {
     space.isIndexInDoubt = true;
@@ -87,7 +87,8 @@ export class IndexSwitch {
       const value = this.#deps.store.getSync(indexStateKey(generation));
       return value && decodeIndexState(value, flushed);
     } catch (error) {
-      // The database is damaged, or closed after a full disk. The slot can do without its index.
+      // The state is unreadable, because the database is damaged or was closed after a full disk.
+      // Discard the index instead of failing, because the slot works without it.
       if (error instanceof OperatingError) return REMOVING;
       throw error;
     }

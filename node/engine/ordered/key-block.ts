@@ -1,8 +1,9 @@
 /**
- * A set of keys in one buffer, each with a type and a number. Keys can be looked up by hash, and are also kept in a few sorted
- * runs.
- * An incremental merge sort runs as keys arrive. The run lengths follow the binary digits of the key count.
- * So a key takes part in at most 14 merges, and no merge takes long.
+ * A set of keys, packed into one buffer. Keys can be looked up by hash, or read in order.
+ * Each key has a type and a number. The number is the key's expiry, or its position in an overlay (overlay-keys.ts).
+ *
+ * Keys are merge-sorted as they arrive, into runs whose lengths are powers of two. For example, 13 keys form runs of 8, 4 and 1.
+ * A run has at most 2^14 keys. So a key takes part in at most 14 merges, and no merge takes long.
  *
  *   entry   key length u16, type u8, 1 byte unused, number f64, hash u32, key space u32, key, zeros up to a multiple of 4 bytes
  *
@@ -18,14 +19,14 @@ const NUMBER_AT = 4;
 const HASH_AT = 12;
 const KEYSPACE_AT = 16;
 const KEY_AT = 20;
-/** A full block takes no more keys, so that growing never copies much. */
+/** At either of these limits, a block is full, and callers start a new block. This bounds the copying when a block's buffer grows. */
 const FULL = { count: 64 * 1024, sizeBytes: 2 * 1024 * 1024 };
 const FIRST = { count: 8, sizeBytes: 256 };
 /** The most keys in a sorted run. The merge that produces such a run takes a quarter of a millisecond. */
 const MAX_RUN = 16 * 1024;
-/** Keys are sorted in groups, while their part of the block is in the CPU's cache. */
+/** New keys are sorted as soon as this many have been added, because they are then still in the CPU cache. */
 const SORTED_TOGETHER = 128;
-/** Longer keys are compared natively. */
+/** A JavaScript loop compares the first this many bytes of two keys. `Buffer.compare` compares the rest. */
 const LOOP_COMPARE_BYTES = 128;
 /** The memory that each entry takes in `#table` and `#order`. */
 const LOOKUP_BYTES = 20;
@@ -33,7 +34,7 @@ const LOOKUP_BYTES = 20;
 const NO_TABLE = new Int32Array(2);
 const leftHalf = new Int32Array(MAX_RUN / 2);
 
-/** A record's key, as an overlay entry has it. */
+/** A record's key with its hash and key space. The fields match OverlayEntry, so that such an entry can be passed directly. */
 export interface HashedKey {
   readonly hash: number;
   readonly keyspace: Keyspace;
@@ -57,7 +58,7 @@ export class KeyBlock {
    * `find` fills it lazily, because adding a new key needs no lookup.
    */
   #table = NO_TABLE;
-  /** The entries before this offset are in the table. */
+  /** The entries before this offset in `buf` have been added to `#table`. The next `find` adds the others. */
   #enteredLength = 0;
 
   get isFull(): boolean {

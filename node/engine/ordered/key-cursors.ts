@@ -133,11 +133,17 @@ export function sliceCursor(slice: RangeSlice, { gte, lt, isReverse }: KeySpan):
 export interface RunQuery {
   readonly keyspace: Keyspace;
   readonly span: KeySpan;
-  /** Set if the block belongs to a transaction. The number in each of its entries is then a position in this overlay. */
+  /**
+   * Set if the KeyBlock lists the keys of a transaction's overlay.
+   * `KeyBlock.numberOf` then returns a key's position in this overlay, instead of its expiry.
+   */
   readonly overlay?: Overlay | undefined;
 }
 
-/** Adds a cursor for each run of the block that has keys in the span. */
+/**
+ * Appends cursors for the block's keys within `span` to `cursors`.
+ * A block consists of several sorted runs, and each run with matching keys gets its own cursor.
+ */
 export function addRunCursors(cursors: KeyCursor[], block: KeyBlock, { keyspace, span, overlay }: RunQuery): void {
   const order = block.sorted();
   const reaches = (bound: Buffer | undefined) => (position: number) => {

@@ -10,7 +10,7 @@ export interface KeySource {
   readonly endMs: number;
   /** Set by the merge. If two sources have the same key, the source with the higher rank is newer. */
   rank: number;
-  /** Moves to the first entry, or to the next. False at the end. */
+  /** Moves to the next entry, or to the first entry on the first call. Returns false if there is none. */
   advance(): boolean;
 }
 
@@ -28,7 +28,10 @@ export class SourceMerge<Source extends KeySource = KeySource> {
     }
   }
 
-  /** The newest source that has the next key, or undefined if all sources are exhausted. */
+  /**
+   * The source whose current key comes next in the merged order. If several sources have that key, it is the newest source.
+   * Undefined once all sources are exhausted.
+   */
   get first(): Source | undefined {
     return this.sources[this.sources.length - 1];
   }
@@ -65,7 +68,7 @@ export function compareKeys(one: View, other: View): number {
   return compareRanges(one.buf, one.start, one.end, other.buf, other.start, other.end);
 }
 
-/** Compares two keys from their last byte, because adjacent keys usually differ near the end. */
+/** Whether two sources are at the same key. It compares backwards, because adjacent keys usually differ near their end. */
 function haveSameKey({ key: one }: KeySource, { key: other }: KeySource): boolean {
   const length = one.end - one.start;
   if (length !== other.end - other.start) return false;

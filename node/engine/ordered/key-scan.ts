@@ -20,17 +20,18 @@ import type { OverlayKeys } from "./overlay-keys.ts";
 import type { SlotIndex } from "./slot-index.ts";
 
 /**
- * Limits the deleted keys that one call skips before it returns. The limit scales with `expectedCount`, because one step of a
- * scan may seek in many slots.
+ * One call of `scanOrdered` skips at most `perExpected` deleted keys for each key that the caller expects, and then returns.
+ * That limit is clamped to `leastCount` and `mostCount`. It is low for small requests, because a scan may make such a request in
+ * many slots at once.
  */
 const SKIPPED = { leastCount: 128, mostCount: 2048, perExpected: 8 };
-/** A skipped key counts as one more key for each SKIPPED_KEY_BYTES of its length. */
+/** Long deleted keys count more towards the SKIPPED limit: one extra key for every this many bytes. */
 const SKIPPED_KEY_BYTES = 128;
 
 export interface KeyScanTarget {
   readonly space: SlotSpace;
   readonly keyspace: Keyspace;
-  /** The slot's ordered index. Undefined if the key space has records only in the overlay. */
+  /** The slot's ordered index. Undefined if the selected database is empty, apart from the transaction's own writes. */
   readonly index: SlotIndex | undefined;
   readonly changed: OverlayKeys | undefined;
   readonly misses: Misses;
@@ -73,7 +74,10 @@ function cutAtPieceEnd(span: KeySpan, piece: IndexPiece | undefined): { covered:
   return { covered: span };
 }
 
-/** Returns the key after which it stopped, or undefined if all cursors have ended. */
+/**
+ * Calls `visit` for each existing key, until `visit` returns false or `skipCount` deleted keys were skipped.
+ * Returns the last key that was handled, or undefined if the merge ran out of keys.
+ */
 function visitMerged(merge: SourceMerge, visit: KeyVisitor, skipCount: number): Buffer | undefined {
   let skippedCount = 0;
   for (let first = merge.first; first !== undefined; first = merge.first) {

@@ -7,16 +7,16 @@
 import type { Run } from "./index-format.ts";
 
 /**
- * A merge needs at least `runCount` runs. Its newer runs must together have at least `newerShare` times as many entries as its
- * oldest run.
+ * Two policies for when a slot's newest runs are merged. There must be at least `runCount` runs to merge.
+ * Also, the oldest of them must not be too large: the others together need at least `newerShare` times its entries.
  */
 const POLICIES = { fewRewrites: { runCount: 4, newerShare: 2 }, fewRuns: { runCount: 2, newerShare: 1 / 8 } };
 
 /** The work that scans have wasted because runs were not merged. The unit is the cost of merging one entry. */
 export interface ScanWaste {
   /**
-   * The cost of seeks in additional runs since the last merge. Once it equals the cost of merging the newest runs, they are
-   * merged, however few they are.
+   * The extra cost that scans have paid since the last merge, by seeking in several runs instead of one.
+   * Once it reaches the cost of merging the newest runs, those runs are merged regardless of POLICIES.
    */
   seekCount: number;
   /**
@@ -28,7 +28,7 @@ export interface ScanWaste {
 
 export interface MergeNeed {
   readonly runs: readonly Run[];
-  /** The runs before this position are being merged already. */
+  /** The index in `runs` of the first run that may be chosen. It follows the last run that is already being merged. */
   readonly from: number;
   /** The number of keys in the slot. */
   readonly keyCount: number;
@@ -37,7 +37,10 @@ export interface MergeNeed {
   readonly isResting: boolean;
 }
 
-/** Returns the position from which all runs should be merged, or undefined if no merge is due. */
+/**
+ * Returns the index in `runs` of the oldest run to merge. The merge includes all newer runs.
+ * Returns undefined if no merge is due.
+ */
 export function chooseMerge({ runs, from, keyCount, waste, isResting }: MergeNeed): number | undefined {
   if (runs.length - from < 2) return undefined;
   const allCount = runs.reduce((sum, { entryCount }) => sum + entryCount, 0);

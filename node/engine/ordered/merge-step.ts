@@ -94,7 +94,10 @@ function areNeighbours(list: readonly Run[], { output, inputs }: RunMerge): bool
   return ids.every((id, i) => list[first + i]?.id === id);
 }
 
-/** Returns the index key up to which every slice is complete, or undefined if all slices reach the end of their runs. */
+/**
+ * Returns the highest index key up to which all runs have been read. Each slice holds the blocks that were read from one run.
+ * Returns undefined if every run was read to its end.
+ */
 export function findLastCommonKey(slices: readonly RangeSlice[]): Buffer | undefined {
   let lowest: Buffer | undefined;
   for (const slice of slices) {
@@ -105,8 +108,8 @@ export function findLastCommonKey(slices: readonly RangeSlice[]): Buffer | undef
 }
 
 /**
- * Deletes the blocks that the cursor has entered. If the cursor stopped inside a block, `rest` is given and rewrites that block's
- * remaining entries.
+ * Removes the merged entries from an input run, by deleting every block that `cursor` has started to read.
+ * If the last of those blocks still has unmerged entries, the caller passes the writer `rest`, which stores them again.
  */
 function dropMoved(
   cursor: RunCursor,

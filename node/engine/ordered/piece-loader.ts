@@ -21,17 +21,23 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 const PIECE = { leastCount: 16, mostCount: 4096, mostBytes: 256 * KIB };
 /**
- * When a scan exhausts a piece, its next piece is this many times longer.
- * Such a scan is skipping deleted keys, or its filter matches few keys.
+ * When a scan uses up a piece, the next piece that is read for it has this many times as many entries.
+ * Such a scan needs more entries than expected, because it skips deleted keys or its filter matches few keys.
  */
 const GROWTH = 4;
-/** The limits of one read request to the store, which writes no batch while it serves the request. */
+/** The most that one read request to the store may cover. A request must be short, because it delays the store's writes. */
 const TRIP = { pieceCount: 256, entryCount: 32 * 1024, sizeBytes: 4 * MIB };
-/** Above `used` bytes, pieces that a scan has used are evicted. Above `all` bytes, unused pieces are evicted too. */
+/**
+ * Two limits on the total size of the cached pieces. Above `used`, the pieces that a scan has already read are evicted.
+ * Above `all`, even the pieces that are still waiting for their scan are evicted.
+ */
 const KEPT_BYTES = { used: 4 * MIB, all: 32 * MIB };
-/** Limits the used pieces that a slot keeps, because each seek checks all pieces of its slot. */
+/**
+ * Once a slot has this many cached pieces, loading another evicts the oldest piece that a scan has already read.
+ * The number is small because `find` searches a slot's pieces linearly.
+ */
 const KEPT_USED_PER_SLOT = 4;
-/** Ticks of the flusher after which a piece is dropped. */
+/** How long a piece stays cached, in ticks of the flusher's timer. */
 const KEPT_TICKS = 12;
 /** A piece's memory overhead in addition to its entries. */
 const PIECE_BYTES = 512;
@@ -57,10 +63,10 @@ interface Trip {
 export class PieceLoader {
   /** Pieces that were read since the start. */
   readCount = 0;
-  /** The size of the kept pieces. */
+  /** The total memory of the cached pieces. */
   sizeBytes = 0;
   readonly #deps: PieceLoaderDeps;
-  /** All pieces that are kept or being read, the oldest first. */
+  /** Maps each piece that is cached or being read to the slot index that it belongs to. The oldest piece is first. */
   readonly #owners = new Map<IndexPiece, SlotIndex>();
   readonly #used = new Set<IndexPiece>();
   #nextTrip: Trip | undefined;
@@ -92,7 +98,7 @@ export class PieceLoader {
     }
   }
 
-  /** Makes the piece that `load` will read. It copies the bounds. */
+  /** Creates an empty piece for the request, and chooses how many entries `load` will read into it. The span's bounds are copied. */
   prepare({ index, keyspace, span }: PieceRequest): IndexPiece {
     // Read one entry more than expected, to learn whether the span has further keys.
     let limit = Math.max(PIECE.leastCount, Math.ceil(span.expectedCount) + 1);
@@ -148,7 +154,10 @@ export class PieceLoader {
     assert(this.sizeBytes <= KEPT_BYTES.all, "the kept pieces stay within their limit");
   }
 
-  /** Returns the pieces that must be read again, because a merge has moved entries between their runs meanwhile. */
+  /**
+   * Reads the pieces from the store and caches them. A read is invalid if a merge step of the same index is written meanwhile.
+   * Returns the pieces that the caller must retry for that reason.
+   */
   async #readSteady(asked: readonly IndexPiece[]): Promise<readonly IndexPiece[]> {
     const moving = asked.map((piece) => this.#owners.get(piece)?.moving).find((move) => move !== undefined);
     if (moving !== undefined) return await moving.then(() => asked);

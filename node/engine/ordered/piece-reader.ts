@@ -1,4 +1,7 @@
-/** Makes a piece of the stored index from the first blocks of each run: one sorted slice without deleted keys. */
+/**
+ * Plans the database reads for one piece of an ordered index: a few blocks from each run.
+ * It then merges those blocks into one sorted slice, without the deleted keys.
+ */
 
 import { writeU64 } from "../../base/bytes/bytes.ts";
 import { indexBounds, indexRunRange } from "../format/key-codec.ts";
@@ -119,7 +122,7 @@ class CursorFrom extends RunCursor {
   }
 }
 
-/** The value of an entry of a piece: its type u8, and its end time u64 if it has one. */
+/** Encodes the value that a piece stores for a key: the key's type u8, followed by its expiry u64 if it has one. */
 function pieceValue({ type, endMs }: KeySource): Buffer {
   const value = Buffer.allocUnsafe(endMs === 0 ? 1 : 9);
   value[0] = type;

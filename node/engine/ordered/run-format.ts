@@ -1,10 +1,11 @@
 /**
- * The blocks of a run of the ordered index. Source: docs/formats/keys.md, "Ordered index".
- * An index key is a key space u32 and a user key. A block is stored under its last index key, and has these entries, ascending:
+ * Encodes and decodes the blocks in which a run of the ordered index is stored (docs/formats/keys.md, "Ordered index").
+ * An index key is a key space u32 followed by a user key. A block's entries are sorted by index key, and the block is stored
+ * under the last of them. Each entry is:
  *
- *   head u8 (type, 0x80 if timed) · [end time u64] · shared length varint · rest length varint · rest
+ *   head u8 (type, plus 0x80 if the key expires) · [expiry u64] · shared length varint · rest length varint · rest
  *
- * An entry's index key is the first `shared` bytes of the one before it in the block, and then `rest`.
+ * Keys are prefix-compressed: an entry's index key is the first `shared` bytes of the previous key in the block, and then `rest`.
  * Example: the strings `ab` and `ac` of key space 0 → 01 00 06 00 00 00 00 61 62, 01 05 01 63.
  */
 
@@ -100,7 +101,10 @@ export class RunCursor implements KeySource {
     return this.#at === this.#block.length;
   }
 
-  /** @throws OperatingError `StoreCorrupt`. */
+  /**
+   * Decodes the next entry into the cursor's fields. Returns false after the last block.
+   * @throws OperatingError `StoreCorrupt` if a block is malformed.
+   */
   advance(): boolean {
     const { key } = this;
     if (this.#at === this.#block.length) {

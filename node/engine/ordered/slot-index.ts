@@ -1,11 +1,12 @@
 /**
- * The in-memory part of the ordered index of one generation of a slot: the index's state, and its unflushed entries.
+ * The in-memory part of a slot's ordered index: the index's state, and its unflushed entries. It belongs to one generation.
  * This object is closed and replaced when the index is switched on or off, and when the slot is emptied or reverted.
  *
  * Invariants
- * 1. While the index is maintained, `blocks` has every key whose existence, type or expiry has changed since the last flush.
+ * 1. Unless the index is being removed, `blocks` has every key whose existence, type or expiry has changed since the last flush.
  *    A newer block overrides an older block.
- * 2. Frozen blocks do not change. So unlike cached records, they need no saved copies (`EarlyWrites`).
+ * 2. Once a flush has frozen a block, further changes go to a new block.
+ *    So the flush needs no copies of changed entries, as it does for cached records (`EarlyWrites`).
  */
 
 import { assert } from "../../base/assert.ts";
@@ -18,10 +19,13 @@ import { KeyBlock } from "./key-block.ts";
 import type { ScanWaste } from "./merge-choice.ts";
 import type { RunMerge, StepResult } from "./merge-step.ts";
 
-/** A cached piece survives this many flushes. It keeps the keys of those flushes in memory. */
+/**
+ * A cached piece is dropped after more than this many flushes.
+ * To stay up to date, it must keep the changed keys of every flush in memory (`flushedSince`).
+ */
 const PIECE_FLUSHES = 2;
 
-/** What a flush writes of an index. */
+/** The unflushed changes of an ordered index, frozen for one flush. */
 export interface FrozenIndex {
   readonly index: SlotIndex;
   readonly blocks: readonly KeyBlock[];
@@ -30,7 +34,7 @@ export interface FrozenIndex {
 }
 
 export interface SlotIndexDeps {
-  /** The node's unflushed bytes, which include the blocks. */
+  /** The node's counter of dirty bytes. The index adds the size of its unflushed key blocks to it. */
   readonly dirty: { sizeBytes: number };
   readonly dropPiece: (piece: IndexPiece) => void;
 }
@@ -41,27 +45,33 @@ export class SlotIndex implements IndexState {
   buildFrom: Buffer | undefined;
   /** The runs that are stored in the database. */
   runs: StoredRuns;
-  /** The running merges, in the order of their runs. */
+  /** The unfinished merges of this index. A merge of older runs comes before a merge of newer runs. */
   readonly merges: RunMerge[] = [];
-  /** Counts the batches that move entries between runs. `moving` is set while one is being written. */
+  /**
+   * `moveCount` counts the merge steps whose write has begun, and `moving` is set during such a write.
+   * PieceLoader uses both to detect reads that overlap with a merge step.
+   */
   moveCount = 0;
   moving: Promise<void> | undefined;
   readonly waste: ScanWaste = { seekCount: 0, staleCount: 0 };
-  /** Whether this state has been flushed. A build or removal begins only afterwards. */
+  /** Whether a flush has stored this index's phase in the database. IndexBuilder starts a build or removal only after that. */
   isStored = false;
-  /** Whether this state was put into a batch. Even a failed batch may have reached the database. */
+  /**
+   * Whether a flush has tried to store this index's state. It stays true if the flush fails, because a failed batch may still be
+   * stored.
+   */
   mayBeStored = false;
   /**
-   * Whether the stored runs may differ from `runs`. If so, a flush that is already frozen must not store `runs` as the index's
-   * state.
+   * Set after a failed batch, when the runs in the database may differ from `runs`.
+   * A flush that has already frozen this index then stores the phase `removing` instead of `runs`.
    */
   isDistrusted = false;
   /** The key at which the removal continues, so that the storage engine need not scan the earlier tombstones. */
   removeFrom: Buffer | undefined;
-  /** Bytes that the removal has deleted. */
+  /** While the index is being removed: the bytes that were deleted since the last compaction of its key range. */
   removedBytes = 0;
   blocks: KeyBlock[] = [];
-  /** The pieces that are kept or being read, the oldest first. */
+  /** The pieces of this index that PieceLoader has cached or is reading, oldest first. */
   readonly pieces = new Set<IndexPiece>();
   readonly #deps: SlotIndexDeps;
   #frozenCount = 0;
@@ -79,8 +89,8 @@ export class SlotIndex implements IndexState {
   }
 
   /**
-   * Records a commit's change of a record. Call it before the cache is updated.
-   * `isDirty` says whether the record already had unflushed changes. If it had none, no block contains its key.
+   * Updates the index for a record that a transaction is committing. Call it before the cache is updated.
+   * `isDirty` says whether the record already had unflushed changes. Only then can its key be in `blocks` already.
    */
   noteChange(entry: OverlayEntry, isDirty: boolean): void {
     // The internal database is not indexed. FLUSHDB and SWAPDB never affect it, so its key space equals its database number.
@@ -123,7 +133,10 @@ export class SlotIndex implements IndexState {
     }
   }
 
-  /** Records that a merge step is being written. `written` settles after `endMove`, or after this index was closed. */
+  /**
+   * Makes reads of this index wait while a merge step's batch is being written.
+   * `written` must not settle until `endMove` has been called, or this index has been closed.
+   */
   beginMove(written: Promise<void>): void {
     assert(this.moving === undefined, "one step of a merge is written at a time");
     this.moveCount++;
@@ -134,8 +147,8 @@ export class SlotIndex implements IndexState {
   }
 
   /**
-   * Applies a merge step that has been stored. `before` is the merge before the step: either the last of `merges`, or a new
-   * merge.
+   * Updates `runs` and `merges` after a merge step's batch was written.
+   * `before` is the merge's state before the step. It is the last element of `merges`, unless this was the merge's first step.
    */
   endMove(before: RunMerge, { runs, merge }: StepResult): void {
     if (before.inputs[0] === this.runs.list[0]?.id || before.output === this.runs.list[0]?.id)

@@ -1,11 +1,12 @@
 /**
- * Tracks gaps: the ranges of a slot's expiry index that hold no candidate for eviction, and need not be read again.
- * Gaps exist only in memory. Pure.
- * Besides keys with an expiry, the index lists hashes with expiring fields, and keys that were deleted since the last flush.
- * Only reading the record tells these apart.
+ * Remembers which ranges of a slot's expiry index hold no key that eviction could choose, so that sampling can skip them.
+ * These ranges are called gaps, and exist only in memory. Pure.
  *
- * Invariant: a GapList's gaps never cover the entry of a clean record that is a candidate for that list.
- * A flush that writes such an entry splits the gap.
+ * Gaps occur because the index also lists hashes of which only fields expire, and keys that were deleted since the last flush.
+ * Recognizing such an entry costs a read of its record.
+ *
+ * Invariant: a gap never hides a clean record that is a candidate for the gap's GapList.
+ * When a flush writes such a record's index entry into a gap, the gap is split.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -13,7 +14,7 @@ import { recordDueMs, recordExpireAtMs } from "../format/record-format.ts";
 
 /** The fewest entries of a gap. A shorter range is cheaper to read than to skip. */
 export const MIN_GAP_ENTRIES = 16;
-/** Beyond this, the gap with the fewest entries is forgotten. */
+/** The most gaps in a GapList. If there are more, the gap with the fewest index entries is forgotten. */
 const MAX_GAPS = 32;
 
 /** A place in the expiry index: an entry's time, then its salted hash. */
@@ -31,7 +32,10 @@ export interface Stretch {
 }
 
 export interface Gap extends Stretch {
-  /** The position of the gap's first entry. The entries are assumed to be evenly spread from there on. */
+  /**
+   * The position of the first index entry in the gap.
+   * When the gap is split, its `entryCount` is divided as if the entries were evenly spread between `first` and `to`.
+   */
   readonly first: ExpiryPosition;
   /** The number of index entries in the gap. After a split, it is only an estimate. */
   readonly entryCount: number;
@@ -84,11 +88,14 @@ export class GapList {
 }
 
 export class ExpiryGaps {
-  /** The ranges of the index that list no key with an expiry of its own. */
+  /** The ranges to skip when sampling keys with a TTL. They list no key that has an expiry of its own. */
   readonly volatile = new GapList();
-  /** The ranges of the index in which no entry's time is its key's own expiry. */
+  /** The ranges to skip when searching for the keys that expire first. They list no key at the time of its own expiry. */
   readonly exact = new GapList();
-  /** Whether an expiring hash was seen whose index entry has the earlier expiry of one of its fields. */
+  /**
+   * Whether a hash was seen that has a TTL, and a field that expires earlier.
+   * The expiry index lists such a hash at the field's time, so the index's order does not show when the key expires.
+   */
   hasEarlyEntries = false;
 
   /** Updates the gaps after a flush has written the record at `buf[start]`. */

@@ -37,7 +37,10 @@ export interface ExpiryWalkOptions {
   readonly gaps: GapList;
   /** The number of records wanted. */
   readonly count: number;
-  /** Offers a record to the caller. Returning false means that the record stays unwanted until it is flushed again. */
+  /**
+   * Called for each record, and returns whether the caller accepts it.
+   * Later walks may skip a rejected record until a flush writes it again.
+   */
   readonly take: (record: StoreEntry) => boolean;
   /** Called before each step except the first. Returning false ends the walk. */
   readonly goOn: () => Promise<boolean>;
@@ -81,13 +84,14 @@ export class ExpiryWalk {
   async #step({ from, to }: Stretch): Promise<ExpiryPosition> {
     const { space, gaps, count, take } = this.#options;
     const { settleCount } = space;
-    // The read grows with the number of entries that were rejected so far.
+    // Read as many entries as are still wanted, plus as many as were rejected so far. So the reads grow when candidates are rare.
     const limit = Math.min(STEP_ENTRIES, Math.max(MIN_GAP_ENTRIES, count - this.#takenCount + this.#passedCount));
     const entries = await this.#readIndex({ from, to }, limit).catch(ignoreDamage);
     if (entries === undefined) return to;
     const keys = entries.map(({ key }) => this.#recordKeyOf(key));
     const values = keys.length === 0 ? [] : await this.#readRecords(keys);
-    // Record gaps only if no flush has ended meanwhile. A flush may have added entries that this read missed.
+    // Ranges of rejected entries are remembered as gaps, which later walks skip.
+    // Do not remember them if a flush ended during the read, because it may have added entries in those ranges.
     const isCurrent = space.settleCount === settleCount && space.generation === this.#generation;
     let run = { from, first: from, entryCount: 0 };
     const endRun = (end: ExpiryPosition) => {

@@ -23,7 +23,7 @@ export interface LoadedRange extends ScanStart {
   readonly settleCount: number;
   readonly limit: number;
   readonly pack: RecordPack;
-  /** Set if the read met damage. The pack is then complete only below `endHash`. */
+  /** Set if the read hit damaged data. `pack` may then lack records whose hash is `endHash` or higher. */
   readonly damage?: { readonly error: unknown; readonly endHash: number };
 }
 
@@ -52,7 +52,7 @@ function rangeEnd({ pack, limit, damage }: LoadedRange): number {
   return pack.count < limit ? HASHES : pack.hashAt(pack.count - 1);
 }
 
-/** Whether the database is still what it was when the range was read. */
+/** Whether the range is still valid: since it was read, its slot has neither been flushed nor changed its generation. */
 export function isFresh({ space, generation, settleCount }: LoadedRange): boolean {
   return generation === space.generation && settleCount === space.settleCount;
 }
@@ -63,9 +63,9 @@ function rangeCovers(range: LoadedRange, fromHash: number): boolean {
 }
 
 /**
- * Limits the records in all cached ranges to a few MiB. That allows many concurrent scans, and memory does not grow with the
- * number of scanned slots.
- * The latest MIN_KEPT_RANGES ranges are kept regardless of their size, because RANDOMKEY may need two long ranges.
+ * The most records in all cached ranges together. They take a few MiB, which is enough for many concurrent scans.
+ * The limit is per node, so the memory does not grow with the number of scanned slots.
+ * The latest MIN_KEPT_RANGES ranges are kept even above the limit, because one RANDOMKEY may need two long ranges.
  */
 const MAX_KEPT_RECORDS = 64 * 1024;
 const MIN_KEPT_RANGES = 2;
@@ -75,7 +75,10 @@ export class LoadedRanges {
   readonly #ranges: LoadedRange[] = [];
   #recordCount = 0;
 
-  /** Returns the fresh range that covers `fromHash` and reaches farthest, if there is one. */
+  /**
+   * Returns a cached range that is still valid and contains `fromHash`, or undefined.
+   * Among several, it picks the range that ends last.
+   */
   find({ space, keyspace, fromHash }: ScanStart): LoadedRange | undefined {
     let best: LoadedRange | undefined;
     for (const range of this.#ranges) {

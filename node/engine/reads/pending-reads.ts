@@ -7,7 +7,7 @@
 
 import { assert } from "../../base/assert.ts";
 
-/** A power of two that usually exceeds the number of pending reads. */
+/** The number of hash buckets. It must be a power of two, and usually exceeds the number of pending reads. */
 const BUCKETS = 4096;
 
 export interface PendingRead {
@@ -36,7 +36,7 @@ export class PendingReads<Read extends PendingRead> {
     this.count++;
   }
 
-  /** The read must have been added. */
+  /** Removes a read, which must have been added before. */
   remove(read: Read): void {
     const at = read.entry.hash & (BUCKETS - 1);
     let before: Link<Read> | undefined;

@@ -1,42 +1,45 @@
 /**
- * Decides whether a read of what is not cached stops this thread or goes to the thread pool, from how long such reads have taken.
+ * Decides whether a cache miss is read synchronously on the main thread, or on the thread pool.
+ * The decision follows the latency of recent reads:
  *
- *   from the page cache, about 10 µs    here, because a read on the pool costs this thread more than that
- *   from a local SSD, about 100 µs      on the pool if several are wanted at once, and otherwise here
- *   from a cloud disk, about 1 ms       on the pool, because reading here would cap the node at a thousand reads a second
+ *   about 10 µs (page cache)   main thread, because handing a read to the pool costs more than the read itself
+ *   about 100 µs (local SSD)   thread pool if several reads are pending at once, and otherwise main thread
+ *   about 1 ms (cloud disk)    thread pool, because blocking reads would cap the node at a thousand reads a second
  */
 
 /**
- * All reads move to the thread pool above the first mean latency, and return to this thread below the second.
- * The gap prevents flapping.
+ * Reads move to the thread pool when their mean latency exceeds ASYNCHRONOUS_ABOVE_US.
+ * They return to the main thread when it falls below SYNCHRONOUS_BELOW_US. The gap between the two prevents flapping.
  */
 const ASYNCHRONOUS_ABOVE_US = 200;
 const SYNCHRONOUS_BELOW_US = 100;
-/** A read that takes longer has probably waited for the disk. */
+/** A read that takes longer than this counts as slow: it has probably waited for the disk. */
 const DISK_READ_US = 50;
 /**
- * A lower threshold than DISK_READ_US, for values in blob files. Even from the page cache, such a read can cost this thread more
- * than a pool job does.
+ * A read of at least `fromBytes` counts as slow above `slowUs`, instead of above DISK_READ_US.
+ * RocksDB keeps such values in blob files. Even from the page cache, reading them can cost the main thread more than using the
+ * pool.
  */
 const BLOB_READ = { fromBytes: 2048, slowUs: 20 };
 /**
- * Above this share of slow reads, it pays to run reads concurrently.
- * A share is used because, unlike a mean, it hardly moves when the thread is descheduled.
+ * If more than this share of recent reads was slow, concurrent reads go to the thread pool.
+ * The mean latency would be a worse signal, because it jumps whenever the OS deschedules the thread during a read.
  */
 const OVERLAP_FROM_SHARE = 1 / 3;
-/** Weight of one sample: the mean of some 32 reads. */
+/** The weight of each new sample in the moving averages of ReadMode. They therefore reflect about the last 32 reads. */
 const WEIGHT = 1 / 32;
 /** Latency samples are capped at this value. A thread that was descheduled for some milliseconds says nothing about the disk. */
 const MAX_SAMPLE_US = 2000;
 /**
- * The share of a synchronous read's latency that counts while the pool is reading too. On a disk that serves one read at a time,
- * the read may have queued behind the pool's reads. Its full latency would keep reads on the pool forever.
+ * While the thread pool is reading too, only this share of a synchronous read's latency counts towards the mean.
+ * The read may have queued behind the pool's reads, on a disk that serves one read at a time.
+ * Counting that wait would make the disk look slow, and keep reads on the pool forever.
  */
 const QUEUED_SHARE = 1 / 4;
 const FAST_JOB_KEYS = 6;
-/** Pool jobs with more keys than this hardly reduce this thread's overhead per key. */
+/** The number of keys per thread-pool job that a busy node aims for. Larger jobs would save the main thread little more time. */
 export const BUSY_JOB_KEYS = 16;
-/** A busy event-loop iteration lasts about this many times as long as the part in which its commands request their reads. */
+/** Estimates how long a busy event-loop iteration lasts: this many times the time that its commands spend requesting reads. */
 const TICK_PER_GATHERING = 3;
 
 export interface ReadMode {
@@ -44,13 +47,13 @@ export interface ReadMode {
   readonly averageUs: number;
   /** Like `averageUs`, but including the time that reads have queued behind the pool's reads. */
   readonly fullAverageUs: number;
-  /** The share of reads that have waited for the disk. */
+  /** The share of recent synchronous reads that were slow (DISK_READ_US, BLOB_READ), as a moving average. */
   readonly diskShare: number;
 }
 
 export const FIRST_READ_MODE: ReadMode = { isAsynchronous: false, averageUs: 0, fullAverageUs: 0, diskShare: 0 };
 
-/** The mode after a synchronous read that took `sampleUs`. */
+/** Returns the read mode, updated with the latency `sampleUs` of one synchronous read. */
 export function nextReadMode(mode: ReadMode, sampleUs: number, { isPoolBusy = false, sizeBytes = 0 } = {}): ReadMode {
   const slowUs = sizeBytes >= BLOB_READ.fromBytes ? BLOB_READ.slowUs : DISK_READ_US;
   const countedUs = Math.min(isPoolBusy ? QUEUED_SHARE * sampleUs : sampleUs, MAX_SAMPLE_US);
@@ -61,16 +64,17 @@ export function nextReadMode(mode: ReadMode, sampleUs: number, { isPoolBusy = fa
   return { isAsynchronous: averageUs > limitUs, averageUs, fullAverageUs, diskShare };
 }
 
-/** Whether reads that are wanted at the same time should go to the pool. */
+/** Whether the disk is slow enough that simultaneous reads should run in parallel on the thread pool. */
 export function shouldOverlap({ isAsynchronous, diskShare }: ReadMode): boolean {
   return isAsynchronous || diskShare > OVERLAP_FROM_SHARE;
 }
 
 /**
- * Returns the minimum number of keys for a thread-pool job. A job reads its keys sequentially, so a slow disk needs small jobs.
- * But each job costs this thread about as much as a command.
- * A busy thread handles results only after its event-loop iteration, so a job may last as long as that iteration.
- * `gatheringUs` is how long this iteration has worked since its first read was requested.
+ * Returns the minimum number of keys to put into one thread-pool job.
+ * Large jobs save CPU, because each job costs the main thread about as much as a command.
+ * But they add latency, because a job reads its keys one by one.
+ * A busy main thread handles results only after its event-loop iteration anyway, so a job gets the keys that it can read by then.
+ * `gatheringUs` is the time that this iteration has spent since it requested its first read.
  */
 export function keysPerPoolRead({ isAsynchronous, fullAverageUs }: ReadMode, gatheringUs: number): number {
   const fitting = Math.floor((TICK_PER_GATHERING * gatheringUs) / Math.max(DISK_READ_US, fullAverageUs));

@@ -1,13 +1,14 @@
 /**
- * Reads records and pages that are not cached. A read either runs on this thread and is timed, or goes to the thread pool with
- * the other reads of its event-loop iteration.
+ * Reads records and pages that are not cached. A read either blocks the main thread, or goes to the thread pool together with the
+ * other reads of its event-loop iteration. Blocking reads are timed, to choose between the two ways (read-mode.ts).
  *
- * Invariant: a result from the pool is cached only if the slot has neither finished a flush nor changed its generation during the
- * read. Otherwise the result may be older than an entry that has been evicted since.
- * A result that a flush made stale is read once more, or commands would miss their read-ahead records one by one.
- * If it is stale again, the command misses again.
- * If a pool read hits damage, its keys are remembered. The command's next attempt then fails with the error, instead of missing
- * again.
+ * Invariant: a result from the pool is not cached if the slot finished a flush or changed its generation during the read.
+ * A newer value may have been flushed and evicted meanwhile, so the result could be stale.
+ *
+ * After such a flush, the read is retried once. Otherwise all read-ahead would be lost, and commands would miss one by one.
+ * If the retry is stale too, the command misses again.
+ * If a pool read hits damage, the command's next attempt reads the key synchronously.
+ * So it gets the error instead of another miss.
  */
 
 import { crc32 } from "node:zlib";
@@ -43,13 +44,16 @@ import { RecordPack } from "./record-pack.ts";
  * If a read takes 1 ms, that costs 8 µs per miss.
  */
 const PROBE_EVERY = 128;
-/** The first LONE_READS reads of an event-loop iteration may all belong to one command, which would gain nothing from the pool. */
+/**
+ * On a moderately fast disk, the first this many reads of an event-loop iteration stay on the main thread.
+ * They may all belong to one command that needs them one after another, so the thread pool could not overlap them.
+ */
 const LONE_READS = 4;
 /** After each slice that a scan reads, the slot's routine flush is postponed for this many ticks of the flusher. */
 const SCAN_HOLD_TICKS = 8;
 /** Entries read from an iterator at a time. */
 const RANGE_SLICE = 1024;
-/** Read-ahead stops while this many reads are pending, because their values may all arrive at once. */
+/** `readAhead` starts no read while this many reads are pending. This bounds the memory if all their values arrive at once. */
 const MAX_READS_AHEAD = 4096;
 /** The most keys of failed reads that are remembered. */
 const MAX_SUSPECTS = 16 * 1024;
@@ -59,7 +63,7 @@ export interface MissedEntry {
   readonly space: SlotSpace;
   readonly pageFlag: number;
   readonly hash: number;
-  /** The key as the cache knows it. */
+  /** The key of the cache entry: a record's user key, or a page's tree id and page number. */
   readonly key: Buffer;
   readonly databaseKey: Buffer;
 }
@@ -73,9 +77,9 @@ export class ReadPath {
   mode: ReadMode = FIRST_READ_MODE;
   syncReadCount = 0;
   asyncReadCount = 0;
-  /** See Engine.limitReads. */
+  /** An additional cap on the concurrent read jobs on the thread pool, which `Engine.limitReads` sets. */
   limit = Number.POSITIVE_INFINITY;
-  /** What `loadRange` has read. */
+  /** The cache of the record ranges that `loadRange` has read for scans. */
   readonly ranges = new LoadedRanges();
   readonly pieces = new PieceLoader({
     read: (reads) => this.#readRanges(reads),
@@ -90,8 +94,8 @@ export class ReadPath {
   readonly #onDamage: ((error: unknown) => void) | undefined;
   readonly #poolReads: number;
   /**
-   * The store's `getMany`, made to wait while the database is being reopened.
-   * The second job of `readWhole` may start during that time.
+   * Wraps the store's `getMany`, so that it waits while the database is being reopened.
+   * `readWhole` needs this because it may read twice, and a reopening can begin between the two reads.
    */
   readonly #pool: Pick<Store, "getMany"> = {
     getMany: (keys) => this.#paused?.resumed.then(() => this.#pool.getMany(keys)) ?? this.#store.getMany(keys),
@@ -110,8 +114,8 @@ export class ReadPath {
   /** Whether the waiting reads go to the pool at the end of this iteration. */
   #isScheduled = false;
   /**
-   * When this iteration's first pool read was requested, in monotonic ms.
-   * It is shifted forward to exclude the time of synchronous reads.
+   * When the current event-loop iteration requested its first thread-pool read, in monotonic ms.
+   * Each synchronous read adds its duration to this value, so that the elapsed time does not include waiting for the disk.
    */
   #gatheringSinceMs = 0;
   /** Set while the database is being reopened. All reads then go to the pool, because a synchronous read cannot wait. */
@@ -128,7 +132,7 @@ export class ReadPath {
       readonly account: TimeAccount;
       /** Stops the node after a failure of the database. */
       readonly fatal: (error: unknown) => void;
-      /** See EngineDeps. */
+      /** Called when a long record's body is missing or does not match its head. */
       readonly onDamage?: (error: unknown) => void;
     },
   ) {
@@ -146,14 +150,17 @@ export class ReadPath {
     return this.#loads.count > 0;
   }
 
-  /** Whether the next read should be thrown as a MISS rather than made here. */
+  /** Whether the next uncached read should throw MISS and go to the thread pool, instead of blocking the main thread. */
   shouldMiss(isForcedSync: boolean): boolean {
     if (this.#paused !== undefined) return true;
     if (isForcedSync) return false;
     return (this.mode.isAsynchronous || this.#hasCompany()) && ++this.#missCount % PROBE_EVERY !== 0;
   }
 
-  /** Whether the key must be read on this thread and alone, because its read on the pool has met damage. */
+  /**
+   * Whether the key was part of a thread-pool job that hit damaged data. The call also clears that suspicion.
+   * The caller then reads the key synchronously, which shows whether this key is the damaged one.
+   */
   isSuspect(databaseKey: Buffer): boolean {
     return this.#suspects.size > 0 && this.#suspects.delete(crc32(databaseKey));
   }
@@ -207,7 +214,8 @@ export class ReadPath {
     } catch (error) {
       throw this.#failed(error);
     }
-    // A mismatch of head and body is damage. An uncached record is in no flush, so it cannot have changed between the two reads.
+    // A long record's head and body do not match, so report damage.
+    // A concurrent flush cannot be the cause, because flushes write only cached records, and this record is not cached.
     if (stored === TORN) {
       const error = lostBody(key);
       this.#onDamage?.(error);
@@ -223,7 +231,10 @@ export class ReadPath {
     return withTrustedHead(space, stored);
   }
 
-  /** See Engine.readAhead. */
+  /**
+   * Starts loading a record on the thread pool before a command needs it, and returns true.
+   * Returns false if the record is cached or known to be absent, if reads are fast, or if too many reads are pending.
+   */
   readAhead(space: SlotSpace, keyspace: Keyspace, key: BufferRange): boolean {
     if (space.isComplete || !shouldOverlap(this.mode) || this.#loads.count >= MAX_READS_AHEAD) return false;
     const { buf, start, end } = key;
@@ -342,7 +353,7 @@ export class ReadPath {
 
   /** Reads a batch on the pool and caches the results. Returns the reads that a flush has made stale. */
   async #readIntoCache(batch: readonly Wanted[]): Promise<readonly Wanted[]> {
-    // Only new reads wait for a reopening. Reads that are already on the pool finish before the database closes.
+    // Wait while the database is being reopened. Reads that have already started are safe, because closing waits for them.
     while (this.#paused !== undefined) await this.#paused.resumed;
     const settleCounts = batch.map(({ entry }) => entry.space.settleCount);
     const values = await readWhole(
@@ -357,7 +368,8 @@ export class ReadPath {
       if (generationOf(databaseKey) !== generation || space.isDropped) continue;
       const { value, head } = withTrustedHead(space, values[i] as StoredValue);
       if (settleCounts[i] !== space.settleCount) stale.push(wanted);
-      // The command's next attempt reads the record on this thread, and reports the damage if it is real.
+      // The long record's head and body do not match. Make the command's next attempt read it synchronously, and report any
+      // damage.
       else if (values[i] === TORN) this.#suspect(databaseKey);
       else this.#cache.insertRead({ generation, pageFlag, hash, key, value, head });
     }
@@ -367,8 +379,9 @@ export class ReadPath {
 }
 
 /**
- * Drops the head from a read result while a failed batch may still appear and replace the record's body.
- * Without its head, the record gets a new body at its next flush.
+ * Removes `head` from a read result if a failed batch of the slot may still appear in the database (`isInDoubt`).
+ * That batch could replace the record's body, so the next flush must not build on the stored body.
+ * Without `head`, the cache creates no BodyMap, and that flush writes a whole new body.
  */
 function withTrustedHead(space: SlotSpace, stored: StoredValue): StoredValue {
   return space.isInDoubt ? { value: stored.value, head: undefined } : stored;

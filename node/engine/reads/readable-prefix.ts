@@ -12,13 +12,14 @@ const MAX_STEP = 1024;
 
 export interface ReadablePrefix {
   readonly pack: RecordPack;
-  /** `pack` is complete for the hashes below this value. */
+  /** The hash at which the readable records end. `pack` has all requested records with a lower hash. */
   readonly endHash: number;
 }
 
 /**
- * Reads up to `limit` records from `fromHash` on, and halves its step whenever a read fails. It keeps nothing of a failed
- * read, because LevelDB skips a damaged block and reports that only afterwards.
+ * Reads records from `fromHash` on, until it has about `limit` records or reaches damaged data.
+ * After a failed read, it retries with half as many records, to get as close to the damage as possible.
+ * It uses no records from a failed read, because LevelDB skips a damaged block and reports the error only afterwards.
  */
 export async function readPrefix(
   store: Store,
@@ -38,8 +39,8 @@ export async function readPrefix(
     gte = keyBehind((entries.at(-1) as StoreEntry).key);
   }
   if (pack.count === 0) return { pack, endHash: start.fromHash };
-  // A damaged record may have the same hash as the last record read.
-  // So count that hash as complete only if the scan will then fail at the next hash.
+  // The damaged data may include a record with the same hash as the last record read, which a scan must not silently skip.
+  // So let the scan pass that hash only if reading from the next hash fails too. The scan then still ends with an error.
   const next = pack.hashAt(pack.count - 1) + 1;
   const failsNext = next < HASHES && (await tryRead(store, { ...recordRange(start, next), limit: 1 })) === undefined;
   return { pack, endHash: failsNext ? next : next - 1 };

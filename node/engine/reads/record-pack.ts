@@ -88,7 +88,7 @@ export class RecordPack {
   }
 }
 
-/** The key and what a scan needs of the value, in one buffer. */
+/** Copies an entry's key and the start of its value into one buffer. A scan reads only that start (`scannedBytes`). */
 function viewOfBeginning({ key, value }: StoreEntry): EntryView {
   const buf = Buffer.concat([key, value], key.length + Math.min(value.length, scannedBytes(value, 0)));
   return new EntryView(buf, 0, key.length, key.length, buf.length);

@@ -28,10 +28,10 @@ import { View } from "../transaction.ts";
 import { ExpiryGaps, type ExpiryPosition } from "./expiry-gaps.ts";
 import { ExpiryWalk } from "./expiry-walk.ts";
 
-/** The limits of one sample. Until the next flush, deleted records and pages count towards them too. */
+/** The most records and bytes that one sample reads from the database. Records whose deletion is not flushed yet count too. */
 const MAX_STORED_RECORDS = 1024;
 const MAX_STORED_BYTES = 1024 * 1024;
-/** Dirty entries that are checked in one step. */
+/** How many dirty entries a sample checks in one step. Pages and deleted records count too. */
 const DIRTY_STEP = 8192;
 /** If less than this share of the records has an expiry, expiring records are found through the expiry index. */
 const SPARSE_SHARE = 1 / 4;
@@ -57,8 +57,8 @@ export interface SampleRequest {
   /** A random number from 0 to 1. */
   readonly random: number;
   /**
-   * Lets the search take further steps if matching records are rare.
-   * It is called before each further step, and false ends the search. If absent, the search takes only one step.
+   * If matching records are rare, sampling needs several steps. This callback is awaited before each step after the first, and
+   * ends the sampling by returning false. Without it, sampling takes only one step.
    */
   readonly goOn?: () => Promise<boolean>;
 }
@@ -109,8 +109,8 @@ export class RecordSampler {
     if (population === 0) return [];
     const { goOn = async () => false } = request;
     const isByIndex = among === "soonest" || population < SPARSE_SHARE * countEvictable(space, false);
-    // The index walk never rereads a key that it skips as expired. So it must judge expiry by the slot's time, which never goes
-    // back.
+    // A key that the walk of the expiry index skips as expired may never be sampled again (expiry-gaps.ts).
+    // So use a time no later than the slot's time. Unlike the wall clock, it never goes back, so the key stays expired.
     const nowMs = isByIndex ? Math.min(request.nowMs, space.nowMs) : request.nowMs;
     const draw: Draw = { ...request, nowMs, goOn, space, cursors: this.#cursorsOf(space), records: [] };
     const stored = storedCounts(space, isByIndex);
@@ -118,7 +118,7 @@ export class RecordSampler {
     const dirtyCount = dirtyListsOf(space).reduce((sum, list) => sum + list.count, 0);
     const storedShare = isByIndex ? 1 : MAX_STORED_RECORDS / storedCount;
     const share = Math.min(1, count / population, storedShare, request.goOn ? 1 : DIRTY_STEP / dirtyCount);
-    // Round at random, because always rounding up would favor the keys of a small database.
+    // Round each database's sample size up or down at random. Always rounding up would oversample small databases.
     const shareOf = (recordCount: number) => Math.floor(share * recordCount + request.random);
     await this.#drawDirty(draw, share);
     if (space.generation !== draw.cursors.generation) return [];
@@ -156,7 +156,7 @@ export class RecordSampler {
     for (const list of dirtyListsOf(space)) {
       for (let at = draw.random / share, end = list.count; at < end; at += 1 / share) {
         if (++stepCount % DIRTY_STEP === 0 && !(await draw.goOn())) return;
-        // Stop if the slot has released the list during the wait, because its refs are then invalid.
+        // Stop if this dirty list was flushed or dropped while `goOn` was awaited. Its refs are then invalid.
         if (list !== space.dirty && list !== frozenListOf(space)) break;
         const ref = list.refs[Math.floor(at)] as number;
         if (ref === 0 || (cache.flagsOf(ref) & (FLAG_PAGE | FLAG_ABSENT)) !== 0) continue;
@@ -178,7 +178,8 @@ export class RecordSampler {
       byKeyspace.get(keyspace) ?? recordRange({ generation, keyspace }, Math.floor(draw.random * 2 ** 32)).gte;
     const entries = (await this.#readAround(whole, from, count).catch(ignoreDamage)) ?? [];
     const last = entries.at(-1);
-    // After damage, the next sample begins at a random place.
+    // The next sample continues after the last key. If nothing was read, for example because of damage, it starts at a random
+    // hash.
     if (last === undefined) byKeyspace.delete(keyspace);
     else byKeyspace.set(keyspace, keyBehind(last.key));
     for (const entry of entries) this.#addStored(draw, entry);
@@ -195,8 +196,8 @@ export class RecordSampler {
       return false;
     };
     await new ExpiryWalk(this.#store, { space, gaps: gaps.exact, count, take, goOn }).around(0n);
-    // A hash may be indexed at a field's expiry, which says nothing about the key's own expiry.
-    // Such keys are sampled round-robin instead.
+    // The walk above skips a hash that is indexed under a field's expiry, although the key's own expiry may be close too.
+    // To give such keys a chance, also take a sample of all keys with an expiry.
     if (gaps.hasEarlyEntries) await this.#drawVolatile(draw, count);
   }
 
@@ -226,7 +227,10 @@ export class RecordSampler {
     }
   }
 
-  /** Adds a record of the database, unless the cache has a newer state of it. */
+  /**
+   * Offers a record from the database to the sample, and returns whether it was added.
+   * The record is skipped if the cache shows that it has been changed or deleted.
+   */
   #addStored(draw: Draw, { key: buf, value }: StoreEntry): boolean {
     const [keyspace, hash, start] = [recordKeyspace(buf), recordKeyHash(buf), recordKeyOffset(buf)];
     const salted = (hash ^ saltOf(keyspace)) >>> 0;

@@ -1,15 +1,14 @@
 /**
- * Writes batches as RocksDB transactions, on the store's own thread. A batch that may be split becomes many small transactions.
- * These are staged while the previous batch is being synced. They are committed on this thread, whose CPU cache still has their
- * keys.
+ * Writes batches as RocksDB transactions, on the store's own thread.
+ * A batch with `mayBeSplit` becomes many small transactions, which are filled while the previous batch is still being synced.
+ * They are also committed on this thread, because its CPU cache still has their keys.
  *
  * Invariants
  * 1. The caller starts a `write` only after the previous `write` has ended, so two transactions never conflict on a key.
  * 2. Nothing is committed while a sync is in flight, or after a sync has failed.
  *    So a crash can tear only the last synced batch, and a full disk never shows up as a failed sync.
- * 3. This thread also serves reads, so a commit that RocksDB may stall runs on the addon's thread.
- * 4. After a failure, open transactions are left for the database's `close`.
- *    They cannot be rolled back, and no other write follows.
+ * 3. A commit that RocksDB may stall runs on the addon's thread instead, because this thread must keep serving reads.
+ * 4. After a failure, no further batch is written. The open transactions cannot be rolled back, and end when the database closes.
  */
 
 import { nextTurn } from "../../base/clock.ts";
@@ -23,7 +22,10 @@ import { stage } from "./staging.ts";
  * and each key costs a third less.
  */
 const SPLIT_CHUNKS = 2;
-/** RocksDB stops writes when its second memtable is full while the first is still being flushed. */
+/**
+ * A commit is expected to stall once all memtables together exceed this many times `memtableBytes`.
+ * RocksDB stops writes at two full memtables, when the second fills up before the first is flushed.
+ */
 const STALL_MEMTABLES = 1.75;
 
 export class BatchWriter {
@@ -37,7 +39,7 @@ export class BatchWriter {
     this.#memtableBytes = memtableBytes;
   }
 
-  /** Resolves when readers see the batch. */
+  /** Commits a batch. Resolves when the batch is visible to readers. It is durable only after a `sync`. */
   async write(chunks: Chunks, mayBeSplit: boolean): Promise<void> {
     const partChunks = mayBeSplit ? SPLIT_CHUNKS : chunks.length;
     const staged: NativeTransaction[] = [];
@@ -55,7 +57,7 @@ export class BatchWriter {
     }
   }
 
-  /** Makes all batches durable whose `write` has ended. */
+  /** Syncs RocksDB's write-ahead log. This makes every batch durable for which `write` has resolved. */
   sync(): Promise<void> {
     this.#syncCount++;
     this.#synced = this.#synced.then(() => this.#syncLog()).finally(() => this.#syncCount--);

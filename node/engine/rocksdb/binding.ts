@@ -1,5 +1,5 @@
 /**
- * RocksDB as the native addon of @harperfast/rocksdb-js offers it. This is the only file that loads the addon.
+ * Loads RocksDB's native addon from @harperfast/rocksdb-js, and declares its types. No other file loads the addon.
  * The package's JavaScript layer is not used, because it limits keys to 4 KiB (docs/decisions/0036-rocksdb.md).
  * The types below describe version 2.15. Run the Store contract suite and the damage tests after changing that version.
  */
@@ -17,7 +17,10 @@ type Resolve<T = void> = (value: T) => void;
 type Reject = (error: Error) => void;
 
 export interface NativeReader {
-  /** The result has an i32 length for each key, −1 if it is absent, and then the values. The keys are copied at once. */
+  /**
+   * Reads `count` keys. They are concatenated in `keys`, and `ends` has their end offsets. The addon copies them during the call.
+   * The result starts with one i32 per key: the value's length, or −1 if the key is absent. The values follow.
+   */
   readonly getMany: (...args: [keys: Buffer, ends: Int32Array, count: number, Resolve<Buffer>, Reject]) => void;
 }
 
@@ -39,9 +42,13 @@ export interface NativeOptions {
 export interface NativeDatabase extends NativeReader {
   open(path: string, options: NativeOptions): void;
   close(): void;
-  /** Deletes the files. */
+  /** Releases the database, and deletes its files. */
   destroy(): void;
-  /** Without flags, a value that fits goes into the default value buffer, and its length is returned. */
+  /**
+   * Reads a value, or returns undefined if the key is absent.
+   * With `flags` 0, it copies the value into the buffer from `setDefaultValueBuffer`, and returns the value's length.
+   * A value that does not fit there is returned as a new Buffer.
+   */
   getSync(key: Buffer, flags: number): Buffer | number | undefined;
   getDBIntProperty(name: string): number | undefined;
   getDBProperty(name: string): string | undefined;
@@ -49,13 +56,20 @@ export interface NativeDatabase extends NativeReader {
   flush(resolve: Resolve, reject: Reject): void;
   syncWal(resolve: Resolve, reject: Reject): void;
   readonly compact: (...args: [Resolve, Reject, gte?: Buffer, lte?: Buffer, isForced?: boolean]) => void;
-  /** Iterators take their bounds from the key buffer. They put each entry into these buffers, and its two lengths into the state. */
+  /**
+   * These three methods register the buffers that JavaScript shares with the addon.
+   * A new iterator reads its bounds from the key buffer. `next` writes an entry's key and value to the key and value buffers, and
+   * their lengths to `state`.
+   */
   setDefaultKeyBuffer(buffer: Buffer): void;
   setDefaultValueBuffer(buffer: Buffer): void;
   setIteratorState(state: Buffer): void;
 }
 
-/** An atomic batch. Unless `disableSnapshot` is set, it is also a snapshot from its first read on. */
+/**
+ * A RocksDB transaction, which serves as an atomic batch or as a snapshot.
+ * Its first read takes the snapshot, unless the transaction was created with `disableSnapshot`.
+ */
 export interface NativeTransaction extends NativeReader {
   getSync(key: Buffer, flags: number): Buffer | undefined;
   putSync(key: ArrayBufferView, value: ArrayBufferView): void;

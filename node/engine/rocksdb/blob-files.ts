@@ -1,8 +1,9 @@
 /**
- * RocksDB's blob files, which hold the values of 2 KiB and more, and what a compaction does with them. Pure.
+ * Parses RocksDB's list of blob files, and estimates the disk space that compacting them needs. Pure.
  *
- * A blob file is deleted only when none of its values is in use. A compaction therefore copies the live values that it meets in
- * the oldest quarter of the files. RocksDB counts files for that, not bytes, and their sizes range from a few bytes to 256 MiB.
+ * Blob files hold the values of 2 KiB and more. RocksDB deletes such a file only when none of its values is in use.
+ * To empty old files, a compaction copies the live values that it finds in the oldest quarter of the blob files.
+ * That is a quarter of the files, not of the bytes, and a file can have from a few bytes to 256 MiB.
  *
  * The property `rocksdb.sstables` ends with one line for each file:
  *
@@ -10,10 +11,10 @@
  */
 
 export interface BlobFile {
-  /** A newer file has a higher number. */
+  /** RocksDB's number for the blob file. A newer file has a higher number. */
   readonly number: number;
   readonly liveBytes: number;
-  /** Deleted or overwritten values. RocksDB learns of them only when it compacts their keys. */
+  /** The bytes of deleted or overwritten values in the file. RocksDB counts a value here only after it has compacted its key. */
   readonly deadBytes: number;
 }
 
@@ -22,7 +23,7 @@ export interface FileUse {
   readonly sstBytes: number;
   /** The blob files, oldest first. */
   readonly blobs: readonly BlobFile[];
-  /** What running compactions and flushes have written to blob files so far. */
+  /** The size of the new blob files that running compactions and memtable flushes are still writing. */
   readonly unfinishedBytes: number;
 }
 
@@ -46,8 +47,9 @@ export function sumBlobs(files: readonly BlobFile[], field: "liveBytes" | "deadB
 }
 
 /**
- * Returns the most bytes that compactions may still write to new blob files before they delete an old file.
- * They rewrite the oldest quarter of the files. That count is rounded up, because the next flush adds a file.
+ * Returns the most extra disk space that compactions may still need before they can delete an old blob file.
+ * That is the live data in the oldest quarter of the blob files, minus the bytes that were already copied.
+ * The quarter is rounded up, because the next memtable flush adds a file.
  */
 export function blobCompactionBytes({ blobs, unfinishedBytes }: FileUse): number {
   const oldest = blobs.slice(0, Math.ceil(blobs.length / FILES_PER_REWRITTEN_FILE));

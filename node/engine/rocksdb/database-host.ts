@@ -74,13 +74,13 @@ export class DatabaseHost {
   readonly #iterators = new Map<number, { readonly native: NativeIterator; readonly snapshot: number | undefined }>();
 
   /**
-   * Opens the database, and returns the chosen settings for open files and filters.
-   * They take no more memory than the settings in `most`.
+   * Opens the database with as many open files and as large Bloom filters as `tuning.indexBytes` allows.
+   * `most` gives the upper bounds for both. Returns the settings that were chosen.
    */
   open(location: string, tuning: RocksTuning, most: OpenFiles): OpenFiles {
     loadBinding().config({ blockCacheSize: tuning.blockCacheBytes, commitThreads: 1 });
-    // Opening with the largest settings is safe. SST files are loaded only at their first read, so they can be measured before
-    // that.
+    // Open with the largest settings first, measure the SST files, and reopen with smaller settings if necessary.
+    // The first opening cannot use too much memory, because an SST file is loaded only at its first read.
     this.#openWith(location, tuning, most);
     this.#totals = this.#measureSstFiles(tuning, most);
     const fitting = fitOpenFiles(tuning, this.#totals, most);
@@ -197,8 +197,8 @@ export class DatabaseHost {
     } finally {
       iterator.return();
     }
-    // Use the smaller of two estimates of the progress. Compression inflates the estimate by bytes, and deletions inflate the
-    // estimate by keys.
+    // Estimate which share of the database this step has read, once by bytes and once by keys.
+    // Use the smaller estimate, because compression inflates the first, and deletions inflate the second.
     const shares = [
       sizeBytes / Math.max(1, this.#fileBytes()),
       count / Math.max(1, readProperty(database, "estimate-num-keys")),
@@ -227,7 +227,8 @@ export class DatabaseHost {
     const { database } = this.#opened;
     const isCompacting = readProperty(database, "num-running-compactions") > 0;
     const foundBytes = isCompacting ? this.#measureBlobFiles() : 0;
-    // This includes the replaced files that iterators still use.
+    // The size of all finished blob files, including obsolete files that iterators still use.
+    // Any more on disk is still being written.
     const knownBytes = readProperty(database, "total-blob-file-size");
     return {
       sstBytes: readProperty(database, "live-sst-files-size"),
@@ -273,8 +274,8 @@ export class DatabaseHost {
   }
 
   /**
-   * Adds up the properties of all SST files. Returns zeros instead if the database is small and its filters have not been reduced
-   * to save memory.
+   * Returns the total sizes of all SST files, their indexes and their filters.
+   * It skips the measurement and returns zeros if memory cannot be short: the files are small, and `most` has full-size filters.
    */
   #measureSstFiles(tuning: RocksTuning, most: OpenFiles): SstTotals {
     const { database } = this.#opened;

@@ -1,9 +1,10 @@
 /**
- * Closes a database whose memtables cannot be flushed, because the disk is full or a file is damaged.
- * Their data is safe in the write-ahead log.
- * The addon refuses to close such a database or to reopen its path, and RocksDB cannot resume after a compaction has filled the
- * disk.
- * Only `destroy` releases the database, but it also deletes the files at the path. So the directory is renamed during that call.
+ * Force-closes a database that cannot flush its memtables, because the disk is full or a file is damaged.
+ * No data is lost, because the write-ahead log has the memtables' content.
+ *
+ * The database must be reopened, because RocksDB cannot resume after a compaction has filled the disk.
+ * But the addon refuses to close it, or to open its path again. Only `destroy` releases it, and that also deletes the files at
+ * its path. So the directory is renamed during that call.
  */
 
 import { existsSync, renameSync, rmSync } from "node:fs";

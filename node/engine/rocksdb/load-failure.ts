@@ -1,8 +1,8 @@
-/** Explains why RocksDB's binary did not load. A test compares the versions below with those that the binary asks for. */
+/** Builds the error message for when RocksDB's native binary cannot be loaded. */
 
 import { codeOf, messageOf } from "../../base/errors.ts";
 
-/** The newest symbol versions that the binary for glibc needs. */
+/** The minimum versions of libstdc++ and glibc that RocksDB's glibc build needs. A test checks them against the binary. */
 export const NEEDED_VERSIONS = { libstdcxx: "GLIBCXX_3.4.30", glibc: "GLIBC_2.34" } as const;
 
 const IMAGE = "run the node in Pika's container image";

@@ -1,6 +1,7 @@
 /**
- * The addon refuses a database whose newest OPTIONS file is missing or unreadable, as after a kill during its first opening.
- * That file holds no data: every opening passes the options again, and writes a new one. So it is replaced.
+ * Repairs a database whose newest OPTIONS file is missing or unreadable, as after a kill during its first opening.
+ * The addon refuses to open such a database, so the file is replaced with a minimal version.
+ * That is safe, because every opening passes the options again and writes a new file.
  */
 
 import { readdirSync, rmSync } from "node:fs";

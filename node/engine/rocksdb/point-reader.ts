@@ -19,7 +19,7 @@ export class PointReader {
     database.setDefaultValueBuffer(this.#shared);
   }
 
-  /** The value belongs to the caller: later reads do not change it. */
+  /** Returns a copy of the key's value, or undefined if the key is absent. Later reads do not overwrite the copy. */
   get(key: Buffer): Buffer | undefined {
     const found = this.#database.getSync(key, 0);
     if (found === undefined) return undefined;

@@ -5,11 +5,17 @@ import { type Chunks, PackedBatch } from "../store/packed-batch.ts";
 import type { StoreRange } from "../store/store.ts";
 import { loadBinding, type NativeDatabase, type NativeIterator, type NativeTransaction } from "./binding.ts";
 
-/** Room for the two bounds of a range. A key is a user's key of up to 65,535 bytes, with a prefix. */
+/**
+ * The size of the shared key buffer, which must hold both bounds of a range.
+ * Each bound is a prefix plus a user key of up to 65,535 bytes.
+ */
 const KEY_BYTES = 2 * 66 * 1024;
 const VALUE_BYTES = 64 * 1024;
 
-/** See StoreIterator and StoreRange. */
+/**
+ * The limits of one read from an iterator. It ends after `count` entries, or once their values reach `maxBytes`.
+ * Each value may be truncated to `valueBytes`.
+ */
 export interface SliceLimits {
   readonly count: number;
   readonly maxBytes: number;
@@ -41,7 +47,10 @@ export class RangeReader {
     return new Iterator(snapshot ?? this.#database, flags, gte.length, gte.length, gte.length + lt.length);
   }
 
-  /** @throws the addon's error if a block is damaged. */
+  /**
+   * Reads the iterator's next entries, and packs them into chunks that can be sent to the main thread.
+   * @throws the addon's error if a block is damaged.
+   */
   read(iterator: NativeIterator, { count, maxBytes, valueBytes }: SliceLimits): { chunks: Chunks; isEnd: boolean } {
     const entries = new PackedBatch();
     let sizeBytes = 0;

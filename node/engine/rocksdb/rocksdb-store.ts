@@ -1,11 +1,12 @@
 /**
- * The Store over RocksDB. Point reads use this thread's own handle. Everything that would block it runs on a second thread
- * (database-host.ts), which takes calls in order. A snapshot or an iterator therefore sees no batch that is written after it was made.
+ * The Store implementation for RocksDB. The main thread has its own database handle for point reads.
+ * All other work would block it, and runs on a second thread (database-host.ts).
+ * That thread handles calls in order, so a snapshot or iterator never sees a batch that was written after its creation.
  *
  * Invariants
  * 1. Every error that leaves this file is an OperatingError.
- * 2. Batches are committed one at a time, and the next one is staged while one is synced.
- *    After one has failed, every write fails until the store is opened again.
+ * 2. Batches are committed one at a time. The next batch is prepared while the previous batch is being synced.
+ *    After a batch has failed, every write fails until the store is reopened.
  * 3. `close` waits for the reads and writes in flight, and ends all snapshots and iterators.
  */
 
@@ -52,14 +53,14 @@ export interface RocksStoreOptions {
   /** The database's directory. It is created if it is missing. */
   readonly location: string;
   readonly tuning: RocksTuning;
-  /** Called with the entries that an iterator has read. */
+  /** Called after each range read, with the number and the total size of the buffers that hold its entries. */
   readonly onIterated?: (count: number, sizeBytes: number) => void;
 }
 
-/** The memory of the open SST files. */
+/** Reports how much memory the indexes and Bloom filters of the SST files need. */
 export interface IndexUse extends Pick<IndexNeed, "presentBytes" | "fullBytes"> {
   readonly hasFilters: boolean;
-  /** Whether the store should be closed and opened again, which fits its filters and open files to their memory. */
+  /** Whether the store should be reopened, to adapt its Bloom filters and its number of open files to the memory budget. */
   readonly needsReopening: boolean;
 }
 
@@ -70,8 +71,8 @@ interface Opening {
   readonly points: PointReader;
   readonly files: OpenFiles;
   /**
-   * The number of reads in flight. A Set of their promises would retain their values until a full GC (see
-   * reads/pending-reads.ts).
+   * The number of reads in flight, for which `close` waits.
+   * It is a counter because a Set of promises would keep their values in memory until a full GC (reads/pending-reads.ts).
    */
   readCount: number;
   onReadsEnded?: () => void;
@@ -102,12 +103,12 @@ export class RocksStore implements DiskStore {
   #syncing: Promise<unknown> = Promise.resolve();
   #lastId = 0;
   /**
-   * The settings that `indexUse` last recommended, for the next `open`.
-   * On its own, `open` measures slightly less memory, and might keep the old settings.
+   * The settings that `indexUse` last recommended. The next `open` starts from them.
+   * `open` cannot rely on its own memory estimate, which is slightly lower, and so might choose the old settings again.
    */
   #revised: OpenFiles | undefined;
 
-  /** @throws OperatingError `EngineUnavailable`. */
+  /** @throws OperatingError `EngineUnavailable` if RocksDB's native addon cannot be loaded. */
   constructor(options: RocksStoreOptions) {
     loadBinding();
     this.#options = options;
@@ -250,7 +251,7 @@ export class RocksStore implements DiskStore {
     if (refusal === undefined) await this.#convert("flushing", thread.call("flushMemtable", []));
   }
 
-  /** See Compactor. */
+  /** Compacts the whole database. With `isForced`, it also rewrites the last level and all live values in blob files. */
   async compactAll(isForced: boolean): Promise<void> {
     const { thread, refusal } = this.#opened();
     if (refusal !== undefined) throw refusal;
@@ -287,8 +288,9 @@ export class RocksStore implements DiskStore {
   }
 
   /**
-   * Returns the state of the open database, or throws if it is closed.
-   * A batch or snapshot passes its own state as `of`, so that it fails after a reopening.
+   * Returns the state of the open database, or throws if the database is closed.
+   * For a batch or snapshot, pass the Opening in which it was created.
+   * The call then also throws if the database was reopened since.
    */
   #opened(of = this.#opening): Opening {
     if (of === undefined || of !== this.#opening) throw notOpenError(this.#options.location);

@@ -1,7 +1,8 @@
 /**
  * Puts the entries of a packed batch into a RocksDB transaction.
- * The addon looks up the properties `start` and `end` on each argument, which is a sixth of the cost per key. The lookup is
- * fastest on a DataView without these properties and without a prototype. So short keys and values are copied into such views.
+ * For speed, short keys and values are first copied into DataViews that have no prototype.
+ * The addon looks for the properties `start` and `end` on every argument, which takes a sixth of the time per key.
+ * That lookup is fastest on an object that has neither those properties nor a prototype.
  */
 
 import { copyRange } from "../../base/bytes/bytes.ts";

@@ -1,11 +1,12 @@
 /**
- * Reads RocksDB's compactions and stalls from the text of two properties. RocksDB keeps these figures in any case, whereas its
- * Statistics object would cost every read. What the text lacks counts as 0. Pure.
+ * Parses the counts and durations of compactions and write stalls from RocksDB's text properties `cfstats` and `dbstats`. Pure.
+ * RocksDB always collects these figures, whereas enabling its Statistics object would slow down every read.
+ * A figure that is missing from the text counts as 0. The row `High` is ignored, because it counts memtable flushes.
  *
- *   Priority  Files  Size     Score … Comp(sec) … Comp(cnt) …     cfstats; `High` is the thread that flushes memtables
- *    Low      0/0    0.00 KB  0.0   …      0.02 …         1 …
- *   Write Stall (count): … total-delays: 0, total-stops: 1
- *   Cumulative stall: 00:00:0.022 H:M:S, 2.7 percent               dbstats
+ *   cfstats  Priority  Files  Size     Score … Comp(sec) … Comp(cnt) …
+ *             Low      0/0    0.00 KB  0.0   …      0.02 …         1 …
+ *            Write Stall (count): … total-delays: 0, total-stops: 1
+ *   dbstats  Cumulative stall: 00:00:0.022 H:M:S, 2.7 percent
  */
 
 import type { StoreStatistics } from "../store/statistics.ts";
@@ -13,7 +14,7 @@ import type { StoreStatistics } from "../store/statistics.ts";
 export function parseStatistics(cfStats: string, dbStats: string): Omit<StoreStatistics, "pendingCompactionBytes"> {
   const columns = /^Priority .*/m.exec(cfStats)?.[0].trim().split(/\s+/) ?? [];
   const rows = [...cfStats.matchAll(/^ *(?:Bottom|Low|User) .*/gm)].map(([row]) => row.trim().split(/\s+/));
-  // A size and its unit are two words, so columns are counted from the right.
+  // Count the columns from the right. A size such as "0.00 KB" splits into two words, which shifts the later columns of its row.
   const sumOf = (column: string): number =>
     columns.includes(column)
       ? rows.reduce((sum, row) => sum + toNumber(row.at(columns.indexOf(column) - columns.length)), 0)

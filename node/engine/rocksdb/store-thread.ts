@@ -17,8 +17,8 @@ export class StoreThread {
   #end: Error | undefined;
 
   constructor() {
-    // Give the worker its own stdout and stderr. Otherwise Node would open its streams for the process's standard output, to
-    // which the logger writes directly.
+    // `stdout` and `stderr` keep Node from piping the worker's output to `process.stdout` and `process.stderr`.
+    // Piping would open those streams, although the logger writes to the standard output directly.
     const options = { name: "pika-store", resourceLimits: HEAP_LIMITS, execArgv: [], stdout: true, stderr: true };
     this.#worker = new Worker(PROGRAM, options);
     this.#worker.on("message", (answer: Answer) => this.#settle(answer));

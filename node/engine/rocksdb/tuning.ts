@@ -1,12 +1,12 @@
 /**
- * How RocksDB is set up, and what it keeps in memory of its SST files. Pure.
+ * Chooses RocksDB's options, and keeps the memory for its SST files within `indexBytes`. Pure.
  *
- * The addon holds the whole index and Bloom filter of each open file in memory, and cannot partition or cache them.
- * A database that outgrows this memory saves it in three steps, the cheapest first:
+ * The addon holds the whole index and Bloom filter of each open SST file in memory, and cannot partition or cache them.
+ * As the database grows, memory is saved in three stages, each of which slows reads more:
  *
- * 1. New files get filters of half the size. A read then searches a tenth of the files that lack its key, instead of a hundredth.
+ * 1. New files get filters of half the size. Their false-positive rate rises from 1 % to 10 %.
  * 2. No filters are loaded or written. A read then searches one file of each level.
- * 3. Files are closed. A read of a closed file first loads its whole index.
+ * 3. Fewer files are kept open. A read of a closed file must first load that file's whole index.
  */
 
 import type { Compression } from "../../meta/storage-engine.ts";
@@ -45,7 +45,7 @@ export interface IndexNeed {
 
 export const NO_SST_FILES: SstTotals = { fileBytes: 0, indexBytes: 0, filterBytes: 0, entryCount: 0 };
 
-/** The addon fixes the size of SST files. */
+/** The size of an SST file. The addon has no option to change it. */
 const FILE_BYTES = 64 * 1024 * 1024;
 /** The number of shards in RocksDB's cache of open files. Each shard's capacity is rounded up, to at least one file. */
 const SHARDS = 64;
@@ -54,13 +54,13 @@ const OTHER_FILES = 10;
 const FULL_FILTER_BITS = 10;
 const SMALL_FILTER_BITS = 5;
 /**
- * Small filters are used once full filters would need this share of `indexBytes`.
- * The switch comes early, because a filter shrinks only when a compaction rewrites its file.
+ * New SST files get half-size Bloom filters once the indexes and full-size filters would exceed this share of `indexBytes`.
+ * The share is below 1 because the saving comes slowly: an existing filter shrinks only when a compaction rewrites its file.
  */
 const SMALL_FILTERS_FROM_SHARE = 0.8;
 /**
- * Shares of `indexBytes` for a shrinking database. Below the first share, all files may be open again.
- * Below the second, full filters return.
+ * When a database shrinks, its memory savings are undone. Both thresholds are the needed memory as a share of `indexBytes`.
+ * Below ALL_FILES_BELOW_SHARE, all SST files may be open again. Below FULL_FILTERS_BELOW_SHARE, full-size filters are used again.
  */
 const ALL_FILES_BELOW_SHARE = 0.8;
 const FULL_FILTERS_BELOW_SHARE = 0.6;
@@ -72,19 +72,22 @@ const FEWER_FILES_SHARE = 0.75;
 const DISK_BYTES_PER_BUFFER_BYTE = 64;
 const LEAST_BUFFER_BYTES = 1024 * 1024;
 
-/** What RocksDB keeps in memory of its SST files. It changes only when the database is opened. */
+/** The two settings that determine RocksDB's memory for SST files. Changing them requires reopening the database. */
 export interface OpenFiles {
   readonly maxOpenFiles: number;
   /** Bits for each key in the filters of new files. With 0, the filters of existing files are not loaded either. */
   readonly filterBits: number;
 }
 
-/** Full filters, and as many open files as there are descriptors. */
+/** Returns the settings for ample memory: full-size Bloom filters, and as many open files as `tuning.descriptors` allows. */
 export function allOpenFiles(tuning: RocksTuning): OpenFiles {
   return { maxOpenFiles: toOpenFilesOption(tuning, Infinity), filterBits: FULL_FILTER_BITS };
 }
 
-/** Returns the settings that fit a database which is being opened. They take no more memory than the settings in `most`. */
+/**
+ * Chooses the settings for opening a database. It starts with `most`, and reduces the filters and then the open files as far as
+ * `tuning.indexBytes` requires.
+ */
 export function fitOpenFiles(tuning: RocksTuning, totals: SstTotals, most: OpenFiles): OpenFiles {
   const presentBytes = totals.indexBytes + (most.filterBits > 0 ? totals.filterBytes : 0);
   const next = saveMemory(tuning, most, { presentBytes, fullBytes: fullBytesOf(totals), fileBytes: totals.fileBytes });
@@ -101,9 +104,9 @@ export function reviseOpenFiles(tuning: RocksTuning, present: OpenFiles, need: I
 }
 
 /**
- * Estimates the memory for indexes and filters. It scales `totals`, which were measured at the opening, to the current size of
- * the files. Measuring again would read every closed file.
- * `now.openBytes` is the memory of the files that are open.
+ * Estimates the memory that the indexes and filters of all SST files need now.
+ * Measuring it would read every closed file. So `totals`, which were measured at the opening, are scaled by the files' growth.
+ * The result is at least `now.openBytes`, the memory that the open files take at present.
  */
 export function estimateNeed(
   totals: SstTotals,
@@ -120,7 +123,10 @@ function fullBytesOf({ indexBytes, entryCount }: SstTotals): number {
   return indexBytes + (entryCount * FULL_FILTER_BITS) / 8;
 }
 
-/** Returns the next settings that use less memory, or undefined if no saving is needed or possible. */
+/**
+ * Returns the settings for the next stage of saving memory: smaller filters, then no filters, then fewer open files.
+ * Returns undefined if no saving is needed or possible.
+ */
 function saveMemory(tuning: RocksTuning, present: OpenFiles, need: IndexNeed): OpenFiles | undefined {
   if (need.presentBytes <= tuning.indexBytes) {
     const isNear = need.fullBytes > SMALL_FILTERS_FROM_SHARE * tuning.indexBytes;
@@ -132,7 +138,10 @@ function saveMemory(tuning: RocksTuning, present: OpenFiles, need: IndexNeed): O
   return maxOpenFiles < FEWER_FILES_SHARE * present.maxOpenFiles ? { ...present, maxOpenFiles } : undefined;
 }
 
-/** Returns the `maxOpenFiles` that keeps at most `fileCount` files open. The minimum is one file per shard. */
+/**
+ * Returns the value of `maxOpenFiles` with which RocksDB keeps at most `fileCount` SST files open.
+ * RocksDB cannot go below SHARDS files, because each shard of its file cache may hold at least one.
+ */
 function toOpenFilesOption({ descriptors }: RocksTuning, fileCount: number): number {
   const perShard = Math.floor(Math.min(fileCount, descriptors - OTHER_FILES) / SHARDS);
   return OTHER_FILES + Math.max(OTHER_FILES, SHARDS * (perShard - 1) + 1);
@@ -149,12 +158,14 @@ export function fitMemtable(wantedBytes: number, diskBytes: number): number {
 export function nativeOptions(tuning: RocksTuning, { maxOpenFiles, filterBits }: OpenFiles): NativeOptions {
   return {
     name: "default",
-    // Batches are written one at a time, so they never conflict. Locking a key is cheaper than validating it.
+    // Pessimistic transactions lock their keys, which is cheaper than the conflict check of optimistic transactions.
+    // No transaction ever waits for a lock, because batches are written one at a time.
     mode: "pessimistic",
     compression: tuning.compression ?? "lz4",
     writeBufferSize: tuning.memtableBytes,
     maxWriteBufferNumber: 2,
-    // Do not keep flushed memtables for the validation of transactions. The value is 1 because 0 would select the maximum.
+    // Do not keep flushed memtables in memory, which RocksDB would do to check transactions for conflicts.
+    // The limit is 1 byte, because 0 would select the maximum.
     maxWriteBufferSizeToMaintain: 1,
     maxOpenFiles,
     bloomFilterBitsPerKey: filterBits,

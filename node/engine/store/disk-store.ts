@@ -10,9 +10,9 @@ import { findDamagedLog } from "../../base/level-files/record-log.ts";
 import type { StoreStatistics } from "./statistics.ts";
 import type { Store, StoreRange } from "./store.ts";
 
-/** What one step of a check has read. */
+/** The result of one call of `DiskStore.check`, which checks a part of the database for damage. */
 export interface CheckStep {
-  /** Where the next step begins. It stays valid across restarts. Undefined after the last step. */
+  /** The position to pass to the next call of `check`, even after a restart. Undefined once the whole database is checked. */
   readonly next: string | undefined;
   readonly sizeBytes: number;
   /** The approximate share of the database that this step has read, from 0 to 1. */
@@ -31,8 +31,8 @@ export interface DiskStore extends Store {
   /** Estimates the bytes that the range takes in SST files. Blob files are not counted. */
   approximateSize(range: StoreRange): Promise<number>;
   /**
-   * Reads a few megabytes and verifies their checksums.
-   * @param from undefined for the first step.
+   * Checks the next part of the database for damage, by reading up to a few megabytes and verifying their checksums.
+   * @param from the `next` of the previous step, or undefined for the first step.
    * @throws OperatingError StoreCorrupt or StoreUnreadable.
    */
   check(from: string | undefined): Promise<CheckStep>;

@@ -1,8 +1,9 @@
 /**
- * Puts and deletes as bytes, in chunks that can move to another thread without being copied.
+ * A batch that encodes its puts and deletes into chunks of bytes, which can be transferred to another thread without copying.
  *
- *   entry   key length u32, value length u32 (0xffffffff: a delete), key, value; integers are little-endian
- *   01 00 00 00  02 00 00 00  6b  76 76      puts `vv` at `k`
+ *   entry   key length u32, value length u32 (0xffffffff for a delete), key, value; integers are little-endian
+ *
+ * Example: 01 00 00 00  02 00 00 00  6b  76 76 sets the key `k` to `vv`.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -12,13 +13,16 @@ import type { StoreBatch, StoreEntry } from "./store.ts";
 const HEADER_BYTES = 8;
 const DELETE = 0xffff_ffff;
 const FIRST_CHUNK_BYTES = 2 * 1024;
-/** Chunks stay below the allocator's mmap threshold. Above it, the kernel would have to zero new pages for each chunk. */
+/**
+ * The largest size of a chunk, unless one entry needs more. It is below the size from which the allocator uses mmap.
+ * With mmap, the kernel would have to zero new memory pages for each chunk.
+ */
 const MAX_CHUNK_BYTES = 30 * 1024;
 
 /** The bytes of a packed batch. Each chunk has its own ArrayBuffer. */
 export type Chunks = readonly Uint8Array<ArrayBuffer>[];
 
-/** Where an entry is in its chunk. A delete has no `valueEnd`. The value begins at `keyEnd`. */
+/** Receives the offsets of one entry in its chunk. The value spans `keyEnd` to `valueEnd`. For a delete, `valueEnd` is undefined. */
 export type EntryVisitor = (keyStart: number, keyEnd: number, valueEnd: number | undefined) => void;
 
 export class PackedBatch implements StoreBatch {
@@ -48,7 +52,7 @@ export class PackedBatch implements StoreBatch {
     return chunks;
   }
 
-  /** Writes header and key, and returns where the value goes. */
+  /** Appends an entry's header and key, and reserves room for its value. Returns the value's offset in `#chunk`. */
   #begin(key: Buffer, valueBytes: number, lengthField: number): number {
     const entryBytes = HEADER_BYTES + key.length + valueBytes;
     if (this.#length + entryBytes > this.#chunk.length) {
@@ -100,7 +104,7 @@ export function unpack(chunks: Chunks, into: Pick<StoreBatch, "put" | "delete">)
   }
 }
 
-/** The puts, as views of the chunks. */
+/** Returns the keys and values of a packed batch's puts, and skips its deletes. The entries point into `chunks`. */
 export function entriesOf(chunks: Chunks): StoreEntry[] {
   const entries: StoreEntry[] = [];
   for (const chunk of chunks.map(bufferOf)) {

@@ -8,7 +8,7 @@ const FIRST_BYTES = 4096;
 const FIRST_BOUNDS = 256;
 
 export interface PackedSlices {
-  /** The bytes of all entries, and their bounds. */
+  /** Two buffers: the keys and values of all slices, and their offsets (`RangeSlice.bounds`). */
   readonly chunks: Chunks;
   /** The record count of each slice. */
   readonly counts: readonly number[];
@@ -26,7 +26,7 @@ export class SlicePacker {
   readonly #counts: number[] = [];
   readonly #areEnds: boolean[] = [];
 
-  /** Returns whether the slice has room for another entry. */
+  /** Appends an entry to the current slice. Returns false once the slice has reached `limit` or `maxBytes`. */
   add(key: Buffer, value: Buffer, { limit, maxBytes }: Pick<RangeRead, "limit" | "maxBytes">): boolean {
     this.#reserve(key.length + value.length);
     for (const part of [key, value]) {
@@ -87,7 +87,7 @@ export function sliceKey({ buf, bounds }: RangeSlice, position: number): Buffer 
   return buf.subarray(bounds[2 * position], bounds[2 * position + 1]);
 }
 
-/** Bytes of keys and values. */
+/** Returns the total size of the slice's keys and values. */
 export function sliceBytes({ bounds, count }: RangeSlice): number {
   return (bounds[2 * count] as number) - (bounds[0] as number);
 }

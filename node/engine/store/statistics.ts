@@ -1,10 +1,10 @@
-/** What a storage engine says about its compactions, and about the writes that had to wait for them. */
+/** The storage engine's statistics on compactions and write stalls. */
 
 export interface StoreStatistics {
   /** Finished compactions. Flushes of memtables are not counted. */
   readonly compactionCount: number;
   readonly compactionMs: number;
-  /** Times that the engine delayed or stopped writes until a flush or a compaction had caught up. */
+  /** The number of write stalls, in which the storage engine slowed or stopped writes to let a flush or compaction catch up. */
   readonly stallCount: number;
   readonly stallMs: number;
   /** The estimated bytes that compactions still have to rewrite. LevelDB does not report this, so it is 0 there. */
@@ -29,8 +29,9 @@ export class StatisticsSum {
   #opening: object | undefined;
 
   /**
-   * Records a reading, and returns the totals. `opening` is any object that changes when the database is reopened.
-   * Readings from before a reopening must not arrive after newer readings.
+   * Takes the storage engine's current counters, and returns them plus the counters from all earlier openings of the database.
+   * `opening` identifies the current opening, and must be a new object after each reopening.
+   * An older object must not be passed again.
    */
   update(opening: object, reading: StoreStatistics): StoreStatistics {
     if (opening !== this.#opening) this.#earlier = this.#total;

@@ -1,7 +1,7 @@
 /**
- * The database as a port: an ordered map of byte strings with atomic batches and snapshots.
- * Implementations: RocksStore (RocksDB), LevelStore (LevelDB) and EmptyStore. Tests and the simulation have one in memory.
- * Keys and their meaning are in docs/formats/keys.md; nothing here knows them.
+ * The interface to the storage engine: an ordered map of byte strings, with atomic batches and snapshots.
+ * RocksStore, LevelStore and EmptyStore implement it. Tests and the simulation use an in-memory implementation.
+ * A Store does not interpret its keys. Their format is in docs/formats/keys.md.
  */
 
 import { codeOf } from "../../base/errors.ts";
@@ -10,10 +10,13 @@ export interface StoreBatch {
   /** Bytes of all keys and values put so far. */
   readonly sizeBytes: number;
   readonly operationCount: number;
-  /** Key and value are copied at once, so they may lie in memory that changes. A later operation on a key wins. */
+  /**
+   * Adds a put to the batch. It copies the key and the value, so the caller may reuse their buffers.
+   * If a batch has several operations on one key, the last operation wins.
+   */
   put(key: Buffer, value: Buffer): void;
   delete(key: Buffer): void;
-  /** Lets go of a batch that will not be written. */
+  /** Frees a batch that will not be written. */
   discard(): void;
 }
 
@@ -32,13 +35,13 @@ export interface WriteOptions {
 export interface StoreRange {
   readonly gte: Buffer;
   readonly lt: Buffer;
-  /** Highest number of entries; all when absent. */
+  /** The most entries to read. If absent, there is no limit. */
   readonly limit?: number;
   /** An iterator may truncate each value to this many bytes, if that saves work. */
   readonly valueBytes?: number;
 }
 
-/** Key and value may lie in a buffer that other entries share. */
+/** An entry that was read from the store. Its key and value may share their underlying buffer with other entries. */
 export interface StoreEntry {
   readonly key: Buffer;
   readonly value: Buffer;
@@ -53,7 +56,10 @@ export interface RangeRead extends StoreRange {
   readonly isReverse: boolean;
 }
 
-/** Entries in the order of their read. Entry i has the key `buf[bounds[2i], bounds[2i + 1])`, and its value ends at `bounds[2i + 2]`. */
+/**
+ * The result of a RangeRead: `count` entries, packed into `buf` in the order in which they were read.
+ * Entry i's key starts at `bounds[2i]`. Its value starts at `bounds[2i + 1]`, and ends at `bounds[2i + 2]`.
+ */
 export interface RangeSlice {
   readonly buf: Buffer;
   readonly bounds: Int32Array;
@@ -62,7 +68,10 @@ export interface RangeSlice {
   readonly isEnd: boolean;
 }
 
-/** One moment of the database, from which iterators and pins are made. Must be closed at once: see leveldb-store.ts. */
+/**
+ * A point-in-time view of the database, used to create iterators and StorePins that all see the same state.
+ * Close it right after creating them, because an open snapshot can trigger a bug in LevelDB (leveldb-store.ts).
+ */
 export interface StoreSnapshot {
   close(): Promise<void>;
 }
@@ -76,7 +85,7 @@ export interface StorePin {
   close(): Promise<void>;
 }
 
-/** Reads a range in slices, as it was when the iterator was made. Must be closed. */
+/** Reads a key range, several entries at a time. It does not see writes made after its creation, and must be closed. */
 export interface StoreIterator {
   /** Returns the next `count` entries. It returns fewer only at the end of the range, or once their values reach `maxBytes`. */
   next(count: number, maxBytes?: number): Promise<readonly StoreEntry[]>;
@@ -88,7 +97,7 @@ export function isStoreDamage(error: unknown): boolean {
   return codeOf(error) === "StoreCorrupt" || codeOf(error) === "StoreUnreadable";
 }
 
-/** For `catch`: turns damage into undefined, and throws any other error again. */
+/** A `catch` handler that returns undefined if the error means damaged data, and rethrows any other error. */
 export function ignoreDamage(error: unknown): undefined {
   if (!isStoreDamage(error)) throw error;
   return undefined;

@@ -1,8 +1,7 @@
 /**
- * An open transaction's view of a slot's numbered databases: the selected database, and the database map after any FLUSHDB or
- * SWAPDB.
- * Invariant: the slot's own map changes only at the commit. Until then, changes go to a copy.
- * The copy's counts do not include the overlay's records.
+ * Tracks a transaction's selected database, and its uncommitted FLUSHDBs and SWAPDBs.
+ * Invariant: those commands change a private copy of the slot's DatabaseMap, which replaces the slot's map at the commit.
+ * The key counts in the copy do not include the transaction's own writes. `countsOf` adds them.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -34,8 +33,8 @@ export class DatabaseOverlay implements ReplacedDatabases {
 
   /** Resets the state for a new transaction on the slot, and selects database 0. */
   begin(space: SlotSpace): void {
-    // Fast path: there is nothing to reset if no map is involved, and the last transaction stayed in database 0 and emptied
-    // nothing.
+    // Fast path for slots that use only database 0. If the previous transaction had no database map, selected no other database
+    // and flushed none, the fields still have their initial values.
     if (space.databases === undefined && this.map === undefined && (this.database | this.flushed) === 0) return;
     this.map = space.databases;
     this.#isCopy = false;
@@ -52,7 +51,7 @@ export class DatabaseOverlay implements ReplacedDatabases {
     this.salt = saltOf(this.keyspace);
   }
 
-  /** Selects a key space directly, even an abandoned key space. */
+  /** Selects a key space by its own number, instead of through a database. If no database uses it, `database` becomes NO_DATABASE. */
   enter(keyspace: Keyspace): void {
     if (this.map !== undefined) this.database = this.map.databaseOf(keyspace);
     else this.database = keyspace === 0 ? 0 : NO_DATABASE;
@@ -76,9 +75,9 @@ export class DatabaseOverlay implements ReplacedDatabases {
   }
 
   /**
-   * If the internal database has records, empties all other databases and returns true.
-   * Otherwise it returns false, because a new generation is cheaper.
-   * Internal records never expire, so every replay makes the same choice.
+   * Implements FLUSHALL for a slot whose internal database has records that must survive: empties each other database.
+   * Without such records, it does nothing and returns false. The caller then replaces the whole generation, which is cheaper.
+   * Internal records never expire, so a replay of the log makes the same choice.
    */
   flushBesideInternal(space: SlotSpace, overlay: Overlay): boolean {
     if (this.countsOf(space, overlay, INTERNAL_DATABASE).keyCount === 0) return false;
@@ -86,7 +85,10 @@ export class DatabaseOverlay implements ReplacedDatabases {
     return true;
   }
 
-  /** Swaps two databases. Returns false if the swap can have no effect, whatever records the slot holds. */
+  /**
+   * Swaps two databases. Returns false and does nothing if both numbers are equal.
+   * It also does so if the slot has only ever used database 0, and the swap does not involve that database.
+   */
   swap(space: SlotSpace, one: number, other: number): boolean {
     assert(Math.max(one, other) < DATABASE_COUNT, "the internal database is never swapped");
     if (one === other || (this.map === undefined && one !== 0 && other !== 0)) return false;

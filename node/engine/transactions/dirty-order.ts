@@ -1,6 +1,6 @@
 /**
- * The dirty records of a slot in scan order. A dirty list only grows, so each full block of it is sorted once and serves
- * every later SCAN until the list is flushed. A cursor merges the blocks.
+ * Iterates over a slot's dirty records in hash order, for SCAN. The dirty list is sorted in blocks, which a cursor merges.
+ * Entries are only appended to the list. So a full block is sorted once, and reused by every SCAN until the list is flushed.
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
@@ -14,7 +14,7 @@ import { HASHES, type ScanStart } from "../reads/loaded-range.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { View } from "../transaction.ts";
 
-/** Sorting this many takes about half a millisecond. */
+/** The number of dirty entries in one sorted block. Sorting a block takes about half a millisecond. */
 const BLOCK_ENTRIES = 8192;
 
 /**
@@ -24,7 +24,10 @@ const BLOCK_ENTRIES = 8192;
 interface Block {
   readonly start: number;
   readonly positionCount: number;
-  /** For each record, ascending: `unsalted hash * BLOCK_ENTRIES + position - start`. */
+  /**
+   * One number per record, in ascending order. Each number packs the record's hash and its position in the block:
+   * `unsalted hash * BLOCK_ENTRIES + (position - start)`.
+   */
   readonly sorted: Float64Array;
 }
 
@@ -34,7 +37,10 @@ interface BlockReader {
   at: number;
 }
 
-/** The blocks of each list, for the key space that was scanned last. */
+/**
+ * Caches the sorted blocks of each dirty list. The order depends on the key space's salt, so scanning another key space sorts
+ * again.
+ */
 const sortedLists = new WeakMap<DirtyList, { readonly salt: number; readonly blocks: Block[] }>();
 
 export class DirtyCursor {
@@ -60,7 +66,7 @@ export class DirtyCursor {
     this.next();
   }
 
-  /** Records of one hash come in the order in which they became dirty. */
+  /** Moves to the next dirty record. Records with the same hash are visited in the order in which they became dirty. */
   next(): void {
     do this.#step();
     while (this.hash !== HASHES && !this.#isRecordOfKeyspace());
@@ -87,7 +93,8 @@ export class DirtyCursor {
     const { slab } = this.#cache;
     slab.pin(slab.chunkOf(this.ref));
     if (this.#space.databases === undefined) return true;
-    // The record belongs to this key space only if removing this key space's salt gave the key's real hash.
+    // The dirty list mixes all key spaces. `this.hash` is the entry's salted hash xor the salt of the scanned key space.
+    // So it equals the key's plain hash only if the record belongs to that key space.
     const key = this.#key;
     this.#cache.viewKey(this.ref, key);
     return hash32(this.#space.hashKey, key.buf, key.start, key.end) === this.hash;

@@ -23,10 +23,10 @@ export function noteIndexedExpiry(space: SlotSpace, dueMs: number): void {
 }
 
 /**
- * Schedules the deletion of a changed record's stored expiry entry.
- * Otherwise a key whose TTL is refreshed often would accumulate entries.
- * This must happen at the change, because the dirty record no longer shows its stored expiry.
- * If the expiry is unchanged, the flush writes the entry again.
+ * Makes the next flush delete the expiry index entry of a record that is being overwritten or deleted.
+ * Otherwise a key whose TTL is refreshed often would accumulate index entries.
+ * The flush could not find the entry by itself, because the old expiry is no longer in the cache by then.
+ * If the new value has the same expiry, the flush writes the entry again.
  */
 export function dropStoredExpiry(space: SlotSpace, entry: OverlayEntry): void {
   const { state, storedDueMs: expireAtMs, keyBuf: buf, keyStart: start, keyEnd: end } = entry;

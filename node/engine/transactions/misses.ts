@@ -15,10 +15,13 @@ import type { MissedEntry, ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { MISS, type PageNumber, type TreeId } from "../transaction.ts";
 
-/** Records that a scan reads at first; eight times as many each time one command needs more. */
+/** How many records a scan's first database read fetches. Each time a command needs more, the read grows by RANGE_GROWTH times. */
 const FIRST_RANGE_ENTRIES = 128;
 const RANGE_GROWTH = 8;
-/** A lasting transaction has a time limit, and each read costs it some event-loop iterations. So it reads further ahead. */
+/**
+ * The sizes of the first and the later database reads of a scan in a lasting transaction (`Engine.beginLasting`).
+ * They are larger than usual, because such a transaction has a time limit, and each read takes several event-loop iterations.
+ */
 const LASTING_RANGE_ENTRIES = { first: 1024, later: 8192 };
 /** A loaded range with more records than this is not kept for later scans. */
 const KEPT_RANGE_ENTRIES = 1024;
@@ -32,11 +35,14 @@ type Missed =
 
 export class Misses {
   count = 0;
-  /** Whether records and pages are read on this thread to the end of the transaction. */
+  /** If set, the rest of the transaction reads uncached records and pages synchronously, instead of throwing MISS. */
   isForcedSync = false;
   readonly #reads: ReadPath;
   #missed: Missed | undefined;
-  /** The long loaded ranges that this attempt has finished scanning. */
+  /**
+   * The ranges above KEPT_RANGE_ENTRIES that the current attempt has scanned.
+   * `forget` frees them unless the command must run again.
+   */
   readonly #scanned: LoadedRange[] = [];
   #hasMissed = false;
   readonly #isLasting: boolean;
@@ -53,7 +59,10 @@ export class Misses {
     this.#hasMissed = false;
   }
 
-  /** Records that the attempt is done with a loaded range. A long range is dropped later, unless another miss forces a retry. */
+  /**
+   * Called when a scan is done with a loaded range. If the range is large, it is freed when the next transaction begins.
+   * It is kept if this attempt ends with a MISS, because the retry needs it again.
+   */
   noteScanned(range: LoadedRange): void {
     if (range.limit > KEPT_RANGE_ENTRIES && !this.#isLasting) this.#scanned.push(range);
   }
@@ -63,7 +72,7 @@ export class Misses {
     this.#scanned.length = 0;
   }
 
-  /** Reads what made the last attempt throw MISS. Rejects with the database's OperatingError. */
+  /** Loads the data for which the last attempt threw MISS. Rejects with the database's OperatingError. */
   load(): Promise<void> {
     const missed = this.#missed;
     this.#missed = undefined;
@@ -86,13 +95,13 @@ export class Misses {
     throw MISS;
   }
 
-  /** As `missEntry`, for a caller that ends the attempt by itself. */
+  /** Records the entry that `load` must read, without throwing MISS. The caller must end the command's attempt by itself. */
   noteEntry(entry: MissedEntry): void {
     this.#missed = { kind: "entries", entries: [entry] };
     this.#hasMissed = true;
   }
 
-  /** As `noteEntry`, for a page. */
+  /** Records the page that `load` must read, without throwing MISS. The caller must end the command's attempt by itself. */
   notePage(space: SlotSpace, tree: TreeId, page: PageNumber): void {
     this.noteEntry(missedPage(space, tree, page));
   }
@@ -114,8 +123,8 @@ export class Misses {
     const { ranges } = this.#reads;
     const found = ranges.find(start);
     if (found !== undefined) return found;
-    // If a flush has made the range stale, request it again with the same length.
-    // A long scan might never finish if it fell back to the initial length.
+    // If a flush has invalidated a range that was loaded for this position, read as many records as that range had.
+    // If the read shrank to its initial size after each flush, a long scan might never finish.
     return this.#missRecords(start, ranges.lastFrom(start)?.limit ?? this.#firstRangeEntries(expectedCount));
   }
 
@@ -126,15 +135,17 @@ export class Misses {
   missRange(start: ScanStart): never {
     const tooShort = this.#reads.ranges.lastFrom(start);
     if (tooShort?.damage !== undefined && isFresh(tooShort)) {
-      // Forget the damaged range, so that the next scan reads the disk again.
+      // Drop the damaged range from the cache, so that the next scan retries the disk.
+      // Fail only if the damage cut the read short.
       this.#reads.ranges.drop(tooShort);
       if (tooShort.pack.count < tooShort.limit) throw tooShort.damage.error;
     }
-    // A walk that has come to the end of one piece is likely to want many more records.
+    // The scan has used up a range that was loaded for an earlier position. It will probably continue, so read a larger range.
     if (tooShort === undefined) this.#missRecords(start, Math.max(KEPT_RANGE_ENTRIES, this.#firstRangeEntries()));
     const grown = tooShort.limit * RANGE_GROWTH;
     const whole = start.space.keyCount + FIRST_RANGE_ENTRIES;
-    // Each attempt rereads from the start. So if the slot has at most four times the next read's records, read all of it now.
+    // Each larger read starts over at `fromHash`. So if the whole slot is at most four times the next read, read the whole slot
+    // now.
     this.#missRecords(start, start.fromHash === 0 && whole > grown && whole <= 4 * grown ? whole : grown);
   }
 
@@ -165,7 +176,7 @@ export class Misses {
   }
 }
 
-/** The error for a page that a tree names and the database lacks. */
+/** Returns the error for a page that a tree refers to, but that is missing from the database. */
 export function lostPage({ table, slot, generation }: SlotSpace, tree: TreeId, page: PageNumber): OperatingError {
   return new OperatingError(
     "StoreCorrupt",

@@ -1,6 +1,7 @@
 /**
- * One record or page in a transaction's overlay: what a command read from the database, or what it means to write.
- * Entries are pooled: a transaction reuses them, so that GET and SET make no garbage.
+ * One record or page in a transaction's overlay. It holds either a value that was read from the database, or an uncommitted
+ * write.
+ * The objects are reused across transactions, so that GET and SET allocate nothing.
  */
 
 import type { Keyspace } from "../../meta/tables/databases.ts";
@@ -16,7 +17,10 @@ export const OVERLAY_VOID = 0;
 export const OVERLAY_LOADED = 1;
 export const OVERLAY_WRITTEN = 2;
 export const OVERLAY_DELETED = 3;
-/** The entry has the cache's metadata, but no value. The record is about to be written or deleted, or is known not to exist. */
+/**
+ * The entry only describes the record's previous state, such as `existed`, and holds no value.
+ * A write or deletion starts in this state. Deleting a record that does not exist leaves the entry in it.
+ */
 export const OVERLAY_KNOWN = 4;
 
 const EMPTY = Buffer.alloc(0);
@@ -25,9 +29,9 @@ const LENT = -1;
 
 export class OverlayEntry {
   state: number = OVERLAY_VOID;
-  /** FLAG_PAGE or 0. */
+  /** FLAG_PAGE if the entry is a page, and 0 if it is a record. */
   pageFlag = 0;
-  /** A record's hash is salted (keyspace-salt.ts). */
+  /** The key's hash. For a record, it includes the salt of the key space (keyspace-salt.ts). */
   hash = 0;
   /** For a record: its key space, and the database in which it was last changed. */
   keyspace: Keyspace = 0;
@@ -58,7 +62,7 @@ export class OverlayEntry {
   bodyEnd = 0;
   /** How far `growTo` may move `bodyEnd`. */
   bodyLimit = 0;
-  /** Whether the value lies in the entry's own memory in the cache (pages only). */
+  /** Whether this is a page that is being edited directly in the cache's memory, rather than in a copy. */
   isInPlace = false;
   /**
    * The original bytes of a page that was edited in place: its header and the range [undoFrom, undoTo), at their offsets in the
@@ -166,7 +170,7 @@ export class OverlayEntry {
     return this.head.length > 0 ? hasRecordExpiry(this.head, 0) : hasRecordExpiry(this.body, this.bodyStart);
   }
 
-  /** For a written record: when its new value or the first of its fields expires, or 0. */
+  /** For a written record: the earliest expiry of the key or any of its fields, or 0 if there is none. */
   get dueMs(): number {
     return this.head.length > 0 ? recordDueMs(this.head, 0) : recordDueMs(this.body, this.bodyStart);
   }
@@ -176,7 +180,7 @@ export class OverlayEntry {
     return this.head.length > 0 ? recordType(this.head, 0) : recordType(this.body, this.bodyStart);
   }
 
-  /** For a written record: from when its new value counts as absent, or 0. */
+  /** For a written record: the time at which the key disappears, because it or its last field expires. 0 means never. */
   get endMs(): number {
     return this.head.length > 0 ? recordEndMs(this.head, 0) : recordEndMs(this.body, this.bodyStart);
   }
@@ -193,7 +197,7 @@ export class OverlayEntry {
     return this.state === OVERLAY_DELETED && this.hadExpiry ? -1 : 0;
   }
 
-  /** Points `out` at the value; joins head and body first where they are apart. */
+  /** Points `out` at the entry's value. If the value is still split into `head` and `body`, it first copies them into one buffer. */
   view(out: View): void {
     if (this.head.length > 0) {
       this.setWhole(Buffer.concat([this.head, this.body.subarray(this.bodyStart, this.bodyEnd)]));

@@ -53,7 +53,7 @@ export class OverlayPages {
     this.#isLasting = deps.isLasting ?? false;
   }
 
-  /** Returns whether the page came from the cache. */
+  /** Points `out` at a page from the overlay, the cache or the database. Returns true only for a cache hit. */
   read(tree: TreeId, page: PageNumber, out: View): boolean {
     if (this.#overlay.count !== 0) {
       const entry = this.#overlay.findPage(tree, page);

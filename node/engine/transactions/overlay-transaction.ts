@@ -78,23 +78,26 @@ export class OverlayTransaction implements Transaction {
   readonly #buffers = new RecordBuffers();
   readonly #view = new View();
   readonly #discarded: TreeId[] = [];
-  /** The records with trees that were read from the database. They are collected only for the slot's `deadBytes` estimate. */
+  /**
+   * The original values of the records with trees that this transaction read from the database.
+   * If it discards such a tree, the commit takes the tree's size from here. They are collected only if the slot has `deadBytes`.
+   */
   #loadedValues: Buffer[] | undefined;
   #space: SlotSpace | undefined;
   #hasWrites = false;
   /** The next tree id. Only a commit with writes stores it in the slot, so a replay allocates the same ids as the first execution. */
   #nextTreeId = 1;
-  /** Made by the first scan. */
+  /** The overlay's records in hash order. The transaction's first `scanRecords` creates it. */
   #scanOrder: ScanOrder | undefined;
-  /** Made by the first ordered scan after a write. */
+  /** The overlay's records in key order. The first `scanKeys` after a write creates it. */
   #overlayKeys: OverlayKeys | undefined;
   #countDelta = 0;
   /**
-   * The `syncReadCount` at the last trim. A lasting transaction grows the cache only by reads, so it need not trim without new
-   * reads.
+   * The value of `syncReadCount` when `endCommand` last trimmed the cache.
+   * Before its commit, a lasting transaction adds to the cache only by reads. So no trim is needed while that count is unchanged.
    */
   #trimmedAtReads = 0;
-  /** The last record that was looked up in the cache, for the write that follows a read. */
+  /** The key and the result of the last cache lookup by `readRecord`. A following write of the same key reuses them. */
   #lastBuf: Buffer = EMPTY;
   #lastStart = 0;
   #lastEnd = -1;
@@ -239,7 +242,7 @@ export class OverlayTransaction implements Transaction {
     }
   }
 
-  /** Drops the overlay. What was read from the database is kept in the cache. */
+  /** Ends the transaction and discards its writes. Unchanged values that it read from the database are added to the cache. */
   rollback(): void {
     const space = this.activeSpace();
     try {
@@ -260,8 +263,9 @@ export class OverlayTransaction implements Transaction {
   }
 
   /**
-   * Whether a command would miss the record that it reads first. If so, `rollback` and `loadMissed` must follow, as after a MISS.
-   * This spares the command's first attempt and its exception. It checks only while the thread pool has other reads.
+   * Checks before a command runs whether its first key would throw MISS. This saves a wasted attempt and an exception.
+   * If it returns true, the caller must call `rollback` and `loadMissed`, as after a MISS.
+   * While no other reads are pending on the thread pool, it skips the check and returns false.
    */
   wouldMiss(buf: Buffer, start: number, end: number): boolean {
     if (!this.#reads.isBusy || this.#overlay.count !== 0 || this.#isLasting || this.#databases.isEmptied) return false;
@@ -313,7 +317,8 @@ export class OverlayTransaction implements Transaction {
     entry.state = OVERLAY_WRITTEN;
     if (this.#isLasting) entry.setWhole(Buffer.concat([head, body.subarray(bodyStart, bodyEnd)]));
     else if (body === this.#buffers.last && bodyStart >= head.length) {
-      // A later command of the transaction can then read the record without joining its parts.
+      // The body is in a buffer from `borrowBuffer`, so copy the header right in front of it.
+      // A later read in this transaction then need not concatenate the two.
       copyRange(head, 0, head.length, body, bodyStart - head.length);
       entry.setValue(EMPTY, body, bodyStart - head.length, bodyEnd);
     } else entry.setValue(head, body, bodyStart, bodyEnd);
@@ -321,8 +326,8 @@ export class OverlayTransaction implements Transaction {
   }
 
   /**
-   * Only the engine's main transaction lends buffers. There can be a side or lasting transaction for every slot, too many to keep
-   * buffers for.
+   * Returns a pooled scratch buffer, but only in the engine's main transaction.
+   * Every slot can have its own side or lasting transaction, so pools for those would take too much memory.
    */
   borrowBuffer(sizeBytes: number): Buffer | undefined {
     return this.#isBeside || this.#isLasting ? undefined : this.#buffers.take(sizeBytes);
@@ -513,7 +518,8 @@ export class OverlayTransaction implements Transaction {
     const flags = this.#cache.describe(ref, entry);
     if (!entry.existed || entry.pageFlag !== 0) return;
     const isNew = (flags & FLAG_DIRTY) !== 0 && (flags & FLAG_PARITY) === this.activeSpace().parity;
-    // A lasting transaction always treats the record as stored, because a flush may store it before the commit.
+    // An unflushed value (`isNew`) has no entry in the stored expiry index that the commit would have to delete.
+    // A lasting transaction must assume that it has one, because a flush may store the value before the commit.
     this.#cache.copyExpiry(ref, entry, !isNew || this.#isLasting);
   }
 
@@ -524,7 +530,7 @@ export class OverlayTransaction implements Transaction {
     for (let i = 0; i < this.#overlay.count; i++) {
       const entry = this.#overlay.at(i);
       const { tree, page, hash, keyBuf, keyStart, keyEnd } = entry;
-      // Notify the page readers again, because a long read may have begun since the page was written.
+      // Let value snapshots preserve the old page. The write did so already, but another snapshot may have been opened since.
       if (entry.pageFlag !== 0) readers.beforeChange(space.generation, tree, page);
       entry.ref =
         entry.pageFlag === 0

@@ -9,12 +9,12 @@ import { hashPage } from "../cache/cache-entry.ts";
 import type { PageNumber, TreeId } from "../transaction.ts";
 import { OVERLAY_DELETED, OVERLAY_LOADED, OVERLAY_VOID, OVERLAY_WRITTEN, OverlayEntry } from "./overlay-entry.ts";
 
-/** Up to this many entries a search one by one is faster than the table. */
+/** An overlay with up to this many entries is searched linearly, which is faster than a hash table at that size. */
 const LINEAR_ENTRIES = 8;
 const FIRST_TABLE_PLACES = 64;
 /**
- * A pool with more entries is released when its transaction ends. Side transactions have a lower limit, because dozens of them
- * are kept.
+ * The most entry objects that an overlay keeps for its next transaction. A larger pool is dropped.
+ * Side transactions (`beside`) have a lower limit than other transactions (`first`), because the engine keeps dozens of them.
  */
 const MAX_POOLED_ENTRIES = { first: 4096, beside: 64 };
 const EMPTY = Buffer.alloc(0);
@@ -23,13 +23,19 @@ export type TouchedVisitor = (buf: Buffer, start: number, end: number, database:
 
 export class Overlay {
   count = 0;
-  /** Whether an entry was loaded from the database. */
+  /** Whether any entry was loaded from the database. Such entries are added to the cache when the transaction ends. */
   hasLoaded = false;
   #pool: OverlayEntry[] = [];
-  /** A hash table with open addressing that holds entry numbers + 1. It is used only above LINEAR_ENTRIES entries. */
+  /**
+   * An open-addressing hash table, used only above LINEAR_ENTRIES entries.
+   * A bucket holds an entry's index in `#pool` plus one, or 0 if it is empty.
+   */
   #table = new Int32Array(0);
   #isIndexed = false;
-  /** Pages among the first `#groupedCount` entries, by tree; made once a tree is discarded. */
+  /**
+   * The overlay's pages, grouped by tree. `discardTree` fills this map on demand, and it covers the first `#groupedCount`
+   * entries.
+   */
   readonly #pagesOf = new Map<TreeId, OverlayEntry[]>();
   #groupedCount = 0;
   readonly #maxPooledCount: number;
@@ -107,7 +113,10 @@ export class Overlay {
     if (entry.pageFlag === 0 && value !== undefined) entry.setPreviousExpiry(value, 0, true);
   }
 
-  /** Voids the pages of a tree. Each entry is looked at once, however many trees are discarded. */
+  /**
+   * Marks all of a tree's pages in the overlay as OVERLAY_VOID, so that the commit ignores them.
+   * The pages are grouped by tree first, so that discarding many trees takes only one pass over the overlay.
+   */
   discardTree(tree: TreeId): void {
     for (; this.#groupedCount < this.count; this.#groupedCount++) {
       const entry = this.at(this.#groupedCount);

@@ -9,12 +9,12 @@ import { LEAF_MAX_BYTES } from "../trees/page.ts";
 /** The number of buffers that are kept permanently, usually 256 KiB in total. Most commands edit fewer pages. */
 const MAX_KEPT_BUFFERS = 64;
 /**
- * The number of additional buffers (16 MiB) that are held weakly, and reused until a GC frees them.
- * A write of a thousand members edits two thousand pages.
- * Beyond this number, each page gets a new buffer.
+ * The most extra buffers (16 MiB) that are pooled for large commands.
+ * For example, writing a thousand members edits two thousand pages.
+ * They are held through a WeakRef, so a GC can free them between transactions. Any further buffers are not pooled.
  */
 const MAX_SPARE_BUFFERS = 4096;
-/** The size of the larger pooled buffers. The page of a tree's write buffer is often longer than a leaf. */
+/** The size of a pooled buffer for a page that exceeds LEAF_MAX_BYTES, as the pages of write buffers often do. */
 const LONG_BYTES = 2 * LEAF_MAX_BYTES;
 
 export class PageBuffers {
@@ -34,7 +34,7 @@ export class PageBuffers {
       : bufferAt(this.#findSpare(), index - MAX_KEPT_BUFFERS, sizeBytes);
   }
 
-  /** Ends the use of all buffers that were taken. */
+  /** Returns all buffers to the pool. The buffers from earlier calls of `take` must no longer be used. */
   giveBackAll(): void {
     this.#taken = 0;
     this.#spare = undefined;

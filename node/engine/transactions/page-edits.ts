@@ -1,12 +1,11 @@
 /**
- * Edits pages within a transaction. A page is edited in the cache's own memory if that has room, and otherwise in a copy.
- * Copying a 4 KiB page out and back for each element would cost more than the rest of the change.
+ * Edits pages within a transaction. A page is edited directly in the cache if its slab item has room, and otherwise in a copy.
+ * Editing in place matters, because copying a 4 KiB page out and back would cost more than changing one element.
  *
  * Invariants
- * - Before an in-place edit, the affected bytes are saved. `undo` restores them, so an attempt that ends in MISS or an error
- *   leaves no trace.
- *   Only the header and one growing range are saved, because copying the whole page would touch otherwise unused CPU cache lines.
- * - An in-place edit calls the dirty tracker's `beforeChange`. Either the commit or `undo` completes that change, never both.
+ * - Before an in-place edit, the affected bytes are saved. After a MISS or an error, `undo` restores them.
+ *   Only the header and one contiguous range are saved, because copying the whole page would cause CPU cache misses.
+ * - An in-place edit begins with `DirtyTracker.beforeChange`. Either the commit or `undo` finishes it, but never both.
  * - The cache entry keeps its old length until the commit.
  */
 
@@ -90,7 +89,7 @@ export class PageEdits {
     }
   }
 
-  /** Makes the value of `entry` a copy of `view`, `capacity` bytes long at least. */
+  /** Gives `entry` an editable copy of the page in `view`. The copy is padded with zeros to at least `capacity` bytes. */
   editCopy(entry: OverlayEntry, view: View, capacity: number): void {
     const length = view.end - view.start;
     const size = Math.max(length, capacity);
@@ -115,7 +114,7 @@ export class PageEdits {
     if (entry.wasDirty) dirty.afterChange(space, ref);
   }
 
-  /** Ends the use of all buffers that were taken. */
+  /** Called when the transaction ends. Returns the buffers with page copies and undo data to their pool. */
   end(): void {
     this.#buffers.giveBackAll();
   }

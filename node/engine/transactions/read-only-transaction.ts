@@ -34,7 +34,7 @@ export abstract class ReadOnlyTransaction implements Transaction {
   abstract readRecord(buf: Buffer, start: number, end: number, out: View): boolean;
   abstract readPage(tree: TreeId, page: PageNumber, out: View): void;
 
-  /** Points `out` at a value. False where there is none. */
+  /** Points `out` at `value` and returns true. Returns false if `value` is undefined. */
   protected show(value: Buffer | undefined, out: View): boolean {
     if (value === undefined) return false;
     out.buf = value;

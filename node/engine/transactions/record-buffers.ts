@@ -1,9 +1,10 @@
 /**
- * The buffers in which commands change inline collections. A transaction gets them all back at its end, when the cache has
- * copied the records. Allocating 10 kB for each write would cost more than the rest of the command.
+ * A pool of scratch buffers in which commands edit inline collections, whose elements are stored in the record itself.
+ * Allocating 10 kB for each write would cost more than the rest of the command.
+ * All buffers return to the pool when the transaction ends, after the cache has copied the records.
  */
 
-/** Large enough for an inline collection to start in the middle and grow to its maximum size in either direction. */
+/** The size of each buffer. An inline collection starts in the middle, and has room to reach its maximum size at either end. */
 const BUFFER_BYTES = 33 * 1024;
 const MAX_BUFFERS = 16;
 

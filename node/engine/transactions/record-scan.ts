@@ -36,7 +36,7 @@ export interface ScanTarget {
 }
 
 interface ScanSources extends ScanTarget {
-  /** Records of the database from `fromHash` on. */
+  /** The records that were loaded from the database, starting at the scan's first hash. */
   readonly stored: StoredPiece;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Puts the records that the database does not have yet into scan order: those of a transaction's overlay, and the dirty ones of
- * its slot. The overlay's order is kept until the transaction ends. A script that scans and writes in a loop therefore pays for each
- * record once, and not once for every SCAN.
+ * Provides the unflushed records in hash order, for SCAN: the transaction's own writes, and the slot's dirty records.
+ * The transaction's writes are grouped by hash, and the groups are kept until the transaction ends.
+ * So if a script scans and writes in a loop, each SCAN need not go through all of its earlier writes.
  */
 
 import type { RecordCache } from "../cache/record-cache.ts";
@@ -11,7 +11,7 @@ import { DirtyCursor } from "./dirty-order.ts";
 import type { Overlay } from "./overlay.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN, type OverlayEntry } from "./overlay-entry.ts";
 
-/** The buckets are split in four when they have this many entries on average. */
+/** When `#buckets` averages more than this many overlay entries per bucket, the number of buckets is multiplied by four. */
 const BUCKET_ENTRIES = 32;
 
 /** The records of a key space with an unsalted hash in [fromHash, endHash). */
@@ -27,7 +27,7 @@ export interface ChangedRecord {
 export class ScanOrder {
   readonly #overlay: Overlay;
   readonly #cache: RecordCache;
-  /** The records among the overlay's first `#bucketedCount` entries, by the high bits of their unsalted hashes. */
+  /** The overlay's records, grouped into equal ranges of their unsalted hash. The first `#bucketedCount` entries have been added. */
   #buckets: OverlayEntry[][] = [[]];
   #bucketedCount = 0;
 

@@ -1,6 +1,7 @@
 /**
- * Chooses the pages that are read together when a small collection is not cached. Page by page, a ZADD would wait for the
- * disk four times and start again after each wait. The pages of one value are neighbours in the database.
+ * Lets a command load all pages of a small, uncached collection in one read.
+ * That is cheap, because they are adjacent in the database.
+ * Otherwise a ZADD would miss four pages in turn, and would wait for the disk and restart for each of them.
  */
 
 import { readU48 } from "../../base/bytes/bytes.ts";
@@ -20,9 +21,9 @@ export interface PageAddress {
 }
 
 /**
- * Returns a record's other pages if the record is small and `missed` is one of its roots.
- * Every command reads a root, so the rest of the value is probably not cached either.
- * The result may include deleted pages.
+ * Returns the further pages to load together with `missed`, given the record that owns it.
+ * If the value is small and `missed` is a root page, these are all its other pages, possibly including deleted pages.
+ * Every command reads a root, so if a root is not cached, the rest probably is not either. In other cases the result is empty.
  */
 export function findPagesToReadWith(missed: PageAddress, { buf, start, end }: View): PageAddress[] {
   if (!isRecordTree(buf, start)) return [];

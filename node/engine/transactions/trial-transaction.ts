@@ -33,11 +33,12 @@ export interface SlotTransactions {
 interface TreeOrigin {
   readonly slot: number;
   readonly tree: TreeId;
-  /** The next page number that the stored tree would allocate. */
+  /** The first page number that the slot's tree had not allocated when the trial first read its record. */
   readonly pageEnd: PageNumber;
   /**
-   * The stored pages that the trial has read. Set only for a tree with write buffers, which reuses numbers below `pageEnd`.
-   * Such a tree reads every existing page before it changes or deletes it.
+   * The pages that the trial has read from the slot. Set only for a tree with write buffers.
+   * Such a tree reuses page numbers, so `pageEnd` does not show which pages exist.
+   * This set does, because the tree reads every existing page before it changes or deletes it.
    */
   readonly readPages: Set<PageNumber> | undefined;
 }
@@ -48,10 +49,10 @@ export function isStoredPage(origin: TreeOrigin | undefined, page: PageNumber): 
 }
 
 export interface TrialTree {
-  /** The slot's tree that this tree stands for. Absent if the trial created the tree. */
+  /** Identifies the real tree, from which unchanged pages are read. Absent if the dry run has created the tree. */
   readonly origin?: TreeOrigin;
   readonly written: Map<PageNumber, Buffer>;
-  /** Pages of the origin that the command has deleted, and not written again. */
+  /** The pages of the real tree (`origin`) that the command has deleted and not written again. */
   readonly deleted: Set<PageNumber>;
   isDiscarded: boolean;
 }
@@ -69,7 +70,7 @@ export class TrialTransaction implements Transaction {
   readonly random: Prng;
   readonly hashKey: HashKey;
   database = 0;
-  /** Set by a caller that only reads the command's resulting values, and never commits them. */
+  /** If true, a copy of a value may share the original's trees. Set it only if the results are read, but never committed. */
   mayShareTrees = false;
   /** The earliest time given to `noteDeadline`. */
   deadlineMs = Number.POSITIVE_INFINITY;

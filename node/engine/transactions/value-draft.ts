@@ -4,11 +4,10 @@
  * At the end, the pages move to the slot by getting new cache keys, without being copied.
  *
  * Invariants
- * 1. The draft reads its unchanged pages from the slot. So its owner must discard the draft if the key changes in the slot.
+ * 1. The draft reads its unchanged pages from the slot. So the caller must discard the draft if another write changes the key.
  * 2. New trees get their ids from the transaction that commits the draft. The ids are the same as if the command ran in one step.
- * 3. A new value's pages may move to the slot over several turns after the commit.
- *    Meanwhile they are the slot's `arriving` pages.
- *    Any read, change, freeze or drop of these pages first completes the move, so the delay is invisible.
+ * 3. After the commit, a new value's pages may take several event-loop iterations to move (`SlotSpace.arriving`).
+ *    Commands cannot notice that, because reading, changing, flushing or dropping those pages first completes the move.
  */
 
 import { readU32, readU48, writeU48 } from "../../base/bytes/bytes.ts";
@@ -30,7 +29,7 @@ export interface ValueDraftDeps {
   readonly cache: RecordCache;
   readonly tx: OverlayTransaction;
   readonly pace: Pace;
-  /** Makes the draft's generation unknown to the cache. */
+  /** Unregisters the draft's generation. The cache then treats any remaining entries of that generation as garbage. */
   readonly forget: () => void;
   /** Stops the node without a flush, after an error has left the slot with only part of the draft. */
   readonly fail: (error: unknown) => void;
@@ -75,9 +74,9 @@ export class ValueDraft {
 
   /**
    * Moves the draft's pages to the slot. Call it right before committing the transaction that was given to `adoptTrees`.
-   * The draft's record must already be deleted, so that the draft's size counts only pages.
-   * Pass `isNewValue` if all pages belong to new trees. The slot then has no older versions of them, so the move may take several
-   * turns.
+   * Delete the key's record from the draft first, because the draft's size is added to the slot's, and must count only pages.
+   * `isNewValue` lets the move continue in the background. It is allowed only if all pages belong to new trees, so that they
+   * replace no pages of the slot.
    */
   moveToSlot(isNewValue: boolean): void {
     const origin = this.#origin;

@@ -1,13 +1,14 @@
 /**
- * ValueSnapshot: one key's record and pages as they were at one moment, for a read that takes many turns.
+ * ValueSnapshot: one key's record and pages as they were at one moment, for a read that takes many event-loop iterations.
  * Writes continue meanwhile, and never wait for the snapshot.
  *
  * Invariants
- * 1. A page that is not in `#kept` is unchanged. It is in the cache or the database, until the value is garbage-collected.
- * 2. Only pages that were dirty when the snapshot opened are ever copied.
- *    For other pages, the database is pinned before it loses them.
- * 3. The only disk reads on this thread are a pin's seeks.
- *    The snapshot holds the pages that were loaded for a step, so a small cache cannot make the step miss forever.
+ * 1. Every page that has changed since that moment is listed in `#kept`.
+ *    Unlisted pages can be read from the cache or the database, until the collector deletes the value.
+ * 2. A page is preserved as a copy only if it was dirty when the snapshot opened.
+ *    Other pages are preserved by a StorePin, which is taken before the database overwrites or deletes them.
+ * 3. The snapshot reads the disk off the main thread, except for the seeks of a StorePin.
+ *    It keeps its own references to the pages that it loads for a step. So even a small cache cannot make the step miss forever.
  */
 
 import { OperatingError } from "../../base/errors.ts";
@@ -23,7 +24,7 @@ import { MISS, type PageNumber, type TreeId, View } from "../transaction.ts";
 import { lostPage } from "./misses.ts";
 import { ReadOnlyTransaction } from "./read-only-transaction.ts";
 
-/** Pages read at once: half a MiB, which is copied into the cache in one turn. */
+/** The most pages that one load reads. They total half a MiB, which is copied into the cache without yielding. */
 const MAX_LOADED_PAGES = 128;
 
 export interface ValueSnapshotDeps {
@@ -34,9 +35,9 @@ export interface ValueSnapshotDeps {
   readonly fatal: (error: unknown) => void;
 }
 
-/** A record's value in memory of its own, and the time at which it was read. */
+/** A private copy of a record's value, and the time at which it was read. */
 export interface RecordCopy {
-  /** Undefined where the key has no record. */
+  /** The record's bytes, or undefined if the key does not exist. */
   readonly value: Buffer | undefined;
   readonly nowMs: number;
 }
@@ -61,8 +62,9 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
   readonly #space: SlotSpace;
   readonly #value: Buffer | undefined;
   /**
-   * The pins of the database. The first is taken when the value first changes, and another after each later flush of the value's
-   * pages. An element is undefined if the database was closed at that time.
+   * Point-in-time views of the database, from which the old versions of changed pages are read.
+   * The first is taken when the value first changes, and another after each later flush of the value's pages.
+   * An element is undefined if the database was closed at that time.
    */
   readonly #stored: (StorePin | undefined)[] = [];
   #settleCount = 0;
@@ -70,7 +72,10 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
   /** The preserved pages. Each is a copy of its bytes, or the index of the pin in `#stored` that has it. */
   readonly #kept = new Map<PageName, Buffer | number>();
   readonly #loaded = new Map<PageName, Buffer>();
-  /** The pages that the current step has asked for, and those of them that it lacks. */
+  /**
+   * `#asked` has the pages that the command has requested since `beginStep`.
+   * `#missed` has the pages among them that must be loaded.
+   */
   readonly #asked = new Set<PageName>();
   #missed: PageName[] = [];
   #isClosed = false;
@@ -165,12 +170,12 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
       this.#stored.push(this.#deps.store.pin());
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
-      // The database is closed because the disk is full. What is cached can still be read.
+      // No pin can be taken while the database is closed after a full disk. Carry on, because cached pages can still be read.
       this.#stored.push(undefined);
     }
   }
 
-  /** Points `out` at a page, or notes it as missed. */
+  /** If the page is in memory, points `out` at it and returns true. Otherwise queues the page for `load`, and returns false. */
   #find(name: PageName, out: View): boolean {
     const isNew = !this.#asked.has(name);
     this.#asked.add(name);
@@ -197,7 +202,8 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
       const values = await stored.getMany(keys);
       // A closed snapshot is not notified of changes, so these pages may be stale and must not be cached.
       if (this.#isClosed) return;
-      // Discard a page that has changed during the read. The next attempt misses it again.
+      // Ignore a page that a write has changed during the read, because the result may be too new.
+      // The next attempt loads it from a pin.
       for (const [i, name] of names.entries()) if (this.#pinOf(name) === position) this.#takeIn(name, values[i]);
       cache.trim();
     }

@@ -1,11 +1,11 @@
 /**
- * Decides when an inner page gets a write buffer, and attaches and detaches buffers.
- * The thresholds here are fixed for WRITE_BUFFER_LEVEL, because every replica must build the same pages.
+ * Decides when an inner page gets a write buffer (buffer-page.ts), and attaches and detaches buffers.
+ * Every replica must build the same pages, so changing a threshold in this file requires a new feature level.
  *
  * Invariants
- * 1. A buffer stands directly above an inner page, and never above another buffer.
- * 2. A buffer takes over its inner page's number and gives it back when it is detached, so the parent's reference stays valid.
- *    That number is not among those that the buffer has reserved.
+ * 1. A buffer's child is always an inner page, and never another buffer.
+ * 2. An attached buffer is stored under the inner page's number, so that the parent's reference stays valid. The inner page gets
+ *    its number back when the buffer is detached. That number is outside the buffer's reserved range of page numbers.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -31,19 +31,22 @@ import { slotCount } from "./page.ts";
 import type { TreePages } from "./tree-pages.ts";
 
 /**
- * The minimums for an inner page to get a write buffer, and to keep it.
- * A buffer pays off only over many leaves with small elements. The minimums for keeping a buffer are lower (hysteresis).
+ * An inner page gets a write buffer if it has at least `leafCount` leaves, with `elementsPerLeaf` elements on average.
+ * A buffer pays off only for many leaves with small elements. The thresholds for keeping a buffer are lower, to prevent flapping.
  */
 const TO_GET = { leafCount: 16, elementsPerLeaf: 8 };
 const TO_KEEP = { leafCount: 12, elementsPerLeaf: 6 };
-/** A buffer's size limit is `elementsPerLeaf` average elements per leaf, but at most `share` of the leaves' total size. */
+/**
+ * A write buffer may hold `elementsPerLeaf` elements of average size for each leaf below it.
+ * That limit is capped at `share` of the total size of those leaves.
+ */
 const LIMIT = { elementsPerLeaf: 10, share: 0.4 };
 /**
- * If a buffer held only new keys, the next buffer's limit is higher by this share.
- * Unlike overwrites, new keys waste no space in a buffer.
+ * If a write buffer held only new keys, the buffer that replaces it may be 50 % larger.
+ * A buffered overwrite wastes space, because the old value stays in its leaf, but a buffered new key does not.
  */
 const BONUS_FOR_NEW_KEYS = 0.5;
-/** A buffer is merged into its leaves if, after a deletion, it exceeds this share of their size. */
+/** Deletions shrink the leaves below a write buffer. Once the buffer exceeds this share of their size, it is merged into them. */
 const SHARE_AFTER_DELETIONS = 0.7;
 
 export function deservesBuffer(inner: View, hadOne: boolean): boolean {
@@ -90,7 +93,7 @@ export function attachBuffer(tree: TreePages, inner: View, { number, firstPage, 
   tx.writePage(id, number, makeBuffer({ firstPage, limitBytes, hasFilter }));
 }
 
-/** The elements of a buffer that was taken out of its tree, in memory of their own. */
+/** A copy of the elements of a write buffer that was removed from its tree. They have yet to be merged into the leaves. */
 export class DetachedBuffer {
   readonly firstPage: PageNumber;
   readonly count: number;
@@ -113,7 +116,7 @@ export class DetachedBuffer {
     this.count = slotCount(buffer);
     this.writtenBytes = writtenBytes(buffer);
     for (let i = 0; i < this.count; i++) if (isAddedAt(buffer, i)) this.addedCount++;
-    // The slot's size stays exact only if a page is read before it is deleted.
+    // Read all of the buffer's pages before deleting them below, so that their exact sizes are subtracted from the slot's size.
     const pages = pagesOfBuffer(buffer);
     const inner = copyOf(readTogether(tree, pages)[0] as View);
     if (this.count >= slotCount(inner)) readTogether(tree, leavesOf(inner));

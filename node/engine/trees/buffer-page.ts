@@ -1,13 +1,14 @@
 /**
- * The layout of a write buffer's pages (docs/formats/write-buffers.md). A buffer stands in the place of an inner page of level 1,
- * and has the latest writes to that page's leaves.
+ * The layout of a write buffer's pages (docs/formats/write-buffers.md).
+ * A write buffer sits above an inner page whose children are leaves, and collects the latest writes to those leaves.
+ * Its elements are appended to a heap, encoded as in a keyed leaf. A full heap moves to a page of its own, called a spill.
+ * Each element has a slot that locates it. The slots are stored from the page's end downwards.
  *
- *   buffer  = 0x31, spill count u8, count u16, heap end u32, written bytes u32, first page u32, limit u32, has filter u8, heap, slack, slots
- *   slot    = hash u32, spill u8 (0: the buffer's own heap; 0x80: no leaf has the key), offset u16
+ *   buffer  = 0x31, spill count u8, count u16, heap end u32, written bytes u32, first page u32, limit u32, has filter u8,
+ *             heap, free space, slots
+ *   slot    = hash u32, spill u8 (0 for the buffer's own heap; plus 0x80 if no leaf has the key), offset u16
  *   spill   = 0x20, zeros, and an earlier heap of the buffer at the same offsets
  *   filter  = 0x40, seven zeros, and the blocks (two u32) of a Bloom filter of the leaves' hashes
- *
- * Slots lie from the page's end downwards. A heap has elements as a keyed leaf's does.
  *
  * Invariants
  * 1. The slots ascend strictly by hash.
@@ -20,20 +21,24 @@ import { readU16, readU32, writeU16, writeU32 } from "../../base/bytes/bytes.ts"
 import { type PageNumber, View } from "../transaction.ts";
 import { capacityFor, heapEnd, INNER_FLAG, KEYED, openSlot, setHeapEnd, setSlotCount, slotCount } from "./page.ts";
 
-/** The first feature level whose writes make buffers. */
+/** The feature level from which large trees may get write buffers. */
 export const WRITE_BUFFER_LEVEL = 5;
 /** The first byte of a spill page, a buffer page and a filter page. */
 const SPILL = 0x20;
 export const BUFFER: number = SPILL | INNER_FLAG | KEYED;
 const FILTER = 0x40;
 
-/** The page numbers that a buffer reserves: for its inner page, its filter, and then its spills. They are reused after each merge. */
+/**
+ * How many consecutive page numbers a write buffer reserves: one for its inner page, one for its filter, and the rest for spill
+ * pages.
+ * After a merge, the next buffer reuses them.
+ */
 export const BUFFER_NUMBERS = 64;
 export const MAX_SPILLS: number = BUFFER_NUMBERS - 2;
 export const BUFFER_SLOT_BYTES = 7;
 export const BUFFER_HEAP_START = 21;
 const IS_ADDED = 0x80;
-/** A hash sets eight bits of one block, so about 0.4 % of absent keys pass the filter. */
+/** The Bloom filter has one 64-bit block for every this many keys. Each key sets eight bits, for about 0.4 % false positives. */
 const KEYS_PER_BLOCK = 4;
 const BLOCK_BYTES = 8;
 const WORD_FACTORS = [0x85ebca6b, 0xc2b2ae35] as const;
@@ -44,7 +49,7 @@ export function isBuffer(page: View): boolean {
 
 export interface BufferSettings {
   readonly firstPage: PageNumber;
-  /** The buffer is merged into the leaves before its written bytes exceed this. */
+  /** The buffer's capacity. If a write would raise `writtenBytes` above it, the buffer is first merged into the leaves. */
   readonly limitBytes: number;
   readonly hasFilter: boolean;
 }
@@ -64,8 +69,9 @@ export function spillCount(buffer: View): number {
 }
 
 /**
- * Returns the bytes that all elements written to the buffer would take in leaves.
- * Elements that were replaced or deleted since still count.
+ * Returns the total size of all elements that were ever appended to this write buffer, even if they were replaced or deleted
+ * since.
+ * Each element counts with the size that it would have in a leaf.
  */
 export function writtenBytes(buffer: View): number {
   return readU32(buffer.buf, buffer.start + 8);
@@ -117,7 +123,7 @@ export function isAddedAt(buffer: View, index: number): boolean {
   return ((buffer.buf[slotAt(buffer, index) + 4] as number) & IS_ADDED) !== 0;
 }
 
-/** The spill that has the element, or 0 for the buffer itself. */
+/** Returns which spill page holds element `index`, counted from 1. Returns 0 if the element is in the buffer's own page. */
 export function spillAt(buffer: View, index: number): number {
   return (buffer.buf[slotAt(buffer, index) + 4] as number) & ~IS_ADDED;
 }

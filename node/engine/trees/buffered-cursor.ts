@@ -15,8 +15,8 @@ import { slotCount } from "./page.ts";
 
 const NO_HASH = 2 ** 32;
 /**
- * On a miss, the spill pages of upcoming buffered elements are read ahead.
- * This many elements are covered per element visited so far.
+ * After a miss, the cursor also loads the pages that hold the write buffer's next elements.
+ * It looks ahead this many times as many elements as it has visited so far.
  */
 const READ_AHEAD = 2;
 
@@ -36,7 +36,7 @@ export class BufferedCursor extends TreeCursor {
   #isInBuffer = false;
   #passedCount = 0;
 
-  /** Seeks to a hash. `buf[start, end)` must hold only the hash, without the rest of a key. */
+  /** Moves to the first element whose hash is at least `buf[start, end)`. Pass only the four bytes of a hash, and not a whole key. */
   override seekKey(tree: ElementTree, buf: Buffer, start: number, end: number): boolean {
     if (!this.#begin(tree)) return super.seekKey(tree, buf, start, end);
     this.descendToKey(tree, buf, start, end);
@@ -81,8 +81,8 @@ export class BufferedCursor extends TreeCursor {
   }
 
   /**
-   * Moves to the start of the leaf that covers `rank`, which is relative to the current level-1 page.
-   * Returns the remaining rank within that leaf and its buffered elements.
+   * Moves to the start of the leaf that covers element `rank`, counted from the first element below the current level-1 page.
+   * Returns how many elements the caller must still skip. Both numbers include the new keys in the write buffer.
    */
   #enterLeafOf(rank: number): number {
     const inner = this.page(1);

@@ -1,15 +1,16 @@
 /**
  * BufferedTree: a KeyedTree whose keys begin with a four-byte hash, so consecutive writes nearly always hit different leaves.
- * In a large tree, each inner page of level 1 therefore gets a write buffer (buffer-page.ts). The buffer collects the writes to
- * that page's leaves, and is merged into them when it is full. buffered-cursor.ts walks such a tree.
+ * To dirty fewer pages, a large tree puts a write buffer (buffer-page.ts) above each parent of leaves.
+ * The buffer collects the writes to those leaves, and is merged into them when it is full. buffered-cursor.ts walks such a tree.
  *
  * Invariants (test/support/storage/tree-invariants.ts checks whole trees)
  * 1. The elements, their order and their ranks are the same as in a tree without buffers.
- * 2. Within a buffer and its leaves, no other key has the hash of a buffered element. A colliding write first merges the buffer.
- * 3. The leaves below a buffer get no new keys, so the buffer's filter stays valid. Deletions change the leaves directly.
- * 4. The totals in the pages above a buffer include its new keys and its written bytes.
- *    The buffer's inner page counts only the leaves.
- * 5. At most one buffer is detached at a time, and the write or deletion that has detached it merges it.
+ * 2. A buffered key shares its hash with no other key in that buffer or its leaves.
+ *    A write that would break this rule first merges the buffer.
+ * 3. The leaves below a buffer get no new keys, so the buffer's Bloom filter stays valid. Deletions change the leaves directly.
+ * 4. The counts and sizes in the pages above a buffer include its new keys and its `writtenBytes`.
+ *    Those in the inner page below the buffer cover only the leaves.
+ * 5. A write or deletion removes at most one buffer from the tree at a time, and merges it before returning.
  * 6. A merge adds exactly as many keys to the leaves as the buffer had marked as new.
  */
 
@@ -26,8 +27,8 @@ import { WriteBuffer } from "./write-buffer.ts";
 const HASH_BYTES = 4;
 
 /**
- * The tree sizes from which write buffers are used. They are fixed for WRITE_BUFFER_LEVEL.
- * A small tree's leaves are mostly cached and dirty anyway, so writing to them directly is cheaper.
+ * The sizes at which a tree starts to use write buffers. They are part of the format of feature level WRITE_BUFFER_LEVEL.
+ * A smaller tree's leaves are mostly cached and dirty anyway, so writing to them directly is cheaper.
  */
 export interface BufferThresholds {
   /** From this size on, a tree buffers inserts of new keys. */
@@ -38,8 +39,8 @@ export interface BufferThresholds {
 
 const THRESHOLDS: BufferThresholds = { insertBytes: 4 * 2 ** 20, overwriteBytes: 16 * 2 ** 20 };
 /**
- * In a tree below `overwriteBytes`, an overwrite merges and removes a buffer with fewer elements than this.
- * Merging fuller buffers early could stall a command.
+ * A tree below `overwriteBytes` should not buffer overwrites, so an overwrite merges the write buffer and removes it.
+ * It does so only if the buffer has fewer than this many elements, because merging fuller buffers early could stall a command.
  */
 const FEW_ELEMENTS = 8;
 
@@ -79,7 +80,8 @@ export class BufferedTree extends KeyedTree {
     this.#hasMetBuffer = true;
     const buffer = this.#openBuffer(page);
     if (!buffer.hasHash) {
-      // Only writes check the filter. Reads mostly ask for existing keys, so the filter would just cost them one more page.
+      // The key is not in the write buffer, so search the leaves. Only write commands (`mayBuffer`) check the Bloom filter first.
+      // Reads mostly ask for existing keys, so the filter would just cost them one more page.
       return (!this.mayBuffer || buffer.mayLeavesHave(search.prefix)) && this.getBelow(this.#readInner(), 1, out);
     }
     if (!buffer.readsKey(search)) return false;
@@ -111,7 +113,8 @@ export class BufferedTree extends KeyedTree {
   }
 
   protected override write(mayReplace: boolean): boolean {
-    // Force a descent from the root, because buffers are attached during a descent. A run of inserts (`beginRun`) would skip it.
+    // Disable the shortcut of `beginRun`, which inserts straight into the previous leaf.
+    // This write must descend from the root, because write buffers are attached during the descent.
     if (this.#buffersInserts) this.leaveLeaf();
     const isNew = super.write(mayReplace);
     return this.#detached === undefined ? isNew : this.#writeAfterMerge(this.#detached);
@@ -208,8 +211,9 @@ export class BufferedTree extends KeyedTree {
   }
 
   /**
-   * Whether a leaf may hold a different key with the search key's hash. Call it after `getBelow`.
-   * Two keys with the same hash can be in different leaves only if the separator between them is longer than a hash.
+   * Whether the leaves may hold another key with the same hash as the search key. Call it after `getBelow`.
+   * It checks the key's neighbours in its leaf, and then whether keys with that hash could be in an adjacent leaf.
+   * That is possible only if the separator between the leaves begins with the hash, and is longer than it.
    */
   #mayShareHash(inner: View, isThere: boolean): boolean {
     const { leaf, search, foundIndex } = this;
@@ -235,7 +239,10 @@ export class BufferedTree extends KeyedTree {
     this.deltaSize = contentBytes;
   }
 
-  /** Removes the open buffer from the tree. Its elements are reinserted after the pages above have updated their totals. */
+  /**
+   * Moves the current write buffer out of the tree into `#detached`, and subtracts its elements from the tree's totals.
+   * `#merge` inserts them into the leaves later, once the parent pages have been updated.
+   */
   #detach(): void {
     assert(this.#detached === undefined, "a detached write buffer is merged before the next is detached");
     this.#detached = new DetachedBuffer(this, this.#buffer.number, this.#buffer.page);
@@ -257,8 +264,8 @@ export class BufferedTree extends KeyedTree {
   }
 
   /**
-   * Merges a detached buffer into the leaves, and then writes the element that the buffer could not take.
-   * If that splits the inner page, each part can get a new buffer.
+   * Merges a detached write buffer into the leaves, and then writes the pending `element`. Returns whether its key is new.
+   * Finally it attaches a new buffer if one is wanted. If the merge has split the inner page, each resulting page can get one.
    */
   #writeAfterMerge(detached: DetachedBuffer): boolean {
     const element = Object.assign(new NewElement(), this.element);
@@ -285,7 +292,10 @@ export class BufferedTree extends KeyedTree {
     if (!isBuffer(page) && deservesBuffer(page, true)) this.#attach(page, last, ownPages);
   }
 
-  /** Gives an inner page a write buffer. `ownPages` is the first of the previous buffer's page numbers, if they are to be reused. */
+  /**
+   * Gives an inner page a new write buffer. `last` is the buffer that was just merged, if any.
+   * To reuse that buffer's reserved page numbers, pass the first of them as `ownPages`.
+   */
   #attach(inner: View, last?: DetachedBuffer, ownPages?: PageNumber): void {
     const firstPage = ownPages ?? this.reservePageNumbers(BUFFER_NUMBERS);
     if (firstPage === undefined) return;

@@ -15,9 +15,9 @@ export interface BytePiece {
   readonly to: number;
   readonly isHole: boolean;
   readonly page: PageNumber;
-  /** Undefined for a hole, and until the piece is loaded. */
+  /** The buffer that holds the piece's bytes. `load` sets it, except for a hole. */
   buf: Buffer | undefined;
-  /** The offset of byte `from` in `buf`. Until the piece is loaded, it is the offset within the chunk. */
+  /** After `load`: the offset of the piece's first byte in `buf`. Before `load`: the offset of that byte within its chunk. */
   start: number;
 }
 

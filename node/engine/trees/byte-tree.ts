@@ -33,7 +33,10 @@ export class ByteTree extends PageTree {
   #source: Buffer = ZEROS;
   #sourceStart = 0;
   #sourceEnd = 0;
-  /** The length of the hole that is being appended, or 0 while `#source` is being appended. */
+  /**
+   * While `extend` appends a hole (zeros without pages), this is the hole's length.
+   * It is 0 while bytes from `#source` are appended.
+   */
   #holeBytes = 0;
   /** The chunk that `#find` found last. */
   #leafNumber: PageNumber = 0;
@@ -56,7 +59,8 @@ export class ByteTree extends PageTree {
   /** Pads the string with zeros to `length` bytes. A longer string is unchanged. */
   extend(length: number): void {
     if (length - this.count > CHUNK_MAX_BYTES) {
-      // Fill the last chunk first. This also applies to an empty string, because a tree never begins with a hole.
+      // Pad the last chunk with zeros until it is full, and append the remaining zeros as a hole.
+      // An empty string gets a full chunk too, because a tree must not begin with a hole.
       this.#appendSome(ZEROS, 0, CHUNK_MAX_BYTES);
       this.#holeBytes = length - this.count;
       this.#appendIn(this.root, this.height);
@@ -100,8 +104,8 @@ export class ByteTree extends PageTree {
 
   /**
    * Points `out` at the bytes from `position` to the end of their chunk. In a hole, returns false and leaves `out` unchanged.
-   * `isNext` reuses the pages of the previous call. Pass it only if the tree's last operation was a `readAt`, with no pause
-   * since.
+   * `isNext` speeds up consecutive reads, by reusing the inner page that the previous call found.
+   * Pass it only if the tree's last operation was a `readAt`, and the command has not yielded since.
    */
   readAt(position: number, out: View, isNext = false): boolean {
     const at = this.#find(position, isNext);
@@ -109,7 +113,10 @@ export class ByteTree extends PageTree {
     return at !== IN_HOLE;
   }
 
-  /** As `readAt`, but fills a hole. The caller may change the first `sizeBytes` of `out` in place. */
+  /**
+   * Points `out` at the bytes from `position` to the end of their chunk. The caller may change the first `sizeBytes` in place.
+   * If `position` is in a hole, a chunk of zeros is created first.
+   */
   editAt(position: number, sizeBytes: number, out: View): void {
     const at = this.#goTo(position);
     this.editBytes(this.#leafNumber, this.#leaf, HEADER_BYTES + at, HEADER_BYTES + at + sizeBytes);
@@ -173,7 +180,10 @@ export class ByteTree extends PageTree {
     setHeapEnd(page, heapEnd(page) + size);
   }
 
-  /** Adds a new chunk or hole after the last child, which cannot grow. */
+  /**
+   * Appends a new chunk or hole after the child `last`, which is a full chunk or a hole.
+   * The parent sees this as a split of `last`.
+   */
   #appendBehind(last: PageNumber, lastBytes: number): void {
     this.#addChild(last, lastBytes);
     const size = this.#holeBytes || Math.min(this.#sourceEnd - this.#sourceStart, CHUNK_MAX_BYTES);
@@ -220,7 +230,7 @@ export class ByteTree extends PageTree {
     this.absorb(level, index);
   }
 
-  /** As `#find`, but makes a chunk where there is a hole. */
+  /** Sets `#leaf` to the chunk with byte `position`, and returns the byte's offset in it. In a hole, it first creates that chunk. */
   #goTo(position: number): number {
     const at = this.#find(position);
     if (at !== IN_HOLE) return at;

@@ -12,7 +12,10 @@ import { KeySearch } from "./key-search.ts";
 import { elementAt, findElement, viewKey, viewValue } from "./leaf-page.ts";
 import { KEYED, leafSlotBytes, slotCount } from "./page.ts";
 
-/** On a miss, a cursor reads ahead this many pages for each leaf that it has already passed. */
+/**
+ * After a miss, the cursor also loads the following pages: this many times as many as the leaves that it has already passed.
+ * So the read-ahead grows with the length of the walk.
+ */
 const READ_AHEAD = 4;
 
 /** A read-ahead over the children of a page at `level`. It starts at child `from`, and covers at most `left` pages. */
@@ -26,7 +29,7 @@ interface Ahead {
 export class TreeCursor {
   /** The key of the element (keyed trees). */
   readonly key = new View();
-  /** The value of the element; in a list, the element. */
+  /** The current element's value. In a list, that is the whole element. */
   readonly value = new View();
   #tree: ElementTree | undefined;
   readonly #search = new KeySearch();
@@ -35,13 +38,13 @@ export class TreeCursor {
   /** How many leaves the cursor has passed since its last seek. */
   #turnCount = 0;
 
-  /** Goes to the first element whose key is not below `buf[start, end)`. False where there is none. */
+  /** Moves to the first element whose key is at least `buf[start, end)`. Returns false if there is none. */
   seekKey(tree: ElementTree, buf: Buffer, start: number, end: number): boolean {
     this.descendToKey(tree, buf, start, end);
     return this.index(0) < slotCount(this.leaf) ? this.show(this.index(0)) : this.#turn(1);
   }
 
-  /** Goes to the element at position `rank`. False where the tree is not that long. */
+  /** Moves to the element at the zero-based position `rank`. Returns false if that is out of range. */
   seekRank(tree: ElementTree, rank: number): boolean {
     return rank >= 0 && rank < tree.count && this.show(this.descendToRank(tree, rank, 0));
   }

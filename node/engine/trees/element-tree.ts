@@ -64,7 +64,10 @@ export abstract class ElementTree extends PageTree {
     super(kind);
   }
 
-  /** The size of the leaves that hold the elements from `position` on. Only inner pages are read for it. */
+  /**
+   * Returns an upper bound for the size of the elements from `position` to the end.
+   * It reads only inner pages, so it counts the whole leaf that contains `position`.
+   */
   boundSizeFrom(position: number): number {
     if (position >= this.count) return 0;
     let number = this.root;
@@ -273,7 +276,10 @@ export abstract class ElementTree extends PageTree {
     appendElements(target, source, from + newIndex, to);
   }
 
-  /** Finds the shortest separators between the parts. */
+  /**
+   * After a leaf was split, computes the shortest key that separates each resulting page from the previous page, for their
+   * parent.
+   */
   #separateParts(): void {
     for (let i = 1; i < this.partCount; i++) {
       const left = present(this.parts[i - 1], "a part").page;

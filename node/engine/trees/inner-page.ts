@@ -26,7 +26,10 @@ import {
 
 /** The offset of the separator's prefix within a slot of a keyed inner page. */
 const PREFIX_OFFSET = 20;
-/** The first step away from a guessed child. Children are at least about half full, so a guess by position is off by one or two. */
+/**
+ * If `childAtPosition` guesses the wrong child, it next tries the child at this distance.
+ * Children are at least about half full, so the guess is usually off by only one or two.
+ */
 const FIRST_POSITION_STEP = 2;
 
 function innerSlotAt(page: View, index: number): number {
@@ -98,16 +101,17 @@ export function childHolding(page: View, position: number): number {
   }
 }
 
-/** A byte's offset in a part of a string, and the size of that part. */
+/** Locates a byte during a descent in a byte tree: its offset within the current subtree, and that subtree's length. */
 export interface BytePlace {
   offset: number;
   sizeBytes: number;
 }
 
 /**
- * Returns the child page that holds a byte of a byte tree. It changes `place` from being relative to `page` to being relative to
- * that child.
- * The search starts at the nearer end. It reads only the low 32 bits of each count, because a string is shorter than 2 GiB.
+ * Descends one level in a byte tree. Returns the child of `page` that holds the byte at `place`, and makes `place` relative to
+ * it.
+ * The children are searched from whichever end of the page is closer to the byte.
+ * Only the low 32 bits of each child's count are read, because a string is shorter than 2 GiB.
  */
 export function enterByteChild(page: View, place: BytePlace): number {
   const { buf, end } = page;
@@ -126,7 +130,7 @@ export function enterByteChild(page: View, place: BytePlace): number {
   return readU32(buf, at);
 }
 
-/** Adds `delta` to the counts in the slots of a keyed page from `index` on. */
+/** Adds `delta` to the running element totals of child `index` and all later children, in a keyed inner page. */
 function addToCounts(page: View, index: number, delta: number): void {
   const { buf, end } = page;
   const last = end - KEYED_INNER_SLOT_BYTES * slotCount(page);
@@ -157,7 +161,7 @@ export function totalsStart(page: View, index: number): number {
   return innerSlotAt(page, isKeyed(page) ? slotCount(page) - 1 : index) - page.start;
 }
 
-/** Returns the end of the byte range that starts at `totalsStart`. */
+/** Returns the page offset after the last byte that `setChildCount` and `setChildSize` may change for child `index`. */
 export function totalsEnd(page: View, index: number): number {
   return innerSlotAt(page, index - 1) - page.start;
 }
@@ -220,7 +224,7 @@ export function findChild(page: View, search: KeySearch): number {
   return low - 1;
 }
 
-/** Orders the separator of child `index` against the key of `search`. */
+/** Compares the separator of child `index` with the search key. The result is negative if the separator sorts first. */
 function compareSeparatorAt(page: View, index: number, search: KeySearch): number {
   const at = page.start + readU32(page.buf, innerSlotAt(page, index) + 16);
   const length = readVarint(page.buf, at);
@@ -228,7 +232,7 @@ function compareSeparatorAt(page: View, index: number, search: KeySearch): numbe
   return compareRanges(page.buf, from, from + length, search.buf, search.start, search.end);
 }
 
-/** What an inner entry adds to a page's content. */
+/** Returns the bytes that one child takes in an inner page: its slot and, in a keyed tree, its separator. */
 export function entryContentBytes(kind: TreeKind, separatorLength: number): number {
   return kind === KEYED ? KEYED_INNER_SLOT_BYTES + varintSize(separatorLength) + separatorLength : INNER_SLOT_BYTES;
 }
@@ -253,7 +257,10 @@ export function insertEntry(page: View, index: number, separator: View): void {
   writeU32(page.buf, slot + PREFIX_OFFSET, prefixOf(separator.buf, separator.start, separator.end));
 }
 
-/** Takes `count` children from `index` on out of an editable inner page; the new first child's separator becomes empty. */
+/**
+ * Removes `count` children from an editable inner page, starting at `index`.
+ * If the first child of a keyed page is removed, the new first child gets the empty separator.
+ */
 export function removeEntries(page: View, index: number, count: number): void {
   if (!isKeyed(page)) {
     closeSlots(page, index, count);
@@ -263,8 +270,8 @@ export function removeEntries(page: View, index: number, count: number): void {
   for (let i = index; i < index + count; i++) addGarbage(page, separatorBytes(page, i));
   closeSlots(page, index, count);
   if (index === 0 && slotCount(page) > 0) {
-    // Append an empty separator for the new first child, so that no existing heap byte changes.
-    // The removed slots have freed the room for it.
+    // The first child must have the empty separator. Append one to the heap instead of overwriting the old separator, which a
+    // rollback would not restore. The removed slots have freed enough room.
     const slot = innerSlotAt(page, 0);
     const at = heapEnd(page);
     addGarbage(page, separatorBytes(page, 0));
@@ -301,7 +308,7 @@ export function appendEntries(
   }
 }
 
-/** Content bytes of children [from, to). */
+/** Returns the bytes that the children [from, to) take in this inner page: their slots and separators. */
 export function entriesContentBytes(page: View, from: number, to: number): number {
   if (!isKeyed(page)) return INNER_SLOT_BYTES * (to - from);
   let total = KEYED_INNER_SLOT_BYTES * (to - from);

@@ -1,17 +1,20 @@
 /**
- * The state of a search for a key, from the root of a keyed tree down to a leaf.
- * The search compares four-byte key prefixes (page.ts).
- * In a large collection, each probed slot is a CPU cache miss. So the first probe in a page is interpolated between the bounds
- * from the pages above.
- * This works because hashes, and most scores, are evenly distributed.
- * With other prefixes, it costs a few more probes than a binary search.
+ * The state of a search for a key, from the root of a keyed tree down to a leaf. It compares four-byte key prefixes (page.ts).
+ *
+ * In a large collection, each comparison is a CPU cache miss. To need fewer of them, the search guesses the key's position in
+ * each page, by interpolating between the bounds that the parent pages give.
+ * The guess is good for hashes and most scores, which are evenly distributed.
+ * For other keys, it costs a few more comparisons than a binary search.
  */
 
 import { readU32 } from "../../base/bytes/bytes.ts";
 
 const EMPTY = Buffer.alloc(0);
 const TWO_32 = 0x1_0000_0000;
-/** The distances of the probes that follow a guess. If the guess is off by more than LAST_STEP, a binary search takes over. */
+/**
+ * After probing its guess, a search moves towards the key in growing steps, from FIRST_STEP up to LAST_STEP elements.
+ * It then continues as a binary search.
+ */
 export const FIRST_STEP = 4;
 export const LAST_STEP = 16;
 

@@ -1,13 +1,14 @@
 /**
- * KeyedTree: an ordered map of byte strings to byte strings, both of any length, in pages (kind 1).
- * Hashes, sets and sorted sets are made of it. All operations are O(log n); see page-tree.ts for the rules.
+ * KeyedTree: a B+tree that maps keys to values in key order (tree kind 1). Both are byte strings of any length.
+ * Hashes, sets and sorted sets are built on it. All operations are O(log n). page-tree.ts explains how to use a tree handle.
  *
  *   const tree = new KeyedTree();            // a handle, to be kept and reused
  *   tree.create(tx);                         // or: tree.open(tx, view.buf, view.start + payload offset)
- *   tree.put(key…, value…)                   // true: the key is new; tree.get(key…, out); tree.delete(key…)
- *   tree.count, tree.sizeBytes               // exact, at once
- *   tree.countBelow(key…)                    // rank of a key; of keys below a bound
- *   tree.removeRange(fromRank, toRank)       // by rank, whole pages at once
+ *   tree.put(key…, value…)                   // returns true if the key is new
+ *   tree.get(key…, out); tree.delete(key…)
+ *   tree.count, tree.sizeBytes               // exact, and O(1)
+ *   tree.countBelow(key…)                    // the number of smaller keys, which is the key's rank
+ *   tree.removeRange(fromRank, toRank)       // deletes whole pages where it can
  *   if (tree.isChanged) tree.writeDescriptor(head, at)
  *   cursor.seekKey(tree, key…) / seekRank(tree, rank); cursor.key, cursor.value; cursor.next(), previous()
  */
@@ -23,19 +24,26 @@ import { KEYED } from "./page.ts";
 
 export class KeyedTree extends ElementTree {
   protected readonly search = new KeySearch();
-  /** Where `get` has found a key. */
+  /** The leaf at which the last `get` ended, and the key's index in it. `replaceFound` uses them. */
   #foundPage: PageNumber = 0;
   protected foundIndex = 0;
   readonly #found = new View();
   protected mayReplace = false;
-  /** See `beginRun`. */
+  /** Whether a bulk insert is in progress. It lasts from `beginRun` to `writeDescriptor`. */
   protected isInRun = false;
-  /** During a run of inserts, a key belongs to `leaf` if its prefix lies strictly between these two bounds. */
+  /**
+   * During a bulk insert (`beginRun`): the range of key prefixes that the current leaf covers.
+   * A key whose prefix lies strictly between these bounds can go into that leaf without a descent from the root.
+   */
   #runLow = 0;
   #runHigh = 0;
-  /** The child that the last `put` or `add` has gone to, by level. */
+  /** The path of the last `put` or `add` from the root to its leaf: for each level, the index of the child that it took. */
   readonly #path: number[] = [];
-  /** The elements and bytes that a run has added to `leaf`, and that the parent pages' totals do not include yet. */
+  /**
+   * The number and size of the elements that a bulk insert (`beginRun`) has added to the current leaf without updating the parent
+   * pages.
+   * `leaveLeaf` adds them to the parents' totals.
+   */
   #uncounted = 0;
   #uncountedBytes = 0;
 
@@ -97,7 +105,7 @@ export class KeyedTree extends ElementTree {
     return this.get(buf, start, end, this.#found);
   }
 
-  /** Sets the value `value[valueStart, valueEnd)` of the key `buf[start, end)`. True where the key is new. */
+  /** Sets the key `buf[start, end)` to `value[valueStart, valueEnd)`. Returns true if the key is new. */
   put(buf: Buffer, start: number, end: number, value: Buffer, valueStart: number, valueEnd: number): boolean {
     this.element.setKey(buf, start, end);
     this.element.setValue(value, valueStart, valueEnd);
@@ -234,7 +242,10 @@ export class KeyedTree extends ElementTree {
     return false;
   }
 
-  /** Brings the pages above the run's leaf up to date. */
+  /**
+   * Finishes the current leaf of a bulk insert (`beginRun`), by adding its new elements to the totals in its parent pages.
+   * The next insert descends from the root again.
+   */
   protected leaveLeaf(): void {
     if (this.#uncounted > 0) {
       this.deltaCount = this.#uncounted;

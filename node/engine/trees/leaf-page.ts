@@ -26,7 +26,7 @@ import {
 
 const EMPTY = Buffer.alloc(0);
 
-/** An element to insert: a key (empty in lists) and a value, wherever they lie. */
+/** An element to insert. Its key and value are ranges in the caller's buffers. In a list, the key is empty. */
 export class NewElement {
   keyBuf: Buffer = EMPTY;
   keyStart = 0;
@@ -154,14 +154,14 @@ export function isKeyAt(page: View, index: number, search: KeySearch): boolean {
 }
 
 /**
- * Returns a prefetch hint: the distance from the end of a keyed leaf with `count` elements to the first slot that the search will
- * probe.
+ * Predicts where the search will first read a keyed leaf with `count` elements, so that this memory can be prefetched.
+ * Returns that position in bytes before the leaf's end.
  */
 export function placeBeforeEnd(search: KeySearch, count: number): number {
   return KEYED_LEAF_SLOT_BYTES * (search.guessAmong(count) + 1);
 }
 
-/** Orders the key of the element at `at` against `buf[start, end)`. */
+/** Compares the key of the element at offset `at` with `buf[start, end)`. The result is negative if the element sorts first. */
 function compareKeyAt(page: View, at: number, buf: Buffer, start: number, end: number): number {
   const keyLength = readVarint(page.buf, at);
   const valueAt = at + varintSize(keyLength);
@@ -216,7 +216,7 @@ export function insertElement(page: View, index: number, element: NewElement): v
   if (kind === KEYED) writeU32(page.buf, slot + 2, prefixOf(element.keyBuf, element.keyStart, element.keyEnd));
 }
 
-/** Takes `count` elements from `index` on out of an editable leaf. */
+/** Removes `count` elements from an editable leaf, starting at `index`. Their bytes stay in the heap as garbage. */
 export function removeElements(page: View, index: number, count: number): void {
   let freed = 0;
   for (let i = index; i < index + count; i++) freed += elementBytes(page, elementAt(page, i));
@@ -240,8 +240,9 @@ export function appendElements(page: View, source: View, from: number, to: numbe
   const slotBytes = slotBytesOf(page);
   let at = heapEnd(page);
   let slot = page.end - slotBytes * slotCount(page);
-  // Adjacent elements are copied in one call. [pendingStart, pendingEnd) is the source range that is not copied yet, and its copy
-  // will end at `at`.
+  // Elements that are adjacent in `source` are copied in one call.
+  // They accumulate in the range [pendingStart, pendingEnd) of `source`, which is later copied so that it ends at offset `at` of
+  // `page`.
   let pendingStart = 0;
   let pendingEnd = 0;
   for (let i = from; i < to; i++) {
@@ -264,14 +265,14 @@ export function appendElements(page: View, source: View, from: number, to: numbe
   setHeapEnd(page, at);
 }
 
-/** Content bytes of elements [from, to). */
+/** Returns the bytes that the elements [from, to) take in the leaf, including their slots. */
 export function elementsContentBytes(page: View, from: number, to: number): number {
   let total = slotBytesOf(page) * (to - from);
   for (let i = from; i < to; i++) total += elementBytes(page, elementAt(page, i));
   return total;
 }
 
-/** What an element of `heapBytes` adds to the content of a leaf of that kind. */
+/** Returns the bytes that an element takes in a leaf: `heapBytes` for its data, plus its slot. */
 export function elementContentBytes(kind: TreeKind, heapBytes: number): number {
   return heapBytes + leafSlotBytes(kind);
 }

@@ -1,8 +1,8 @@
 /**
- * ListTree: a sequence of byte strings of any length, in pages (kind 2): positions count from 0.
- * Every operation is O(log n), at any position. See page-tree.ts for the rules, and cursor.ts to walk.
+ * ListTree: a B+tree that stores a list of byte strings of any length (tree kind 2). Positions count from 0.
+ * Access at any position is O(log n). page-tree.ts explains how to use a tree handle, and cursor.ts iterates over the list.
  *
- *   tree.insert(tree.count, bytes…)   // push at the end; insert(0, …) at the start
+ *   tree.insert(tree.count, bytes…)   // appends; insert(0, …) prepends
  *   tree.get(position, out), tree.set(position, bytes…), tree.remove(position), tree.removeRange(from, to)
  */
 
@@ -102,7 +102,8 @@ export class ListTree extends ElementTree {
       this.removeRange(from, from + run.count);
       removed += run.count;
       position = what.isFromEnd ? from - 1 : from;
-      // Without a match, a whole leaf was searched.
+      // Yield if enough work was done. A search without a match has read to the end of a leaf, so it counts as a full leaf of
+      // work.
       if (isPauseDue(run.count === 0 ? LEAF_MAX_BYTES : 0)) yield;
     }
     return removed;

@@ -85,13 +85,14 @@ class Part {
 const MAX_PARTS = 3;
 
 export abstract class PageTree extends TreePages {
-  // The changes of count and size at the level below, which `absorb` applies to the parent.
+  // How much the current operation has changed the number and the size of the elements.
+  // `absorb` adds these deltas to each parent page, on the way from the leaf to the root.
   protected deltaCount = 0;
   protected deltaSize = 0;
   /** The number of `parts` into which the page was split, or 0 without a split. */
   protected partCount = 0;
   protected readonly parts: readonly Part[] = Array.from({ length: MAX_PARTS }, () => new Part());
-  /** Whether the inner page below has lost a child. */
+  /** Set when an inner page has lost a child. Its parent then checks whether that page can be merged with a sibling. */
   #hasLostEntry = false;
   /** The edge flags (LEFT_EDGE, RIGHT_EDGE) of the pages on the current change's path, by level. */
   readonly #edges: number[] = [];
@@ -149,7 +150,10 @@ export abstract class PageTree extends TreePages {
     return (index === count && (edges & RIGHT_EDGE) !== 0) || (index === 0 && (edges & LEFT_EDGE) !== 0);
   }
 
-  /** Brings the inner page of `level` up to date with what happened to its child `index`. */
+  /**
+   * Updates the current inner page at `level` after its child `index` has changed.
+   * It adjusts the child's totals, and handles a child that was split, is now empty, or can be merged with a sibling.
+   */
   protected absorb(level: number, index: number): void {
     const page = present(this.views[level], "the view of a level");
     const hasChildShrunk = this.#hasLostEntry;
@@ -161,7 +165,8 @@ export abstract class PageTree extends TreePages {
     if (this.deltaCount === 0 && this.deltaSize === 0 && !hasChildShrunk) return;
     const count = childCount(page, index) + this.deltaCount;
     const mayMerge = this.deltaSize < 0 || hasChildShrunk;
-    // Declare as few bytes editable as possible, because they are copied for a rollback. Most inserts change a single slot.
+    // If only the child's totals change, as in most inserts, make only those bytes editable.
+    // All editable bytes must first be copied, for a possible rollback.
     if (count === 0 || mayMerge) this.edit(this.numberOf(level), page, 0);
     else this.editBytes(this.numberOf(level), page, totalsStart(page, index), totalsEnd(page, index));
     if (count === 0) {
@@ -189,7 +194,7 @@ export abstract class PageTree extends TreePages {
     this.#hasLostEntry = false;
   }
 
-  /** Puts the parts of child `index` in its place, and splits the page if it became too long. */
+  /** Replaces child `index`, which was split, with the pages in `parts`. Splits this inner page too if it becomes too large. */
   #replaceChild(level: number, index: number): void {
     const number = this.numberOf(level);
     const page = present(this.views[level], "the view of a level");
@@ -207,7 +212,7 @@ export abstract class PageTree extends TreePages {
     }
     const behind = index + this.partCount;
     this.partCount = 0;
-    // Try to merge, because a part may now be small enough to share a page with its neighbour.
+    // The pages from the split are smaller than the original page, so try to merge them with their neighbours.
     this.#mergeAround(page, level, { from: index - 1, to: behind, areInnerChecked: true });
     const count = slotCount(page);
     if (HEADER_BYTES + contentBytes(page) <= INNER_MAX_BYTES || count <= INNER_MIN_CHILDREN) return;
@@ -215,7 +220,7 @@ export abstract class PageTree extends TreePages {
     this.#splitInner(number, page, cut);
   }
 
-  /** The child at which an inner page is cut into halves of about the same length. */
+  /** Returns the child index at which to split an inner page, so that both halves have about the same size in bytes. */
   #middleEntry(page: View): number {
     const count = slotCount(page);
     const half = contentBytes(page) / 2;
@@ -308,9 +313,9 @@ export abstract class PageTree extends TreePages {
   // ---- merges
 
   /**
-   * Merges adjacent children in [from, to] of an editable inner page, as long as they fit into one page.
-   * Children that are inner pages would have to be read. So they are checked only if `areInnerChecked` says that they may have
-   * shrunk.
+   * Merges each pair of adjacent children in [from, to] that is small enough. `page` is their parent, and must be editable.
+   * The parent knows the sizes of leaves, but children that are inner pages must be read to learn their sizes.
+   * So they are checked only with `areInnerChecked`, which the caller sets if one of them may have shrunk.
    */
   #mergeAround(page: View, level: number, range: { from: number; to: number; areInnerChecked: boolean }): void {
     if (this.kind === BYTES || (level > 1 && !range.areInnerChecked)) return;
@@ -342,14 +347,15 @@ export abstract class PageTree extends TreePages {
     if (this.kind === KEYED) viewSeparator(page, index + 1, separator);
     const joint = this.kind === KEYED ? separator.end - separator.start : 0;
     const content = contentBytes(this.#left) + contentBytes(this.#right) + joint;
-    // Allow 8 extra bytes. The parent's separator replaces the right page's empty separator, and its length varint may be longer.
+    // In the merged page, the right page's first child gets the parent's separator instead of an empty separator.
+    // `content` includes that separator's bytes. The 8 extra bytes leave room for its length varint.
     const length = HEADER_BYTES + content + 8;
     if (length > MERGE_INNER_BYTES) return false;
     const merged = new View();
     makeInnerPage(merged, this.kind, capacityFor(length, INNER_MAX_BYTES));
     appendEntries(merged, this.#left, { from: 0, to: slotCount(this.#left), firstSeparator: NO_SEPARATOR });
     appendEntries(merged, this.#right, { from: 0, to: slotCount(this.#right), firstSeparator: separator });
-    // The two children at the seam have just become siblings, so they may be mergeable too.
+    // The left page's last child and the right page's first child are siblings now, so try to merge them too.
     const joined = slotCount(this.#left);
     this.#mergeAround(merged, level - 1, { from: joined - 1, to: joined, areInnerChecked: true });
     this.#putMerged(page, index, merged);

@@ -5,8 +5,9 @@ import { type PageNumber, type Transaction, View } from "../transaction.ts";
 import { pagesBelow, treeRoot } from "./tree-pages.ts";
 
 /**
- * Gives the number of each page of the tree whose descriptor lies at `buf[at]`, with `page` pointing at its bytes.
- * The tree must not change meanwhile. @throws MISS
+ * Yields the number of each page of a tree, given its descriptor at `buf[at]`. At each yield, `page` points at that page's bytes.
+ * The tree must not change during the walk.
+ * @throws MISS
  */
 export function* walkPages(
   tx: Transaction,

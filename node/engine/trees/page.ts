@@ -1,7 +1,8 @@
 /**
- * The layout of a tree's pages: how elements and children lie in about 4 KiB of bytes, and how they are found and
- * changed in place. Pages know nothing of trees; page-tree.ts decides what goes where. leaf-page.ts and
- * inner-page.ts work on the two kinds of pages.
+ * The byte layout of a B+tree's pages, which have about 4 KiB and are searched and edited in place.
+ * A page stores its data in a heap, which grows from the front. An array of fixed-size slots, one per element or child, grows
+ * from the back. These slots have nothing to do with the slots of a table.
+ * leaf-page.ts and inner-page.ts work on single pages, and page-tree.ts combines pages into a tree.
  *
  *   page    = header heap slack slots
  *   header  = kind u8 (low nibble: 1 keyed, 2 list, 3 bytes; 0x10 inner page), 0 u8, count u16,
@@ -12,11 +13,12 @@
  *   leaf, bytes   no slots; count 0               heap: the bytes of the chunk
  *   inner, keyed  slot: child page u32, through u48, size u48, offset u32, prefix u32    heap: length varint, separator
  *   inner, others slot: child page u32, count u48, size u48                no heap
- *                 (kind 3: child page 0 is a hole, `count` zero bytes that no page holds; never a tree's first child)
+ *
+ * In a byte tree, child page 0 is a hole: `count` zero bytes that are not stored. A tree never begins with a hole.
  *
  * Invariants
- * - A prefix is the first four bytes of a key or separator, padded with zeros. A search compares the prefixes in the slots,
- *   which are adjacent. It reads the heap only for an equal prefix, because that is a CPU cache miss in a large collection.
+ * - A prefix is the first four bytes of a key or separator, padded with zeros. A search compares the prefixes in the slots, and
+ *   reads the full key only if they are equal. In a large collection, each read from the heap is a CPU cache miss.
  * - Keys of a keyed leaf ascend by their bytes.
  * - All keys left of a separator are smaller than it. All keys in its child and further right are equal or greater.
  *   The first child of an inner page has the empty separator.
@@ -29,7 +31,7 @@
  * - The page's length is its capacity, which grows with its content in steps. Slack is unused space.
  * All integers are big-endian.
  *
- * Example: a keyed leaf of 32 bytes with a → 1 and b → nothing
+ * Example: a keyed leaf of 32 bytes, in which `a` has the value `1` and `b` has an empty value
  *   01 00 0002 00000013 00000000   01 01 61 31   01 00 62   00   0010 62000000 000c 61000000
  */
 
@@ -49,12 +51,12 @@ export const LIST_LEAF_SLOT_BYTES = 2;
 export const KEYED_INNER_SLOT_BYTES = 24;
 export const INNER_SLOT_BYTES = 16;
 
-/** A leaf with more than one element is split rather than made longer than this. */
+/** A leaf is split when it would exceed this size. Only a leaf with a single, large element can be larger. */
 export const LEAF_MAX_BYTES = 4096;
 /**
  * An inner page is split if it exceeds this size and has more than INNER_MIN_CHILDREN children.
- * Inner pages are smaller than leaves, because two costs grow with their length: an update edits one inner page per level, and
- * finding a rank adds up counts.
+ * Inner pages are kept smaller than leaves, because large inner pages would slow down two operations.
+ * Every update edits one inner page per level, and finding a rank adds up the counts of a page's children.
  */
 export const INNER_MAX_BYTES = 2048;
 export const INNER_MIN_CHILDREN = 8;
@@ -62,7 +64,7 @@ export const INNER_MIN_CHILDREN = 8;
 export const HOLE = 0;
 /** The most data bytes in a leaf of a byte tree. */
 export const CHUNK_MAX_BYTES = LEAF_MAX_BYTES - HEADER_BYTES;
-/** Buffers of pages grow in steps of this. */
+/** A page's capacity is rounded up to a multiple of this size, so that the page need not grow at every insert. */
 const CAPACITY_STEP_BYTES = 512;
 
 // ---- header
@@ -117,7 +119,10 @@ export function contentBytes(page: View): number {
   return heapEnd(page) - HEADER_BYTES - garbageBytes(page) + slotBytes(page) * slotCount(page);
 }
 
-/** The length for a page's buffer that must hold `lengthBytes`. */
+/**
+ * Returns the capacity to allocate for a page that needs `lengthBytes`.
+ * It rounds up to a multiple of CAPACITY_STEP_BYTES, but does not round beyond `maxBytes`.
+ */
 export function capacityFor(lengthBytes: number, maxBytes: number): number {
   const stepped = Math.ceil(lengthBytes / CAPACITY_STEP_BYTES) * CAPACITY_STEP_BYTES;
   return Math.max(lengthBytes, Math.min(stepped, maxBytes));
@@ -134,7 +139,8 @@ export function makeInnerPage(page: View, kind: TreeKind, capacity: number): voi
 }
 
 function makePage(page: View, firstByte: number, capacity: number): void {
-  // `allocUnsafe` uses Node's buffer pool. A separate allocation for each page would cost more than filling the page.
+  // Use `allocUnsafe` and `fill` instead of `alloc`, which bypasses Node's buffer pool.
+  // A separate allocation for each page would cost more than zeroing the page.
   const buf = Buffer.allocUnsafe(capacity).fill(0);
   buf[0] = firstByte;
   page.buf = buf;
@@ -168,7 +174,7 @@ export function slotsStart(page: View): number {
   return page.end - page.start - slotBytes(page) * slotCount(page);
 }
 
-/** Bytes between heap and slots. */
+/** Returns the page's free space, which lies between its heap and its slots. */
 export function freeBytes(page: View): number {
   return slotsStart(page) - heapEnd(page);
 }

@@ -29,7 +29,7 @@ import {
 export class TreeAppender {
   /** The element that the next `add` appends. `add` copies its bytes. */
   readonly element: NewElement = new NewElement();
-  /** The leaf that is being filled. Its header is not written here. */
+  /** Collects the heap and the slots of the next leaf. `finish` copies them into a new page, and writes that page's header. */
   readonly #buf = Buffer.allocUnsafe(LEAF_MAX_BYTES);
   /** The buffer into which the caller writes an element after `begin`. */
   target: Buffer = this.#buf;

@@ -34,10 +34,13 @@ export const DESCRIPTOR_BYTES = 32;
 /** The empty separator, which the first child of an inner page has. */
 export const NO_SEPARATOR = new View();
 
-/** A compacted page gets 1/SLACK_SHARE of its content as free space, so that it need not be compacted again at once. */
+/**
+ * When a page is rewritten to remove its garbage, it gets an eighth of its content as extra free space.
+ * Otherwise the next edit might have to rewrite it again.
+ */
 const SLACK_SHARE = 8;
 
-/** No page has this number or a larger one. */
+/** The exclusive upper bound of page numbers. */
 const PAGE_NUMBER_END = 0xffff_ffff;
 /** `keepNumbersFree` leaves a command this many free page numbers, enough for at least 32 MiB of pages. */
 export const FREE_PAGE_NUMBERS = 16_384;
@@ -52,7 +55,10 @@ export function treeCount(buf: Buffer, at: number): number {
   return readU48(buf, at + 18);
 }
 
-/** An upper bound of what a byte tree stores, without its holes. A hole has no page. */
+/**
+ * Returns an upper bound for the bytes that a byte tree really stores, given its descriptor at `buf[at]`.
+ * That can be far less than the string's length, because holes (ranges of zeros) have no pages.
+ */
 export function storedBytesOfByteTree(buf: Buffer, at: number): number {
   return Math.min(treeSizeBytes(buf, at), treeLastPage(buf, at) * CHUNK_MAX_BYTES);
 }
@@ -86,18 +92,18 @@ export class TreePages {
   readonly kind: TreeKind;
   /** The number of elements, or of bytes in a byte tree. */
   count = 0;
-  /** Content of all leaves: about the bytes of the elements. */
+  /** The total `contentBytes` of all leaves, which is roughly the size of the elements. */
   sizeBytes = 0;
   id: TreeId = 0;
-  /** Levels of inner pages above the leaves. */
+  /** The number of levels of inner pages. It is 0 if the root is a leaf. */
   height = 0;
   root: PageNumber = 0;
   mayHaveBuffers = false;
   /** Whether the descriptor must be written back. */
   isChanged = false;
   /**
-   * The end of the free page numbers that start at `#nextPage`. A caller of `keepNumbersFree` must store this value, and restore
-   * it after `open`.
+   * New pages get numbers from `#nextPage` up to this exclusive limit. `keepNumbersFree` can change it.
+   * The descriptor does not include the limit, so a caller of that method must store it, and set it again after `open`.
    */
   pageLimit: PageNumber = PAGE_NUMBER_END;
 
@@ -109,7 +115,7 @@ export class TreePages {
 
   readonly #change = new PageChange();
 
-  /** A page that is being made. */
+  /** A reusable View for building a new page before it is written. */
   protected readonly fresh = new View();
 
   constructor(kind: TreeKind) {
@@ -165,7 +171,7 @@ export class TreePages {
     this.#tx = undefined;
   }
 
-  /** Makes `target` a new tree with the same elements: page by page, O(pages). */
+  /** Copies this tree page by page into a new tree, and leaves `target` open on the copy. It takes O(pages). */
   *copyTo(target: TreePages): Steps {
     target.create(this.tx);
     target.#nextPage = this.#nextPage;
@@ -179,9 +185,9 @@ export class TreePages {
   }
 
   /**
-   * Recycles page numbers, for a tree that keeps adding and deleting pages, such as a capped stream.
-   * If few numbers are left, allocation moves to the longest unused range of numbers.
-   * Finding that range reads all inner pages, about once per 2^32 new pages.
+   * Keeps a tree from running out of page numbers if it constantly adds and deletes pages, as a capped stream does.
+   * When fewer than FREE_PAGE_NUMBERS are left, allocation continues in the longest range of numbers that no page uses.
+   * Finding that range reads all inner pages, but happens only about once per 2^32 new pages.
    */
   keepNumbersFree(): void {
     if (this.pageLimit - this.#nextPage >= FREE_PAGE_NUMBERS) return;

@@ -1,10 +1,10 @@
 /**
- * WriteBuffer: a handle on one write buffer (buffer-page.ts), read and changed through its tree's transaction.
+ * WriteBuffer: reads and changes one write buffer of a tree, through the tree's transaction. buffer-page.ts has the layout.
  *
  * Invariants
- * 1. The heap ends before the slots begin.
- * 2. The written bytes never exceed the buffer's limit. Callers check `hasRoom` before `append`.
- * 3. Only an element that `find` has found is overwritten or removed, and an overwrite keeps the value's length.
+ * 1. In the buffer's page, the heap of elements never overlaps the array of slots.
+ * 2. `writtenBytes` never exceeds `limitBytes`. Callers must check `hasRoom` before `append`.
+ * 3. `overwrite` and `remove` apply only to an element that `find` has found. An overwrite must keep the value's length.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -89,7 +89,7 @@ export class WriteBuffer {
     return compareRanges(key.buf, key.start, key.end, buf, start, end) === 0;
   }
 
-  /** False only if no leaf has a key with this hash. */
+  /** Checks the Bloom filter for whether a leaf below this buffer may have a key with this hash. Without a filter, returns true. */
   mayLeavesHave(hash: number): boolean {
     const number = filterPageOf(this.page);
     if (number === 0) return true;
@@ -97,7 +97,7 @@ export class WriteBuffer {
     return mayBeInFilter(this.#other, hash);
   }
 
-  /** Writes a value of the same length over `value`. */
+  /** Overwrites the value that `readsKey` has just read, in place. The new value must have the same length. */
   overwrite({ valueBuf, valueStart, valueEnd }: NewElement): void {
     const change = this.#change;
     change.capacity = 0;
@@ -141,7 +141,7 @@ export class WriteBuffer {
     removeSlot(this.page, this.index);
   }
 
-  /** Makes the slots from `index` on editable, with room for `needBytes` more. */
+  /** Prepares the buffer's page for a change at slot `this.index`. Grows the page if it has less than `needBytes` of free space. */
   #edit(needBytes: number): void {
     const { page } = this;
     const change = this.#change;
