@@ -7,12 +7,13 @@
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { NodeStepReply } from "../../../node/meta/api/node-steps-api.ts";
+import { VOLUME_DRAIN_OWNER } from "../../../node/meta/api/replacement-api.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { recordEvent } from "../cluster/cluster-events.ts";
 import { type Blocker, retry } from "../core/task.ts";
 import type { ManagerPort } from "../manager-port.ts";
-import { DRAIN_OWNER, type NodeStep, VOLUME_DRAIN_OWNER } from "./core/plan-spread.ts";
+import { DRAIN_OWNER, type NodeStep } from "./core/plan-spread.ts";
 
 export interface StepCall {
   readonly runtime: Pick<OperatorRuntime, "isLeading" | "events">;

@@ -1,7 +1,7 @@
 /** Reports nodes that do not serve. Also reports drains and leader evictions, which the user may have forgotten to undo. Pure. */
 
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
-import { REPLACEMENT_FIELD, REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
+import { REPLACEMENT_FIELD, REPLACEMENT_OWNER, VOLUME_DRAIN_OWNER } from "../../../node/meta/api/replacement-api.ts";
 import { describeBusy, describeBusyCause, type NodeBusy } from "../../../node/meta/reports/node-busy.ts";
 import type { Member, RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
@@ -82,13 +82,16 @@ function describeReplacement(name: string, replicas: number): Finding {
 function describeDraining({ name, replicas, drainedBy }: Member): Finding {
   if (drainedBy === REPLACEMENT_OWNER) return describeReplacement(name, replicas);
   const title = `${name} is ${replicas > 0 ? "draining" : "drained"}`;
+  const isForVolume = drainedBy === VOLUME_DRAIN_OWNER;
   return makeFinding("NodeDraining", {
     title,
     text: `${title}, and gets no new replicas`,
-    remedy: `\`pika drain ${name} --cancel\` puts it back in use`,
+    remedy: isForVolume
+      ? "the operator restarts it on a new volume, and then puts it back in use"
+      : `\`pika drain ${name} --cancel\` puts it back in use`,
     nodes: [name],
     figures: [`it holds ${countOf(replicas, "replica")}`],
-    action: { kind: "undoDrain", node: name },
+    ...(!isForVolume && { action: { kind: "undoDrain", node: name } }),
   });
 }
 

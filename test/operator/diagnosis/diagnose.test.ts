@@ -312,3 +312,10 @@ test("renderCommands adds --manager to a suggested `pika status`, but not to `pi
     "`pika logs --data-dir d`",
   );
 });
+
+test("a drain for a new volume comes without the advice to cancel it, because the operator would repeat it", () => {
+  const nodes = [nodeReply(1, { state: "draining", drainedBy: "operator-volumes" }), nodeReply(2), nodeReply(3)];
+  const finding = readFindings(snapshotOf({ nodes })).find(({ reason }) => reason === "NodeDraining");
+  expect(finding?.remedy).toContain("new volume");
+  expect(finding?.action).toBeUndefined();
+});

@@ -1617,6 +1617,9 @@ spec:
                               description: Number of volumes that are still to be replaced.
                               minimum: 0
                               maximum: 9007199254740991
+                            isJoint:
+                              type: boolean
+                              description: Whether the replacements of nodes and etcd overlap, so that the progress counts both.
                             spare:
                               type: string
                               description: The pod of the spare node.
@@ -1701,6 +1704,9 @@ spec:
                               description: Number of volumes that are still to be replaced.
                               minimum: 0
                               maximum: 9007199254740991
+                            isJoint:
+                              type: boolean
+                              description: Whether the replacements of nodes and etcd overlap, so that the progress counts both.
                             spare:
                               type: string
                               description: The pod of the spare node.

@@ -42,6 +42,10 @@ const savedSet = z.strictObject({
 
 const replacement = z.strictObject({
   remaining: z.int().min(0).describe("Number of volumes that are still to be replaced."),
+  isJoint: z
+    .boolean()
+    .optional()
+    .describe("Whether the replacements of nodes and etcd overlap, so that the progress counts both."),
   spare: z.string().max(253).optional().describe("The pod of the spare node."),
   provenFor: z.string().max(300).optional().describe("The class and size with which etcd's trial volume was mounted."),
   current: z

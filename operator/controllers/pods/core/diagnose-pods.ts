@@ -54,6 +54,14 @@ export const UNBOUND_CLAIM = /unbound immediate PersistentVolumeClaims/;
  */
 const PROVISIONER = "volume.kubernetes.io/storage-provisioner";
 
+/** How long Kubernetes may take to pass a new claim to its provisioner. */
+const CLASS_LOOKUP_MS = 10_000;
+
+/** Whether a claim, or the pod that it was created with, is so new that a valid StorageClass still looks like a missing one. */
+export function isAwaitingClass({ metadata }: Pick<Claim, "metadata">, nowMs: number): boolean {
+  return nowMs - Date.parse(metadata.creationTimestamp ?? "") < CLASS_LOOKUP_MS;
+}
+
 function describeUnbound(observation: ClusterObservation, role: VolumeRole, { metadata, spec }: Claim): string {
   const name = spec?.storageClassName;
   const provisioner = metadata.annotations?.[PROVISIONER];
@@ -62,7 +70,7 @@ function describeUnbound(observation: ClusterObservation, role: VolumeRole, { me
   else if (name === "") cause = "its StorageClass is empty, and no PersistentVolume matches it";
   else if (provisioner !== undefined) {
     cause = `the provisioner ${provisioner} of StorageClass "${name}" has not created a volume yet (kubectl describe pvc)`;
-  }
+  } else if (isAwaitingClass({ metadata }, observation.nowMs)) cause = `waiting for a volume of StorageClass "${name}"`;
   const remedy = wasBound(observation, role)
     ? ""
     : `. ${STORAGE_FIELDS[role]}.storageClassName can still be changed, and the size can be raised`;

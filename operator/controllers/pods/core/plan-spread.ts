@@ -63,11 +63,6 @@ type SurplusPlan = Omit<SpreadPlan, "unfilled">;
 
 /** The owner that the manager records for the operator's drains. The operator never cancels another owner's drain. */
 export const DRAIN_OWNER = "operator";
-/**
- * The owner that the managers record for a drain that empties a node before its volume is replaced.
- * It differs from `DRAIN_OWNER`, so that the scale-in planning in this file does not cancel such drains.
- */
-export const VOLUME_DRAIN_OWNER = "operator-volumes";
 /** The maximum number of tables that the message about a blocked scale-in lists by name. */
 const MAX_TABLES = 3;
 

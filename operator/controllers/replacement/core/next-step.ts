@@ -8,10 +8,10 @@
  */
 
 import { assert } from "../../../../node/base/assert.ts";
+import { VOLUME_DRAIN_OWNER } from "../../../../node/meta/api/replacement-api.ts";
 import { CLUSTER_ID, CREATED_FOR } from "../../../resources/child-names.ts";
 import type { ChildIntent } from "../../../resources/cluster-blueprint.ts";
-import { diagnosePods } from "../../pods/core/diagnose-pods.ts";
-import { findDrainBlocker, VOLUME_DRAIN_OWNER } from "../../pods/core/plan-spread.ts";
+import { findDrainBlocker } from "../../pods/core/plan-spread.ts";
 import { mayHoldData } from "../../volumes/core/volume-roles.ts";
 import { planTemplates } from "./claim-templates.ts";
 import { awaitTrial, findAlteredClaim, findRefusal, findWeakness } from "./preconditions.ts";
@@ -19,6 +19,7 @@ import { awaitSpare, awaitSpareEnd, planNewSpare, planSpareEnd, type Spare } fro
 import {
   blocked,
   type Decision,
+  diagnoseMember,
   isClaimGone,
   isCreatedFor,
   isDrained,
@@ -160,7 +161,7 @@ function awaitNewVolume({ observation, role, current }: StepInput): Decision | u
   if (!current?.isDeleted) return undefined;
   // Skip the diagnosis while the old claim is terminating. The pod is missing then only because the StatefulSet waits for that
   // claim.
-  const why = current.claim?.metadata.deletionTimestamp ? undefined : diagnosePods(observation, role);
+  const why = current.claim?.metadata.deletionTimestamp ? undefined : diagnoseMember(observation, role, current);
   return why ? working(`${replacing(current).result.message}: ${why.message}`) : replacing(current);
 }
 

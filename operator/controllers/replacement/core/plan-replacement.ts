@@ -56,6 +56,7 @@ export function planReplacement(
   const active = surveys.filter(hasWork);
   const [nodes, etcd] = ["node", "etcd"].map((wanted) => active.find(({ role }) => role === wanted));
   const isUnproven = etcd !== undefined && needsTrial(etcd);
+  const isJoint = (nodes?.isRequested && etcd?.isRequested) || active.some(({ record }) => record?.isJoint);
   const spare = nodes && findSpare(nodes);
   const status = volumesStatusOf(observation);
   const decisions: Decision[] = [];
@@ -63,11 +64,11 @@ export function planReplacement(
     const own =
       survey === nodes ? { spare, isQueued: isUnproven } : { spare: undefined, isQueued: nodes !== undefined };
     const decision = decideNextStep({ ...survey, ...own, isUpdating, trialJob: volumeTrialJob(blueprint) });
-    status[survey === nodes ? "nodes" : "etcd"] = describeRole(survey, decision);
+    status[survey === nodes ? "nodes" : "etcd"] = describeRole(survey, decision, isJoint);
     if (decision) decisions.push(decision);
   }
   const first = (decisions.find((decision) => decision !== QUEUED) ?? decisions[0])?.result;
-  const replaced = first && countReplaced(surveys);
+  const replaced = first && countReplaced(isJoint ? surveys : active);
   const stage = replaced ? `${replaced} volumes are replaced` : "ending the replacement of volumes";
   const result = first && { ...first, message: `${stage}: ${first.message}` };
   const reason = result?.reason === "ReplacingVolumes" ? "ReplacingVolumes" : "VolumesNotReplaced";
@@ -97,7 +98,7 @@ function areOthersUp({ members, current, role }: Survey): boolean {
   return members.every((member) => member.name === current?.name || isUp(member, role));
 }
 
-function describeRole(survey: Survey, decision: Decision | undefined): VolumeState {
+function describeRole(survey: Survey, decision: Decision | undefined, isJoint: boolean): VolumeState {
   const { observation, role, current, isRequested, target } = survey;
   const known = {
     wasBound: true,
@@ -108,7 +109,7 @@ function describeRole(survey: Survey, decision: Decision | undefined): VolumeSta
     return { ...known, ...dropAbsent(target), ...(isRequested ? { finishedFor: keyOfShape(target) } : {}) };
   const saved = listPendingSets(survey).map(saveSet);
   const record = dropAbsent({ ...survey.record, ...decision.record, savedSets: saved.length > 0 ? saved : undefined });
-  const replacement = { ...record, remaining: countRemaining(survey) };
+  const replacement = { ...record, ...(isJoint && { isJoint }), remaining: countRemaining(survey) };
   return { ...known, ...dropAbsent(survey.accepted), replacement };
 }
 

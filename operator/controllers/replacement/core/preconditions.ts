@@ -9,7 +9,7 @@ import type { ChildIntent } from "../../../resources/cluster-blueprint.ts";
 import { toBytes } from "../../../resources/stateful-sets.ts";
 import { weakSlots } from "../../core/cluster-observation.ts";
 import { fail, retry, waitForLevel } from "../../core/task.ts";
-import { diagnosePod, UNBOUND_CLAIM } from "../../pods/core/diagnose-pods.ts";
+import { diagnosePod, isAwaitingClass, UNBOUND_CLAIM } from "../../pods/core/diagnose-pods.ts";
 import { mayLoseNode } from "../../pods/core/node-budget.ts";
 import { claimNameOf } from "../../pods/core/node-places.ts";
 import { NEED_SHARE } from "../../volumes/core/disk-need.ts";
@@ -80,7 +80,9 @@ export function awaitTrial(survey: Survey, wanted: ChildIntent): Decision | unde
   const own = pods.filter((pod) => controllerUidOf(pod) === job.metadata.uid);
   if (job.status?.succeeded || own.some(({ status }) => status?.phase === "Running" || status?.phase === "Succeeded"))
     return { ...working("the trial volume works"), record: { provenFor: keyOfShape(target) } };
-  const why = own.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
+  // Every trial pod is unschedulable at first, because Kubernetes creates its claim after the pod.
+  const overdue = own.filter((pod) => !isAwaitingClass(pod, observation.nowMs));
+  const why = overdue.map(diagnosePod).find((diagnosis) => diagnosis !== undefined);
   if (why === undefined) return working(`${message} (kubectl describe job ${wanted.metadata.name})`);
   if (!UNBOUND_CLAIM.test(why.message)) return { result: retry(why.reason, `${message}: ${why.message}`) };
   const cause = "the class does not exist, or has not provisioned the volume (kubectl get storageclass)";

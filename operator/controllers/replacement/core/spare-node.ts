@@ -8,7 +8,6 @@
 
 import { CLUSTER_ID, CREATED_FOR } from "../../../resources/child-names.ts";
 import { retry } from "../../core/task.ts";
-import { diagnosePods } from "../../pods/core/diagnose-pods.ts";
 import { placeOf, podNameOf } from "../../pods/core/node-places.ts";
 import {
   currentSpread,
@@ -21,6 +20,7 @@ import { hasPlace } from "../../volumes/core/plan-claims.ts";
 import {
   blocked,
   type Decision,
+  diagnoseMember,
   isClaimGone,
   isCreatedFor,
   isUp,
@@ -71,7 +71,7 @@ export function planNewSpare({ observation }: Survey, zone: string): Decision {
  */
 export function awaitSpare({ observation }: Survey, spare: Spare): Decision | undefined {
   if (isUp(spare, "node") && spare.claim?.status?.phase === "Bound") return undefined;
-  const why = diagnosePods(observation, "node");
+  const why = diagnoseMember(observation, "node", spare);
   if (why === undefined) return working(`adding the spare node ${spare.name}`);
   return { result: retry(why.reason, `the spare node ${spare.name} has not joined: ${why.message}`) };
 }

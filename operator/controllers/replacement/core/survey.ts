@@ -9,6 +9,7 @@ import { etcdReplicas } from "../../../resources/addresses.ts";
 import { CREATED_FOR, nameOf } from "../../../resources/child-names.ts";
 import type { Claim, ClusterObservation, Pod, StatefulSet } from "../../core/cluster-observation.ts";
 import { BLOCKED_RETRY_MS, type Blocker, retry } from "../../core/task.ts";
+import { type Diagnosis, diagnosePods } from "../../pods/core/diagnose-pods.ts";
 import { claimNameOf, memberNamed, podNameOf } from "../../pods/core/node-places.ts";
 import { isReady } from "../../pods/core/node-sets.ts";
 import { currentSpread, type NodeStep } from "../../pods/core/plan-spread.ts";
@@ -131,4 +132,18 @@ export function isUp({ pod, node }: Member, role: VolumeRole): boolean {
 /** Whether the node has no replica and can get none. Only such a node may lose its volume. */
 export function isDrained(node: NodeReply | undefined): boolean {
   return node?.state === "draining" && node.replicas === 0 && !node.isSettling;
+}
+
+/** Returns the reason why this member is not up, or undefined if it is starting normally. Other pods are ignored. */
+export function diagnoseMember(
+  observation: ClusterObservation,
+  role: VolumeRole,
+  { name, pod }: Member,
+): Diagnosis | undefined {
+  if (pod) return diagnosePods({ ...observation, pods: [pod], sets: [] }, role);
+  const set = name.slice(0, name.lastIndexOf("-"));
+  if (observation.refusals?.has(set)) return diagnosePods({ ...observation, pods: [] }, role);
+  // `diagnosePods` would assume a refusal, because the cluster has been unready since the replacement began.
+  const message = `its pod does not exist yet. If that lasts, kubectl describe statefulset ${set} says why`;
+  return { reason: "ReplacingVolumes", message };
 }

@@ -1,7 +1,11 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { assert, expect, test } from "vitest";
 import { identify } from "../../../../../operator/controllers/cluster/core/identity.ts";
-import type { Claim } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import type { Claim, ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { diagnosePods } from "../../../../../operator/controllers/pods/core/diagnose-pods.ts";
+import { awaitTrial } from "../../../../../operator/controllers/replacement/core/preconditions.ts";
+import { awaitSpare, findSpare } from "../../../../../operator/controllers/replacement/core/spare-node.ts";
+import { surveyVolumes } from "../../../../../operator/controllers/replacement/core/survey.ts";
 import { nodeSetName } from "../../../../../operator/resources/child-names.ts";
 import { CLUSTER_ID, NOW_MS } from "../../../../support/operator/cluster-observations.ts";
 import { MISSING_CLASS, VolumeWorld } from "../../../../support/operator/volume-world.ts";
@@ -293,3 +297,65 @@ test.each([
     expect(world.zones.map((zone) => world.sets.get(nodeSetName("demo", zone))?.spec?.replicas)).toEqual(counts);
   },
 );
+
+test("the progress counts both roles of one edit, but not a request that had finished before", () => {
+  const world = new VolumeWorld(2);
+  const follow = (): string => {
+    const seen: (string | undefined)[] = [];
+    world.settle(() => {
+      seen.push(world.volumes.replaced);
+      return false;
+    });
+    return [...new Set(seen)].join(" ").trim();
+  };
+  EDITS.otherClass(world);
+  EDITS.etcdClass(world);
+  expect(follow()).toMatch(/^0\/5 1\/5 2\/5 3\/5 4\/5( 5\/5)?$/);
+  world.nodeStorage = request("new", "5Gi");
+  expect(follow()).toBe("0/2 1/2 2/2");
+  world.etcdStorage = request("last", "2Gi");
+  expect(follow()).toMatch(/^0\/3 1\/3 2\/3( 3\/3)?$/);
+});
+
+test.each([
+  [1000, false],
+  [10_000, true],
+])("after a claim has been unbound for %i ms, the status suggests a missing class: %s", (ageMs, isSuggested) => {
+  const creationTimestamp = new Date(NOW_MS - ageMs).toISOString();
+  const world = new VolumeWorld(1);
+  EDITS.typo(world);
+  world.settle();
+  Object.assign(world.claims.get("demo-nodes-1")?.metadata ?? {}, { creationTimestamp });
+  const ofSpare = diagnosePods(world.observe(), "node");
+
+  EDITS.etcdTypo(world);
+  const job = world.settle().replacement?.trialJob;
+  assert(job);
+  const message = "pod has unbound immediate PersistentVolumeClaims";
+  const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable", message }];
+  const pods = [{ metadata: { creationTimestamp }, status: { conditions } }];
+  const observation = { ...world.observe(), volumeTrial: { job: { metadata: job.metadata }, pods } };
+  const ofTrial = awaitTrial(surveyVolumes(observation, "etcd"), job)?.result;
+  expect([ofSpare, ofTrial].map((one) => one?.message.includes("does not exist"))).toEqual([isSuggested, isSuggested]);
+  expect(ofTrial?.reason).toBe(isSuggested ? "WaitingForVolumes" : "ReplacingVolumes");
+});
+
+test("the wait for the spare blames no other pod, and reports a refusal only if one is known", () => {
+  const world = new VolumeWorld(1);
+  EDITS.typo(world);
+  world.settle();
+  const describeWait = (over: Partial<ClusterObservation> = {}): string => {
+    const survey = surveyVolumes({ ...world.observe(), ...over }, "node");
+    const spare = findSpare(survey);
+    assert(spare);
+    const result = awaitSpare(survey, spare)?.result;
+    return `${result?.reason}: ${result?.message}`;
+  };
+  const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }];
+  Object.assign(world.pods.get("demo-nodes-0") ?? {}, { status: { conditions } });
+  expect(describeWait()).toMatch(/^WaitingForVolumes: .*data-demo-nodes-1/);
+  world.pods.delete("demo-nodes-1");
+  expect(describeWait()).toMatch(/^ReplacingVolumes: .*kubectl describe statefulset demo-nodes/);
+  const refusals = new Map([["demo-nodes", "exceeded quota"]]);
+  expect(describeWait({ refusals })).toMatch(/^PodsRefused: .*exceeded quota/);
+});
