@@ -80,7 +80,7 @@ export interface ClientServerOptions {
   readonly isProtected?: boolean;
   /** Threads that own the sockets and TLS; default: none. */
   readonly ioThreads?: number;
-  /** Default: none. */
+  /** The TLS settings of the client port. Default: no TLS. */
   readonly tls?: ClientTlsOptions;
   /**
    * `clientBytes` is the memory that all clients together may hold before they are throttled.
@@ -93,14 +93,14 @@ export interface ClientServerOptions {
 export interface NodeServices {
   /** Lines for INFO by section. */
   readonly infoLines: (section: string) => InfoLines;
-  /** The node's availability zone, or "" if it has none. Absent: none. */
+  /** Returns the node's availability zone. The node has no zone if this returns "" or is absent. */
   readonly zone?: () => string;
   readonly setActiveExpiry: (isOn: boolean) => void;
   /** Corrects the time that TIME reports. If absent, TIME reports the plain wall clock. */
   readonly time?: Pick<NodeTime, "correct">;
   /** Resets the counters outside the client server, for CONFIG RESETSTAT. */
   readonly resetStatistics: () => void;
-  /** For SAVE and LASTSAVE. */
+  /** The storage that SAVE flushes, and that LASTSAVE reports on. */
   readonly saveTarget: SaveTarget;
   /** Starts a compaction for COMPACT. Returns an error text if it will not run. Absent if the node has no files to compact. */
   readonly compact?: () => string | undefined;
@@ -357,8 +357,8 @@ const NO_MEMORY_LIMIT = { clientBytes: Number.POSITIVE_INFINITY, limitBytes: Num
 function outputLimitsOf(session: ClientSession, settings: ServerSettings, memory: ClientMemory): OutputLimits {
   const { isSubscribed, isMonitor, lane, access } = session;
   const limits = settings.outputLimits[isSubscribed ? "pubsub" : "normal"];
-  // MONITOR and tracking clients are limited like subscribers, because no backpressure reaches the clients that cause their
-  // output.
+  // When memory is short, tighten the limits of subscribers, MONITOR clients and tracking clients (`lane.origin`).
+  // Their output is caused by other clients, so pausing their own commands would not stop it from growing.
   if (!memory.isFull || !(isSubscribed || isMonitor || lane.origin !== undefined)) return limits;
   return limitSubscribers(limits, memory.isThrottled(memory.shareOf(memoryOwnerOf(access))), memory.working);
 }

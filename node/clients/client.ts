@@ -37,7 +37,7 @@ export interface Client extends PushReceiver {
   readonly connectedMs: number;
   /** Name of the command that runs, or ran last. */
   lastCommand: string;
-  /** Set by each read from its socket, and cleared by departure-gate.ts. */
+  /** Whether input has arrived since this client last waited for the I/O threads to poll their sockets (see departure-gate.ts). */
   hasNewInput: boolean;
   /** Resumes dispatching after the verdict `retry`. */
   wake(): void;

@@ -1,8 +1,10 @@
 /**
- * Tracks V8's garbage collections on this thread. A PerformanceObserver reports them up to one turn late, and a GCProfiler at
- * once.
- * Invariant: a profiler runs for at most one turn. A stopped profiler keeps recording until it is garbage-collected itself.
- * In the old generation, it would add about 60 µs and 10 KiB to each young collection until the next full one.
+ * Tracks V8's garbage collections on this thread. A PerformanceObserver reports them up to one turn late, so a GCProfiler covers
+ * the current turn when that is needed.
+ *
+ * Invariant: a GCProfiler is kept for at most one turn, so that the object is not promoted to the old generation. Even a stopped
+ * profiler keeps recording until it is garbage-collected. An old one would add about 60 µs and 10 KiB to each young collection,
+ * until the next full collection.
  */
 
 import { constants, type PerformanceEntry, PerformanceObserver } from "node:perf_hooks";

@@ -8,7 +8,7 @@
 
 import type { Clock } from "../base/clock.ts";
 
-/** The total time in forced collections at which the reserve reaches its maximum. */
+/** The reserve grows from 0 to its maximum over this much time spent in forced garbage collections. */
 const FULL_AFTER_MS = 500;
 const HALF_LIFE_MS = 10_000;
 

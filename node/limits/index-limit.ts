@@ -3,13 +3,15 @@
 import { type MemoryBudget, memoryBudget } from "./memory.ts";
 
 const LEAST_ADVICE_BYTES = 256 * 1024 * 1024;
-/** A recommended limit lets the database grow by this factor. */
+/** `recommendMemory` leaves room for the database to grow by this factor. */
 const GROWTH_FACTOR = 2;
 
 /**
- * The shares of the record cache that RocksDB's indexes may borrow.
- * They take `first`, then BUFFER_SHARE of the buffers, then `last`.
- * The `last` share keeps filters that would otherwise be dropped. Those save several disk reads for each cache miss.
+ * When RocksDB's indexes outgrow their own budget, they borrow memory in this order:
+ * 1. the fraction `first` of the record cache;
+ * 2. BUFFER_SHARE of the buffers;
+ * 3. the fraction `last` of the record cache.
+ * Without step 3, filters would be dropped, which costs several disk reads for each cache miss.
  */
 const CACHE_SHARES = { first: 1 / 2, last: 1 / 4 };
 /** The part of the buffers that indexes may take. The other half holds the largest command. */
@@ -30,9 +32,9 @@ export function cacheBytesBeside(budget: MemoryBudget, indexBytes: number): numb
 }
 
 /**
- * The memory limit to set for indexes of `indexBytes`. It is one of 256Mi, 384Mi, 512Mi, 768Mi and so on, so that a condition
- * which names it is rarely rewritten.
- * @param chosenCacheBytes the option cacheBytes, or 0.
+ * Returns the recommended memory limit for a node whose indexes take `indexBytes`.
+ * It is rounded up to 256Mi, 384Mi, 512Mi, 768Mi and so on, so that the Kubernetes condition that quotes it rarely changes.
+ * @param chosenCacheBytes The option `cacheBytes`, or 0 if it is not set.
  */
 export function recommendMemory(indexBytes: number, chosenCacheBytes: number, ioThreads: number): number {
   const hasRoom = (limitBytes: number): boolean =>

@@ -33,15 +33,18 @@ export interface AccountLimits {
 }
 
 const COLLECT_EVERY_MS = 250;
-/** When the cache shrinks for a request, it frees this much extra, so that the next request needs no collection. */
+/**
+ * The extra memory that is freed whenever the cache shrinks for an allocation, so that the next allocation needs no garbage
+ * collection. It is `shareOfBuffers` of the buffer limit, capped at `mostBytes`.
+ */
 const SLACK = { shareOfBuffers: 1 / 12, mostBytes: 64 * 1024 * 1024 };
-/** The largest GarbageReserve, as a multiple of the slack. */
+/** The maximum size of the GarbageReserve, as a multiple of `#slackBytes` (see SLACK). */
 const RESERVE_SLACKS = 3;
-/** A collection is worth its time if it may free this share of the slack. */
+/** A garbage collection counts as worthwhile if it may free at least this fraction of `#slackBytes` (see SLACK). */
 const WORTHWHILE_SHARE = 1 / 4;
 /** The memory that is kept free after a request decays with this half-life, and the cache can then use it again. */
 const HALF_LIFE_MS = 2000;
-/** Freeing a part of the cache also frees the allocator's overhead for it. */
+/** The process memory that is freed for each byte evicted from the cache. It exceeds 1 because of the allocator's overhead. */
 const FREED_FACTOR = 1 + 1 / 32;
 
 export class MemoryAccount {
@@ -57,7 +60,7 @@ export class MemoryAccount {
   #mostFreeBytes = Number.POSITIVE_INFINITY;
   /** Like `#mostFreeBytes`, but assuming that the cache gives up all it can, including its dirty and pinned entries. */
   #reachableBytes = Number.POSITIVE_INFINITY;
-  /** The most that the rest of the process has ever left for the cache and for requests. */
+  /** The highest value of free memory plus cache size since startup. */
   #mostLeftBytes = 0;
   /** The largest recent request. */
   #requested = { sizeBytes: 0, atMs: 0 };
@@ -92,7 +95,7 @@ export class MemoryAccount {
     return sizeBytes <= freeBytes;
   }
 
-  /** Makes as much room as it can for `sizeBytes` that will be allocated in any case. */
+  /** Tries to free `sizeBytes` for an allocation that cannot be refused, by collecting garbage and shrinking the cache. */
   makeRoom(sizeBytes: number): void {
     const wantedBytes = Math.min(sizeBytes, this.#limits.bufferBytes);
     let freeBytes = this.#measureFree();
@@ -144,7 +147,8 @@ export class MemoryAccount {
     const beforeBytes = cache.sizeBytes;
     const targetBytes = beforeBytes - missingBytes;
     cache.shrinkTo(targetBytes);
-    // The running command has pinned the remaining entries. It is about to end or restart, so shrink again after that.
+    // The cache is still too large, because the running command has pinned entries.
+    // That command is about to end or restart, so shrink again afterwards.
     if (cache.sizeBytes > targetBytes && cache.evictableBytes > 0) clock.after(0, () => cache.shrinkTo(targetBytes));
     return cache.sizeBytes < beforeBytes ? this.#collect() : freeBytes;
   }

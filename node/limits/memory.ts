@@ -1,8 +1,9 @@
 /**
  * Divides a node's memory limit among the cache, the storage engine and client buffers, so that no client traffic gets the node
  * OOM-killed.
- * The cache shrinks for large commands and replies (memory-account.ts), so their limits assume the cache's minimum size.
- * A configured cache that is too large for the limit is not reduced. The other budgets then assume the largest cache that fits.
+ * - The size limits of commands and replies assume the smallest cache, because the cache shrinks for them (memory-account.ts).
+ * - A configured cache size is kept even if it is too large for the memory limit.
+ *   The other budgets are then computed as if the cache had the largest size that fits.
  */
 
 import { IO_THREAD_BYTES } from "../base/process/io-threads.ts";
@@ -14,7 +15,7 @@ const GIB = 1024 * MIB;
 
 export interface MemoryBudget {
   readonly cacheBytes: number;
-  /** LevelDB's memtable, of which it has two, and its cache of blocks. */
+  /** The size of each of LevelDB's two memtables, and the size of its block cache. */
   readonly memtableBytes: number;
   readonly blockCacheBytes: number;
   /** The memory for the indexes of LevelDB's open SST files. */
@@ -27,7 +28,7 @@ export interface MemoryBudget {
   readonly bufferBytes: number;
   /** The limit for the input, output and queued commands of all clients together. */
   readonly clientBytes: number;
-  /** The largest command that a client may send. Two SETs of this size have room, each with its value in the cache. */
+  /** The largest command that a client may send. There is memory for two SETs of this size at once, including their cached values. */
   readonly commandBytes: number;
   /** The largest reply to one command. */
   readonly replyBytes: number;
@@ -41,7 +42,10 @@ export interface MemoryBudget {
 const RUNTIME_BYTES = 116 * MIB;
 const LEAST_MEMTABLE_BYTES = 4 * MIB;
 const CACHE_BYTES_PER_MEMTABLE_BYTE = 16;
-/** LevelDB's peak memory, in memtables: two of them, plus the overlap while one is written out and a third starts. */
+/**
+ * LevelDB's peak memory, as a multiple of the memtable size. It keeps two memtables, and a third can start to fill while one is
+ * being written out.
+ */
 const PEAK_MEMTABLES = 2.5;
 /** Redis's client-query-buffer-limit. */
 const MAX_COMMAND_BYTES = GIB;
@@ -52,14 +56,15 @@ const OTHER_BUFFER_BYTES = 16 * MIB;
 /** Enough for the indexes of 50,000 SST files, the most that LevelDB keeps open. */
 const MAX_INDEX_BYTES = 13 * GIB;
 const MAX_ROCKS_MEMTABLE_BYTES = 64 * MIB;
-/** RocksStore's own JavaScript thread. */
+/** The memory taken by the JavaScript worker thread of RocksStore. */
 const STORE_THREAD_BYTES = 12 * MIB;
 const PROCESS_SHARE = 0.82;
 const LEAST_KERNEL_BYTES = 64 * MIB;
 /**
- * How many copies of the largest command must fit in memory. Beside a full cache, the buffers hold four.
- * A command that also takes the cache's memory needs more, to leave room for its flush.
- * An MSET in one slot is then in the log's buffer, the cache, two batches and the memtable at once.
+ * How many copies of a command must fit in memory. The size limit for commands is the higher of two cases:
+ * - `besideCache`: the cache stays full, and the copies must fit in the buffers.
+ * - `inPlaceOfCache`: the cache shrinks for the command. More copies are needed, to leave room for the flush.
+ *   For example, an MSET in one slot is in the log's buffer, the cache, two batches and the memtable at once.
  */
 const COMMAND_COPIES = { besideCache: 4, inPlaceOfCache: 5.6 };
 const LEAST_COMMAND_BYTES = 4 * MIB;
@@ -108,8 +113,8 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
 
 /**
  * Sizes RocksDB's memtables and indexes. Larger memtables mean fewer compactions.
- * They are kept small if the cache is small, because that setting asks for a small process.
- * @param spareBytes the memory that is left after the budget for buffers.
+ * But a small cache suggests that the user wants a small process, so the memtables then stay small too.
+ * @param spareBytes The memory that is left after the budget for buffers.
  */
 function rocksBudget(spareBytes: number, countedMemtableBytes: number, cacheBytes: number): MemoryBudget["rocks"] {
   const wantedBytes = Math.min(0.4 * spareBytes, cacheBytes / 2);

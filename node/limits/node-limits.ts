@@ -54,7 +54,7 @@ export function findLimits(chosen: ChosenLimits, place: Place, log: Logger): Nod
   };
 }
 
-/** Returns the budget under its released log field names, which call a memtable's size `writeBufferBytes`. */
+/** Converts the budget to log fields. `memtableBytes` is logged as `writeBufferBytes`, because that field name has been released. */
 function toLogFields({ memtableBytes, rocks, ...rest }: MemoryBudget): Record<string, unknown> {
   return {
     ...rest,

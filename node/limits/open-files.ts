@@ -8,10 +8,10 @@ export interface OpenFileBudget {
   /** Connections of clients: `maxclients` is at most this. */
   readonly clients: number;
   /**
-   * Descriptors for the database. This is not LevelDB's option `maxOpenFiles`.
-   * LevelDB 1.20 maps its first 1,000 SST files and closes their descriptors. It keeps further files open, up to a fifth of the
-   * limit, and reopens the rest for each read. engine/leveldb/held-files.ts uses the remainder of that fifth to hold the newest
-   * files open.
+   * The file descriptors reserved for the database. This is not LevelDB's option `maxOpenFiles`.
+   * LevelDB 1.20 memory-maps its first 1,000 SST files, which then need no descriptors.
+   * It keeps further files open until they take a fifth of `ulimit -n`. Beyond that, it reopens a file for each read.
+   * engine/leveldb/held-files.ts uses any unused part of that fifth to keep the newest files open.
    */
   readonly database: number;
   /** Files of the binlog: the one that is written, and those that recovery and followers read. */
@@ -22,14 +22,17 @@ export interface OpenFileBudget {
   readonly http: number;
 }
 
-/** Standard streams, two event loops, listening sockets, certificates that are read, the lock of the data directory. */
+/**
+ * The file descriptors reserved for the standard streams, two event loops, listening sockets, certificate files and the data
+ * directory's lock.
+ */
 const RUNTIME_FILES = 40;
 /**
  * Connections beyond `maxclients`: 16 that get an error, 16 that may still log in as administrator, and 16 logged-in
  * administrators.
  */
 const REFUSED_SOCKETS = 48;
-/** The event loop of an I/O thread, and a socket that is being passed to it. */
+/** The file descriptors reserved for each I/O thread: for its event loop, and for a socket that is being transferred to it. */
 const IO_THREAD_FILES = 8;
 const LOG_FILES = 16;
 /** Descriptors for LevelDB's log, manifest and lock, the SST files that a compaction writes, and files that reads open briefly. */

@@ -1,8 +1,9 @@
 /**
- * Distinguishes a busy peer from one that is dead, stopped or cut off. A peer whose main thread is blocked sends nothing on its links,
- * but its HTTP thread still answers `GET /pulse` with the duration of the stall.
+ * Distinguishes a busy peer from one that is dead, stopped or unreachable. A peer whose main thread is blocked sends nothing on
+ * its links. Its HTTP thread still answers the liveness probe (`GET /pulse`), and reports how long the stall has lasted.
  *
- * The answer is not authenticated, so it only postpones a timeout, and never by more than the manager postpones a failover.
+ * That answer is not authenticated, so it is trusted only to postpone a timeout.
+ * The limit is MAX_STALL_MS, which is also how long the manager postpones a failover.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -12,14 +13,14 @@ import { pulseSchema } from "../meta/api/leadership-api.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { TopologyNode } from "../meta/topology/topology.ts";
 
-/** A longer stall counts as a hang, as it does for the manager and for `/healthz`. */
+/** A peer that is stalled for longer than this counts as hung, not as busy. The manager and `/healthz` use the same limit. */
 const MAX_STALL_MS = 30_000;
 /** Shorter than the interval at which a silent link repeats the probe. */
 const PROBE_TIMEOUT_MS = 900;
 /** How long a peer counts as busy after a probe said so. It lasts until the next answer, even if one probe fails. */
 const BUSY_FOR_MS = 3000;
 
-/** What blocks a node's thread at present. */
+/** How long a node's command thread has been blocked, as reported by its liveness probe. */
 export interface Stall {
   readonly durationMs: number;
   /** The thread is in a write or a sync of the binlog, so the cause may be the disk and not a command. */
@@ -64,7 +65,10 @@ export class BusyPeers {
     return isBusy;
   };
 
-  /** As `explainsSilence`, but a stalled disk does not count: another replica may have a healthy one. */
+  /**
+   * Whether the peer is silent because a command blocks its thread. Unlike `explainsSilence`, it is false for a peer that is
+   * stuck writing its log, because another replica may have a healthy disk.
+   */
   readonly isBlockedByCommand = async (node: NodeId, silentMs: number): Promise<boolean> => {
     const stall = await this.#probe(node);
     return explains(stall, silentMs) && !stall.isWritingLog;

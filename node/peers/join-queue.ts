@@ -42,8 +42,8 @@ export class JoinQueue {
   }
 
   /**
-   * Whether a single-frame message must be queued too. Bulk messages must stay in order, and a Cancel must not overtake its
-   * Forward.
+   * Whether a message of this type must wait behind the queued messages, even if it arrived in a single frame.
+   * Bulk messages must stay in order, and a Cancel must not overtake the Forward that it cancels.
    */
   holds(type: number): boolean {
     return this.#waiting.length > 0 && (isBulk(type) || type === MESSAGES.cancel.type);
@@ -61,7 +61,10 @@ export class JoinQueue {
     this.#sizeBytes += sizeBytes;
   }
 
-  /** Copies one piece of the first message. Returns that message once it is complete. The queue must not be empty. */
+  /**
+   * Copies the next piece of the oldest queued message into one contiguous buffer.
+   * Returns the message after its last piece, and undefined before that. The queue must not be empty.
+   */
   step(): ReceivedMessage | undefined {
     const { type, id, pieces, sizeBytes } = this.#waiting[0] as Waiting;
     const piece = pieces.pop() as Buffer;

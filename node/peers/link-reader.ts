@@ -18,7 +18,10 @@ import { JoinQueue } from "./join-queue.ts";
 export const TURN_READ_BYTES = 1024 * 1024;
 /** The time limit for reading in one turn. A byte limit is not enough, because small messages cost far more per byte. */
 const TURN_READ_MS = 3;
-/** The size of a TLS record. A shorter chunk means that the socket is drained, so it does not count against the turn's limits. */
+/**
+ * Only chunks of at least this size (one TLS record) count against a turn's read limits.
+ * A shorter chunk means that the socket has no more data anyway.
+ */
 const FULL_CHUNK_BYTES = 16 * 1024;
 
 export interface MessageTaker {
@@ -77,7 +80,10 @@ export class LinkReader {
     if (this.#isTurnSpent()) this.#setPaused(true);
   }
 
-  /** Delivers the received messages, and resumes the socket if all were accepted. */
+  /**
+   * Delivers the buffered messages to the consumer. Resumes reading the socket if the consumer took them all and this turn's read
+   * budget is not used up.
+   */
   readOn(): void {
     if (this.#isReading) return;
     this.#isReading = true;

@@ -35,7 +35,10 @@ export interface MessageRow<T> {
 }
 
 export class LinkWriter {
-  /** Whether the peer's protocol has Mark messages. Without them, no flow-control window applies. */
+  /**
+   * Whether to follow each part of a large or bulk message with a Mark, which the peer acknowledges for flow control.
+   * False if the peer's protocol version has no Mark messages.
+   */
   sendsMarks = false;
   readonly #socket: Socket;
   /** A write to a TLS socket is never done at once: the bytes are encrypted first. */
@@ -54,7 +57,7 @@ export class LinkWriter {
   #smallBytesAtLastPart = 0;
   #wasLargeLast = false;
   #turnBytes = 0;
-  /** Bytes of parts whose Marks are not answered yet. */
+  /** The bytes of large and bulk messages that were written, but that the peer has not yet acknowledged. */
   #unreadBytes = 0;
 
   /** @param pumpAgain called in a later turn if `pump` has reached the turn's write limit. */
@@ -77,7 +80,10 @@ export class LinkWriter {
     return this.#bulk.sizeBytes;
   }
 
-  /** Queues a message as small, or as bulk where the protocol's table says so. */
+  /**
+   * Queues a message. Types for which `isBulk` is true (logs and snapshots) are treated as bulk, and all others as small
+   * messages.
+   */
   add<T>(row: MessageRow<T>, id: number, message: T): void {
     if (isBulk(row.type)) this.#addBulk(row, id, message);
     else if (this.#large.sizeBytes > 0 && this.#large.has(row.type, id)) {
@@ -103,7 +109,7 @@ export class LinkWriter {
     this.pump();
   }
 
-  /** The peer has read a part of this size. */
+  /** Called when the peer acknowledges `sizeBytes` of large or bulk messages. Frees that much of the flow-control window. */
   onPartRead(sizeBytes: number): void {
     this.#unreadBytes = Math.max(0, this.#unreadBytes - sizeBytes);
   }

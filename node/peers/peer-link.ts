@@ -36,8 +36,8 @@ export interface PeerLinkLimits {
   /** The limit on queued bytes of bulk messages (logs and snapshots). */
   readonly maxBulkQueuedBytes: number;
   /**
-   * The most large and bulk bytes that may be written but not yet read by the peer.
-   * It bounds the delay of a small message behind them.
+   * The flow-control window: how many bytes of large and bulk messages may be in flight to the peer.
+   * This limits how long a small message can be stuck behind them in the socket.
    */
   readonly windowBytes: number;
   /** How often the dialer sends a ping. */
@@ -49,8 +49,9 @@ export interface PeerLinkLimits {
 }
 
 /**
- * 64 MiB hold one second of a busy link's traffic. 2 MiB of bulk keep a fast link busy for one turn.
- * Five seconds of silence are longer than any pause of a healthy node.
+ * - `maxQueuedBytes` is one second of a busy link's traffic.
+ * - `maxBulkQueuedBytes` is enough to keep a fast link busy for one turn.
+ * - `maxSilentIntervals` amounts to five seconds, which is longer than any pause of a healthy node.
  */
 export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
   maxQueuedBytes: 64 * 1024 * 1024,
@@ -110,7 +111,10 @@ export class PeerLink {
   };
 
   readonly role: LinkRole;
-  /** Counts the messages sent, except urgent ones and read grants, which an idle link also carries. */
+  /**
+   * The number of messages sent, as a measure of real traffic. Urgent messages and the StreamGrant exchange are not counted,
+   * because an idle link carries them too.
+   */
   workCount = 0;
   readonly #options: PeerLinkOptions;
   readonly #socket: Socket;
@@ -132,7 +136,10 @@ export class PeerLink {
   #silentIntervals = 0;
   /** The number of silent intervals that do not count, because the peer reported that it was busy. */
   #excusedIntervals = 0;
-  /** Extra silent intervals that are allowed after sending a long message. Each interval with activity removes one. */
+  /**
+   * Extends the link's silence timeout by this many ping intervals after a long message was sent.
+   * It drops by one for each interval in which the peer is active and little is queued.
+   */
   #extraIntervals = 0;
   /** Whether the kernel's send buffer is full. A later drain then proves that the peer is reading. */
   #isBlocked = false;
@@ -198,7 +205,7 @@ export class PeerLink {
     return false;
   }
 
-  /** Whether bulk waits for the window or the socket. */
+  /** Whether bulk messages (logs, snapshots) are queued, waiting for the flow-control window or for room in the socket. */
   get hasBulkWaiting(): boolean {
     return this.#writer.bulkBytes > 0;
   }

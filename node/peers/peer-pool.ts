@@ -64,7 +64,7 @@ export interface PeerStatus {
   readonly isLinked: boolean;
   /** A dial was answered, refused or timed out at least once. */
   readonly wasTried: boolean;
-  /** Why the last link ended or was not made. */
+  /** Why the last link closed, or why the last attempt to connect failed. */
   readonly lastFailure: string | undefined;
 }
 

@@ -145,7 +145,10 @@ export class PeerServer implements Service {
     else acceptor.accept(socket);
   }
 
-  /** @param badCertificate what is wrong with the certificate that was shown. */
+  /**
+   * Creates a link on an accepted socket, and starts the peer handshake.
+   * @param badCertificate Why the peer's TLS certificate is unacceptable, or undefined.
+   */
   #greet(socket: Socket, badCertificate: string | undefined): void {
     const { identity, limits = DEFAULT_LINK_LIMITS } = this.#options;
     const { clock, secret, isRetired, atTurnEnd } = this.#deps;

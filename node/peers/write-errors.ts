@@ -1,11 +1,14 @@
 /**
- * Keeps a socket readable after a write has failed. Node would destroy it, together with all that the kernel has received
- * and this process has not read. A write fails only on a broken connection, so reading reaches the end soon afterwards.
+ * Keeps a socket readable after a write has failed. By default Node.js destroys the socket, which loses any input that is still
+ * in the kernel's buffer. The failure is still noticed: the connection is broken, so reading soon reaches its end.
  */
 
 import type { Socket } from "node:net";
 
-/** From now on, failed writes of the socket count as written. */
+/**
+ * Patches the socket so that a failed write reports success. Node.js then does not destroy the socket, and its unread input
+ * survives.
+ */
 export function ignoreWriteErrors(socket: Socket): void {
   const write = socket._write.bind(socket);
   const writev = socket._writev?.bind(socket);

@@ -52,7 +52,7 @@ const MAX_RESERVE_FACTOR = 64;
 /** Extra buffer space after a large command, for the rest of the chunk in which the command ends. */
 const SPARE_BYTES = 128 * 1024;
 
-/** Every node accepts this many arguments. More are accepted if they fit in `commandLimit`, at ARGUMENT_BYTES each. */
+/** The number of arguments that a command may always have. The limit is higher if `commandLimit.bytes / ARGUMENT_BYTES` is higher. */
 export const LEAST_ARGUMENT_LIMIT = 1024 * 1024;
 const ARGUMENT_BYTES = 16;
 
@@ -94,7 +94,7 @@ export class Decoder {
   #bulkBytes = -1;
   /** How many bytes after #pos were already searched for a line end without success. */
   #scannedBytes = 0;
-  /** Whether #buf was made for the whole of the command that is being decoded. */
+  /** Whether `reserve` has sized `#buf` to hold the whole command that is being decoded. */
   #isReserved = false;
   /** Input that follows #buf and has not been appended to it yet. */
   #queue: ChunkQueue | undefined;
@@ -131,8 +131,8 @@ export class Decoder {
     if (expected < LARGE_COMMAND_BYTES || expected > MAX_RESERVE_FACTOR * this.bufferedBytes) return 0;
     const known = this.#knownBytes();
     const roomBytes = this.#buf.length - this.#start;
-    // Keep the reserved buffer while the known size fits, and otherwise at least double the estimate.
-    // Smaller steps would make copying quadratic.
+    // Keep the reserved buffer as long as the arguments announced so far fit. If it must grow and the final size is unknown, ask
+    // for at least twice the buffered bytes. Smaller steps would make copying quadratic.
     if (this.#isReserved && known <= roomBytes) return 0;
     if (Math.max(known, Math.min(expected, commandLimit.bytes)) <= roomBytes) return 0;
     const guess = this.#isEndKnown ? known : Math.max(expected, 2 * this.bufferedBytes);
@@ -156,7 +156,7 @@ export class Decoder {
     this.#drop(() => text);
   }
 
-  /** Up to `maxBytes` of what follows the command that `next` has just found. */
+  /** Returns up to `maxBytes` of the buffered input after the command that `next` has just decoded. */
   undecoded(maxBytes: number): Buffer {
     return this.#buf.subarray(this.#pos, Math.min(this.#end, this.#pos + maxBytes));
   }

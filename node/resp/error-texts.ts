@@ -82,7 +82,7 @@ export function noPermissionText(name: string): string {
   return `${NO_PERMISSION} the '${name}' command`;
 }
 
-/** For a command of lower-case `name` (`get`, `config|get`) with too few or too many arguments. */
+/** Returns the error for too few or too many arguments. `name` is in lower case, such as `get` or `config|get`. */
 export function wrongArityText(name: string): string {
   return `ERR wrong number of arguments for '${name}' command`;
 }
@@ -92,7 +92,7 @@ export function invalidExpireText(name: string): string {
   return `ERR invalid expire time in '${name}' command`;
 }
 
-/** For a number that must lie in [min, max]. */
+/** Returns the error for a number outside [min, max]. */
 export function outsideRangeText(min: number | bigint, max: number | bigint): string {
   return `ERR value is out of range, value must between ${min} and ${max}`;
 }

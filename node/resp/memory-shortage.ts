@@ -1,13 +1,14 @@
 /**
- * Refusals for lack of memory. A MemoryShortage may be temporary, because other clients or unflushed writes hold the memory. Like
- * any refusal, it aborts the command's transaction. But the call then waits and is retried (calls/scheduling/memory-wait.ts).
+ * The errors for commands that are refused for lack of memory. MemoryShortage means that the lack may be temporary, because other
+ * clients or unflushed writes hold the memory. The command's transaction is aborted, and the command is retried after a wait
+ * (calls/scheduling/memory-wait.ts).
  */
 
 import { OperatingError } from "../base/errors.ts";
 import type { WorkingMemory } from "./working-memory.ts";
 
 export class MemoryShortage extends OperatingError {
-  /** @param text the error reply, in case the shortage lasts. */
+  /** @param text The error that the client gets if memory is still short after the retries. */
   constructor(text: string) {
     super("CommandRefused", text);
   }
@@ -20,7 +21,7 @@ export interface RefusalReply {
   readonly isShortage?: true;
 }
 
-/** The refusal for `subject`, after `memory.tryMakeRoom(sizeBytes)` has returned false. */
+/** Builds the OOM error to throw after `memory.tryMakeRoom(sizeBytes)` has failed. `subject` names what needed the memory. */
 export function lackOfMemory(memory: WorkingMemory, subject: string, sizeBytes: number): OperatingError {
   const need = `OOM ${subject} needs ${sizeBytes} more bytes of memory`;
   if (sizeBytes <= memory.capacityBytes) return new MemoryShortage(`${need}, which this node does not have now`);

@@ -45,7 +45,7 @@ export class ReplyWriter {
   memory: WorkingMemory;
   /** False in a replay, where nothing may be refused for want of memory. */
   readonly isLimited: boolean;
-  /** Commands call this to check for memory. It is `checkReplyRoom` if `isLimited`, and otherwise does nothing. */
+  /** Throws if there is no memory for a reply of `sizeBytes` (see `checkReplyRoom`). Does nothing unless `isLimited` is set. */
   readonly checkRoom: (sizeBytes: number) => void;
 
   /**
@@ -215,7 +215,7 @@ export class ReplyWriter {
     return this.isRedis74 ? formatShortestDouble(value) : formatDouble(value);
   }
 
-  /** A double; `text` overrides its usual form where Redis formats otherwise. */
+  /** Writes a double. Pass `text` for commands in which Redis uses a different number format. */
   double(value: number, text = this.doubleText(value)): void {
     if (this.protocol === 3) this.#line(44, text);
     else this.bulkText(text);
@@ -306,14 +306,19 @@ export class ReplyWriter {
     if (this.length + sizeBytes > this.buf.length) this.#grow(sizeBytes);
   }
 
-  /** @throws OperatingError `CommandRefused`; what was written before this reply is kept. */
+  /**
+   * Enlarges the buffer to fit `sizeBytes` more.
+   * @throws OperatingError `CommandRefused` if the current reply may not grow.
+   * That reply is discarded, and earlier replies are kept.
+   */
   #grow(sizeBytes: number): void {
     const needed = this.length + sizeBytes;
     const refusal = this.#requestGrowth(needed - this.#start);
     const isTooLong = refusal !== undefined;
     if (isTooLong) this.length = this.#start;
     const old = this.buf;
-    // The limit is checked only here, so the buffer must not grow far beyond it.
+    // Double the buffer, but cap it at the output limit. The limit is checked only when the buffer grows, so a much larger buffer
+    // would let a reply exceed it unnoticed.
     const doubled = Math.min(2 * old.length, this.#start + this.outputLimitBytes);
     this.buf = Buffer.allocUnsafeSlow(isTooLong ? this.length + INITIAL_BYTES : Math.max(needed, doubled));
     old.copy(this.buf, 0, 0, this.length);
@@ -384,8 +389,9 @@ export function formatDouble(value: number): string {
 }
 
 /**
- * Corrects `rounded` for an exact tie, which JavaScript rounds up and C rounds to even. A tie has exactly 18 significant digits.
- * A number has as many decimal places as binary places, so a cheap test of the binary places rules out most values.
+ * Makes rounding to 17 digits match C's printf. If `value` lies exactly halfway, JavaScript rounds up, but C rounds to even.
+ * Such a tie has exactly 18 significant digits. A binary fraction with n places also has n decimal places.
+ * So most values are ruled out cheaply, by testing the number of binary places.
  */
 function roundTieToEven(value: number, exponent: number, rounded: string): string {
   const isEven = (rounded.charCodeAt(DIGITS) & 1) === 0;

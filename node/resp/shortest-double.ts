@@ -1,7 +1,8 @@
 /**
- * Formats a double as Redis 7.2 and later do. Redis uses Grisu2 with 64-bit significands (Loitsch, "Printing Floating-Point
- * Numbers Quickly and Accurately with Integers", 2010). The result always parses back to the same double. JavaScript prints the
- * shortest and closest digits, and Grisu2 differs from that for about one double in a thousand, such as 1e23.
+ * Formats a double as Redis 7.2 and later do, by the Grisu2 algorithm with 64-bit significands. The result always parses back to
+ * the same double. JavaScript's own formatting cannot be used: it prints the shortest and closest digits, which differ from
+ * Grisu2's for about one double in a thousand, such as 1e23.
+ * Source: Loitsch, "Printing Floating-Point Numbers Quickly and Accurately with Integers", 2010.
  */
 
 /** Whole numbers up to this size are printed with all their digits. */
@@ -107,8 +108,8 @@ function scaleInterval(value: number) {
 }
 
 /**
- * Returns the power of ten to scale by. Two powers can fit and give different digits, so start from the same estimate as Redis
- * and take the nearer one.
+ * Returns the power of ten by which Grisu2 scales the number. Sometimes two powers are valid, and they give different digits.
+ * To match Redis, the search starts at Redis's estimate and takes the first valid power.
  */
 function chooseScale(exponent: number): number {
   const estimate = Math.trunc(-(exponent + POWER_COUNT) * Math.log10(2));

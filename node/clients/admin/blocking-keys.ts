@@ -3,7 +3,10 @@
 import { awaitedKeys } from "../../calls/blocking/blocked.ts";
 import type { Client } from "../client.ts";
 
-/** `total_blocking_keys_on_nokey` counts the keys that a consumer group is blocked on. Deleting such a key unblocks the client. */
+/**
+ * Returns the INFO fields that count the keys on which clients are blocked.
+ * `total_blocking_keys_on_nokey` counts only the keys of XREADGROUP, which is also unblocked when its key is deleted.
+ */
 export function countBlockingKeys(clients: Iterable<Pick<Client, "blocking">>) {
   const all = new Set<string>();
   const ofGroups = new Set<string>();

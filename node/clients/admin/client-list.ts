@@ -137,7 +137,10 @@ export class ClientList {
     return [...this.#clients.values()].filter((client) => matches(client, filter, { session, nowMs }));
   }
 
-  /** @param caller The session that requests the line, by default the client's own. Its table's Redis version selects the fields. */
+  /**
+   * Formats the CLIENT LIST line of `client`.
+   * @param caller The session that asks for the line. The Redis version of the caller's table decides which fields appear.
+   */
   #line(client: Client | undefined, caller = client?.session): string {
     if (client === undefined) return "";
     const { session } = client;

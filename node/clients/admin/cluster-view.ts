@@ -69,7 +69,10 @@ async function scanFor(
   return [...found.values()].slice(0, limit);
 }
 
-/** @throws the reply's error, which the client then gets. */
+/**
+ * Returns `reply` unless it is an error reply.
+ * @throws a refusal with the text of that error, which is passed on to the client.
+ */
 function requireSuccess(reply: Buffer): Buffer {
   if (isErrorReply(reply)) throw refusal(reply.toString("latin1", 1, reply.length - 2));
   return reply;

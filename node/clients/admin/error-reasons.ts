@@ -19,7 +19,11 @@ const BY_NAME: ReadonlyMap<string, ErrorReason> = new Map([
 /** Matches the cluster failures that have only the generic prefix ERR. */
 const UNNAMED_FAILURE = /^ERR (outcome unknown|internal error|the (disk of the )?database )/;
 
-/** @param name the error's first word. @param text its first 32 characters or more. */
+/**
+ * Classifies an error reply.
+ * @param name The error's first word, such as `BUSY`.
+ * @param text The error's text, or at least its first 32 characters.
+ */
 export function reasonOfError(name: string, text: string): ErrorReason {
   return BY_NAME.get(name) ?? (UNNAMED_FAILURE.test(text) ? "unavailable" : "command");
 }

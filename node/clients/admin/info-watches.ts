@@ -1,6 +1,6 @@
 /** Counts the keys under WATCH, for INFO and CLIENT LIST. */
 
-/** Beyond this many keys, a key that is watched twice counts twice, so that counting stays cheap. */
+/** The most watched keys that are deduplicated. To keep counting cheap, further keys are counted even if they are duplicates. */
 const MAX_COMPARED_KEYS = 5000;
 
 interface Watcher {

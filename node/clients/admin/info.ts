@@ -44,7 +44,7 @@ export interface InfoSources {
   readonly extra: (section: string) => InfoLines;
 }
 
-/** In Redis's order. */
+/** The sections of INFO, in the order in which Redis prints them. */
 const ALL_SECTIONS = [
   ...["server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules"],
   ...["commandstats", "errorstats", "latencystats", "cluster", "keyspace"],
@@ -76,7 +76,7 @@ export interface KeyCounts {
 function sectionText(section: string, lines: InfoLines, { modules }: TableView): string {
   const title = TITLES[section] ?? `${section[0]?.toUpperCase()}${section.slice(1)}`;
   const text = Object.entries(lines).map(([name, value]) => `${name}:${value}\r\n`);
-  // These lines all have the same name, so InfoLines cannot hold them.
+  // Append the module lines separately. They all have the field name `module`, and `lines` can hold only one value per name.
   if (section === "modules") text.push(...modules.map((module) => `module:${describeModule(module)}\r\n`));
   return `# ${title}\r\n${text.join("")}`;
 }

@@ -17,7 +17,7 @@ interface Series {
 }
 
 export class LatencyEvents {
-  /** Infinity while the monitor is off. */
+  /** Events that take at least this long are recorded. Infinity means that the latency monitor is off. */
   thresholdMs = Number.POSITIVE_INFINITY;
   readonly #clock: Clock;
   readonly #tables = new Map<TableId, Map<string, Series>>();

@@ -49,8 +49,8 @@ export class LatencyHistogram {
   }
 
   /**
-   * Returns a row for each non-empty doubling: its upper bound in whole microseconds, and the number of calls that took at most
-   * that long.
+   * Returns the cumulative histogram, with bounds that double from one row to the next. Each row has a bound in whole
+   * microseconds, and the number of calls that took at most that long. Rows that add no calls are omitted.
    */
   cumulative(): readonly (readonly [micros: number, count: number])[] {
     const rows: [number, number][] = [];

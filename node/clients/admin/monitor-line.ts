@@ -5,7 +5,10 @@ import { quoteBytes } from "../../base/text/quote-bytes.ts";
 import type { MonitorLine } from "../../wire/bus/monitor.ts";
 import { REDACTED, secretsOf } from "../auth/secret-arguments.ts";
 
-/** The limit for the arguments of one command. Each is counted with its quotes and a space. */
+/**
+ * MONITOR truncates a command's arguments after this many bytes in total.
+ * Each argument counts 3 extra bytes, for its quotes and a space.
+ */
 export const MAX_SHOWN_BYTES = 256 * 1024;
 
 export function quoteCommand(argv: Argv): string {
@@ -24,7 +27,10 @@ export function quoteCommand(argv: Argv): string {
   return words.join(" ");
 }
 
-/** @param tableName A prefix for the line's source. It is given if the command ran in a table other than the monitor's. */
+/**
+ * Formats one line of MONITOR output.
+ * @param tableName The table in which the command ran, if that is not the monitor's own table. It is printed before `source`.
+ */
 export function formatLine({ micros, database, source, command }: MonitorLine, tableName: string | undefined): string {
   const time = `${Math.floor(micros / 1e6)}.${String(micros % 1e6).padStart(6, "0")}`;
   return `+${time} [${database} ${tableName === undefined ? "" : `${tableName}:`}${source}] ${command}\r\n`;

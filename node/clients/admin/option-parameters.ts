@@ -1,4 +1,7 @@
-/** Makes parameters of CONFIG from the live rows of options/node-options.ts, which have their names, kinds and limits. */
+/**
+ * Builds CONFIG parameters for the node options that can change at run time.
+ * Their names, types and limits come from options/node-options.ts.
+ */
 
 import { configTextOf, type LiveOption, type NodeOptions, nodeOptions } from "../../options/node-options.ts";
 import { between, type Parameter } from "./config.ts";

@@ -61,7 +61,7 @@ interface PlaneSettings {
   useFsync(policy: NodeOptions["fsync"]): void;
 }
 
-/** What live options change in the node's logger, its background check and its metrics. */
+/** The settings that CONFIG SET can change in the node's logger, its background check for damaged files, and its metrics. */
 interface NodeSettings {
   readonly log: LogSettings;
   readonly check: { periodMs: number };
@@ -77,7 +77,10 @@ const EVENTS: Parameter = {
     parseEventClasses(value) === undefined ? "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." : undefined,
 };
 
-/** The live options that the client server acts on. Every other one has its effect in `listPlaneParameters`, or in client-tls.ts. */
+/**
+ * The options that the client server itself applies when CONFIG SET changes them.
+ * The others are applied by `listPlaneParameters`, `listScriptParameters` and client-tls.ts.
+ */
 type ServerOption = "maxClients" | "idleSeconds" | "slowlogMicros";
 
 /** The parameters that act on the data plane and on the node around it. */

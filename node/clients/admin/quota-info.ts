@@ -1,4 +1,4 @@
-/** What INFO and CONFIG say about a table's quota. `maxBytes` is shown in the fields in which Redis reports `maxmemory`. */
+/** Reports a table's quota in INFO and CONFIG GET. `quota.maxBytes` is shown as Redis's `maxmemory`. */
 
 import type { Logger } from "../../base/log.ts";
 import type { TableLimits } from "../../calls/table-limits.ts";
@@ -37,7 +37,10 @@ export function connectionLines(table: TableView, connectionCount: number): Read
   };
 }
 
-/** What CONFIG GET answers in place of the node's value. Undefined for other parameters, and for tables without a size limit. */
+/**
+ * Returns the value that CONFIG GET shows for `maxmemory` or `maxmemory-policy`, taken from the table's quota.
+ * Returns undefined for other parameters, and for tables without a size limit.
+ */
 export function quotaParameter(limits: TableLimits | undefined, name: string): string | undefined {
   if (limits?.maxBytes === undefined) return undefined;
   if (name === "maxmemory") return String(limits.maxBytes);
@@ -45,8 +48,8 @@ export function quotaParameter(limits: TableLimits | undefined, name: string): s
 }
 
 /**
- * Returns `maxmemory` and `maxmemory-policy`, which are accepted but ignored with a warning.
- * Users copy them from redis.conf, and that must never start evicting data.
+ * Returns the CONFIG parameters `maxmemory` and `maxmemory-policy`.
+ * Setting them only logs a warning, so that settings copied from a redis.conf never start evicting data.
  */
 export function listMemoryParameters(log: Logger): readonly Parameter[] {
   const ignored = (name: string, unset: string, field: string) => ({

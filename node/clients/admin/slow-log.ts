@@ -33,7 +33,7 @@ interface TableLog {
 }
 
 export class SlowLog {
-  /** Entries kept of each table. */
+  /** The maximum number of entries per table. */
   maxLength = 128;
   /** Commands that take at least this long are logged. */
   thresholdMs = 10;

@@ -57,7 +57,7 @@ export interface AwaitedCommand {
 export class Statistics implements ReplyWatcher<AwaitedCommand> {
   readonly memory = new MemoryPeak();
   readonly eventLoop = new EventLoopUse();
-  /** The counts of all tables, and of clients that have none. Each table has its own in its view. */
+  /** The node-wide command counts, including clients that are in no table. The counts per table are in `TableView.counts`. */
   readonly totals = new CommandCounts();
   inputBytes = 0;
   outputBytes = 0;
@@ -71,7 +71,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   connectionCount = 0;
   rejectedConnections = 0;
   protocolErrors = 0;
-  /** Connections that were closed for their output limits. */
+  /** The number of connections that were closed for exceeding their output buffer limits. */
   outputLimitCloses = 0;
   /** The rates are exponential moving averages, which `tick` updates. */
   commandsPerSecond = 0;
@@ -91,7 +91,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   readonly #endBatch = () => {
     this.#batchMs = undefined;
   };
-  /** At the last tick: commands, bytes in and out. */
+  /** The totals of commands, input bytes and output bytes at the last call of `tick`. */
   #last = { commands: 0, input: 0, output: 0 };
 
   constructor(clock: Clock, slowLog: SlowLog) {
@@ -196,7 +196,10 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     else this.noteSlow(client, { plan, argv }, elapsedMs);
   }
 
-  /** Returns the current monotonic time, cached until the next microtask, because replies from peers arrive in batches. */
+  /**
+   * Returns the monotonic time, cached until the next microtask. Replies from peers arrive in batches, so this reads the clock
+   * only once per batch.
+   */
   #replyMs(): number {
     if (this.#batchMs === undefined) {
       this.#batchMs = this.#clock.monotonicMs();
@@ -219,7 +222,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.latencyEvents.keepTables(exists);
   }
 
-  /** To be called once a second. */
+  /** Samples memory and event-loop use, and updates the per-second rates. Call it once a second. */
   tick(): void {
     this.memory.measure();
     this.eventLoop.tick();

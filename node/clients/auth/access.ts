@@ -24,7 +24,7 @@ import type { CommandPlan } from "../dispatch/command-plan.ts";
 import type { RefusedLogin } from "./acl-log.ts";
 import { UserLogin } from "./user-login.ts";
 
-/** Whether an error of AUTH says that name or password are wrong. */
+/** Whether `error` is AUTH's reply to a wrong user name or password. */
 export function isRefusal(error: string): boolean {
   return error === ERRORS.wrongPassword;
 }
@@ -61,14 +61,20 @@ export function describeRefusedLogin(tables: Tables, command: LoginCommand, { us
 export interface TableSeat {
   /** The table that the connection counts for. */
   readonly table: TableView | undefined;
-  /** Returns the error if the table takes no more connections. The connection then runs no more commands. */
+  /**
+   * Counts the connection towards `table` from now on. If that table is at its connection limit, returns an error text, and the
+   * connection runs no more commands.
+   */
   moveTo(table: TableView | undefined): string | undefined;
 }
 
 const UNCOUNTED: TableSeat = { table: undefined, moveTo: () => undefined };
 
 export class Access implements SessionAccess {
-  /** Counts the connection towards its table's connection limit. A script's session keeps UNCOUNTED. */
+  /**
+   * Counts the connection towards its table's connection limit. A script's session is not a connection, so it keeps the no-op
+   * default.
+   */
   seat = UNCOUNTED;
   table: TableView;
   database = 0;
@@ -130,12 +136,16 @@ export class Access implements SessionAccess {
     return this.#hasBegun && !this.isAdmin && this.isAuthenticated ? this.table : undefined;
   }
 
-  /** Must be called for each permitted command. Returns an error text if the table has reached its connection limit. */
+  /**
+   * Counts the connection towards its current table once it starts to use that table. Call it for each permitted command.
+   * Returns an error text if the table is at its connection limit.
+   */
   noteCommand(command: Command<Session>): string | undefined {
     if (this.#hasBegun && (this.seat.table === this.table || this.isAdmin)) return undefined;
     if (command.traits.includes("introduction")) return undefined;
     this.#hasBegun = true;
-    // A connection that only passes through `default` must not be refused for that table's limit.
+    // Do not count SELECT towards the current table's connection limit.
+    // Every connection starts in `default`, and must be able to leave it even if `default` is full.
     if (command.name === "select" || this.isAdmin || !this.isAuthenticated) return undefined;
     return this.seat.moveTo(this.table);
   }
@@ -147,13 +157,14 @@ export class Access implements SessionAccess {
   governs(owner: TableView | undefined): boolean {
     if (this.isAdmin || (owner !== undefined && owner === this.owner)) return true;
     if (!this.mayAdminister) return false;
-    // A client without a table may be about to log in to a table over which this connection has no rights.
+    // A client that has not logged in yet might belong to any table. So this connection may manage it only if neither the
+    // administrator nor any table besides `default` has a password.
     return owner === undefined ? !this.#tables.hasLoginBeside(this.#tables.default) : owner.isOpen;
   }
 
   /**
-   * Whether the connection may create, change and delete the table's users.
-   * Having entered while the table was open is not enough.
+   * Whether the connection may create, change and delete the table's users. It must be the administrator, or have given the
+   * table's password. Having entered the table while it had no password is not enough.
    */
   managesUsersOf(table: TableView): boolean {
     return this.isAdmin || (table === this.#proven && !table.isOpen);
@@ -164,7 +175,10 @@ export class Access implements SessionAccess {
     return [...this.#entered];
   }
 
-  /** The entered tables that the connection depends on: its current table, and the table whose password it gave. */
+  /**
+   * The subset of `entered` that the connection must keep access to: its current table, and the table whose password it gave.
+   * replaced-tables.ts closes the connection if it loses access to one.
+   */
   get needed(): readonly TableView[] {
     return this.entered.filter((table) => table === this.table || table === this.#proven);
   }
@@ -175,9 +189,9 @@ export class Access implements SessionAccess {
   }
 
   /**
-   * Returns the table whose clients may see this command in MONITOR and SLOWLOG, or undefined if only the administrator may.
-   * Session commands of a connection without an `owner` are hidden from all tables, if the administrator or a table other
-   * than `default` has a password.
+   * Returns the table whose clients may see this command in MONITOR and SLOWLOG. Undefined means that only the administrator may.
+   * A session command may come from a connection that belongs to no table (`owner` is undefined).
+   * It is then shown to `default` only if neither the administrator nor another table has a password.
    */
   audienceOf({ command }: CommandPlan): TableView | undefined {
     if (command.scope === "data" || command.isTransactionControl) return this.table;
@@ -185,7 +199,7 @@ export class Access implements SessionAccess {
     return this.owner ?? (this.#tables.hasLoginBeside(table) ? undefined : table);
   }
 
-  /** The tables that `governs` is true for. */
+  /** Returns the tables whose clients this connection may see and manage (see `governs`). */
   governed(): readonly TableView[] {
     return this.#tables.all().filter((table) => this.governs(table));
   }
@@ -200,14 +214,15 @@ export class Access implements SessionAccess {
   }
 
   /**
-   * Logs in. Returns undefined on success, or an error text. Without `user`, the password is either a combined password or the
-   * password of `default`.
+   * Logs in. Returns undefined on success, or an error text. Without `user`, the login is `default`, unless `password` is a
+   * combined password, which includes a user name.
    */
   authenticate(user: string | undefined, password: Buffer): string | undefined {
     const hasCombined = isCombined(this.#tables, { user, password });
     const error = hasCombined ? this.#authenticateCombined(password) : this.#authenticateAs(user, password);
     if (error === undefined) this.#standing = "loggedIn";
-    // A URL that lacks the colon before its combined password makes some clients send that as the user name.
+    // After a failed login with a combined password, lock the connection out.
+    // Check the user name too: if a URL lacks the colon before the password, some clients send the password as the user name.
     else if (this.#standing === "anonymous" && (hasCombined || hasCombinedMarker(user ?? ""))) {
       this.#standing = "lockedOut";
       this.#leaveAll();
@@ -285,7 +300,7 @@ export class Access implements SessionAccess {
     this.#logIn(table, user && new UserLogin(this.#tables, table, user));
   }
 
-  /** Restores the state of a new connection, except that a lockout stays. */
+  /** Resets the login, table and database to those of a new connection. A connection that `isLockedOut` stays locked out. */
   reset(): void {
     const wasAdmin = this.isAdmin;
     this.#leaveAll();
@@ -298,7 +313,7 @@ export class Access implements SessionAccess {
     if (wasAdmin) this.seat.moveTo(undefined);
   }
 
-  /** Returns the error if the table takes no more connections. */
+  /** Logs the connection in to `table`. Returns an error text instead if the table is at its connection limit. */
   #logIn(table: TableView, user: UserLogin | undefined): string | undefined {
     const refusal = this.seat.moveTo(table);
     if (refusal !== undefined) return refusal;

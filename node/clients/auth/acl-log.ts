@@ -46,7 +46,7 @@ export type RefusedLogin = Omit<LoginAttempt, "client" | "address">;
 
 interface Entry extends Omit<AclLogEntry, "ageMs"> {
   readonly atMs: number;
-  /** Orders the entries of all lists. */
+  /** An increasing number, used to sort entries from different histories into one ACL LOG reply. */
   readonly sequence: number;
 }
 

@@ -1,9 +1,9 @@
 /**
- * Closes the connections that cannot go on after their table was deleted and created again under its name. Client
- * libraries log in, and turn on tracking or MONITOR, only when they connect.
+ * Closes connections that lose their login, tracking or MONITOR when their table is deleted and recreated with the same name.
+ * Client libraries set these up only when they connect, so they must be made to reconnect.
  *
- * They are closed when the new table appears, so that their next login succeeds. Until then their commands get an error.
- * Subscribers and users are closed earlier, when the table is deleted (pubsub/subscriber.ts, user-gate.ts).
+ * The connections are closed only once the new table exists, so that the next login succeeds. Until then, their commands get an
+ * error. Subscribers and ACL users are closed earlier, when the table is deleted (pubsub/subscriber.ts, user-gate.ts).
  */
 
 import type { Tables, TableView } from "../../calls/tables.ts";

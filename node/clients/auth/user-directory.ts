@@ -1,8 +1,8 @@
 /**
- * The port SessionAcl: which logins a connection may see, and which users it may change.
- * - Users are changed by the administrator, or by a login that gave their table's password.
+ * Implements SessionAcl, which decides which logins a connection may list and which users it may change.
+ * - A table's users can be changed only by the administrator, or by a connection that gave the table's password.
  * - A password is hashed here, so only its hash leaves the node.
- * - Hashes of passwords from Secrets are shown to the administrator alone.
+ * - Only the administrator sees the hashes of passwords that come from Kubernetes Secrets.
  */
 
 import { isUtf8 } from "node:buffer";
@@ -67,7 +67,7 @@ export class UserDirectory implements SessionAcl {
     if (typeof place === "string") return place;
     const words = hashPasswords(given);
     if (typeof words === "string") return words;
-    // A wrong rule may hold a misplaced password, which must not be sent to the managers.
+    // Validate the rules on this node first. An invalid rule may be a mistyped password, which must not be sent to the managers.
     const tried = applyUserRules(place.table.findUser(place.name), place.name, words);
     if (typeof tried === "string") return `ERR ${tried}`;
     const store = this.#deps.store();

@@ -52,7 +52,10 @@ export class UserGate {
   readonly #deps: UserGateDeps;
   /** The requests of the connections whose last command may block. */
   readonly #blocking = new WeakMap<Client, BlockingRequest>();
-  /** A cache of the plans that replace queued commands denied at EXEC. The key is the command name and the error text. */
+  /**
+   * If ACL rules deny a queued command at EXEC, it is replaced by a stub that replies with the error.
+   * This map caches the stubs, by command name and error text.
+   */
   readonly #replacements = new Map<string, CommandPlan>();
 
   constructor(deps: UserGateDeps) {
@@ -149,7 +152,8 @@ export class UserGate {
     if (denied === undefined) return;
     this.#log(client, denied, "toplevel");
     if (blocking?.isBlocked) blocking.unblock({ error: denialText(denied, user.table.isRedis74) });
-    // The command may still be waiting for a leader or for the disk, and would block afterwards.
+    // The command is not blocked yet, so it cannot be unblocked: it may still be waiting for a leader or for the disk.
+    // Close the connection, or the command would block later.
     else client.close("its user may no longer run its blocking command");
   }
 

@@ -1,9 +1,12 @@
-/** The part of the port Session that PKRESTORE uses. Implemented by clients/dispatch/restore-gate.ts. */
+/** The part of the Session interface that PKRESTORE uses. Implemented by clients/dispatch/restore-gate.ts. */
 
 import type { RestoreProgress, RestoreStep, RestoreStepReply, SeedSource } from "../../meta/api/backup-api.ts";
 import type { CopyRequest } from "../../shard/standby/restored-copy.ts";
 
-/** The copies of slots that a connection sends, one after the other. Calls fail with an OperatingError. */
+/**
+ * Receives the copies of slots that a restore sends over this connection, one at a time.
+ * The methods reject with an OperatingError.
+ */
 export interface SessionCopies {
   /** Resolves with the term in which this node leads the slot. */
   begin(request: CopyRequest): Promise<number>;

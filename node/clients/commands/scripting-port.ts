@@ -10,7 +10,7 @@ export interface FunctionStatistics {
 
 /** The operations behind SCRIPT and FUNCTION. A method that returns a string has failed, and the string is the error text. */
 export interface SessionScripts {
-  /** `sharing` resolves when all living nodes have the script. */
+  /** SCRIPT LOAD. Returns the script's SHA-1, or an error text. `sharing` resolves once all live nodes have the script. */
   load(body: string): { readonly sha: string; readonly sharing: Promise<void> | undefined } | string;
   exist(shas: readonly string[]): Promise<readonly boolean[]>;
   flush(): Promise<unknown>;

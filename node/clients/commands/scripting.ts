@@ -1,6 +1,6 @@
 /**
- * SCRIPT, and the subcommands of FUNCTION that are about a running function. They concern the connection's table on all nodes.
- * The commands that run scripts or change libraries are data commands (commands/scripts.ts).
+ * The SCRIPT command, and FUNCTION KILL and FUNCTION STATS. They apply to the connection's table on all nodes.
+ * Commands that run scripts or change libraries are data commands, and are in commands/scripts.ts.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -92,7 +92,8 @@ const functionHelp = answerHelp("FUNCTION", [
 ]);
 
 export const scriptingCommands = [
-  // SCRIPT FLUSH needs no higher feature level, because versions without scripts already accepted it.
+  // Unlike the other subcommands, SCRIPT FLUSH is available at every feature level.
+  // Releases without Lua scripting already accepted it.
   ...defineSessionCommands("scripting", [
     {
       name: "script|flush",

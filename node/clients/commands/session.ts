@@ -1,7 +1,8 @@
 /**
- * The port Session, through which connection, server and cluster commands access the node. clients/state/session.ts implements
- * it. It is split into narrow parts, so that it is evident what each family of commands can touch.
- * No part gives access to data, sockets or files. Refusals are returned as error texts (`ERR …`), and never thrown.
+ * The Session interface, through which connection, server and cluster commands access the node.
+ * clients/state/session.ts implements it.
+ * It is split into small interfaces, to show what each family of commands can touch. None gives access to data, sockets or files.
+ * Methods refuse by returning an error text (`ERR …`), and never by throwing.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -67,7 +68,7 @@ export interface SessionTransaction {
   readonly isExecuting: boolean;
   begin(): void;
   discard(): void;
-  /** EXEC, in an open transaction: writes the whole reply. */
+  /** Runs EXEC and writes its whole reply. The transaction must be open. */
   execute(reply: ReplyWriter): void | Promise<LaterReply>;
   /** WATCH of the keys `argv[1…]`: writes OK or an error. */
   watch(argv: Argv, reply: ReplyWriter): void | Promise<LaterReply>;
@@ -76,7 +77,7 @@ export interface SessionTransaction {
 
 export type ReplyMode = "on" | "off" | "skip";
 
-/** Which clients CLIENT LIST and CLIENT KILL mean; absent parts match all. */
+/** The filter of CLIENT LIST and CLIENT KILL. An absent field matches all clients. */
 export interface ClientFilter {
   readonly ids?: readonly number[];
   readonly address?: string;
@@ -88,7 +89,7 @@ export interface ClientFilter {
   readonly isSelfSkipped?: boolean;
 }
 
-/** The clients of this node, as far as the connection's table and rights let it see. */
+/** The operations of the CLIENT command. They cover only those clients of this node that the calling connection may see. */
 export interface ClientDirectory {
   /** One line a client, each ended by LF, as CLIENT LIST prints them. */
   list(filter: ClientFilter): string;
@@ -157,8 +158,8 @@ export interface ClusterView {
   /** Returns the number of records in a slot of the connection's table, or undefined if this node does not lead the slot. */
   countRecords(slot: number): number | undefined;
   /**
-   * `isFresh` says whether this node can serve follower reads for all of the table's slots.
-   * `offset` is the number of log entries that it has applied in those slots.
+   * Describes this node as a follower of the connection's table. `isFresh` is true if it can serve follower reads for all slots.
+   * `offset` is the total number of log entries that it has applied in them.
    */
   describeFollowing(): { readonly isFresh: boolean; readonly offset: number };
   /** Whether the local node has no link to `node`. */
@@ -185,7 +186,7 @@ export interface SyncCounts {
   readonly followers: number;
 }
 
-/** What the node does for administrators, and what it reports about itself. */
+/** The node-level operations behind INFO, SHUTDOWN, SAVE, WAIT and similar commands. */
 export interface NodeControl {
   /** Returns the text of INFO. `sections` are lower-case names. An empty list selects the default sections. */
   info(sections: readonly string[]): Promise<string>;
@@ -215,7 +216,7 @@ export interface NodeControl {
    */
   waitSynced(wanted: SyncCounts, timeoutMs: number): Promise<SyncCounts>;
   readonly sentinel: SentinelView;
-  /** Milliseconds since 1970 (whole) and the microseconds of that millisecond. */
+  /** Returns the current time as whole milliseconds since 1970, plus the microseconds within that millisecond. */
   now(): { readonly ms: number; readonly micros: number };
   /** LASTSAVE: returns the time of the last durable flush or requested save, in seconds since 1970. */
   lastSaveSeconds(): number;
@@ -260,9 +261,9 @@ export interface Session {
   login(command: LoginCommand, user: string | undefined, password: Buffer): string | undefined;
   setReplyMode(mode: ReplyMode): void;
   setNoEvict(isOn: boolean): void;
-  /** After CLIENT NO-TOUCH ON. */
+  /** Whether CLIENT NO-TOUCH is on. */
   isNoTouch: boolean;
-  /** Closes the connection once all that was replied is sent. */
+  /** Closes the connection after all its replies so far have been sent. */
   closeAfterReply(): void;
   /** RESET: restores the state of a new connection. */
   reset(): void;

@@ -1,12 +1,11 @@
 /**
- * Memory admission control for one connection. It checks the process's free memory before a large command is read, and before a
- * command runs that may need much memory. An upload is a large command that is still arriving.
+ * Memory admission control for one connection. It checks the process's free memory at two points: before reading a large command
+ * from the socket, and before running a command that may need much memory. An "upload" is a large command that is still arriving.
  *
  * Invariants
- * 1. A large command is read only when it and its copies fit, in addition to the memory promised to its table's other uploads.
- *    Commands that have partly or fully arrived therefore never wait for each other.
- * 2. A command keeps waiting while other commands of its table get memory.
- *    It is refused after ROOM_WAIT_MS in which none did, or after MAX_WAIT_MS in total.
+ * 1. Memory for an upload and its later copies is reserved ("promised") up front. Another upload of the same table starts only if
+ *    it fits on top of that. So commands that have started to arrive never wait for each other.
+ * 2. A waiting command is refused once no command of its table has got memory for ROOM_WAIT_MS, or after MAX_WAIT_MS in total.
  * 3. New uploads do not overtake a waiting large command of the same table.
  */
 
@@ -104,9 +103,10 @@ export class Admission {
   }
 
   /**
-   * Returns whether a command must pass `admit` before it runs. This check runs for every command, so it is cheap.
-   * Pipelined small commands need no more free memory than they would one by one.
-   * @param heldBytes The size of the buffer that contains the command.
+   * Returns whether a command needs the memory check in `admit` before it runs. This is called for every command, so it must be
+   * cheap. A large input buffer alone is no reason: a pipeline of small commands needs no more memory than each command does by
+   * itself.
+   * @param heldBytes The size of the input buffer that contains the command.
    */
   isNeeded(argv: Argv, heldBytes: number): boolean {
     if (this.#replyBytes > SIZEABLE_BYTES && this.#memory.uncheckedBytes > CHECK_EVERY_BYTES) return true;

@@ -1,13 +1,12 @@
 /**
- * Backpressure for a client that does not read its replies. Normally its commands wait and the node soon stops reading its
- * socket, so a slow reader slows only itself. However, many clients send a whole pipeline before they read anything, and that
- * would deadlock.
+ * Backpressure for a client that does not read its replies. Normally the node stops running the client's commands, and soon stops
+ * reading its socket. But many clients send a whole pipeline before they read anything, and pausing those would deadlock.
  *
  * Invariants
  * 1. If a client's input buffer is full and the client reads no output, the node keeps reading from it while memory lasts.
- * 2. Such a client's commands stay buffered up to the size of its unsent output, and the excess is executed.
- *    It therefore holds about twice the size of its commands or of its replies, whichever is smaller.
- * 3. When memory runs out, the connection gets `onDeadlock`. Client and node never wait for each other for long.
+ * 2. Such a client's commands run only while its buffered input is larger than its unsent output.
+ *    The two buffers thus grow together. Their total is about twice the smaller of: all its commands, and all their replies.
+ * 3. When memory runs out, `onDeadlock` is called. Client and node never wait for each other for long.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -23,7 +22,7 @@ const NO_ROOM_MS = 3_000;
 
 /** The part of a connection that Backpressure uses. */
 export interface Sender {
-  /** Whether the client has sent more than the node has taken. */
+  /** Whether the client has sent input that the node has not read yet. */
   readonly isSending: boolean;
   /** Makes the connection try again to run commands and to read its socket. */
   goOn(): void;

@@ -1,13 +1,14 @@
 /**
  * Accounts for the memory of all clients: unexecuted input, unsent replies, and commands queued in transactions.
- * Any table may use all of it. Once it is full, only the tables that hold more than their share are throttled.
+ * One table may use the whole limit. Once the limit is exceeded, tables that hold more than their share are throttled: the node
+ * stops reading their sockets.
  *
  * Invariants
- * 1. One of the throttled connections is always still read. Otherwise partly received commands would wait for each other forever.
- * 2. The throttled tables take turns to have one connection read, called the table's favourite. A table's turn ends when its
- *    favourite is idle, or after a few seconds. A favourite that stays idle is replaced by another of the table's connections.
- * 3. A connection is closed only if its table is above its share. There are two causes: `maxmemory-clients` is exceeded, or the
- *    connection neither sends nor reads while the process lacks memory for others.
+ * 1. One throttled connection is always still read. Otherwise no partly received command could complete and free its memory.
+ * 2. That connection comes from each throttled table in rotation, and is called the table's "favourite". The next table is served
+ *    when the favourite is idle, or after a few seconds. If a favourite stays idle, its table gets a new one.
+ * 3. Only a table that is above its share has connections closed. This happens when `maxmemory-clients` is exceeded.
+ *    It also happens to a connection that neither sends nor reads while the process is short of memory.
  */
 
 import type { TableId } from "../../meta/ids.ts";
@@ -55,16 +56,22 @@ export class ClientMemory {
   readonly #deps: ClientMemoryDeps;
   readonly #holders = new Set<MemoryHolder>();
   readonly #shares = new Map<MemoryOwner, MemoryShare>();
-  /** The number of shares that hold anything. */
+  /** How many entries of `#shares` currently have `usedBytes` above 0. */
   #holdingCount = 0;
-  /** The shares that have waiting connections, in the order of their turns. */
+  /** The shares of the throttled tables that have paused connections, in the round-robin order in which they will be read. */
   readonly #queue = new Set<MemoryShare>();
   /** The throttled share whose turn it is to have its `favourite` connection read. */
   #reading: MemoryShare | undefined;
-  /** The state of `#reading`'s turn: the last seen `progressMark` of its favourite connection, and the ticks used so far. */
+  /**
+   * Used to decide when to move on from `#reading` to the next throttled table. `mark` is the last seen `progressMark` of the
+   * connection being read. `ticks` counts the calls of `tick` since reading began.
+   */
   #turn = { mark: 0, ticks: 0 };
   readonly #stalls = new StallWatch();
-  /** The shares whose commands have waited long for memory of the process since the last tick. */
+  /**
+   * The shares of the tables that are starved: since the last `tick`, one of their commands has waited long for free process
+   * memory.
+   */
   readonly #starving = new Set<MemoryShare>();
   /** The value of `maxmemory-clients`, above which clients are closed. 0 means no limit. */
   #evictionBytes = 0;
@@ -139,7 +146,10 @@ export class ClientMemory {
     return true;
   }
 
-  /** To be called once a second, while no client is being served. */
+  /**
+   * Closes stalled clients if memory is short, and rotates which throttled table is read.
+   * Call it once a second, and never while a command is running.
+   */
   tick(): void {
     for (const share of this.#shares.values()) share.largestReplyBytes /= 2;
     this.#reclaim();
@@ -161,8 +171,8 @@ export class ClientMemory {
     this.#starving.clear();
     const isShareDenied = starving.some((share) => !this.isThrottled(share));
     const stalled = this.#stalls.findStalled(this.isFull && this.#deps.hasSeveralTables() ? this.#holders : []);
-    // A blocking command may never end, so clients that await one can be closed too.
-    // That happens only if a table within its share is starved of memory.
+    // Normally, close only stalled clients that are not waiting for the node.
+    // If a table within its share is starved of memory, close waiting clients too, because a blocking command may never end.
     const candidates = stalled.filter(({ awaits }) => awaits === undefined || isShareDenied);
     const excessBytes = this.usedBytes - this.limitBytes;
     const victims = chooseVictims(candidates, { excessBytes, shareBytes: this.#shareBytes });

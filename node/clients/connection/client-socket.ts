@@ -1,6 +1,6 @@
 /**
- * The port between the command thread and its clients' sockets. local-sockets.ts keeps them on this thread, and
- * node/clients/io moves them to I/O threads.
+ * The interfaces through which the command thread uses client sockets. There are two implementations: local-sockets.ts keeps the
+ * sockets on the command thread, and node/clients/io moves them to I/O threads.
  */
 
 import type { Socket } from "node:net";
@@ -22,7 +22,7 @@ export interface ClientSocket {
   readonly bytesRead: number;
   /** Input that an I/O thread has read and that `data` has not delivered yet. */
   readonly heldInputBytes?: number;
-  /** Input that a socket on this thread has read and that `data` has not delivered yet. */
+  /** The number of bytes that were read but not yet emitted as `data` events. Set for sockets on the command thread. */
   readonly readableLength?: number;
   /** Output that the kernel has not taken yet. */
   readonly writableLength: number;
@@ -36,11 +36,11 @@ export interface ClientSocket {
   isPaused(): boolean;
   unshift(chunk: Buffer): void;
   write(text: string, encoding: "latin1"): void;
-  /** The bytes must not change afterwards. */
+  /** Sends `bytes`, possibly without copying them. The caller must not modify them afterwards. */
   write(bytes: Buffer, onWritten?: () => void): void;
   /**
-   * Copies as much of `buf[start, end)` as can be sent without waiting, and returns that count. It is cheaper than `write`,
-   * and a socket need not have it. Use it through `writeShort`.
+   * An optional, cheaper form of `write`. It copies as much of `buf[start, end)` as can be sent without waiting, and returns the
+   * number of bytes copied. Call `writeShort` instead of using it directly.
    */
   tryWrite?(buf: Buffer, start: number, end: number): number;
   cork(): void;
@@ -54,7 +54,7 @@ export interface ClientSocket {
 /** Up to this size, a one-byte string is a cheaper copy for `write` than a buffer. */
 export const SHORT_WRITE_BYTES = 16 * 1024;
 
-/** Writes at most SHORT_WRITE_BYTES from memory that the caller may reuse at once. */
+/** Writes `buf[start, end)`, which must not exceed SHORT_WRITE_BYTES. The bytes are copied, so the caller may reuse `buf` at once. */
 export function writeShort(socket: ClientSocket, buf: Buffer, start: number, end: number): void {
   const restStart = start + (socket.tryWrite?.(buf, start, end) ?? 0);
   if (restStart < end) socket.write(buf.toString("latin1", restStart, end), "latin1");
@@ -83,10 +83,13 @@ export type HandshakeFailed = (address: string, why: string) => void;
 export interface SocketHost extends Service {
   /** Whether another socket would exceed the open files of clients, counting those that are still being closed. */
   readonly isFull: boolean;
-  /** For a port without TLS. */
+  /** Takes over a socket that was accepted on a port without TLS. */
   adopt(accepted: Socket): ClientSocket;
   /** For a port with TLS: the first byte distinguishes TLS from RESP. */
   screen(accepted: Socket, events: ScreeningEvents): Screening;
-  /** Calls back once the sockets have emitted what had reached them before this call. Only sockets on other threads need it. */
+  /**
+   * Calls `done` after the sockets have emitted all input and closes that arrived before this call.
+   * It is implemented only for sockets on I/O threads.
+   */
   catchUp?(done: () => void): void;
 }

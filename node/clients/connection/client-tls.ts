@@ -1,9 +1,9 @@
 /**
  * The TLS mode and certificate of the client port. TLS cannot be turned on without a usable certificate.
- * The certificate files are polled once TLS has been turned on. A renewed certificate applies to new connections.
- * If the new files are invalid, the old certificate stays in use.
- * The CAs for client certificates are reloaded in the same way, but independently.
- * If they are configured, the mode is always `required`.
+ * - Once TLS is on, the certificate files are polled. A renewed certificate applies to new connections.
+ * - If the new files are invalid, the old certificate stays in use.
+ * - The CAs for client certificates are polled separately, by the same rules.
+ * - With client CAs configured, the TLS mode is always `required`.
  */
 
 import { readFileSync } from "node:fs";

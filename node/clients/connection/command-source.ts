@@ -56,8 +56,8 @@ export class CommandSource {
       if (got !== "command") return got;
     } while (this.skipsReads && this.#dispatcher.isRead(decoder.argv));
     if (this.#peekedCount > 0) this.#peekedCount--;
-    // Commands that arrived together share one deadline for finding a leader, so reset it only for later input.
-    // With a deadline per command, a long pipeline could wait for minutes.
+    // Reset the deadline for finding a slot's leader only if this command arrived later than the previous one.
+    // Commands that arrived together share one deadline. With one each, a long pipeline could wait for minutes.
     if (this.#laterBytes > decoder.bufferedBytes && session.lane.isIdle) {
       this.#laterBytes = 0;
       session.lane.waitDeadlineMs = 0;
@@ -74,7 +74,7 @@ export class CommandSource {
     this.#peekedCount = 1 + this.#dispatcher.peek(this.#client, this.decoder);
   }
 
-  /** Drops all commands from here on. Each is still owed an error reply. */
+  /** Discards all remaining commands without running them. The result counts them, so that each can be sent an error reply. */
   refuseRest(heldBytes: number): RefusedPipeline {
     this.refused = new RefusedPipeline(this.decoder, heldBytes);
     if (this.isDeferred) this.refused.owedCount++;

@@ -47,9 +47,12 @@ import { TableTime } from "./table-time.ts";
 
 /** After this much output in one turn, a connection waits for the next turn, so that other connections get their share. */
 const TURN_OUTPUT_BYTES = 1024 * 1024;
-/** As in Redis, this much input runs without yielding to other connections. */
+/** A pipeline of up to this many bytes runs without yielding to other connections, as in Redis. */
 const UNBROKEN_INPUT_BYTES = 16 * 1024;
-/** A command that took longer than this may have read from disk synchronously. */
+/**
+ * A command that took longer than this may have read from disk synchronously.
+ * If it did, the keys of the next pipelined commands are prefetched.
+ */
 const SLOW_COMMAND_MS = 0.025;
 
 type State =
@@ -267,8 +270,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   countBytes(): number {
     const waitingBytes = this.#output.unsentBytes + this.queue.heldBytes;
     const { lane, transaction } = this.session;
-    // In-flight calls keep the decoder's buffers alive, so they count as input.
-    // Small amounts are ignored, to avoid a recount in every turn.
+    // Commands in flight still reference their input buffers, so count `lane.heldBytes` as input.
+    // Ignore it while it is small, so that the total need not be updated in every turn.
     const inputBytes = Math.max(this.#decoder.reservedBytes, lane.heldBytes > LARGE_BYTES ? lane.heldBytes : 0);
     return inputBytes + (this.#socket.heldInputBytes ?? 0) + waitingBytes + transaction.queuedBytes;
   }
@@ -329,16 +332,16 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
       if (isGivenUp || isMuted) continue;
       if (sizeOfPieces(reply) <= LARGE_BYTES) for (const piece of reply) this.#addReply(piece, 0, piece.length);
       else {
-        // Use only the first piece as the size estimate for the next reply.
-        // A reply in many pieces checks for memory piece by piece.
+        // Record a size as the estimate of the memory that the next reply will need.
+        // The first piece is enough, because a reply that is built in pieces checks for memory before each piece.
         this.#admission.noteReply(reply[0]?.length ?? 0);
         this.#output.addLong(reply);
       }
     }
     this.#joinTurn();
     if (!this.queue.isEmpty || this.#state !== "untilEmpty") return;
-    // Replies to forwarded commands can fill the output too. If they have, wait for the end of the turn, which shows whether the
-    // client reads.
+    // All pending replies have arrived, so resume running commands. If those replies have filled the output buffer, wait until
+    // the end of the turn instead. The socket write there shows whether the client is reading.
     if (this.hasRoomFor("next")) this.#resume();
     else this.#state = "untilTurnEnd";
   }
@@ -409,8 +412,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     else if (this.#pressure.mustRun()) this.goOn();
     // All commands that could run have run. Account for the input that the decoder still holds.
     if (this.#decoder.heldBytes > 0) {
-      // Skip `detach` if only one command is left and it waits for the disk.
-      // It ends soon, and its call references the chunk anyway.
+      // `detach` lets the decoder release the input chunk. Skip it if no input is left and the last command is only waiting for
+      // the disk. That command ends soon, and keeps the chunk alive until then anyway.
       if (this.#decoder.bufferedBytes > 0 || !this.session.lane.isWorking) this.#decoder.detach();
       this.#memory.note();
       this.#input.adjust();

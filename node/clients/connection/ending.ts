@@ -21,7 +21,7 @@ const ORPHAN_MS = 5_000;
 
 interface EndingConnection extends Client {
   readonly isClosed: boolean;
-  /** No more input will be executed. */
+  /** Called when the input has ended: anything that the client sends from now on is not executed. */
   onInputEnd(): void;
   /** Frees all that the connection holds. */
   release(): void;
@@ -42,7 +42,10 @@ export class Ending {
   readonly #connection: EndingConnection;
   readonly #parts: ConnectionParts;
   readonly #clock: Clock;
-  /** How the blocking command is being ended. */
+  /**
+   * Set while `leaveBlocked` cancels the blocking command. With "ended", the leader still tries the command once if it has not
+   * done so yet. With "silently", it need not.
+   */
   #leaving: "ended" | "silently" | undefined;
   /** The timer that releases the connection if its socket closed while commands were still pending. */
   #orphanTimer: Timer | undefined;
@@ -102,8 +105,9 @@ export class Ending {
   }
 
   /**
-   * Cancels the blocking command of a client whose input has ended. The command gets no reply, and later commands do not run.
-   * A forwarded command may still find data at the leader. In that case it is answered, and the later commands run.
+   * Cancels the blocking command of a client that has stopped sending. Normally the command gets no reply, and the commands
+   * pipelined after it do not run. But a forwarded command may find data at the leader before it is cancelled.
+   * Then it is answered, and the later commands do run.
    */
   leaveBlocked(): void {
     const { blocking, isClosed } = this.#connection;

@@ -77,7 +77,7 @@ export class Input {
     this.#fullReadBytes = socket.encrypted ? FULL_TLS_READ_BYTES : FULL_READ_BYTES;
   }
 
-  /** Whether the client has sent more than the node has taken. */
+  /** Whether the socket is paused and has unread input. */
   get isPending(): boolean {
     const socket = this.#socket;
     return socket.isPaused() && (socket.heldInputBytes ?? socket.readableLength ?? 0) > 0;

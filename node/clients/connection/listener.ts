@@ -42,7 +42,10 @@ const MAX_REFUSED = 16;
  * Both need spare open files.
  */
 const SPARE_PART = 1 / 20;
-/** The maximum number of sockets beyond the open-file budget of clients. */
+/**
+ * How many sockets may be open on top of the clients' budget of file descriptors: refused connections, connections that may still
+ * log in, and administrators.
+ */
 export const SURPLUS_SOCKETS = MAX_REFUSED + MAX_WAITING + ADMIN_CONNECTIONS;
 /** The length of the kernel's accept queue, like Redis's tcp-backlog. */
 const BACKLOG = 511;
@@ -54,9 +57,9 @@ const TLS_REQUIRED_TEXT = "ERR this port requires TLS: connect with rediss://, o
 /** The listener's settings that can change at run time. */
 export interface ListenerSettings {
   maxClients: number;
-  /** Idle connections are closed after so long; 0: never. */
+  /** Connections that are idle for this long are closed. 0 disables the timeout. */
   idleMs: number;
-  /** Whether connections of other machines are refused while the table `default` wants no password. */
+  /** Redis's protected mode: if true, only loopback connections are accepted while the table `default` has no password. */
   isProtected: boolean;
   /** The TCP keepalive delay for new connections. 0 disables keepalive. */
   keepAliveMs: number;
@@ -265,8 +268,9 @@ export class Listener implements Service {
   }
 
   /**
-   * @param table The table to count the connection for immediately, because other logins may be admitted before this login has
-   * run.
+   * Creates the session and connection for an accepted socket.
+   * @param table The table that the client is about to log in to. The connection counts towards that table at once, because other
+   * connections may be admitted before the login command runs.
    */
   #open(socket: ClientSocket, table?: TableView): void {
     const { clients, settings, services } = this.#deps;
@@ -286,7 +290,8 @@ export class Listener implements Service {
   #refuse(socket: ClientSocket, text = TOO_MANY_CLIENTS): void {
     this.#deps.statistics.rejectedConnections++;
     socket.on("error", () => socket.destroy());
-    // With TLS, MAX_SURPLUS of these open files are reserved for handshakes beyond `maxclients`.
+    // If too many refused sockets are still open, close this one without an error reply. With TLS the limit is lower, because
+    // MAX_SURPLUS of the same file descriptors are reserved for handshakes beyond `maxclients`.
     if (this.#refusedCount >= MAX_REFUSED - (this.#deps.tls.mode === "disabled" ? 0 : MAX_SURPLUS)) {
       socket.destroy();
       return;

@@ -30,7 +30,10 @@ interface Guest {
 }
 
 export class LocalSockets implements SocketHost {
-  /** A socket on this thread is closed at once, so the listener's own limits are enough. */
+  /**
+   * Always false. Closing a socket on this thread frees its file descriptor at once, so the listener's connection limits already
+   * bound the open files.
+   */
   readonly isFull = false;
   readonly #tls: TlsSource;
   readonly #onHandshakeFailed: HandshakeFailed;
@@ -68,8 +71,8 @@ export class LocalSockets implements SocketHost {
     this.#guests.set(ends, guest);
     raw.on("data", onData).on("end", close).on("error", close).on("close", close);
     return {
-      // A silent connection passes as plaintext. Pools open plaintext connections long before they use them, whereas a TLS
-      // handshake starts at once.
+      // On timeout, close an unfinished TLS handshake, but treat a connection that has sent nothing as plaintext.
+      // A TLS client starts its handshake at once, whereas a connection pool may leave a plaintext connection unused for long.
       expire: () => (guest.isShaking ? close() : this.#pass(guest, raw)),
       drop: () => {
         if (this.#leave(guest)) raw.destroy();
@@ -85,7 +88,7 @@ export class LocalSockets implements SocketHost {
       return;
     }
     guest.isShaking = true;
-    // A client that closes its side in the middle of a handshake will not finish it.
+    // Close the socket if the client half-closes during the TLS handshake, because the handshake could never finish.
     guest.raw.allowHalfOpen = false;
     this.#acceptor ??= this.#createAcceptor();
     this.#acceptor.accept(guest.raw);

@@ -1,9 +1,9 @@
 /**
- * Identifies the owner of a connection beyond `maxclients`, so that a full node can still admit the administrator and tables with
- * few connections.
- * The first command decides. A login, or a SELECT of a table without a password, names the owner.
- * Any other command means the table `default`.
- * Only a few connections can wait here. A new one displaces the oldest.
+ * Reads the first command of a connection that exceeds `maxclients`, to find out who is connecting.
+ * This lets a full node still admit the administrator, and clients of tables that have few connections.
+ * - A login identifies the administrator or a table. So does a SELECT of a table that has no password.
+ * - Any other command counts as coming from the table `default`.
+ * - Only a few connections can wait for this check. Beyond that, the oldest is refused.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -106,8 +106,8 @@ export class LoginDoor {
   }
 
   /**
-   * Returns the owner that the command identifies, or undefined to refuse the connection.
-   * The login is only tested, and does not affect the connection.
+   * Determines from a connection's first command (such as AUTH or SELECT) whether it belongs to a table or to the administrator.
+   * Returns undefined to refuse the connection. Credentials are only checked here: the connection is not logged in.
    */
   #identify(argv: Argv, socket: ClientSocket): TableView | "admin" | undefined {
     const { tables, onWrongPassword } = this.#deps;

@@ -7,13 +7,14 @@ export interface MemoryHolder {
   readonly heldBytes: number;
   /** The share that the connection is charged to. It changes only while `heldBytes` is 0. */
   readonly share: MemoryShare;
-  /** CLIENT NO-EVICT. */
+  /** Whether CLIENT NO-EVICT is on. */
   readonly isNoEvict: boolean;
   /** A number that changes when the client sends or reads anything. */
   readonly progressMark: number;
   /**
-   * What the client is waiting for. `node`: it is owed a reply, or it has logged in and the node has paused its socket.
-   * `data`: it is in a blocking command.
+   * What the client is waiting for, if anything.
+   * - "node": a reply is pending, or the node has paused the socket of this logged-in client.
+   * - "data": the client is in a blocking command.
    */
   readonly awaits: "node" | "data" | undefined;
   /** Called when the throttled connection may be read again. */
@@ -23,11 +24,11 @@ export interface MemoryHolder {
 
 export class MemoryShare {
   usedBytes = 0;
-  /** The largest recent reply to one command, which the next command may need too. */
+  /** The size of the table's largest recent reply. It estimates the memory that the next command may need. */
   largestReplyBytes = 0;
   /** The connections that are not read until there is room, the longest waiting first. */
   readonly waiting = new Set<MemoryHolder>();
-  /** The connection that is read while this share is throttled and has its turn. */
+  /** The one connection of a throttled table that is still read. Throttled tables take turns to have this connection read. */
   favourite: MemoryHolder | undefined = undefined;
   /** The memory promised to this table's large commands that are still arriving. It is held until they are executed. */
   promisedBytes = 0;

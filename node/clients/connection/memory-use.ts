@@ -1,6 +1,6 @@
 /**
- * One connection's part in the memory of all clients. It charges what the connection holds to its table, and says when the
- * connection must wait because that table holds too much.
+ * Memory accounting for one connection. It charges the connection's buffers to its table, and decides when the connection must
+ * wait because that table uses too much memory.
  */
 
 import type { Access } from "../auth/access.ts";
@@ -107,9 +107,10 @@ export class MemoryUse implements MemoryHolder {
   }
 
   /**
-   * Returns whether a client that does not read its replies may hold more memory. A client that has not logged in never may. Once
-   * the client memory is full, only one throttled client at a time may grow, and the others get "later".
-   * Even that client must leave enough process memory free for other clients.
+   * Decides whether the node may buffer more for a client that is not reading its replies.
+   * - "free": it may.
+   * - "later": the client's table is throttled. Only one throttled client may grow at a time, and another one is doing so.
+   * - "none": the client has not logged in, or it is throttled and would leave too little process memory for other clients.
    */
   requestGrowth(): "free" | "later" | "none" {
     if (!this.#user.session.access.isAuthenticated) return "none";

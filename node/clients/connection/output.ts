@@ -19,11 +19,14 @@ import type { TableTime } from "./table-time.ts";
 const PART_BYTES = 1024 * 1024;
 /** A special count in `#ranges`: the entry stands for the next long reply in `#long`. */
 const LONG = -1;
-/** A special count in `#ranges`: the entry stands for the next batch of push messages in `#long`. */
+/**
+ * A marker that is stored in `#ranges` in place of a reply count. It means: write the next batch of push messages from `#long`
+ * here.
+ */
 const PUSHES = -2;
 /** After all output is sent, a client that keeps its side open is closed once it has been silent for this long. */
 const LINGER_MS = 250;
-/** A client that keeps sending is closed after this many periods of LINGER_MS. */
+/** When a connection is being closed, a client that keeps sending is cut off after this many periods of LINGER_MS. */
 const MAX_LINGER_COUNT = 8;
 
 const joiner = new PushJoiner();
@@ -34,7 +37,7 @@ interface OutputDeps {
 }
 
 export class Output {
-  /** The size of what was added in this turn. */
+  /** The size of the output that was added in this turn. */
   turnBytes = 0;
   readonly #socket: ClientSocket;
   readonly #statistics: Statistics;
@@ -83,7 +86,7 @@ export class Output {
     return this.#totalBytes - this.unsentBytes;
   }
 
-  /** Whether output waits for the client to read, and not for the node to write. */
+  /** Whether the socket has buffered output, so that progress depends on the client reading it. */
   get awaitsClient(): boolean {
     return !this.#isDiscarding && this.#socket.writableLength > 0;
   }
@@ -93,7 +96,10 @@ export class Output {
     return this.#isWritingPart || this.#socket.writableNeedDrain;
   }
 
-  /** @param count The number of replies in the range that become errors if the turn cannot be logged. */
+  /**
+   * Adds the bytes `[start, end)` of the turn's reply buffer to this connection's output.
+   * @param count How many replies in these bytes must be replaced by errors if the turn's log write fails.
+   */
   addRange(start: number, end: number, count: number): void {
     if (end === start) return;
     this.turnBytes += end - start;
@@ -243,8 +249,8 @@ export class Output {
     const { buf } = reply;
     const sizeBytes = end - start;
     this.#statistics.writeCount++;
-    // Write large output in parts. Otherwise the socket would send it as one write, and would neither free memory nor report
-    // progress until the end.
+    // Write large output in parts. With a single socket write, no memory would be freed and no progress seen until the client had
+    // read everything.
     const isInParts = this.#isWritingPart || this.#socket.writableLength + sizeBytes > 2 * PART_BYTES;
     if (sizeBytes <= SHORT_WRITE_BYTES && !isInParts) {
       writeShort(this.#socket, buf, start, end);

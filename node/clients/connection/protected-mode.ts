@@ -1,6 +1,6 @@
 /** Redis's protected mode: a node without a password accepts only loopback connections. */
 
-/** The reply of Redis 7.0. */
+/** The error that Redis 7.0 sends when protected mode refuses a connection. */
 export const PROTECTED_TEXT =
   "DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the " +
   "default user. In this mode connections are only accepted from the loopback interface. If you want to connect " +

@@ -1,6 +1,6 @@
 /**
- * Makes one buffer of the pushes that a connection gets in a turn. Subscribers of the same channels get the same pushes,
- * so the last result is given out again.
+ * Concatenates the push messages that a connection gets in one turn into a single buffer.
+ * The last result is cached, because subscribers of the same channels get the same messages.
  */
 
 import type { Reply } from "../../calls/replies/replies.ts";

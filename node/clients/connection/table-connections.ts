@@ -21,7 +21,10 @@ export const TOO_MANY_CLIENTS = "ERR max number of clients reached";
 export const LOGIN_MS = 2_000;
 /** How long a refused connection stays open, so that the client can read the error. */
 export const REFUSED_MS = 1_000;
-/** Allowed above `quota.maxConnections` while a table is restored. A restore has seven lanes, each with up to two connections at a node. */
+/**
+ * The extra connections allowed above `quota.maxConnections` while a table is being restored.
+ * A restore has seven parallel streams, and each opens up to two connections to a node.
+ */
 const RESTORE_CONNECTIONS = 32;
 /**
  * The fraction of `maxclients` that each table is guaranteed on a full node.
@@ -35,7 +38,10 @@ export interface TableConnectionsDeps {
   readonly statistics: Pick<Statistics, "rejectedConnections">;
 }
 
-/** The connections that count towards `maxclients` while they are screened for TLS. They are treated as anonymous. */
+/**
+ * A view of the new connections that are still in TLS detection or in the handshake.
+ * They count towards `maxclients`, like connections that have not logged in.
+ */
 type Screened = Pick<TlsGate, "placeCount" | "oldestPlaceMs" | "dropOldestPlace">;
 
 class Seat implements TableSeat {
@@ -56,7 +62,7 @@ export class TableConnections {
   readonly #seats = new Map<Client, Seat>();
   /** The connections that have not entered a table yet, oldest first. */
   readonly #anonymous = new Set<Seat>();
-  /** Only tables that have connections. */
+  /** The connections of each table. A table without connections has no entry. */
   readonly #byTable = new Map<TableView, Set<Seat>>();
 
   constructor(deps: TableConnectionsDeps) {
@@ -146,7 +152,10 @@ export class TableConnections {
   }
 }
 
-/** Prefers a connection that loses nothing when it is closed, and among equals the one that has been idle longest. */
+/**
+ * Returns the best connection to close. It prefers those for which `isInUse` is false, and then the one that has been idle
+ * longest.
+ */
 function findMostIdle(seats: ReadonlySet<Seat>): Client {
   return seats
     .values()

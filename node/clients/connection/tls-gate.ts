@@ -1,6 +1,7 @@
 /**
- * Limits the connections that are being screened for TLS: those whose first byte or handshake is still awaited.
- * Screening lasts at most GATE_MS. Each connection counts either towards `maxclients` or towards a small surplus beyond it.
+ * Limits the number of new connections that are in "screening": the node is waiting for their first byte to detect TLS, or for
+ * their TLS handshake. Screening lasts at most GATE_MS. These connections count towards `maxclients`.
+ * On a full node, a few more are allowed (MAX_SURPLUS).
  */
 
 import type { Socket } from "node:net";
@@ -67,7 +68,8 @@ export class TlsGate {
       },
       onClosed: () => this.#leave(guest),
     });
-    // `setImmediate` lets the event loop read the socket before the timeout applies, in case this process was stalled.
+    // Poll the socket once more (`setImmediate`) before timing out. If this process was stalled, the client's data may already
+    // have arrived.
     const timer = clock.after(GATE_MS, () => setImmediate(() => screening.expire()));
     const guest: Guest = { screening, timer, enteredMs: clock.monotonicMs() };
     (hasPlace ? this.#placed : this.#surplus).add(guest);

@@ -10,7 +10,7 @@ export class CommandPlan {
   readonly latency = new LatencyHistogram();
   /** The row of `CommandCounts` for this command's kind: read, write or other. */
   readonly countsRow: number;
-  /** Whether it can add an element that a blocked client waits for. */
+  /** Whether the command can wake a blocked client, as LPUSH wakes a BLPOP. */
   readonly mayServeBlocked: boolean;
   callCount = 0;
   totalMs = 0;

@@ -78,7 +78,7 @@ export class CommandRun {
     }
   }
 
-  /** Answers a command that is not dispatched. */
+  /** Replies with the error `text` instead of dispatching the command. Inside MULTI, this also makes EXEC fail. */
   refuse(text: string): DispatchResult {
     this.#client.session.transaction.spoil();
     // The plan is still that of the command before, which must not be counted again.

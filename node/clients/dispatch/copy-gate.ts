@@ -1,12 +1,13 @@
 /**
- * Runs the steps of PKRESTORE COPY other than `seed`. It passes a restore's slot copies to the slots that this node leads.
+ * Runs PKRESTORE COPY, by which a restore loads a copy of a whole slot into the slot's leader.
+ * The step `seed` is handled elsewhere.
  *
  * Invariants
- * 1. A copy begins only with the restore token, and only if the managers confirm that `spec.restore` requests the restore.
- *    The reason is that a copy contains raw pages, which no command has validated.
+ * 1. Beginning a copy requires the restore token, and the managers' confirmation that the table's `spec.restore` requests the
+ *    restore. These checks are needed because a copy contains raw pages, which no command has validated.
  * 2. A table has at most one open copy on this node. The copy ends when its connection closes, when a step fails, or when the
  *    next copy begins.
- * 3. A copy gets one call at a time.
+ * 3. The steps of one copy never run concurrently.
  */
 
 import { OperatingError } from "../../base/errors.ts";

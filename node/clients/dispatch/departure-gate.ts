@@ -31,8 +31,8 @@ export class DepartureGate {
   }
 
   /**
-   * Returns whether a command that may serve blocked clients must wait for the I/O threads to poll.
-   * If so, its client is woken afterwards.
+   * Returns whether a command that can wake blocked clients, such as LPUSH, must wait until the I/O threads have polled their
+   * sockets. The poll reveals blocked clients that have disconnected. If this returns true, `client` is woken after the poll.
    */
   holds(client: Client, plan: CommandPlan): boolean {
     const { access, transaction } = client.session;

@@ -254,7 +254,8 @@ export class Dispatcher {
     const call = isAcross
       ? acrossCall({ table, slot, protocol }, command, argv)
       : commandCall({ table, slot, protocol }, command, argv);
-    // A client that multiplexes one connection always has a reply pending, so `readFrom: Local` must not need an empty queue.
+    // Decide whether to try reading from a follower. `readFrom: Local` requires only that no write to this slot may be in flight.
+    // Requiring an empty reply queue, as READONLY does, would exclude multiplexing clients, which always have a reply pending.
     const asksFollower = user?.readsLocally
       ? !lane.mayWriteTo(slot)
       : session.isReadOnly && table.isTogether && queue.isEmpty;

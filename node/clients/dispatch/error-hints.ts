@@ -9,7 +9,10 @@ import type { TableView } from "../../calls/tables.ts";
 import { ERRORS, NO_PERMISSION } from "../../resp/error-texts.ts";
 
 const INTERVAL_MS = 60_000;
-/** Beyond this many pairs of hint and table, the pair that was logged longest ago is forgotten. */
+/**
+ * The most (hint, table) pairs that are remembered for rate-limiting the log.
+ * Beyond that, the least recently logged pair is forgotten.
+ */
 const MAX_TRACKED = 1024;
 /** Enough of a reply to recognise every error below. */
 const COMPARED_BYTES = 96;

@@ -14,8 +14,8 @@ export const PIKA_FREQ = commandNamed("pika|freq");
 const scanning = new WeakSet<Client>();
 
 /**
- * Returns whether OBJECT FREQ should reply with a number. Must be called for each OBJECT FREQ, before `client.lastCommand` is
- * updated.
+ * Returns whether OBJECT FREQ should reply with a number instead of an error. It does under an LFU policy, and right after a
+ * SCAN, as sent by `redis-cli --hotkeys`. Call it for every OBJECT FREQ, before `client.lastCommand` is updated.
  */
 export function asksForFrequency(client: Client): boolean {
   if (client.lastCommand === "scan") scanning.add(client);

@@ -22,8 +22,9 @@ import type { CommandPlan } from "./command-plan.ts";
 import { watchScript } from "./script-watch.ts";
 
 /**
- * Memory caps for each of the two levels of tracking (see tracking/tracking.ts), and for each monitor's output.
- * Each is also limited to an eighth of the client memory.
+ * MAX_TRACKING_BYTES limits the keys tracked for this node's clients, and separately the keys tracked for peers
+ * (tracking/tracking.ts). MAX_MONITOR_BYTES limits the output of one MONITOR client.
+ * Neither may exceed an eighth of the memory limit for clients.
  */
 const MAX_TRACKING_BYTES = 128 * 1024 * 1024;
 const MAX_MONITOR_BYTES = 32 * 1024 * 1024;
@@ -52,8 +53,8 @@ export class Observers {
   readonly monitors: Monitors;
   readonly #tracking: Tracking;
   /**
-   * The queued commands of EXECs that follow a WATCH. MONITOR shows them only when EXEC replies, because the watch may abort
-   * them.
+   * The command lists of running EXECs that have watched keys. MONITOR shows these commands only once EXEC has replied, because
+   * WATCH may abort the transaction.
    */
   readonly #watchedExecs = new WeakSet<readonly QueuedCommand[]>();
 

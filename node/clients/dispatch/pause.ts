@@ -30,7 +30,7 @@ export class ClientPause {
     this.#clock = clock;
   }
 
-  /** Clients whose command waits. */
+  /** The number of clients whose command is delayed by CLIENT PAUSE. */
   get waitingCount(): number {
     return this.#waiting.size;
   }

@@ -47,8 +47,8 @@ export function peekPipeline(
         { command, argv, isFollowerRead: command.isWrite ? undefined : isFresh },
         leftCount,
       );
-    // The first commands needed no prefetch, so the keys are cached or the disk is fast.
-    // Scanning further would cost more than it saves.
+    // Stop early if the first commands needed no prefetch. The keys are then cached or the disk is fast, so looking further ahead
+    // would cost more than it saves.
     if (count === PROBED_COMMANDS && leftCount === READ_AHEAD_KEYS) return READ_AHEAD_KEYS;
   }
   return count;

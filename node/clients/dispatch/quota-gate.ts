@@ -27,7 +27,8 @@ export function passQuota(client: Client, argv: Argv, dispatcher: GatedDispatche
   }
   const isThrottled = !access.isAdmin;
   if (isThrottled && !limits.admits(client)) return "retry";
-  // As in Redis, a command that is refused while it is queued makes EXEC fail. The leader checks again at EXEC.
+  // Inside MULTI, check the table's size quota when the command is queued. As in Redis, a refusal makes EXEC fail.
+  // The leader checks the quota again at EXEC.
   const { command } = plan;
   const refusal =
     transaction.isOpen && command.scope === "data" && command.isLimited ? limits.refuseGrowth() : undefined;

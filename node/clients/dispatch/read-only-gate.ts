@@ -14,7 +14,10 @@ export function refusalAsWrite({ session }: Client, command: Command<Session>): 
   return table.isReadOnly && command.scope === "data" && isPlainWrite(command) ? readOnlyText(table) : undefined;
 }
 
-/** Ends the blocked pops and group reads in read-only tables. */
+/**
+ * Unblocks, with an error, the clients whose table is now read-only and whose blocked command is a write, such as BLPOP or
+ * XREADGROUP.
+ */
 export function releaseBlockedWriters(clients: Iterable<Client>): void {
   for (const { blocking } of [...clients]) {
     const blocked = blocking?.blockedCommand;

@@ -23,7 +23,11 @@ import type { ClientSession } from "../state/session.ts";
 import type { CommandPlan } from "./command-plan.ts";
 import { CopyGate } from "./copy-gate.ts";
 
-/** Sends a step to the managers. @throws OperatingError with their code, their message as `data.refusal`, and `data.reason`. */
+/**
+ * Sends one step of a restore to the managers.
+ * @throws OperatingError if they refuse. It has the manager's error code, its message in `data.refusal`, and its reason in
+ * `data.reason`.
+ */
 export type RelayRestoreStep = (step: RestoreStep) => Promise<RestoreStepReply>;
 
 export interface RestoreGateDeps {
@@ -36,10 +40,13 @@ export interface RestoreGateDeps {
 const MAX_ATTEMPTS = 3;
 const RETRY_MS = 100;
 const NOT_APPLIED = "not all nodes have the table's new state yet";
-/** The manager's refusals that a retry does not change. */
+/** The manager's error codes for which a retry is pointless. */
 const FINAL_CODES: ReadonlySet<unknown> = new Set(["RestoreRefused", "NotFound", "BadRequest"]);
 
-/** Whether the command is refused, given that the connection's table is being restored. */
+/**
+ * Returns whether to refuse a command in a table that is being restored.
+ * Only connections that have sent PKRESTORE BEGIN may access its data.
+ */
 export function isShutOut(session: ClientSession, plan: CommandPlan): boolean {
   return session.restoredTable !== session.access.table && usesData(session, plan);
 }
@@ -65,8 +72,8 @@ export class RestoreGate {
   /** Tables that this node has asked to close, and that other nodes may still serve. */
   readonly #unconfirmed = new WeakSet<TableView>();
   /**
-   * The tables being restored in which a local connection has run PKRESTORE BEGIN.
-   * `isAsking` is set while `#checkDeclared` waits for the managers.
+   * The tables under restore for which a client of this node has sent PKRESTORE BEGIN.
+   * `isAsking` is true while the request of `#checkDeclared` to the managers is in flight.
    */
   readonly #entered = new Map<TableView, { isAsking: boolean }>();
 
@@ -109,13 +116,16 @@ export class RestoreGate {
   #checkEntered({ restoredTable, access: { table } }: ClientSession): CopyGate {
     if (this.#copies === undefined) throw new OperatingError("NotSupported", "this node takes no copies");
     if (table.isRestoring && restoredTable === table) return this.#copies;
-    // If the table got a new id, the connection moved with it, but its BEGIN does not carry over.
-    // `Interrupted` makes the restore retry.
+    // If `restoredTable` is set, the table got a new id after this connection's PKRESTORE BEGIN, which is therefore no longer
+    // valid. Fail with `Interrupted` in that case, so that the restore retries.
     const code = table.isRestoring && restoredTable !== undefined ? "Interrupted" : "OutOfStep";
     throw new OperatingError(code, "PKRESTORE BEGIN has not let this connection into a closed table");
   }
 
-  /** Sends a step once. @throws OperatingError, `Interrupted` unless the managers have refused it for good. */
+  /**
+   * Sends one step of a restore to the managers, without retrying.
+   * @throws OperatingError `RestoreRefused` if the managers refuse the step permanently, and `Interrupted` for any other failure.
+   */
   async #demand(step: RestoreStep): Promise<RestoreStepReply> {
     const reply = await present(
       this.#relay,
@@ -149,15 +159,15 @@ export class RestoreGate {
   }
 
   /**
-   * Asks the managers whether the table's spec declares the restore, which exempts it from the quota.
-   * Callers do not wait for this, so a restore continues if the managers are down. The quota applies until they answer.
+   * Asks the managers whether the running restore was requested by the table's `spec.restore`. Such a restore is exempt from the
+   * quota, once they confirm it. Callers do not await the answer, so that a restore can continue while the managers are down.
    */
   async #checkDeclared(table: TableView): Promise<void> {
     if (!table.isRestoring) return void this.#entered.delete(table);
     const entry = this.#entered.getOrInsert(table, { isAsking: false });
     if (table.quota === undefined || entry.isAsking) return;
     entry.isAsking = true;
-    // After a failure, the next BEGIN or topology asks again.
+    // Ignore a failure. The request is repeated on the next PKRESTORE BEGIN or topology update.
     const reply = await this.#relay?.({ table: table.id, action: "state" }).catch(() => undefined);
     entry.isAsking = false;
     if (reply === undefined || table.limits === undefined || this.#entered.get(table) !== entry) return;
@@ -165,7 +175,7 @@ export class RestoreGate {
   }
 
   async #ask(relay: RelayRestoreStep, step: RestoreStep): ReturnType<SessionRestore["run"]> {
-    // A report is best effort, and must not hold up the restore's connection.
+    // Do not retry a progress report. It is best effort, and must not delay the restore.
     const attempts = step.action === "report" ? 1 : MAX_ATTEMPTS;
     for (let attempt = 1; ; attempt++) {
       let reason = NOT_APPLIED;

@@ -28,8 +28,8 @@ export class ScriptGate {
   }
 
   /**
-   * Returns the BUSY error if a running script excludes this command.
-   * MULTI is allowed, but the first queued command gets BUSY, which makes EXEC fail.
+   * Returns the BUSY error if the command may not run while a script of the table is running. MULTI itself is accepted.
+   * The first command after it gets BUSY, which makes EXEC fail.
    */
   refusalWhileBusy(table: TableView, { flags, traits }: Command<Session>): string | undefined {
     if (flags.includes("allowBusy") || traits.includes("whileBusy")) return undefined;

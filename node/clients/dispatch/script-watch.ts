@@ -39,7 +39,7 @@ export function watchScript(
   // Redis 7.0 tracks all declared keys of a script that reads, and 7.4 only those that it reads.
   const declaredCount = origin === undefined || table.isRedis74 ? 0 : script.keyCount;
   let declared = Array.from({ length: declaredCount }, (_, i) => script.argv.view(FIRST_KEY + i));
-  // A read is noted at once, since a later write of the same transaction must invalidate it.
+  // Track a key as soon as the script reads it, not at commit. A later write in the same transaction must already invalidate it.
   const noteRead = (command: Command<never>, argv: Argv, by: CallOrigin) => {
     for (const key of [...declared, ...findKeys(command.keys, argv)]) {
       tracking.noteScriptRead(table.id, key.toString("latin1"), by);

@@ -8,7 +8,10 @@ import type { ReplyTaker } from "../../calls/replies/replies.ts";
 
 const CROSS_SLOT = "-CROSSSLOT ";
 
-/** Wraps a pending reply so that CROSSSLOT closes the connection, which job workers recover from. The command was not executed. */
+/**
+ * Wraps the pending reply of a blocked pop, so that a CROSSSLOT error closes the connection.
+ * Job workers recover from a closed connection, but exit on CROSSSLOT. Retrying is safe, because the pop was not executed.
+ */
 export function hangUpWhenSpread(place: Required<Pick<ReplyTaker, "answer" | "hangUp">>): ReplyTaker {
   return {
     answer: (reply) => {

@@ -6,7 +6,7 @@
  */
 
 export class Bell {
-  /** What other threads pass to `ring`. */
+  /** The counter in shared memory. Other threads wake this thread by calling `ring(counter)`. */
   readonly counter: Int32Array;
   readonly #listeners = new Set<() => void>();
   /** The counter's value before the listeners were last called. */

@@ -29,7 +29,7 @@ export interface ChannelEnd {
 }
 
 export interface ChannelDeps<In> {
-  /** This thread's bell, whose counter is the end's `ownBell`. */
+  /** Wakes this thread when the other thread has sent something. `bell.counter` must be `ChannelEnd.ownBell`. */
   readonly bell: Bell;
   readonly onRecord: (record: RingRecord) => void;
   readonly onMessage: (message: In) => void;
@@ -49,13 +49,16 @@ export function createChannelEnds(ringBytes: number, bell: Bell): [ChannelEnd, C
 }
 
 export class Channel<Out, In> {
-  /** The memory that `reserve` points into. */
+  /** The outgoing ring buffer. `reserve` returns offsets into it. */
   readonly buf: Buffer;
   readonly #end: ChannelEnd;
   readonly #deps: ChannelDeps<In>;
   readonly #reader: RingReader;
   readonly #writer: RingWriter;
-  /** Records that found no room: at most one read and a few events for each connection. */
+  /**
+   * The records that wait because the outgoing ring buffer was full.
+   * Each connection adds at most one socket read and a few events.
+   */
   readonly #overflow: { readonly kind: number; readonly id: number; readonly bytes: Buffer }[] = [];
   /** Senders that wait for room, the longest waiting first. */
   readonly #waiting = new Set<() => void>();
@@ -127,7 +130,7 @@ export class Channel<Out, In> {
     if (!this.#isClosed) this.#waiting.add(run);
   }
 
-  /** Lets the other end see what was sent. */
+  /** Makes the newly written records visible to the other thread, and wakes it. */
   readonly #flush = (): void => {
     this.#isFlushDue = false;
     if (this.#writer.publish()) ring(this.#end.otherBell);

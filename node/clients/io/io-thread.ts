@@ -45,7 +45,7 @@ export class IoThread implements Service {
   #material: TlsMaterial | undefined;
   #lastId = 0;
 
-  /** @param bell The command thread's bell. */
+  /** @param bell The shared counter through which the I/O thread wakes the command thread. */
   constructor(bell: Bell, deps: IoThreadDeps) {
     this.#deps = deps;
     const [own, other] = createChannelEnds(RING_BYTES, bell);
@@ -72,8 +72,8 @@ export class IoThread implements Service {
       transferList: [workerData.port],
       resourceLimits: HEAP_LIMITS,
       execArgv: [],
-      // Do not pipe the worker's output. Node would open the process's standard streams for that, but the logger writes to them
-      // directly.
+      // `true` stops Node.js from piping the worker's output to `process.stdout` and `process.stderr`.
+      // Piping would create those streams, whereas the logger writes directly to the file descriptors.
       stdout: true,
       stderr: true,
     });
@@ -95,7 +95,7 @@ export class IoThread implements Service {
     if (worker === undefined || this.#state === "ended") return;
     this.#state = "stopping";
     this.#channel.post({ type: "stop" });
-    // The other thread runs in real time, whatever clock the node has.
+    // Use the system clock for this timeout. The node's clock may be simulated, but the worker thread runs in real time.
     const timer = new SystemClock().after(STOP_MS, () => void worker.terminate());
     await this.#exited.promise;
     timer.cancel();

@@ -147,7 +147,10 @@ class IoWorker {
     if (this.#watched.size > 0) this.#clock.after(REPORT_MS, this.#reportHeld);
   };
 
-  /** In a worker, `process.exit` ends only the thread, and closes its sockets. */
+  /**
+   * Gives the sockets up to LAST_WRITES_MS to send their output, and then exits.
+   * In a worker, `process.exit` ends only this thread and closes its sockets.
+   */
   #stop(): void {
     this.#isStopping = true;
     if (this.#sockets.size === 0) process.exit();

@@ -12,12 +12,12 @@ import type { RingRecord } from "./ring.ts";
 
 const MAX_SPARE_BLOCKS = 16;
 
-/** Buffers of finished writes. Without reuse, a stream of large replies leaves tens of megabytes to the collector. */
+/** A pool of write buffers for reuse. Without it, a stream of large replies would create tens of megabytes of garbage. */
 const spareBlocks: Buffer[] = [];
 
 export interface OwnedSocketDeps {
   readonly channel: Channel<ReportMessage, OrderMessage>;
-  /** Asks for calls of `reportHeld` until that returns false. */
+  /** Registers the socket for periodic calls of its `reportHeld`. The calls stop once that method returns false. */
   readonly watch: (socket: OwnedSocket) => void;
   readonly sweeper: ReadSweeper;
   readonly onClosed: (id: number) => void;

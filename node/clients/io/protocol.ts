@@ -14,24 +14,24 @@ export const RECORD_BYTES = 64 * 1024;
 export const INPUT_WINDOW_BYTES = 128 * 1024;
 /** The number of socket ids, chosen so that they stay small integers. Ids wrap around, skipping those in use. */
 export const ID_COUNT = 2 ** 30 - 1;
-/** The id in a record that is about no socket. */
+/** The socket id for records that do not concern a particular socket, such as `ORDER.poll`. */
 export const NO_SOCKET = ID_COUNT;
 
 /** Records to an I/O thread. */
 export const ORDER = {
-  /** Bytes to send without confirmation. If the kernel does not take them, the I/O thread reports them in `heldOutput`. */
+  /** Bytes to write to the socket, with no confirmation. If the I/O thread has to buffer them, it sends `REPORT.heldOutput`. */
   write: 1,
   /** Bytes to send, which `written` confirms. */
   writeConfirmed: 2,
   /** A count of input bytes that were consumed. */
   credit: 3,
-  /** Closes the sending side, which `finished` confirms. */
+  /** Closes the sending side of the socket. The I/O thread confirms with `REPORT.finished`. */
   end: 4,
   destroySoon: 5,
   destroy: 6,
   /** Enables TCP keepalive. The payload is the delay in seconds. */
   keepAlive: 7,
-  /** The socket's TLS screening has timed out. */
+  /** Reports that the time for the socket's first byte or TLS handshake has run out. */
   expire: 8,
   /** Makes the thread poll all its sockets and answer `polled`. The record's id is NO_SOCKET. */
   poll: 9,
@@ -40,16 +40,16 @@ export const ORDER = {
 /** Records to the command thread. */
 export const REPORT = {
   data: 1,
-  /** A count of bytes of `writeConfirmed` that the kernel has taken. */
+  /** Confirms `ORDER.writeConfirmed`. The payload is the number of bytes that the kernel has accepted. */
   written: 2,
-  /** How many bytes of `write` the thread holds now. */
+  /** Reports how many bytes from `ORDER.write` the I/O thread has buffered, because the kernel has not accepted them yet. */
   heldOutput: 3,
   /** How many bytes of input the I/O thread has buffered. Both threads subtract later `data` records from this count. */
   heldInput: 4,
   /** The client has closed its sending side. */
   ended: 5,
   finished: 6,
-  /** The last record of each socket. */
+  /** The socket has closed. No further record about it follows. */
   closed: 7,
   polled: 8,
 } as const;

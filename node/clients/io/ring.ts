@@ -52,7 +52,7 @@ export class RingWriter {
   readonly #capacityBytes: number;
   #position: number;
   #published: number;
-  /** The reader's position when it was last loaded. */
+  /** A cached copy of the reader's position in shared memory. The reader may have advanced since. */
   #read: number;
 
   constructor(memory: SharedArrayBuffer) {
@@ -98,7 +98,8 @@ export class RingWriter {
     this.#read = Atomics.load(this.#head, READ);
     if (this.#fits(sizeBytes)) return true;
     Atomics.store(this.#head, WANTS_ROOM, 1);
-    // Check again: the reader may have freed space just before WANTS_ROOM was set, and would then not see the flag.
+    // Check for room once more. If the reader freed space just before WANTS_ROOM was set, it has missed the flag and will not
+    // wake this thread.
     this.#read = Atomics.load(this.#head, READ);
     return this.#fits(sizeBytes);
   }

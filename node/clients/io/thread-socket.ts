@@ -1,12 +1,13 @@
 /**
- * The command thread's side of a socket that an I/O thread owns (owned-socket.ts).
+ * The command thread's proxy for a socket that an I/O thread owns (owned-socket.ts).
  *
  * Invariants
- * 1. The I/O thread holds a bounded part of the output. The rest waits here uncopied, so a slow client cannot fill the ring.
- * 2. `writableLength` includes the output that the I/O thread holds. Short writes to an idle socket are not confirmed.
- *    They count only after the I/O thread reports that the kernel has not taken them.
- * 3. The I/O thread gets credit to read more only when input is delivered, and never during a pause.
- *    It therefore soon stops reading a paused socket.
+ * 1. Only a bounded amount of output is passed to the I/O thread. The rest waits here, uncopied.
+ *    So a slow client cannot fill the ring buffer between the threads.
+ * 2. `writableLength` includes the output that the I/O thread has buffered.
+ *    A short write to an idle socket is assumed to be sent at once, until the I/O thread reports that it had to buffer it.
+ * 3. The I/O thread may read only as many bytes as this side has granted ("credit").
+ *    Credit is granted when input is delivered, and never during a pause. So the I/O thread soon stops reading a paused socket.
  */
 
 import { EventEmitter } from "node:events";
@@ -20,7 +21,7 @@ import { NO_ROOM, type RingRecord } from "./ring.ts";
 
 /** The limit on output that has been sent to the I/O thread and awaits its confirmation. */
 const OUTPUT_WINDOW_BYTES = 256 * 1024;
-/** How much may be sent in short writes before a confirmation is asked for. */
+/** Short writes go to the I/O thread without confirmation. After this many such bytes, the next write asks for one. */
 const UNCONFIRMED_BYTES = 64 * 1024;
 const CREDIT_BYTES = INPUT_WINDOW_BYTES / 4;
 
@@ -55,7 +56,7 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
   readonly #callbacks: { readonly mark: number; readonly run: () => void }[] = [];
   #isCorked = false;
   #isEnding = false;
-  /** The `end` and `destroySoon` orders, which are sent once all output is in the ring. */
+  /** Deferred `ORDER.end` and `ORDER.destroySoon` records. They are sent to the I/O thread after all pending output. */
   readonly #lastOrders: number[] = [];
 
   constructor(id: number, accepted: Socket, channel: Channel<OrderMessage, ReportMessage>) {
@@ -115,8 +116,8 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
   }
 
   /**
-   * Writes all the bytes without confirmation, and returns their count.
-   * Returns 0 if the write needs a confirmation or has to wait.
+   * The fast path for short writes: passes the bytes to the I/O thread without asking for a confirmation.
+   * It writes all or nothing, and returns the number of bytes written. After 0, the caller must use `write`.
    */
   tryWrite(buf: Buffer, start: number, end: number): number {
     const sizeBytes = end - start;

@@ -16,8 +16,8 @@ const HEAD = "__key";
 const NAMES_A_TABLE = /^__key[^@:]{1,5}@([^_:]+):[^_:]+__:/;
 
 /**
- * Returns the pseudo table id for the channels on which other tables' clients receive this table's events
- * (docs/formats/peer-wire.md).
+ * Returns the pseudo table id under which clients of other tables ("visitors") subscribe to the keyspace events of `table`.
+ * See docs/formats/peer-wire.md.
  */
 export function visitorsOf(table: TableId): TableId {
   return (table + VISITORS_FROM) as TableId;
@@ -28,8 +28,10 @@ export function isOfVisitors(table: TableId): boolean {
 }
 
 /**
- * Returns which other tables' keyspace events a subscription can match, or undefined if none. `tableName` is the table named in
- * the subscription. It is `*` if that name has wildcards, and undefined if the pattern names no table.
+ * Checks whether a subscription can match the keyspace events of other tables, and returns undefined if it cannot. Examples:
+ * - `__keyspace@shop:0__:*` gives the `tableName` "shop".
+ * - `__keyspace@sh*:0__:*` gives "*", because the table's name has a wildcard.
+ * - `__key*` gives an undefined `tableName`, because the pattern names no table.
  */
 export function findReach(kind: SubscriptionKind, name: string): { tableName: string | undefined } | undefined {
   if (kind === "shard") return undefined;

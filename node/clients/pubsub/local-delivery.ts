@@ -15,7 +15,7 @@ const WORDS = {
 } as const;
 
 export class LocalDelivery {
-  /** Messages given to connections. */
+  /** The number of messages delivered to subscribers on this node. */
   deliveredCount = 0;
   readonly #out = new ReplyWriter(UNMEASURED_MEMORY, { isLimited: false });
   #audience: Audience | undefined;

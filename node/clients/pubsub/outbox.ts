@@ -1,7 +1,8 @@
 /**
- * Keeps the messages that one table publishes on this node in order. A message is sent at once, unless an earlier message is
- * waiting. Messages wait for their write to be logged or committed.
- * They also wait for a later turn once matching and delivery have used up SLICE_STEPS.
+ * Sends the pub/sub messages that one table publishes on this node, in order. A message is sent at once, except in these cases:
+ * - an earlier message is still queued;
+ * - the write that caused it is not yet logged or committed;
+ * - matching and delivery have used up their budget (SLICE_STEPS), so it waits for a later turn.
  */
 
 import { BoundedQueue } from "../../base/bounded-queue.ts";
@@ -53,7 +54,7 @@ export class Outbox {
     this.#deps = deps;
   }
 
-  /** Whether a message may be sent now. */
+  /** Whether a new message can skip the queue: no earlier message is waiting, and the current time slice is not used up. */
   get isClear(): boolean {
     return this.#batches.length === 0 && this.#ready.count === 0 && this.#spentSteps < SLICE_STEPS;
   }

@@ -110,8 +110,8 @@ export class Publisher {
   }
 
   /**
-   * Returns the audiences that match a message, and charges the work to the table's outbox.
-   * Returns undefined if matching exceeded MAX_MATCH_STEPS, in which case nobody gets the message.
+   * Returns the subscribed channels and patterns that match a message. The cost of matching and delivery counts against the
+   * table's time slice. Returns undefined if matching exceeded MAX_MATCH_STEPS, and nobody gets the message then.
    */
   #findAudiences(table: TableId, publication: Publication, space = table): readonly Audience[] | undefined {
     const audiences = this.#match(space, publication);

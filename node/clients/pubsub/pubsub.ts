@@ -76,12 +76,12 @@ export class PubSub implements Announcer {
     return this.publisher.isHeard(table) ? this.settings.classesOf(table) : 0;
   }
 
-  /** Resolves when nothing is being written to the data directory. */
+  /** Resolves when no write of the `notify-keyspace-events` settings file is in progress. */
   async idle(): Promise<void> {
     await this.#file?.idle();
   }
 
-  /** For INFO stats: the names that have a listener at this node. */
+  /** Returns the numbers of channels, patterns and shard channels that have subscribers on this node, for INFO stats. */
   describe(): Readonly<Record<string, number>> {
     const { channel, pattern, shard } = this.interests.localCounts;
     return { pubsub_channels: channel, pubsub_patterns: pattern, pubsubshard_channels: shard };

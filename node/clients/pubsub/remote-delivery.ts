@@ -1,9 +1,10 @@
 /**
- * Sends messages to the nodes that have subscribers for them. A turn's messages go in one frame per node, before the turn's
- * replies.
+ * Sends pub/sub messages to the nodes that have subscribers for them.
+ * Each node gets a turn's messages in one frame, before the turn's replies are sent.
  *
- * Unlike a client's PUBLISH, keyspace events and script messages cannot wait for a lagging node. Each table may queue its share
- * of them, and loses only its own messages beyond that. Otherwise the bus would overflow and drop the messages of all tables.
+ * If a node lags, a client's PUBLISH waits for it. Keyspace events and messages from scripts cannot wait, so they are queued.
+ * Each table gets a share of that queue, and its messages beyond the share are dropped.
+ * This keeps one table from overflowing the cluster bus, which would drop the messages of all tables.
  */
 
 import { SharedLimit } from "../../base/shared-limit.ts";
@@ -15,7 +16,7 @@ import type { Publication } from "../../shard/changes/announcer.ts";
 import { publicationsCodec, type SentPublication } from "../../wire/bus/pubsub.ts";
 import type { Audience } from "./audience.ts";
 
-/** A frame that has reached this size leaves before the end of its turn. */
+/** A frame that reaches this size is sent at once, instead of at the end of the turn. */
 const FRAME_BYTES = 256 * 1024;
 /** The overhead counted for each publication, in addition to its names and message. */
 const HEADER_BYTES = 16;
@@ -32,14 +33,17 @@ const FRAME_OVERHEAD_BYTES = 128;
 interface Frame {
   readonly publications: (SentPublication & { readonly patterns: string[] })[];
   sizeBytes: number;
-  /** The source of the last entry in `publications`. A message that matches several audiences is thus added only once. */
+  /**
+   * The message that was last added to `publications`. It keeps a message that matches several patterns or channels from being
+   * added twice.
+   */
   last: Publication | undefined;
   /** The bytes that each table added to this frame while the destination node was lagging. */
   queuedBytes?: Map<TableId, number>;
 }
 
 export class RemoteDelivery {
-  /** Messages that a node was not sent because it was far behind. */
+  /** The number of messages that were dropped because their destination node was lagging too far behind. */
   droppedCount = 0;
   readonly #bus: Bus;
   readonly #turn: Turn;
@@ -54,7 +58,10 @@ export class RemoteDelivery {
     this.#topic = deps.bus.open("publications", publicationsCodec, { take: (_from, sent) => take(sent) });
   }
 
-  /** @param table The publishing table. The audiences may be clients of other tables that listen to its keyspace events. */
+  /**
+   * Queues a message for every other node that has subscribers in `audiences`.
+   * @param table The publishing table. For a keyspace event, the subscribers may belong to other tables.
+   */
   send(table: TableId, audiences: readonly Audience[], publication: Publication): void {
     let refused: Set<NodeId> | undefined;
     for (const audience of audiences) {

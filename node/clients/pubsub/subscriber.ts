@@ -67,7 +67,7 @@ export class Subscriber implements SessionPubSub, Hearer {
   readonly #held: Partial<Record<SubscriptionKind, Map<string, Audience>>> = {};
   /** The VisitRequest of each subscription that can match the keyspace events of other tables. */
   #visitRequests: Map<Audience, VisitRequest> | undefined;
-  /** The table of its subscriptions. */
+  /** The table in which the connection has its subscriptions. */
   #table: TableView | undefined;
   #isReleased = false;
 
@@ -123,7 +123,7 @@ export class Subscriber implements SessionPubSub, Hearer {
     return this.#confirm(`${PREFIXES[kind]}unsubscribe`, confirmations, reply);
   }
 
-  /** Whether `isAllowed` is true for all its subscriptions. */
+  /** Whether `isAllowed` returns true for every channel and pattern that the connection is subscribed to. */
   hasOnly(isAllowed: (name: Buffer, isPattern: boolean) => boolean): boolean {
     return SUBSCRIPTION_KINDS.every((kind) =>
       [...(this.#held[kind]?.keys() ?? [])].every((name) => isAllowed(Buffer.from(name, "latin1"), kind === "pattern")),
@@ -251,7 +251,10 @@ export class Subscriber implements SessionPubSub, Hearer {
     this.#session.visitor.remove(visitRequest);
   }
 
-  /** Returns a VisitRequest, by name, for each new subscription that can match the keyspace events of other tables. */
+  /**
+   * Finds the new subscriptions among `names` that can match keyspace events of tables other than `home`.
+   * Returns a map from each such channel or pattern to a request for those tables' events.
+   */
   #visitsOf(home: TableView, kind: SubscriptionKind, names: readonly string[]): Map<string, VisitRequest> {
     const { interests } = this.#deps;
     const visits = new Map<string, VisitRequest>();

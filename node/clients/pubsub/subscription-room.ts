@@ -1,7 +1,7 @@
 /**
  * Decides whether a node has memory for more subscriptions. Pure.
- * Every node stores the subscriptions of all nodes, and cannot refuse those of its peers.
- * Each node therefore counts them all, and refuses its own clients before the total grows too large.
+ * Every node stores the subscriptions of the whole cluster, and cannot refuse those that peers report.
+ * So each node checks the cluster-wide total when one of its own clients subscribes.
  */
 
 import { shareOf } from "../../base/shared-limit.ts";
@@ -16,7 +16,7 @@ const REMEDY = "unsubscribe from others, or raise the nodes' memory limit";
 
 /** The memory use of subscriptions, including those being requested. */
 export interface SubscriptionUse {
-  /** The subscriptions of the table's clients at this node. */
+  /** The memory used by the subscriptions of the table's clients on this node. */
   readonly localBytes: number;
   /** The subscriptions of the table's clients on all nodes, plus their cross-table subscriptions on this node. */
   readonly tableBytes: number;

@@ -9,8 +9,9 @@ export const SWITCH_CHANNEL = "+switch-master";
 const RESERVED = [SWITCH_CHANNEL, "+reboot", "+sentinel"].map((name) => Buffer.from(name));
 
 /**
- * Returns the error for a PUBLISH on a reserved Sentinel channel, or undefined. Clients send their password to the address in
- * such a message. A forged message would leak it to a publish-only user or to another table's client.
+ * Returns the error for a PUBLISH on a reserved Sentinel channel, or undefined. Sentinel clients connect to the address in such a
+ * message and send their password there. A publish-only user or another table's client could steal the password by forging a
+ * message.
  */
 export function refuseSentinelChannel(
   table: { readonly hasSentinelClients: boolean },

@@ -17,7 +17,10 @@ export interface QueuedCommand {
   readonly argv: Argv;
 }
 
-/** @param data The array of the data commands' replies, or an error or nil if the transaction did not run. */
+/**
+ * Runs a transaction's session commands, and merges their replies with `data` into the reply to EXEC.
+ * @param data The RESP array of the data commands' replies. If the transaction did not run, it is an error or nil.
+ */
 export async function completeExec(
   { session, memory }: { readonly session: Session; readonly memory: WorkingMemory },
   commands: readonly QueuedCommand[],

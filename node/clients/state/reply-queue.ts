@@ -29,7 +29,7 @@ export interface ReplyQueueOwner {
   close(why: string): void;
 }
 
-/** Notified of the replies to commands when they are known. */
+/** An observer that is called when the pending reply to a command becomes available. */
 export interface ReplyWatcher<Command> {
   /** `buf[start, end)` is the reply, or the first piece of a long reply. It is valid only during the call. */
   onReply(command: Command, buf: Buffer, start: number, end: number): void;
@@ -107,7 +107,7 @@ export class ReplyQueue {
     return this.#places.length - this.#first;
   }
 
-  /** Bytes of replies that wait for one before them. */
+  /** The size of the finished replies that are waiting behind an earlier reply. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
@@ -117,7 +117,7 @@ export class ReplyQueue {
     return this.#places[this.#first] === place;
   }
 
-  /** The place that was added last. */
+  /** The newest entry of the queue. */
   get last(): PendingReply | undefined {
     return this.#places.at(-1);
   }
@@ -165,7 +165,10 @@ export class ReplyQueue {
     place.answer([error === undefined ? bytes : errorReply(error)]);
   }
 
-  /** Gives the reply of `place` to the owner at once, if nothing is before it and the owner can take it. */
+  /**
+   * Passes a reply straight to the connection, without storing it in `place`.
+   * Returns false and does nothing if an earlier reply is pending, the reply is muted, or the connection cannot take it now.
+   */
   handOver(place: PendingReply, buf: Buffer, start: number, end: number): boolean {
     if (!this.isHead(place) || place.isMuted || !this.#owner.takeHead(buf, start, end)) return false;
     this.#dropHead();
@@ -182,7 +185,7 @@ export class ReplyQueue {
     if (this.isHead(place)) this.#owner.onHeadReady();
   }
 
-  /** Takes the head if its bytes are known. */
+  /** Removes and returns the oldest entry if its reply is ready. Otherwise returns undefined. */
   takeReady(): PendingReply | undefined {
     const head = this.#places[this.#first];
     if (head?.reply === undefined) return undefined;
@@ -192,7 +195,8 @@ export class ReplyQueue {
   }
 
   #dropHead(): void {
-    // Clear the entry to free the reply now. The queue of a client that always has a command in flight never becomes empty.
+    // Clear the entry so that its reply can be garbage-collected now.
+    // The array may not be replaced for long, because a busy client's queue never becomes empty.
     this.#places[this.#first++] = undefined;
     this.leftCount++;
     this.onLeft?.();

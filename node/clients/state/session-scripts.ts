@@ -1,4 +1,4 @@
-/** What connections see of the node's scripts: the port SessionScripts, and lines of INFO. */
+/** Implements SessionScripts, the operations behind SCRIPT and FUNCTION. Also provides the INFO fields about scripts. */
 
 import type { Clock } from "../../base/clock.ts";
 import { noTableText } from "../../calls/replies/refusals.ts";

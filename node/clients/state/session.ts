@@ -1,6 +1,6 @@
 /**
- * ClientSession holds a connection's state apart from its socket, and implements the port Session. Shared parts, such as the
- * configuration and the command catalog, are passed in. Parts that depend on the connection's table and rights are created per
+ * ClientSession implements the Session interface. It holds all of a connection's state except the socket. Services that all
+ * connections share, such as CONFIG, are passed in. Those that depend on the connection's table and rights are created for each
  * session.
  */
 
@@ -186,7 +186,7 @@ export class ClientSession implements Session {
     if (!this.transaction.isOpen && !this.transaction.isWatching) this.access.refresh();
   }
 
-  /** Aborts when the connection ends, or the client sends no more. */
+  /** A signal that aborts when the connection closes or starts draining, or when the client closes its sending side. */
   get leaving(): AbortSignal {
     this.#leaving ??= new AbortController();
     return this.#leaving.signal;

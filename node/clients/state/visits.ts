@@ -126,7 +126,10 @@ export class Visitor {
     }
   }
 
-  /** Returns a function that lists the tables matching a request. It computes the list for `*` only once. */
+  /**
+   * Returns a function that resolves a request's `tableName` to the tables that this connection may listen to.
+   * The function caches its result for `*`.
+   */
   #lookUp(): (request: VisitRequest) => readonly TableView[] {
     const { tables } = this.#all;
     const { access } = this.#session;

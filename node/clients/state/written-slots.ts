@@ -5,14 +5,20 @@
 
 import type { TableId } from "../../meta/ids.ts";
 
-/** Bounds a connection's memory, and the number of individual slots that WAIT asks peers about. */
+/**
+ * The most slots that are remembered individually. This bounds the memory per connection, and the list of slots that WAIT sends
+ * to peers.
+ */
 const MAX_SLOTS = 64;
 
 export class WrittenSlots {
   readonly #slots = new Set<number>();
   #table: TableId | undefined;
   #last = -1;
-  /** One bit for each of the slots 0 to 63, which are all that most tables have. A bit is cheaper to test than the set. */
+  /**
+   * A bitmap of which of the slots 0 to 63 are in `#slots`. It is faster to test than the set, and most tables have no more than
+   * 64 slots.
+   */
   #lowBits = 0;
   #highBits = 0;
   #isWhole = false;

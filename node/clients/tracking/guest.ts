@@ -25,8 +25,8 @@ export class Guest {
 }
 
 /**
- * Groups prefixes of the form `__table@<name>__:<rest>` by table name, keeping only `<rest>`.
- * The empty prefix is grouped under undefined. Other prefixes are left out.
+ * Groups BCAST prefixes by the table that they name. For example, `__table@orders__:user:` adds `user:` to the group "orders".
+ * The empty prefix goes into the group `undefined`. Any other prefix that names no table is left out.
  */
 export function groupByTable(prefixes: readonly string[]): Map<string | undefined, string[]> {
   const groups = new Map<string | undefined, string[]>();

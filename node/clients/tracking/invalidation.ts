@@ -1,4 +1,4 @@
-/** An invalidation as a connection gets it: a push in RESP3, a message of `__redis__:invalidate` in RESP2. */
+/** Sends tracking invalidations to a client: as a push in RESP3, or as a message on `__redis__:invalidate` in RESP2. */
 
 import type { Client } from "../client.ts";
 

@@ -94,7 +94,10 @@ export class Redirects {
     return undefined;
   }
 
-  /** Closes the local redirect targets of a peer whose messages may have been lost. */
+  /**
+   * Called when messages from `peer` may have been lost. Closes the local connections to which its clients REDIRECT their
+   * invalidations, so that those clients empty their caches.
+   */
   forget(peer: NodeId): void {
     const attachments = this.#attached.get(peer)?.values() ?? [];
     this.#attached.delete(peer);
@@ -102,7 +105,10 @@ export class Redirects {
       this.#targetOf(table, id)?.close("invalidations from another node may be lost");
   }
 
-  /** Whether a tracker may begin to redirect to the client. */
+  /**
+   * Returns whether the local client `id` may be the target of CLIENT TRACKING REDIRECT.
+   * Only an administrator may redirect to an administrator's connection.
+   */
   #admit(table: TableId, id: number, isByAdmin: boolean): boolean {
     const client = this.#clientOf(table, id);
     if (client === undefined) return false;

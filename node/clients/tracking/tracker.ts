@@ -38,7 +38,7 @@ export interface TrackerDeps {
 
 interface Held {
   readonly keys: Invalidation;
-  /** The invalidation may be sent once the reply queue's `leftCount` reaches this value. */
+  /** The invalidation is held until this many replies in total have left the client's queue (`ReplyQueue.leftCount`). */
   readonly leftCount: number;
   readonly sizeBytes: number;
   hasPassed: boolean;
@@ -51,7 +51,7 @@ export class Tracker implements TrackingState {
   isOptOut = false;
   isNoLoop = false;
   prefixes: readonly string[] = [];
-  /** The subscriptions for those BCAST prefixes that refer to other tables. */
+  /** The requests for invalidations from other tables. They exist if some of the client's BCAST prefixes name other tables. */
   readonly visitRequests: VisitRequest[] = [];
   target: RedirectTarget | undefined;
   isRedirectBroken = false;
@@ -129,8 +129,9 @@ export class Tracker implements TrackingState {
       this.hasSpoken = false;
     }
     const { queue, blocking } = client;
-    // An ordinary push already follows the connection's pending replies. Hold the invalidation only where it could overtake one:
-    // if a command is blocked on these keys, or if it goes to a REDIRECT target.
+    // An invalidation must not overtake a pending reply, which may contain the old value. Pushes normally keep that order by
+    // themselves. The two exceptions are held here: the client is blocked on these keys, or the push goes to another connection
+    // (REDIRECT).
     if (blocking?.isBlocked ? this.#isBlockedOn(keys) : this.target !== undefined && !queue.isEmpty)
       this.#hold(client, keys);
     else this.#send(client, keys);
@@ -178,7 +179,8 @@ export class Tracker implements TrackingState {
     const leftCount = queue.leftCount + (client.blocking?.isBlocked ? 1 : queue.length);
     this.#held.push({ keys, leftCount, sizeBytes, hasPassed: false });
     this.#heldBytes += sizeBytes;
-    // Defer the release, because `onLeft` fires just before the connection adds the reply to its output.
+    // Send the held invalidations once the replies ahead of them have left the queue.
+    // A microtask is needed, because `onLeft` fires just before the connection adds the reply to its output.
     queue.onLeft ??= () => queueMicrotask(() => this.#release(queue.leftCount));
     if (client.blocking?.isBlocked)
       this.#passTimer ??= this.#deps.clock.after(PASS_BLOCKED_MS, () => this.#pass(client));

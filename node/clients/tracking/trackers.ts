@@ -59,7 +59,10 @@ export class Trackers {
     };
   }
 
-  /** To be called before a command of a tracking connection is dispatched, and again if it is dispatched again. */
+  /**
+   * Records the keys that a command reads or blocks on, for a connection with CLIENT TRACKING on.
+   * Call it before every dispatch of the command, including retries.
+   */
   noteCommand(tracker: Tracker, plan: CommandPlan, argv: Argv): void {
     const { session, queue } = tracker.client as Client;
     if (queue.isEmpty) tracker.noteIdle();
@@ -126,8 +129,8 @@ export class Trackers {
         void this.#add(guest, within);
         return () => {
           this.#tracking.remove(guest);
-          // The client gets no more changes of that table, so invalidate its whole cache.
-          // Defer that, because a login can get here during dispatch, when `invalidate` must not be called.
+          // The client no longer gets invalidations for `table`, so make it drop its whole cache. Use a microtask, because AUTH
+          // can trigger this code, and `invalidate` must not be called while a command is being dispatched.
           queueMicrotask(() => guest.invalidate("all"));
         };
       },
@@ -160,7 +163,8 @@ export class Trackers {
     tracker.setOptions(options);
     tracker.target = target;
     const announced = this.#listen(session, tracker, prefixes);
-    // Inside EXEC, all reads have already run untracked, even those queued after CLIENT TRACKING. So invalidate the whole cache.
+    // If tracking was turned on inside MULTI, invalidate the client's whole cache.
+    // EXEC runs data commands before CLIENT TRACKING, so even the reads queued after it were not tracked.
     if (session.transaction.isExecuting && isNew) queueMicrotask(() => tracker.invalidate("all"));
     if (target?.peer === undefined) return options.isBroadcast ? announced.then(() => undefined) : undefined;
     return Promise.all([redirects.attach(table.id, target.peer, target.id), announced]).then(([isAttached]) => {

@@ -1,10 +1,10 @@
 /**
- * The leader's side of tracking: the keys and prefixes that each peer tracks. It knows only nodes, not their clients. A peer
- * registers a key before it sends the read, on the same link. The peer is notified of the key's next change before that write's
- * reply.
+ * The leader's side of CLIENT TRACKING. It records which keys and prefixes each peer node tracks, but not for which clients.
+ * A peer registers a key and then forwards the read on the same link, so the registration arrives first.
+ * When the key changes, the invalidation is sent before the reply to the write.
  *
- * Invariant: a peer's key stays registered until the peer is notified that the key has changed or was dropped, or until the link
- * closes.
+ * Invariant: a key stays registered until the peer's link closes, or the peer is notified that the key changed or is no longer
+ * tracked.
  */
 
 import type { CallOrigin } from "../../calls/call-origin.ts";
@@ -23,7 +23,7 @@ export interface PeerTable {
 }
 
 interface Interest extends PeerTable {
-  /** The oldest first. */
+  /** The keys that the peer tracks in this table, oldest first. */
   readonly keys: Set<string>;
   prefixes: PrefixIndex<true>;
   sizeBytes: number;
@@ -110,7 +110,7 @@ export class TrackingPeers {
 
   #add(interest: Interest, names: readonly string[]): void {
     for (const name of names) {
-      // A key that is reported again becomes the newest.
+      // Delete the key before adding it, so that a key that is read again moves to the end of the eviction order.
       this.#delete(interest, name);
       interest.keys.add(name);
       this.#grow(interest, name.length + KEY_BYTES);

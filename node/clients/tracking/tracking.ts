@@ -31,7 +31,10 @@ import { UncommittedChanges } from "./uncommitted-changes.ts";
 export const DEFAULT_MAX_KEYS = 1_000_000;
 /** When a limit is exceeded, the largest table evicts the excess plus this fraction of its keys, so that eviction is rare. */
 const EVICTED_SHARE = 1 / 256;
-/** While a leader cannot be reached, listeners of prefixes get an invalidation of all keys at this interval. */
+/**
+ * While a slot's leader is unreachable, its changes cannot be reported.
+ * BCAST clients then get an invalidation of all keys at this interval.
+ */
 const UNLINKED_REPEAT_MS = 1000;
 
 export interface TrackingDeps {

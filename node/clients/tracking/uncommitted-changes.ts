@@ -1,6 +1,6 @@
 /**
- * Delays the invalidations of a consistent table until their changes are committed. An earlier invalidation could overtake a held
- * reply that contains the old value, and the client would then keep that value cached.
+ * Delays the invalidations of a consistent table until their changes are committed. Replies wait for the commit too, and may
+ * contain the old value. If an invalidation overtook such a reply, the client would keep the old value cached.
  */
 
 import type { Calls } from "../../calls/calls.ts";
@@ -8,7 +8,7 @@ import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { TableId } from "../../meta/ids.ts";
 
 interface Batch {
-  /** The buffer of the turn in which the changes were made. */
+  /** Identifies the turn in which the changes were made, by that turn's reply buffer. */
   readonly turn: Turn["reply"];
   readonly due: (() => void)[];
 }
@@ -44,8 +44,8 @@ export class UncommittedChanges {
     turn.join({
       onTurnEnd: (_reply, _error, lapse) => {
         if (this.#batches.get(table) === batch) this.#batches.delete(table);
-        // Notify after all replies of this turn, but on the same commit.
-        // The writer must not get its reply a turn before the invalidations are sent.
+        // Send the invalidations after all replies of this turn. If the replies are held until a commit, hold the invalidations
+        // for the same commit. Otherwise the writing client could get its reply a turn before they are sent.
         turn.atEnd(() => (lapse === undefined ? notifyAll() : lapse.gate.holdForTable(table, notifyAll)));
       },
     });

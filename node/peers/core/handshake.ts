@@ -37,7 +37,7 @@ export interface HandshakeOptions {
 }
 
 export interface Handshake {
-  /** What to do before the first frame comes. */
+  /** Returns the steps to perform before any frame is received, such as sending the hello. */
   start(): readonly HandshakeStep[];
   /** Takes a frame of the other side. */
   receive(type: number, payload: Buffer): readonly HandshakeStep[];

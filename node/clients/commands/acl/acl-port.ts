@@ -7,7 +7,7 @@ export interface UserDescription {
   readonly name: string;
   /** Whether any password is accepted. */
   readonly isOpen: boolean;
-  /** SHA-256 in hex, as in ACL LIST of Redis. Empty where the connection may not see them. */
+  /** The SHA-256 hashes of the passwords in hex, as ACL LIST shows them. Empty if the connection may not see them. */
   readonly passwordHashes: readonly string[];
   /** May use the commands that are flagged `admin`. */
   readonly mayAdminister: boolean;
@@ -27,7 +27,7 @@ export interface AclLogEntry {
   /** The denied command, key or channel, decoded as latin1. */
   readonly object: string;
   readonly userName: string;
-  /** The line of CLIENT LIST of the connection that was refused last. */
+  /** The CLIENT LIST line of the most recently refused connection. */
   readonly client: string;
   /** The time since the entry's latest refusal. */
   readonly ageMs: number;

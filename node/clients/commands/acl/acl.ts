@@ -1,6 +1,6 @@
 /**
- * ACL and its subcommands. Those about users are in users.ts.
- * Source: redis.io/docs/latest/commands/acl-list and its kin.
+ * The ACL command. The subcommands that manage users are in users.ts.
+ * Source: redis.io/docs/latest/commands/acl-list and the pages of the other ACL subcommands.
  */
 
 import { randomBytes } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
- * The subcommands of ACL that describe, try out and change users. The administrator and each table are shown as users
- * with all keys and channels. Whom a connection sees and may change is decided behind the port SessionAcl.
+ * The ACL subcommands that list, test (DRYRUN) and change users. The administrator and each table appear as users with access to
+ * all keys and channels. SessionAcl decides which users a connection may see and change.
  */
 
 import { Argv } from "../../../base/argv.ts";

@@ -65,9 +65,9 @@ export function shardsOf(session: Session): readonly ClusterShard[] {
 }
 
 /**
- * Returns the single shard of a Range table, or no shard while no range has a leader. Nodes that see the same leaders choose the
- * same master, and the choice follows the leader of one slot. The replicas are listed so that a client can ask them for the new
- * master if its master dies.
+ * Returns the single Redis Cluster shard that a Range table shows, or none while no range has a leader. The master is the leader
+ * of one of the slots. All nodes pick the same master if they see the same leaders.
+ * Replicas are listed so that a client has other nodes to ask if the master dies.
  */
 function shardsOfRanges(session: Session): readonly ClusterShard[] {
   const { cluster } = session;

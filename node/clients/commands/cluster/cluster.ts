@@ -73,7 +73,10 @@ function keyRanges(session: Session, _argv: Argv, reply: ReplyWriter): void {
   }
 }
 
-/** PKCLUSTER KEYRANGE key: only the slot's number, since the range's bounds may be keys of other users. */
+/**
+ * PKCLUSTER KEYRANGE key. Replies with the number of the key's slot.
+ * The range's bounds are not shown, because they may be keys that this user must not see.
+ */
 function keyRange(session: Session, argv: Argv, reply: ReplyWriter): void {
   reply.integer(slotOf(argv.buf, argv.start(2), argv.end(2), session.access.table));
 }
@@ -135,8 +138,8 @@ function linesOf(session: Session): ReadonlyMap<TopologyNode, string> {
   };
   const all = shardsOf(session);
   for (const shard of all) for (const node of [shard.master, ...shard.replicas]) add(node, shard);
-  // Clients expect a line for the node that they ask. If this node is in no shard, it forwards all commands, so show it as a
-  // replica.
+  // Clients expect CLUSTER NODES to list the node that they are connected to.
+  // If this node is in no shard, it only forwards commands, so list it as a replica of the first shard.
   const self = members.get(session.cluster.self);
   if (self !== undefined && self.state !== "retired" && !lines.has(self)) {
     add(self, all[0] ?? { master: self, replicas: [], ranges: [] });
@@ -234,7 +237,10 @@ function getKeysInSlot(session: Session, argv: Argv, reply: ReplyWriter): void |
   });
 }
 
-/** In a Range table, the node that is shown as the master answers for all Redis slots, and the others have none. */
+/**
+ * Returns up to `limit` keys of a Redis hash slot. In a Range table, only the node that CLUSTER SLOTS shows as the master returns
+ * keys.
+ */
 function findKeysInSlot(session: Session, redisSlot: number, limit: number): Promise<readonly Buffer[]> {
   const { cluster, access } = session;
   const isElsewhere = access.table.ranges !== undefined && shardsOf(session)[0]?.master.id !== cluster.self;
@@ -263,7 +269,10 @@ function myId(session: Session, _argv: Argv, reply: ReplyWriter): void {
   reply.bulkText(nodeName(session.cluster.self));
 }
 
-/** A Together table or a Range table is one shard, whose id outlasts a failover. In other tables a shard is named after its master. */
+/**
+ * CLUSTER MYSHARDID. A `Together` or Range table has a single shard, whose id stays the same after a failover.
+ * In other tables, the id is derived from the shard's current master.
+ */
 function myShardId(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const { self } = session.cluster;
   const { clusterId, tables } = session.cluster.current();

@@ -2,7 +2,7 @@
 
 import type { TopologyNode } from "../../../meta/topology/topology.ts";
 
-/** A node as this node sees it. */
+/** A node in a SENTINEL reply, with its health as seen from the local node. */
 export interface Instance {
   readonly node: TopologyNode;
   /** Whether `node` has no link to the local node, is stopping, or is being replaced. */
@@ -19,7 +19,7 @@ export interface Master extends Instance {
 }
 
 export interface SentinelView {
-  /** Whether the connection could enter any Standalone table. Without one, SENTINEL is an unknown command. */
+  /** Whether the connection has access to at least one `Standalone` table. If not, SENTINEL is treated as an unknown command. */
   readonly isAvailable: boolean;
   /** The masters of the Standalone tables that the connection could enter, by name. */
   masters(): readonly Master[];

@@ -1,4 +1,4 @@
-/** The part of the port Session for pub/sub. All of it is about the connection's table, over the whole cluster. */
+/** The pub/sub part of the Session interface. Its methods apply to the connection's table, across all nodes. */
 
 import type { LaterReply } from "../../../commands/table/command.ts";
 import type { ReplyWriter } from "../../../resp/reply.ts";

@@ -1,5 +1,5 @@
 /**
- * SUBSCRIBE, PUBLISH, PUBSUB and their forms for patterns and shard channels. What they do is behind the port SessionPubSub.
+ * The syntax of SUBSCRIBE, PUBLISH, PUBSUB and their variants for patterns and shard channels. SessionPubSub does the work.
  * Source: redis.io/docs/latest/commands, group pubsub.
  */
 
@@ -132,7 +132,10 @@ const help = answerHelp(
   }),
 );
 
-/** Shard channels are declared as keys, because cluster clients route them like keys. Any node serves any channel. */
+/**
+ * The pub/sub commands. Shard channels are declared as keys only because cluster clients route them like keys.
+ * In fact, any node serves any channel.
+ */
 export const pubsubCommands = [
   ...subcommands,
   ...defineSessionCommands(

@@ -23,8 +23,8 @@ const AFTER_DISABLING = "before disabling tracking for this client, and then re-
 const NO_OVERLAP = "Prefixes for a single client must not overlap.";
 
 /**
- * The arguments of CLIENT TRACKING, parsed up to the first error. If the REDIRECT target does not exist, that is reported instead
- * of `error`.
+ * The arguments of CLIENT TRACKING, parsed up to the first error. `redirectId` is kept even after an error, because the reply for
+ * a missing REDIRECT target takes precedence over `error`.
  */
 interface Request {
   readonly options: TrackingOptions;

@@ -1,4 +1,7 @@
-/** The key specifications of COMMAND INFO (redis.io/docs/latest/develop/reference/key-specs), from the keys of a command's row. */
+/**
+ * Writes the key specifications in the reply of COMMAND INFO, derived from the `keys` of a command's definition.
+ * Source: redis.io/docs/latest/develop/reference/key-specs.
+ */
 
 import type { KeyGroup } from "../../../commands/table/keys.ts";
 import type { ReplyWriter } from "../../../resp/reply.ts";

@@ -1,5 +1,6 @@
 /**
- * MODULE lists the modules that the table names, and loads none. LOLWUT is here because some tools read the version from it.
+ * The commands MODULE and LOLWUT. MODULE LIST shows the table's configured `modules`, and loading a module is refused.
+ * LOLWUT exists because some tools read the Redis version from it.
  * Source: redis.io/docs/latest/commands, group server.
  */
 
