@@ -12,7 +12,10 @@ const MAX_POOLED_ARGUMENTS = 32;
 let pool = new Int32Array(POOL_LENGTH);
 let pooledLength = 0;
 
-/** The user whose script a command runs. It carries the rules, so a node that runs the script needs no topology to apply them. */
+/**
+ * The ACL user on whose behalf a script runs. It includes the user's rules, so that the node that runs the script can enforce
+ * them without looking them up in its own topology.
+ */
 export interface ScriptCaller {
   readonly login: string;
   /** The user's ACL rules in stored form, as the client's node knew them when it accepted the command. */
@@ -122,7 +125,7 @@ export class Argv {
     return copy;
   }
 
-  /** Another command in the same database. */
+  /** Builds the Argv of a new command from `parts`, in the same numbered database as this one. */
   derive(...parts: readonly (string | Buffer | number)[]): Argv {
     const derived = Argv.of(...parts);
     derived.database = this.database;

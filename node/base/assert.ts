@@ -25,7 +25,7 @@ export function present<T>(value: T | undefined | null, what: string): T {
   return value;
 }
 
-/** The end of an exhaustive switch: does not compile while a case is missing. */
+/** Call this in the `default` branch of a switch. The code then compiles only if all cases are handled. */
 export function unreachable(value: never): never {
   throw new AssertionError(`unexpected value ${String(value)}`);
 }

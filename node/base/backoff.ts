@@ -1,12 +1,12 @@
 /**
- * How long to wait before the next try: exponential with full jitter between half and the whole of the step.
- * Pure: the random number is an argument.
+ * Exponential backoff with jitter. Each wait is a random time between 50 % and 100 % of the exponential value.
+ * Pure: the caller supplies the random number.
  */
 
 export interface BackoffOptions {
   /** The longest wait before the first retry, in ms. Jitter shortens each wait by up to half. */
   readonly initialMs: number;
-  /** No step is longer, ms. */
+  /** The upper limit for any one wait, in ms. */
   readonly maxMs: number;
   /** The factor by which the wait grows with each retry. Defaults to 2. */
   readonly factor?: number;

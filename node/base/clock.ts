@@ -18,7 +18,7 @@ export interface Clock {
   monotonicMs(): number;
   /** Calls `run` once after `delayMs`. */
   after(delayMs: number, run: () => void): Timer;
-  /** See `cpuMsOf`. */
+  /** Returns this thread's CPU time in ms. Callers use `cpuMsOf`, which also handles clocks without this method. */
   cpuMs?(): number;
 }
 

@@ -76,7 +76,10 @@ export class Metrics {
     }
   }
 
-  /** As `observe`, with labels. `read` gives each series that exists now: the values of its labels, and its number. */
+  /**
+   * Registers a metric with labels whose values are read at scrape time.
+   * `read` returns one pair for each current series: its label values and its sample value.
+   */
   observeEach(options: MetricOptions, read: () => Iterable<Series<number>>): void {
     const { name, labels = [] } = options;
     this.#addFamily({ ...options, kind: name.endsWith("_total") ? "counter" : "gauge" }, function* () {
@@ -91,7 +94,7 @@ export class Metrics {
       for (const [values, { counts, sumMs }] of read()) {
         const pairs = formatLabels(labels, values);
         let total = 0;
-        // All lines of a histogram are made at once, so that they agree.
+        // Format all lines of one histogram without yielding, so that its buckets, sum and count come from the same moment.
         let lines = "";
         for (const [bucket, count] of counts.entries()) {
           total += count;
@@ -107,7 +110,7 @@ export class Metrics {
     this.#preparations.push(prepare);
   }
 
-  /** The process's memory, CPU, event loop and garbage collection. */
+  /** Registers prom-client's default metrics: the process's memory, CPU, event loop and garbage collection. */
   observeProcess(prefix: string): void {
     collectDefaultMetrics({ register: this.#registry, prefix });
   }
@@ -127,7 +130,10 @@ export class Metrics {
     return (await this.#registry.metrics()) + (await (this.pace?.finish(steps) ?? finishSteps(steps)));
   }
 
-  /** Each step joins its own lines. Appending them to one string would leave all the copying to the last step. */
+  /**
+   * Formats the labelled metrics in steps. Each step joins its own lines into one chunk.
+   * With `+=` on a single string, V8 would defer all the copying to the last step.
+   */
   *#formatFamilies(): Steps<string> {
     const chunks: string[] = [];
     const pending: string[] = [];

@@ -26,7 +26,10 @@ export type OptionSpec = OptionBase &
         readonly default: number;
         readonly min: number;
         readonly max: number;
-        /** The default is an upper bound: if the option is unset, the process gets 0 and measures what it can use. */
+        /**
+         * If true, an unset option is read as 0 and not as `default`. The process then derives the value from its measured
+         * resources, with `default` as the upper bound.
+         */
         readonly isMeasured?: boolean;
       }
     | { readonly kind: "flag"; readonly default: boolean }

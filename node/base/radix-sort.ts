@@ -10,8 +10,8 @@ export interface WordOrder {
   /** Compares two items, given by their indexes. It must define a total order. */
   readonly compare: (one: number, other: number) => number;
   /**
-   * Word number `depth` of a key, as a signed 32-bit integer whose bits count as unsigned. Where the words of two keys first
-   * differ, they must be in the order of `compare`.
+   * Returns the 32-bit word at position `depth` in the key of item `index`. Return it as a signed integer, but note that the sort
+   * treats its bits as unsigned. Comparing two keys by their first differing word must give the same order as `compare`.
    */
   readonly wordAt: (index: number, depth: number) => number;
 }
@@ -29,7 +29,7 @@ const WORD_BYTES = 4;
 const DIGIT_BITS = 8;
 const DIGIT_MASK = (1 << DIGIT_BITS) - 1;
 
-/** The numbers from 0 to `count - 1`, sorted. */
+/** Sorts `count` items by `order`, in steps. Returns their indexes, 0 to `count - 1`, in sorted order. */
 export function* radixSortIndexes(count: number, order: WordOrder): Steps<Uint32Array> {
   if (count <= FEW) return yield* sortIndexes(count, order.compare);
   const sort = new RadixSort(count, order);
@@ -37,7 +37,10 @@ export function* radixSortIndexes(count: number, order: WordOrder): Steps<Uint32
   return sort.indexes;
 }
 
-/** Parallel arrays of item indexes, and of each item's key word at the current depth. */
+/**
+ * Two parallel arrays. `indexes` holds the items in their current order.
+ * `words` holds the four bytes of each item's key by which they are being sorted.
+ */
 interface Lane {
   readonly indexes: Uint32Array;
   readonly words: Int32Array;
@@ -74,8 +77,8 @@ class RadixSort implements Lane {
     this.#isAscending = true;
     yield* inBatches(from, to, (start, end) => this.#loadWords({ from, start, end }, depth));
     if (this.#differingBits === 0) {
-      // All words at this depth are equal, so the whole keys may be. Equal keys are often already in order, so check that before
-      // going deeper.
+      // All keys have the same word at this depth, so they may be entirely equal. Such a range is often already sorted.
+      // Check that first, to avoid one pass for each remaining word.
       if (!(yield* this.#isSorted(from, to))) yield* this.sortRange(from, to, depth + 1);
       return;
     }

@@ -83,7 +83,7 @@ class Merge {
     this.#compare = compare;
   }
 
-  /** Fills `out` with the next numbers. */
+  /** Continues the merge of the two sorted halves, and writes the next `out.length` items to `out`. */
   fill(out: Uint32Array): void {
     const runs = this.#runs;
     for (let i = 0; i < out.length; i++) {

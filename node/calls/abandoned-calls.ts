@@ -1,15 +1,17 @@
 /**
- * Long writes whose client has given up. A client library that times out closes its connection and sends the command again
- * on another. Executing every repeat would add a STORE's scores several times, and keep the node busy long after the client has gone.
+ * Deduplicates the retries of long writes. A client library that times out closes its connection, and sends the command again on
+ * a new one. Executing every copy would keep the node busy long after the client has gone.
+ * A command such as ZUNIONSTORE could also add its scores several times.
  *
- * A close looks like the half-close of a client that still reads, and a write that is followed by a close must be executed. So an
- * abandoned command goes on like any other until the same command arrives again. From then on the two count as one.
+ * The abandoned write cannot simply be cancelled. Its client may only have half-closed, and a write that was sent before a close
+ * must still be executed. So it keeps running. If the same command arrives meanwhile, both share that one execution.
  *
  * Invariants
- * 1. Of the two, one gets the reply and the other the error REPEATED. A write is executed once.
- * 2. A repeated write takes the abandoned one over, with its progress. Reads have other rules (abandoned-reads.ts).
- * 3. A write is taken over only while it runs in steps on this node, or is queued for that. So it takes effect after its repeat has
- *    arrived. A peer may have executed it already, and identical small writes from different clients are common.
+ * 1. The write is executed once. The retry gets its reply, and the original connection gets the error REPEATED.
+ * 2. The retry takes over the progress of the abandoned write. Reads have other rules (abandoned-reads.ts).
+ * 3. A write is taken over only while it runs in steps on this node, or is queued for that. So it takes effect after the retry
+ *    has arrived. Forwarded writes are excluded, because the peer may already have executed them. Small writes are excluded,
+ *    because different clients often send identical ones.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -17,7 +19,10 @@ import { compareRanges } from "../base/bytes/bytes.ts";
 import { steppingOf } from "../commands/steps/in-steps.ts";
 import type { CommandCall, SlotCall } from "./slot-call.ts";
 
-/** A client that closes sooner after its last command has not timed out. Common libraries wait for 3 or 5 s. */
+/**
+ * A client counts as having timed out if it disconnects after waiting at least this long for a reply.
+ * Common client libraries time out after 3 or 5 s.
+ */
 export const GIVE_UP_MS = 2_000;
 /** Limits the abandoned calls that are tracked, because each call that has to wait is compared with all of them. */
 const MAX_ABANDONED = 64;

@@ -25,7 +25,7 @@ export interface SharedRead {
   readonly outputLimitBytes: number;
   /** The number that `nextNumber` gave the read when its execution began. A newer read has a higher number. */
   readonly readNumber: number;
-  /** Whether its client has stopped sending, and waits for no other call. */
+  /** Whether the read's client has closed its sending side, and this read is the connection's only unfinished call. */
   readonly isAbandoned: boolean;
   /** Stops executing the read. The read keeps its place in its lane. */
   stop(): StoppedRead;
@@ -44,7 +44,7 @@ export interface StoppedRead {
 interface Group {
   readonly name: string;
   readonly sinceMs: number;
-  /** The reads that wait for the runner's reply. Each connection has at most one. */
+  /** The identical reads that were stopped, and will get the reply of `runner`. Each connection has at most one. */
   readonly stopped: StoppedRead[];
   runner: SharedRead;
 }
@@ -79,7 +79,10 @@ export class AbandonedReads {
     return ++this.#lastNumber;
   }
 
-  /** To be called when a shareable read has begun, and again when its client stops sending. */
+  /**
+   * Adds the read to the group of identical reads, if it can share an execution with them.
+   * Call this when the read begins, and again if its client closes its sending side.
+   */
   note(read: SharedRead): void {
     if ((this.#joinable.size === 0 && !read.isAbandoned) || this.#byRunner.has(read)) return;
     const name = nameOf(read);
@@ -101,8 +104,8 @@ export class AbandonedReads {
   }
 
   /**
-   * Passes a runner's reply on to the stopped reads of its group. An empty reply means that the runner was cancelled.
-   * One of the stopped reads is then restarted as the new runner.
+   * Called with a read's reply. If the read was executing on behalf of identical reads, they all get that reply.
+   * An empty reply means that it was cancelled. One of the other reads is then restarted, and executes for the rest.
    */
   onReply(read: SharedRead, reply: Reply): void {
     const group = this.#byRunner.get(read);

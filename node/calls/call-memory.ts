@@ -10,7 +10,7 @@ import type { SlotCall } from "./slot-call.ts";
 
 /** A call of at most this weight skips the memory check, because every node has enough memory for it. */
 export const UNMEASURED_CALL_BYTES = 512 * 1024;
-/** The commit copies the arguments of writes into the log and into the cache. */
+/** How many copies of a write's arguments the commit makes: one in the log, and one in the cache. */
 const COPIES = 2;
 
 /**

@@ -6,7 +6,7 @@ export type CallOrigin =
   /** A client of a peer. The peer identifies the client by its lane number. */
   | { readonly peer: NodeId; readonly lane: number }
   /**
-   * A client of this node. The client allocates its own lane numbers, so that a leader's message about a lane can be traced to
-   * the client.
+   * A client of this node. Leaders know it only by the lane numbers on its forwarded calls.
+   * It allocates those numbers itself, so that a leader's invalidation message for a lane can be mapped back to the client.
    */
   | { readonly peer?: undefined; newLaneNumber(): number };

@@ -211,7 +211,8 @@ export class Calls implements Service {
     queueMicrotask(() => {
       const { blocked, routes, held } = this.#world;
       this.#isChangeDue = false;
-      // A replica that leads in a new term does not serve for a moment, and keeps its waiters.
+      // Reroute the blocked commands of slots that this node has lost.
+      // Keep those of a slot that it still leads, and that only pauses briefly to start a new term.
       blocked.releaseMoved(({ table, slot }) => routes.willServe(table, slot));
       blocked.serve();
       routes.noteChange();

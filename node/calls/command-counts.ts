@@ -29,7 +29,11 @@ export function rowOfKind(kind: CommandKind): number {
 export class CommandCounts {
   readonly #cells = new Float64Array(REJECTED_CONNECTIONS + 1);
 
-  /** @param bucket `findDurationBucket(elapsedMs)`. */
+  /**
+   * Counts one command and its duration.
+   * @param row the result of `rowOfKind` for the command's kind.
+   * @param bucket the result of `findDurationBucket(elapsedMs)`.
+   */
   add(row: number, bucket: number, elapsedMs: number): void {
     const cells = this.#cells;
     (cells[row + bucket] as number)++;

@@ -18,8 +18,8 @@ import { Watch } from "./watch.ts";
 import { watchedBytesOf } from "./watch-limit.ts";
 
 /**
- * A connection may have one additional watch at a peer (`#added`) per this many watched keys.
- * Beyond that, its watches are merged.
+ * If a peer leads the slot, each further WATCH command creates an extra watch there (`#added`).
+ * A connection may have one extra watch per this many watched keys. Beyond that, all its watches are merged into one.
  */
 const KEYS_PER_ADDED = 16;
 
@@ -136,8 +136,8 @@ export class ExecCalls {
   }
 
   /**
-   * Merges the watches, and then runs the EXEC. The turn in which the EXEC arrived is over by then, so this waits for the log
-   * write itself.
+   * Merges the connection's watches into one, and then runs the EXEC. The merge is asynchronous, so the reply cannot leave with
+   * the turn in which the EXEC arrived. This method must therefore wait itself until the transaction is in the log.
    */
   async #executeMerged(target: CallTarget, steps: readonly BatchStep[]): Promise<Buffer> {
     const merging = this.#merge(target);
@@ -154,7 +154,10 @@ export class ExecCalls {
   }
 }
 
-/** Returns the reply that `run` writes, or the promise that it returns instead. */
+/**
+ * Calls `run` with a temporary reply writer. If `run` returns a promise of the reply, returns that promise.
+ * Otherwise returns the bytes that `run` wrote.
+ */
 function replyOf(
   memory: WorkingMemory,
   target: CallTarget,

@@ -42,7 +42,8 @@ export class FollowerReads {
     const { session } = reader;
     const { missCount } = session;
     session.missCount = 0;
-    // A follower replays each slot by itself, so over several slots it could show half of a transaction.
+    // A follower may answer only reads of a single slot. It replays each slot independently, so a read of several slots could see
+    // half of a transaction.
     const isOfOneSlot = !call.isAcross && !command.isProgram;
     const isPlainRead = isOfOneSlot && command.flags.includes("readonly") && !isBlocking(call);
     if (!isPlainRead || call.weightBytes > LARGE_BYTES || missCount >= MAX_FOLLOWER_MISSES) return undefined;
@@ -80,8 +81,8 @@ export class FollowerReads {
   }
 
   /**
-   * Whether this node's follower of the slot may answer reads. The node needs a lease, because otherwise it could be partitioned
-   * off together with a leader that has been replaced.
+   * Whether this node's follower of the slot is current enough to answer reads. The node must also hold a lease.
+   * Without one, it may be on the wrong side of a network partition, in sync with a leader that has been replaced.
    */
   isFresh(table: TableView, slot: number): boolean {
     return this.freshness?.isFresh(table.id, slot) === true && this.#executors.lease.isHeld;

@@ -40,8 +40,8 @@ export interface GatePace {
    */
   readonly takesTurns: boolean;
   /**
-   * False for calls that a peer has forwarded. Their small commands wait in `passGates` for their table's share of the thread.
-   * A local client's commands wait for that share in the connection.
+   * False in a lane of calls that a peer has forwarded. Only for such a lane does `passGates` enforce the table's share of the
+   * thread on small commands. For a local client, the connection does that.
    */
   readonly mayForward?: boolean;
   /** Set for the Watch message of old peer protocols, which must be answered at once. */
@@ -75,8 +75,8 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
     (holds.isAny && stopOf(holds.check(call))) ||
     // A command that runs in steps has locked one of the call's keys.
     (isWrite && deps.executors.changes.locks.isAny && findLock(call, deps) && "locked") ||
-    // Elements of one of the call's keys are on offer to a blocked pop.
-    // A script that holds the table is exempt, because the pop waits for that script.
+    // One of the call's keys is reserved for a blocked pop, while the leader checks that the pop's client is still there.
+    // A script with exclusive use of the table ignores the reservation, because the pop is waiting for that script.
     (deps.reserved.isAny &&
       !pace.cannotWait &&
       deps.reserved.holds(call) &&

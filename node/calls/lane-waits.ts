@@ -13,7 +13,7 @@ interface WaitingLane extends GatePace {
   suspend(): () => void;
 }
 
-/** `fewFollowers` is excluded, because that wait can end in an error. */
+/** The reasons to wait that always end in a retry. OpenCall handles `fewFollowers` itself, because that wait can end in an error. */
 type LaneWait = Exclude<GateWait, "fewFollowers"> | "backlog";
 
 export const LANE_WAITS: Readonly<Record<LaneWait, (world: CallWorld, lane: WaitingLane, call: SlotCall) => void>> = {

@@ -40,24 +40,27 @@ const MAX_INSPECTED = 128;
 /** The owner of a lane, which receives the replies of its calls. */
 export interface Caller {
   /**
-   * Whether the caller has room for a reply. `next` is the next reply due, `behind` would queue behind other replies, and `long`
-   * is built in steps. After returning false, the caller must call the lane's `goOn` once it has room.
+   * Whether the caller can accept another reply of this kind:
+   * - `next`: the reply that is due next.
+   * - `behind`: a reply that must be buffered until earlier replies are ready.
+   * - `long`: a large reply that is built in steps.
+   * After returning false, the caller must call the lane's `goOn` once it has room.
    */
   hasRoomFor(reply: "next" | "behind" | "long"): boolean;
   /** Whether CLIENT PAUSE holds the call. After returning true, the caller must call the lane's `goOn` once the pause ends. */
   isPaused?(call: SlotCall): boolean;
-  /** See `Pace`. */
+  /** The client's hard output limit. A reply is not built beyond this size. */
   readonly outputLimitBytes?: number;
-  /** Calls that had to wait have begun, or ended. */
+  /** Called after the lane has retried its waiting calls, some of which may have started or finished. */
   onProgress?(): void;
 }
 
 /**
- * Whose calls a lane carries.
- * - `client`: a client of this node.
- * - `peer`: one client of a peer.
- * - `shared`: many clients of a peer.
- * - `part`: another call, which makes calls of its own.
+ * The source of a lane's calls.
+ * - `client`: a client that is connected to this node.
+ * - `peer`: one client of a peer, which forwards the calls.
+ * - `shared`: many clients of an old peer, which does not identify them by lane numbers.
+ * - `part`: a command that makes sub-calls, such as an MGET over several slots.
  */
 export type LaneKind = "client" | "peer" | "shared" | "part";
 
@@ -76,7 +79,10 @@ export class Lane implements CallLane, Pace {
   dependency = NO_DEPENDENCY;
   /** In a peer's lane, the topology epoch with which the peer sent the latest call. */
   askedEpoch = 0;
-  /** The output limit to use if `caller` has none. It comes from the peer's client, or from the parent call of a `part` lane. */
+  /**
+   * The limit on a reply's size if `caller` sets none. A lane of forwarded calls gets it from the remote client.
+   * A `part` lane inherits it from the parent command.
+   */
   askedLimitBytes = Number.POSITIVE_INFINITY;
   /**
    * `#writeEpoch` is the oldest topology epoch of any write since the last WAIT.
@@ -96,7 +102,10 @@ export class Lane implements CallLane, Pace {
   /** The oldest call that is waiting, working or sent. Calls behind it stay in the list when they are done. */
   #head: OpenCall | undefined;
   #tail: OpenCall | undefined;
-  /** Calls that wait for data or followers. They have had their turn, and later calls do not wait for them. */
+  /**
+   * The calls in the state `parked`: blocked commands, and running tasks such as WAIT.
+   * They do not hold up the lane's later calls.
+   */
   #parked: Set<OpenCall> | undefined;
   #waitingCount = 0;
   #workingCount = 0;
@@ -213,7 +222,7 @@ export class Lane implements CallLane, Pace {
     void new Lane(this.world, "part").enqueue(call).whole();
   }
 
-  /** Hands back the calls that are not executed yet: all, or those that are chosen. */
+  /** Cancels the lane's unfinished calls that match `isChosen`, by default all of them (`OpenCall.cancel`). */
   cancel(isChosen: (open: OpenCall) => boolean = () => true): void {
     for (let open = this.#head; open !== undefined; open = this.#behind(open)) if (isChosen(open)) open.cancel();
     for (const open of [...(this.#parked ?? [])]) if (isChosen(open)) open.cancel();
@@ -305,8 +314,8 @@ export class Lane implements CallLane, Pace {
     } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
     if (state === "done" && call.isWrite) this.#writeCount--;
     if (state === "done") this.heldBytes -= call.weightBytes;
-    // The call left the list when it was parked, so append it again. The order is kept, because a client's blocking command is
-    // alone in its lane.
+    // A blocked (`parked`) call is not in the lane's list, so append it again now that it must be retried.
+    // This reorders nothing, because a client's blocking command is the only call in its lane.
     else if (before === "parked") this.#link(open);
     if (open === this.#head) this.#advanceHead();
     if (this.#waitingCount > 0) this.goOn();
@@ -405,7 +414,10 @@ function changed<T>(set: Set<T> | undefined, member: T, change: number): Set<T> 
   return set;
 }
 
-/** Wraps a call that outlives the current read from its socket, and keeps its arguments valid. */
+/**
+ * Creates the OpenCall for a call that cannot finish at once. It gives the call its own Argv, because the decoder reuses the
+ * original for the next command.
+ */
 function createOpenCall(call: SlotCall, lane: CallLane, firstAttempt: FirstAttempt): OpenCall {
   if (call.kind !== "command") return new OpenCall(call, lane, firstAttempt);
   const mayBlock = isBlocking(call);

@@ -28,14 +28,16 @@ import type { RunningTask, SlotCall, TaskCall } from "./slot-call.ts";
 const HEAVY_BYTES = 64 * 1024;
 
 /**
- * The result of an attempt. Only `done` and a `RunningTask` have had any effect.
+ * The result of trying to execute a call on this node. The call has had an effect only with `done` or a `RunningTask`.
  * - `done`: the reply is written, and may be sent once the turn is in the log.
  * - `RunningTask`: the task has started, and replies later.
- * - `miss`, `block`, `long`: the executor's `Outcome`.
+ * - `miss`: a record must first be read from disk.
+ * - `block`: a blocking command found no data.
+ * - `long`: the command must run in steps.
  * - `elsewhere`: this node does not serve the slot.
- * - `backlog`: other calls have used up this turn.
+ * - `backlog`: other calls have used up this turn's time, so the call must queue.
  * - `overflow`: the reply exceeds the client's output limit.
- * - `need`: a script or an EXEC has interrupted itself.
+ * - `need`: a script or an EXEC needs more time, or data from other nodes.
  * - `shortage`: the node temporarily lacks the memory for the call.
  */
 export type Attempt =
@@ -89,7 +91,10 @@ export class LocalSlots {
     return this.#pace;
   }
 
-  /** The origin of the call that is being executed. Blocked calls and the steps of long ones have none. */
+  /**
+   * The client whose call is being executed, for CLIENT TRACKING. Undefined while a blocked command is served, and during the
+   * steps of a long command.
+   */
   get origin(): CallOrigin | undefined {
     return this.#pace?.origin;
   }
@@ -165,8 +170,9 @@ export class LocalSlots {
     if (outcome === "done") {
       const { blocked } = this.#deps;
       if (blocked.hasTouched) {
-        // Sockets were polled for closed clients only if the command passed the departure gate
-        // (clients/dispatch/departure-gate.ts). Some commands that fill a key, such as RENAME, do not pass it.
+        // Blocked pops of local clients need no offer if the sockets were just polled for disconnects. That poll happens only
+        // before a local client's command that matches `mayServeBlocked` (clients/dispatch/departure-gate.ts).
+        // Other commands, such as RENAME, can fill a key without it.
         const isPolled =
           this.#pace?.mayForward === true && stepsOf(call).some(({ command }) => mayServeBlocked(command));
         this.#pace = undefined;

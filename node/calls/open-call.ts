@@ -85,7 +85,7 @@ export interface CallLane extends Pace {
   waitEndMs(nowMs: number): number;
   /** Runs a call outside of this lane's order. Nobody gets its reply. */
   callBeside(call: SlotCall): void;
-  /** No call begins until the function that this returns is called. */
+  /** Suspends the lane, so that none of its calls begins. Returns the function that resumes it. */
   suspend(): () => void;
   onState(open: OpenCall, before: CallState): void;
 }
@@ -266,7 +266,10 @@ export class OpenCall implements AskedCall, SharedRead {
     } else turn.whenSafe(dependencyOf(call), settle);
   }
 
-  /** This node has stopped serving the slot while the call was working or parked. Nothing was executed. */
+  /**
+   * Called if this node stops serving the slot while the call is `working` or `parked`.
+   * The call has had no effect, so it is routed again, or returned to the peer that forwarded it.
+   */
   onMoved(): void {
     if (this.state === "working") this.become("waiting");
     else if (this.lane.mayForward) this.comeBack();
@@ -297,8 +300,8 @@ export class OpenCall implements AskedCall, SharedRead {
 
   onLongReply(reply: Reply): void {
     if (this.state !== "sent") return;
-    // If memory is short, drop a read's reply and send the read again later.
-    // There is no other way to wait for memory, because this node never stops reading the link.
+    // If this node is short of memory, discard the large reply to a read, and repeat the read later.
+    // Backpressure is not an option, because this node never stops reading replies from the link.
     if (
       this.call.kind === "command" &&
       !this.call.isWrite &&
@@ -346,8 +349,8 @@ export class OpenCall implements AskedCall, SharedRead {
   protected onSend(_node: NodeId): void {}
 
   /**
-   * Takes over an abandoned write that this call repeats (abandoned-calls.ts).
-   * Returns true if this call now waits for that write's reply.
+   * Checks whether this call is the retry of a long write whose client timed out, and which is still running
+   * (abandoned-calls.ts). If so, returns true, and this call gets that write's reply instead of executing again.
    */
   #replaceAbandoned(): boolean {
     const lane = this.lane;
@@ -371,7 +374,7 @@ export class OpenCall implements AskedCall, SharedRead {
     return true;
   }
 
-  /** Takes the step that the result of an attempt calls for. */
+  /** Acts on the result of an attempt, for example by forwarding the call, loading its records, or suspending its lane. */
   #follow(attempt: Attempt): void {
     if (typeof attempt === "string") this.#followOutcome(attempt);
     else if ("shortage" in attempt) this.fail(refusalTextOf(this.call, attempt.shortage), true);

@@ -12,11 +12,14 @@ import { protocolError } from "../wire/protocol-error.ts";
 
 /** The sender requests an acknowledgement after this many bytes, to learn how much the peer has received. */
 const CONFIRM_EVERY_BYTES = 256 * 1024;
-/** With more unconfirmed bytes than this, senders that can wait do so. */
+/**
+ * The flow-control window for bus messages. While more bytes than this are unacknowledged, `hasRoom` is false, so that senders
+ * can pause.
+ */
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /**
- * All messages are dropped once this many unconfirmed bytes follow the message that filled the window. The value exceeds the sum
- * of all tables' shares for pub/sub (clients/pubsub/remote-delivery.ts).
+ * The bus starts dropping messages to a peer that leaves this many bytes unacknowledged, beyond the full `WINDOW_BYTES`. The
+ * value is above what all tables together may queue for pub/sub (clients/pubsub/remote-delivery.ts).
  * It is below a link's queue limit, so that forwarded calls still have room.
  */
 const MAX_UNCONFIRMED_BYTES = 48 * 1024 * 1024;
@@ -36,7 +39,10 @@ interface Question {
 
 export class OutboundPeer {
   readonly link: BusLink;
-  /** A message was dropped since the last greeting. */
+  /**
+   * Whether a message to the peer has been dropped. If so, all further messages are dropped too, until this node resends its
+   * whole state in a greeting.
+   */
   hasGap = false;
   /** Set while a greeting is sent. Its bytes are not counted, because it is as large as the node's state and must not be dropped. */
   isGreeting = false;
@@ -97,7 +103,10 @@ export class OutboundPeer {
     return true;
   }
 
-  /** @throws OperatingError PeerProtocolError for an answer to no question. */
+  /**
+   * Handles the peer's answer to request `id`, which also acknowledges all earlier messages.
+   * @throws OperatingError PeerProtocolError if no such request is open.
+   */
   onAnswer(id: number, answer: Buffer): void {
     const question = this.#questions.get(id);
     if (question === undefined) throw protocolError("a bus answer to no question");
@@ -113,8 +122,8 @@ export class OutboundPeer {
   }
 
   /**
-   * Counts one round of silence, and gives up on the peer after `detectionMs`.
-   * Rounds are counted and not clock time, because this node cannot receive answers while it is stalled.
+   * Called on each heartbeat round. Gives up on a peer that owes an answer and has been silent for `detectionMs`.
+   * The silence is summed from rounds and not read from the clock, so that a stall of this node is not blamed on the peer.
    */
   noteRound(roundMs: number, detectionMs: number): void {
     if (this.isCaughtUp || this.#isMissed) return;

@@ -1,7 +1,7 @@
 /**
- * The newest topology in the form that calls are routed by, and a way to wait for the next one.
- * A call whose slot nobody can serve right now (its leader is changing or recovering) waits here, bounded,
- * instead of failing: a planned switch is then a short pause for its clients.
+ * Holds the route table of the latest topology, and the calls that wait for it to change. While a slot's leader is changing or
+ * recovering, its calls wait here for a limited time instead of failing.
+ * Clients therefore see a planned hand-over only as a short pause.
  */
 
 import { present } from "../base/assert.ts";
@@ -21,7 +21,7 @@ import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
  * Polling checks their deadlines, and retries a peer that refused a call without a new epoch.
  */
 const RECHECK_MS = 50;
-/** How long a call waits for a leader in a cluster without failover: a node restarts in that time. */
+/** How long a call waits for a leader in a cluster without failover. This is long enough for the leader's process to restart. */
 const RESTART_WAIT_MS = 5_000;
 /**
  * The time allowed for a failover after the failure is detected. It covers the case that the managers must first elect their own
@@ -96,7 +96,10 @@ export class Routes {
     return this.table?.find(table, slot).kind === "local";
   }
 
-  /** Whether this node leads the slot and is not being replaced, so that it will serve it soon if it does not now. */
+  /**
+   * Whether this node serves the slot now or will do so soon. That is the case if the topology names it as the leader, and no
+   * failover is replacing it.
+   */
   willServe(table: TableId, slot: number): boolean {
     if (!this.isLocal(table, slot)) return false;
     return !isBarred(this.topology.leases, this.self) || isConsistent(this.topology, table);

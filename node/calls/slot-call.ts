@@ -37,7 +37,10 @@ interface CallBase extends CallTarget {
   readonly isWrite: boolean;
   /** The size of the arguments, plus `ARGUMENT_BYTES` for each argument. It estimates both memory and work. */
   readonly weightBytes: number;
-  /** For a call that may touch other slots than its own: the slots that it has changed here. */
+  /**
+   * The slots that the call changed when it ran on this node. Set only for a call that can write outside `slot`, such as a
+   * script.
+   */
   writtenSlots?: readonly number[];
 }
 
@@ -88,7 +91,10 @@ export interface Task {
   readonly run: (reply: ReplyWriter) => RunningTask | undefined;
 }
 
-/** A task as a call. It is never rerouted. Its reply is empty if its node refuses it or the topology has changed. */
+/**
+ * A Task wrapped as a call, so that it can queue in a lane. Unlike other calls, it is bound to one node and never rerouted.
+ * It gets an empty reply if that node refuses it, or if the topology has changed.
+ */
 export interface TaskCall extends CallBase, Task {
   readonly kind: "task";
   readonly isQuick: boolean;
@@ -177,12 +183,15 @@ export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
   return read.size === 0 || written.size === 0 || !read.isDisjointFrom(written);
 }
 
-/** Caches the result of `keysOf`, because after a broken link each read of a pipeline is compared with each later write. */
+/**
+ * Caches the result of `keysOf`. Before a pipeline is retried after a broken link, the keys of each read are compared with those
+ * of each later write. So the same call's keys are needed many times.
+ */
 const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
 
 /**
- * Returns the call's keys, or an empty set if it may use any key. Database numbers are ignored, because a SELECT waits for all
- * earlier calls.
+ * Returns the call's keys, or an empty set if it may use any key. Database numbers can be ignored: a SELECT waits for all earlier
+ * calls, so the calls in flight on one connection all use the same database.
  */
 function keysOf(call: SlotCall): ReadonlySet<string> {
   let keys = knownKeys.get(call);

@@ -22,7 +22,7 @@ export interface TableLimits {
    * If not, `client.wake` is called once the command may run.
    */
   admits(client: ThrottledClient): boolean;
-  /** A command that was admitted has been dispatched. */
+  /** Counts one command against the quota of commands per second. Call it after dispatching a command that `admits` has allowed. */
   charge(client: ThrottledClient): void;
   /** Counts commands that scripts have called. */
   noteScriptCalls(count: number): void;
@@ -31,7 +31,10 @@ export interface TableLimits {
    * Returns undefined while the table has room.
    */
   refuseGrowth(): string | undefined;
-  /** Whether the verified size is above the hard ceiling, also in a cache that is shrinking. */
+  /**
+   * Whether the table's size is known to exceed its hard ceiling, a second limit well above `maxBytes`
+   * (docs/operations/quotas.md). Only verified slot sizes count. It stays true while eviction is still working the size down.
+   */
   readonly exceedsCeiling: boolean;
   /** Whether writes that grow the table must wait: for eviction, or until the other leaders know of its growth. */
   readonly delaysGrowth: boolean;
@@ -60,7 +63,7 @@ function mayGrow(command: DataCommand, limits: TableLimits): boolean {
   // Assume that every script may grow the table. `isProgram` alone does not identify a script: the internal DELOFTYPE also has
   // that flag, but only deletes.
   if (command.isLimited || (command.isProgram && command.group === "scripting")) return true;
-  // Above the hard ceiling, every command that can grow the table waits too.
-  // A cache that can still evict does not refuse these commands, so they could otherwise outrun eviction.
+  // Some commands that add data are normally exempt from the quota. Above the hard ceiling, they must wait too.
+  // A table that can still evict keys does not refuse them, so they could otherwise add data faster than eviction removes it.
   return limits.exceedsCeiling && (command.canGrow || command.traits.includes("addsConsumer"));
 }

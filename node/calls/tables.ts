@@ -39,7 +39,10 @@ export class TableView {
   /** Statistics of the commands that the table's clients have sent to this node. */
   readonly counts = new CommandCounts();
   passwordHashes: readonly string[] = [];
-  /** Whether its clients are sent to the leaders by MOVED. Never in a Range table, whose slots no client can compute. */
+  /**
+   * Whether the table answers MOVED instead of forwarding commands. Always false for a Range table, because cluster clients
+   * cannot compute its slots from a key's hash.
+   */
   isRedirecting = false;
   /** Whether the table describes itself as one Redis without cluster support. */
   isStandalone = false;
@@ -122,7 +125,7 @@ export class Tables {
     return this.#adminHashes.length > 0;
   }
 
-  /** Whether the cluster has more than one table. The limits that only protect other tables do not apply to a single one. */
+  /** Whether the cluster has more than one table. If not, the limits that protect tables from each other are switched off. */
   get hasSeveral(): boolean {
     return this.#byName.size > 1;
   }

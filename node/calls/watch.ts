@@ -47,13 +47,19 @@ export class Watch {
   readonly #target: WatchTarget;
   /** A lower bound for the topology epoch at which the watch began. */
   readonly #epoch: number;
-  /** The count of broken links, and the slot's term, at the time when the watch began. */
+  /**
+   * The values of `Routes.brokenLinkCount` and of the slot's term when the watch began.
+   * If both have changed since, the leader may have restarted.
+   */
   readonly #brokenLinkCount: number;
   readonly #term: number | undefined;
   /** The keys and mark of each WATCH command. Undefined once any WATCH had no mark. */
   #marked: MarkedKeys[] | undefined = [];
   #isBroken = false;
-  /** The executors in `#here`, each with its `interruptionCount` at the time when its first key was watched. */
+  /**
+   * For each replica with watched keys, its `interruptionCount` when the first of them was watched.
+   * If the count has changed since, the replica has lost the keys' version numbers.
+   */
   readonly #interruptions = new Map<SlotExecutor, number>();
   /**
    * Where the versions of all watched keys are kept. `#here` holds them on this node, keyed by `nameOf`.
@@ -119,7 +125,7 @@ export class Watch {
     return versions.values().every(isCurrent);
   }
 
-  /** A peer has answered a WATCH of these keys. */
+  /** Records the leader's reply to a forwarded WATCH: the id under which it registered the watch, and the log position (`mark`). */
   noteThere(link: PeerLink, keys: readonly DatabaseKey[], { watchId, mark }: WatchMade): void {
     this.#forgetThere();
     this.#forgetHere();
@@ -144,7 +150,10 @@ export class Watch {
     return since && { since };
   }
 
-  /** Releases the key versions on this node or at the peer. The watch then counts as touched. Every watch must be ended. */
+  /**
+   * Stops tracking the keys, on this node or at the peer. An EXEC under this watch then replies nil.
+   * Call this for every watch, or its key versions are never freed.
+   */
   end(): void {
     this.#forgetHere();
     this.#forgetThere();
@@ -184,7 +193,8 @@ export class Watch {
   #since(): WatchSince | undefined {
     const { table, slot } = this.#target;
     const hasLinkBroken = this.#routes.brokenLinkCount > this.#brokenLinkCount;
-    // A consistent table shows no write that a restart could lose.
+    // A broken link together with a new term suggests that the leader restarted.
+    // That is harmless in a consistent table, whose clients see only committed writes, which survive a restart.
     const mayHaveRestarted = hasLinkBroken && !table.isConsistent && this.#routes.termOf(table.id, slot) !== this.#term;
     const mayLackWrites = mayHaveRestarted || this.#routes.takeoverEpoch(table.id, slot) > this.#epoch;
     if (this.#isBroken || this.#marked === undefined || this.#isEmpty || mayLackWrites) return undefined;

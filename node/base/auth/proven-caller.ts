@@ -34,9 +34,9 @@ export class ProvenCaller {
   }
 
   /**
-   * The reply, of any status, from a manager that proved the secret.
-   * @throws OperatingError `HttpFailed` without a reply, `ManagerUnproven` when the reply's proof is not right,
-   * `ReadOnlyUnsupported` if the caller has a read-only token and the manager is too old for that.
+   * Sends a signed request to a manager, and returns its authenticated reply, whatever the HTTP status.
+   * @throws OperatingError `HttpFailed` if no reply arrives, `ManagerUnproven` if the reply is not correctly signed, or
+   * `ReadOnlyUnsupported` if the caller uses a read-only token and the manager is too old for that.
    */
   async call(call: ProvenCall): Promise<HttpReply> {
     const first = await this.#send(call);

@@ -18,7 +18,10 @@ export function readOnlyTokenOf(clusterSecret: string): string {
   return PREFIX + hmacSha256(clusterSecret, "pika-read-only-token");
 }
 
-/** Checks only the prefix, so it is for API clients only. A manager instead checks which credential matches the request's proof. */
+/**
+ * Whether the credential looks like a read-only token, judging by its prefix. Only API clients may rely on this.
+ * A manager must instead check which credential signed the request.
+ */
 export function isReadOnlyToken(credential: string): boolean {
   return credential.startsWith(PREFIX);
 }

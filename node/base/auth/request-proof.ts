@@ -81,7 +81,10 @@ function proveRequest(secret: string, identity: CallIdentity, content: CallConte
 export type RequestFault = "ProofMissing" | "ProtocolVersion" | "ProofWrong" | "ChallengeStale";
 
 export type CheckedRequest =
-  /** `secret` is the accepted secret that the caller used. The reply's proof must use it too. */
+  /**
+   * `secret` is the cluster secret that signed the request, of which there are two during a rotation.
+   * The reply must be signed with the same one.
+   */
   | { readonly ok: true; readonly identity: CallIdentity; readonly secret: string }
   /** `secret` is set if the proof was correct but the challenge was refused. */
   | { readonly ok: false; readonly fault: RequestFault; readonly nonce: string; readonly secret: string | undefined };
@@ -223,7 +226,10 @@ export class CallerProof {
     this.#options = options;
   }
 
-  /** Proves a request to the manager at `baseUrl`. */
+  /**
+   * Signs a request to the manager at `baseUrl`. Returns the headers to send, and the values that `check` needs to verify the
+   * reply.
+   */
   prove(baseUrl: string, cluster: string | undefined, content: CallContent): ProvenRequest {
     const identity: CallIdentity = {
       cluster: cluster ?? UNKNOWN,

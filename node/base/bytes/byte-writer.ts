@@ -1,8 +1,9 @@
 /**
- * Writes fields one after the other into a buffer that grows: big-endian integers, varints, byte strings and ids
- * (docs/formats/peer-wire.md defines them). Fields at known offsets are written with bytes.ts instead.
- * Numbers out of range are programmer's errors: they come from this node.
- * The methods do not call bytes.ts or varint.ts: every forwarded command passes here, and those calls measured slower.
+ * Appends fields to a growing buffer: big-endian integers, varints, byte strings and ids, as docs/formats/peer-wire.md defines
+ * them. To write at a fixed offset, use bytes.ts instead.
+ * All values come from this node, so a number that is out of range is a bug and not bad input.
+ * The methods duplicate code from bytes.ts and varint.ts on purpose.
+ * They run for every forwarded command, and calling those functions was measurably slower.
  */
 
 import { assert } from "../assert.ts";
@@ -60,7 +61,7 @@ export class ByteWriter {
     this.buf[this.length++] = rest;
   }
 
-  /** `buf[start, end)` without a length. */
+  /** Appends the bytes `buf[start, end)`, without a length prefix. */
   raw(buf: Buffer, start: number, end: number): void {
     const size = end - start;
     this.reserve(size);

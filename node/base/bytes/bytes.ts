@@ -19,7 +19,7 @@ export function readU32(buf: Uint8Array, at: number): number {
   );
 }
 
-/** Little-endian and signed, as hashes take their input. */
+/** Reads a signed little-endian 32-bit integer, which is the form in which hash functions consume their input. */
 export function readI32LE(buf: Uint8Array, at: number): number {
   return (
     (buf[at] as number) |

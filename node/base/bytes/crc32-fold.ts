@@ -14,7 +14,10 @@ import { type WasmMemory, webAssembly } from "../wasm/web-assembly.ts";
 const WORD_BYTES = 16;
 const DISTANCES = [145, 183, 211, 300].map((words) => words * WORD_BYTES);
 const REACH_BYTES = Math.max(...DISTANCES);
-/** The memory holds the last folded words, and then a block. Both stay in the CPU's cache. */
+/**
+ * The input is copied into WebAssembly memory in blocks of this size, each behind the last REACH_BYTES of the previous block.
+ * Together they fit in the CPU's cache.
+ */
 const BLOCK_BYTES = 32 * 1024;
 const REST_AT = 2 * REACH_BYTES;
 
@@ -46,7 +49,8 @@ export function foldCrc32(bytes: Uint8Array, seed: number): number {
     fold(0, REACH_BYTES, sizeBytes);
     memory.copyWithin(0, sizeBytes, sizeBytes + REACH_BYTES);
   }
-  // Fold the last folded words into the message's tail. The zeros keep the tail's own words from being folded into each other.
+  // Apply the XORs that the last removed words still owe to the tail, which is the part left for zlib.
+  // `fold` would also XOR the tail's own words into later ones. To prevent that, it reads zeros in their place.
   memory.fill(0, REACH_BYTES, REST_AT);
   memory.set(bytes.subarray(foldedBytes), REST_AT);
   fold(0, REST_AT, REACH_BYTES);

@@ -1,7 +1,7 @@
 /**
- * CRC-32 (IEEE 802.3, the polynomial of zlib and gzip) over a range of a buffer.
- * Short ranges are done in JavaScript, eight bytes a step, since the native function's call and slice cost more than they do.
- * Longer ones are given to the native function, and the longest are folded first (crc32-fold.ts).
+ * CRC-32 (IEEE 802.3, the polynomial of zlib and gzip) over a range of a buffer. Short ranges are computed in JavaScript, eight
+ * bytes at a time, because creating a subarray and calling native code would take longer. Longer ranges go to zlib.
+ * The longest use the faster method in crc32-fold.ts.
  */
 
 import { crc32 as nativeCrc32 } from "node:zlib";
@@ -98,7 +98,7 @@ export function joinCrc32(firstCrc: number, secondCrc: number, secondBytes: numb
   return (share ^ secondCrc) >>> 0;
 }
 
-/** In this CRC the highest bit of a word stands for x^0. */
+/** The polynomial x^8. This CRC stores polynomials bit-reversed, with x^0 in the highest bit. */
 const X_TO_THE_8 = 0x80000000 >>> 8;
 
 /** Multiplies two polynomials modulo the CRC-32 generator polynomial, using Horner's rule. */

@@ -1,6 +1,7 @@
 /**
- * A key and its value that lie in a larger buffer. Making a Buffer for each costs more than copying a small entry, so a view
- * makes them only on demand. The functions here take any entry, and need no Buffer for a view.
+ * EntryView refers to a key and its value by their offsets in a larger buffer. It creates Buffers for them only on demand,
+ * because creating a Buffer costs more than copying a small entry. The functions here accept any Entry, and use the offsets
+ * directly if it is an EntryView.
  */
 
 import type { ByteReader } from "./byte-reader.ts";

@@ -48,7 +48,7 @@ const INITIAL_BYTES = 1024;
 /** Bytes whose checksum is computed between two pauses. */
 const CHECKED_BYTES = 32 * 1024;
 const MAX_LENGTH_BYTES = 9;
-/** `-2147483648` is the longest text that is written as a number. */
+/** RDB stores a string as an integer if it spells a 32-bit number. This is the length of the longest such string, `-2147483648`. */
 const MAX_INTEGER_DIGITS = 11;
 
 /** The RDB version of the payload `buf[start, end)`; undefined where it is too short or its checksum is wrong. */
@@ -74,7 +74,7 @@ function* checksumOf(buf: Buffer, start: number, end: number): Steps<bigint> {
 export class RdbWriter {
   readonly bytes: ByteWriter = new ByteWriter(Buffer.allocUnsafe(INITIAL_BYTES));
 
-  /** @param type left out for fields that continue an RDB file. */
+  /** @param type the RDB type byte that starts a DUMP payload. Omit it to write bare fields, as a part of a larger RDB file. */
   constructor(type?: number) {
     if (type !== undefined) this.bytes.u8(type);
   }

@@ -31,7 +31,7 @@ export function varintSize(value: number): number {
 export function writeVarint(buf: Uint8Array, at: number, value: number): number {
   let rest = value;
   let next = at;
-  // Shifts are faster than divisions, but work on 32 bits only.
+  // Use division until the rest fits in 31 bits. The second loop then uses shifts, which are faster but limited to 32 bits.
   while (rest > 0x7fffffff) {
     buf[next++] = (rest % 0x80) | 0x80;
     rest = Math.floor(rest / 0x80);

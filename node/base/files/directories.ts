@@ -28,7 +28,10 @@ export function makeDirectory(path: string): void {
   }
 }
 
-/** @throws OperatingError if `level` exists but is not a directory, or if it cannot be examined. */
+/**
+ * Whether the directory `level` exists. It is `path` or one of its parents. `path` is used only in errors.
+ * @throws OperatingError if `level` exists but is not a directory, or if it cannot be examined.
+ */
 function isDirectory(path: string, level: string): boolean {
   try {
     if (statSync(level).isDirectory()) return true;

@@ -14,7 +14,10 @@ export function createLevelDatabase(location: string, tuning: DatabaseOptions<Bu
   return new ClassicLevel(location, { ...tuning, keyEncoding: "buffer", valueEncoding: "buffer" });
 }
 
-/** The messages and codes of an error and of all its causes, because the package wraps what LevelDB itself said. */
+/**
+ * Joins the messages and the codes of an error and all its causes. classic-level wraps its errors, so LevelDB's own message is
+ * often only in a cause.
+ */
 export function explainLevelError(thrown: unknown): { readonly text: string; readonly code: string } {
   const chain = [thrown];
   for (let at = thrown; at instanceof Error && at.cause instanceof Error; at = at.cause) chain.push(at.cause);

@@ -3,7 +3,11 @@
 import { readFileSync } from "node:fs";
 import { codeOf, messageOf, OperatingError } from "../errors.ts";
 
-/** @param what names the file in the message. @throws OperatingError `CannotRead` */
+/**
+ * Reads a file that must exist.
+ * @param what describes the file in the error message.
+ * @throws OperatingError `CannotRead`
+ */
 export function readRequiredFile(file: string | number, what: string): Buffer {
   try {
     return readFileSync(file);

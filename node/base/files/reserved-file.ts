@@ -1,13 +1,15 @@
 /**
- * Replaces a small file atomically, also on a full disk. Two files take turns and never give up their blocks:
+ * Replaces a small file atomically, even on a full disk. The current file and a spare file swap roles on each write, so no new
+ * disk blocks are needed:
+ * 1. Overwrite the spare, `<path>.new`, in place, and sync it.
+ * 2. Hard-link `<path>` as `<path>.old`.
+ * 3. Rename `<path>.new` to `<path>`, and sync the directory.
+ * 4. Rename `<path>.old` to `<path>.new`, which makes it the next spare.
  *
- *   overwrite `<path>.new` in place, sync ─► link `<path>` as `<path>.old` ─► rename `.new` to `<path>`, sync the directory
- *   ─► rename `.old` to `.new`
- *
- * Both are padded with spaces, so that the text can grow. The format of the text must allow that, as JSON does.
- * Invariants: `<path>` always names a complete text; a file is overwritten only after it has durably lost that name.
- * A file system that copies on write needs new blocks all the same. Two replacements of one path must not overlap.
- * Errors are those of node:fs.
+ * Both files are padded with spaces, so that the text can grow. Its format must allow trailing spaces, as JSON does.
+ * Invariants: `<path>` always holds a complete text. A file is overwritten only after the rename that replaced it is durable.
+ * Limits: a copy-on-write file system still needs free blocks. Two replacements of one path must not overlap.
+ * Errors from node:fs are passed on.
  */
 
 import { constants } from "node:fs";
@@ -16,7 +18,10 @@ import { dirname } from "node:path";
 import { codeOf } from "../errors.ts";
 import { syncDirectoryInBackground } from "./whole-file.ts";
 
-/** Returns the padding to reserve after a text. On a full disk, the text can still grow by at least half of this. */
+/**
+ * Returns how much padding to reserve after a text, so that it can grow even when the disk is full.
+ * The padding is topped up once half of it is used, so only that half is guaranteed.
+ */
 function headroomBytes(textBytes: number): number {
   return Math.max(32 * 1024, Math.ceil(textBytes / 2));
 }
@@ -48,7 +53,10 @@ export async function replaceReservedFile(path: string, text: string): Promise<v
   }
 }
 
-/** Gives the file room for a text of this size and its growth, as far as the disk allows. Returns the file's size. */
+/**
+ * Resizes the file to hold `textBytes` plus headroom, padding it with spaces. On a full disk, the file may stay smaller.
+ * Returns the file's size.
+ */
 async function reserve(file: FileHandle, textBytes: number): Promise<number> {
   const { size } = await file.stat();
   const wantedBytes = textBytes + headroomBytes(textBytes);

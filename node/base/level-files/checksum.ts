@@ -4,7 +4,10 @@ import library from "crc-32/crc32c.js";
 
 const MASK_DELTA = 0xa282ead8;
 
-/** @param before the result for the preceding bytes. */
+/**
+ * Returns the CRC-32C of `bytes`.
+ * @param before the CRC of all earlier chunks, when a checksum is computed chunk by chunk.
+ */
 export function crc32c(bytes: Buffer, before = 0): number {
   return library.buf(bytes, before);
 }

@@ -23,7 +23,7 @@ const [WHOLE, FIRST, , LAST] = [1, 2, 3, 4];
 const ZEROS = Buffer.alloc(SECTOR_BYTES);
 
 interface LogRecord {
-  /** Offset in the bytes that were read. */
+  /** The offset of the record's header in the buffer that was passed to `readRecords`. */
   readonly at: number;
   readonly state: "valid" | "torn" | "damaged";
   readonly kind: number;
@@ -75,7 +75,10 @@ async function findDamagedRecord(path: string): Promise<number | undefined> {
   }
 }
 
-/** @param log begins at a block, and ends at a block or where the file ends. */
+/**
+ * Yields the records in a part of a log file, including torn and damaged ones.
+ * @param log must start at a block boundary, and end at a block boundary or at the end of the file.
+ */
 function* readRecords(log: Buffer): Generator<LogRecord> {
   for (let start = 0; start < log.length; start += BLOCK_BYTES) {
     const block = log.subarray(start, start + BLOCK_BYTES);

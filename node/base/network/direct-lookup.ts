@@ -55,7 +55,8 @@ function listCandidates(resolvConf: string, name: string): string[] {
 }
 
 async function searchDns({ name, family }: NameQuery): Promise<LookupAddress[]> {
-  // A new resolver reads the current name servers, and does not remember the timeouts of other names.
+  // Create a resolver for each lookup. A reused one would miss changes to the name servers, and would be affected by earlier
+  // timeouts for other names.
   const resolver = new Resolver(QUERY_OPTIONS);
   let code = "ENOTFOUND";
   for (const candidate of listCandidates(readOptional("/etc/resolv.conf"), name)) {
@@ -67,13 +68,14 @@ async function searchDns({ name, family }: NameQuery): Promise<LookupAddress[]> 
     if (found.length > 0) return found.map((address) => ({ address, family: isIP(address) }));
     const codes = answers.flatMap((answer) => (answer.status === "rejected" ? [codeOf(answer.reason) ?? ""] : []));
     if (codes.some((one) => !NOT_FOUND.includes(one))) code = "EAI_AGAIN";
-    // Stop at a timeout. This candidate may exist, and a later search domain could resolve the name to a different host.
+    // After a timeout, do not try the remaining search domains. The name may well exist in this domain, and a later domain could
+    // resolve it to the wrong host.
     if (codes.includes("ETIMEOUT")) break;
   }
   throw Object.assign(new Error(`getaddrinfo ${code} ${name}`), { code, syscall: "getaddrinfo", hostname: name });
 }
 
-/** getaddrinfo puts IPv6 first where the machine can reach it. */
+/** Whether this machine has an IPv6 address that is not link-local. If so, IPv6 results are listed first, as getaddrinfo would do. */
 function hasIpv6Address(): boolean {
   const addresses = Object.values(networkInterfaces()).flatMap((some) => some ?? []);
   const external = addresses.filter(({ internal }) => !internal);

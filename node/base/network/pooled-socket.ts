@@ -11,7 +11,10 @@ import { copyRange } from "../bytes/bytes.ts";
 
 /** The read buffer that all sockets of this thread share. Received bytes are copied out at once. */
 const landing = Buffer.allocUnsafeSlow(64 * 1024);
-/** Reads have their own pool. In Buffer's pool, each long-lived buffer would keep a whole block of finished reads alive. */
+/**
+ * The size of the blocks from which small socket reads are allocated. Node's shared Buffer pool is not used, because one
+ * long-lived buffer there would keep a whole block of finished reads in memory.
+ */
 const POOL_BYTES = 16 * 1024;
 const MAX_POOLED_BYTES = POOL_BYTES / 4;
 let pool = Buffer.allocUnsafeSlow(POOL_BYTES);

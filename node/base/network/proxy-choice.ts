@@ -10,10 +10,13 @@ import { OperatingError } from "../errors.ts";
 
 const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"] as const;
 
-/** HTTPS_PROXY and the others, by their names in upper case. */
+/** The values of HTTPS_PROXY, HTTP_PROXY and NO_PROXY, keyed by these upper-case names. */
 export type ProxyEnvironment = Readonly<Partial<Record<(typeof PROXY_VARIABLES)[number], string>>>;
 
-/** The variables that are set. A name in upper case wins over the same name in lower case. */
+/**
+ * Returns the proxy variables, such as HTTPS_PROXY, that are set in `environment`.
+ * An upper-case name takes precedence over its lower-case form.
+ */
 export function readProxies(environment: Readonly<Record<string, string | undefined>>): ProxyEnvironment {
   const values = PROXY_VARIABLES.map((name) => [name, (environment[name] || environment[name.toLowerCase()])?.trim()]);
   return Object.fromEntries(values.filter(([, value]) => value));

@@ -90,7 +90,10 @@ function readCpuLimit(read: Read, machineCores: number): number {
   return Math.min(machineCores, ...quotas.filter((cores) => cores > 0));
 }
 
-/** The folders of the process's groups for a controller, from the root that is mounted down to its own. */
+/**
+ * Returns the directories of this process's cgroup and its parents for one controller.
+ * The mount's root comes first, and the process's own cgroup last.
+ */
 function groupFolders(read: Read, controller: "memory" | "cpu"): readonly string[] {
   const mounts = (read("/proc/self/mountinfo") ?? "").split("\n").flatMap((line) => {
     // `36 35 98:0 ROOT MOUNTPOINT rw,… shared:1 - TYPE SOURCE OPTIONS`

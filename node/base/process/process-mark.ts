@@ -8,11 +8,11 @@ import { codeOf } from "../errors.ts";
 
 export interface ProcessMark {
   readonly pid: number;
-  /** In the kernel's ticks; empty where there is no /proc. */
+  /** The process's start time in clock ticks, from /proc/<pid>/stat. Empty on a system without /proc. */
   readonly startTime: string;
 }
 
-/** The mark of a process that runs. */
+/** Returns the pid and start time that identify a running process. */
 export function markOf(pid: number): ProcessMark {
   return { pid, startTime: startTimeOf(pid)?.replace(UNKNOWN, "") ?? "" };
 }

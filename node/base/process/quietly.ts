@@ -1,4 +1,7 @@
-/** Node warns on standard error at the first use of an experimental API, which would put a line of plain text into the JSON log. */
+/**
+ * Suppresses the warning that Node prints at the first use of an experimental API.
+ * It would put a line of plain text into the JSON log on standard error.
+ */
 
 /** Runs `use` with Node's process warnings suppressed. */
 export function quietly<Result>(use: () => Result): Result {

@@ -1,4 +1,4 @@
-/** The one format of sizes that people read. Pure, and without imports, because the console's page bundles it. */
+/** Formats byte sizes for display. Pure. It has no imports, because it is also bundled into the console's web page. */
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 

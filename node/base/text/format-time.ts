@@ -1,6 +1,6 @@
 /** The formats of points in time that people read. Pure. */
 
-/** ISO 8601 in UTC, `-` for none, and the plain number for a time that no date can hold. */
+/** Formats a time as ISO 8601 in UTC. Returns `-` for undefined, and `<number> ms` for a time outside the range of Date. */
 export function formatTime(timeMs: number | undefined): string {
   return timeMs === undefined ? "-" : (new Date(timeMs).toJSON() ?? `${timeMs} ms`);
 }

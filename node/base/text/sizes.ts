@@ -3,7 +3,7 @@
  * Pure, and without imports, because the console's page bundles it.
  */
 
-/** A fraction needs a unit. */
+/** Matches a size such as `1024` or `1.5Gi`. A decimal fraction is allowed only with a unit. */
 export const SIZE_PATTERN = /^\d{1,15}((\.\d{1,9})?(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi))?$/;
 
 const PREFIXES = ["k", "M", "G", "T", "P"];

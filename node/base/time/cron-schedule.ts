@@ -14,7 +14,7 @@ interface Field {
   readonly name: string;
   readonly min: number;
   readonly max: number;
-  /** The names of the values, from `min` on. */
+  /** Names that may be used in place of numbers, such as `jan`. The first name stands for `min`. */
   readonly words?: readonly string[];
 }
 
@@ -83,7 +83,11 @@ function compile(pattern: string): Schedule {
   return schedule;
 }
 
-/** @throws OperatingError `BadSchedule`, whose message continues a sentence that begins with the schedule's name. */
+/**
+ * Parses a cron expression, whose times are in UTC.
+ * @throws OperatingError `BadSchedule`. The message, such as "is not a valid cron expression: …", is meant to follow the
+ * schedule's name.
+ */
 export function parseSchedule(expression: string): Schedule {
   const unsupported = UNSUPPORTED_SCHEDULES.find(({ pattern }) => pattern.test(expression));
   if (unsupported) throw new OperatingError("BadSchedule", unsupported.problem);

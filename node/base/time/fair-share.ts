@@ -1,6 +1,9 @@
 /** Divides time among competitors in proportion to their weights. The competitor with the least weighted time goes next. */
 
-/** A lead beyond this is forgotten, so that one very long step does not keep its owner waiting for seconds. */
+/**
+ * The cap on `Share.leadMs`. Without it, a competitor that ran one very long step would have to wait for seconds while the others
+ * catch up.
+ */
 const MAX_LEAD_MS = 10;
 
 export class Share {
@@ -18,8 +21,8 @@ export class Share {
 }
 
 /**
- * Returns the ready competitor with the smallest `leadMs`, or the first of them in a tie.
- * Competitors that are not ready accumulate no credit.
+ * Chooses who runs next: the ready competitor with the smallest `leadMs`, or the first in a tie.
+ * The winner's lead is then subtracted from all leads. No lead goes below 0, so an idle competitor cannot save up time.
  */
 export function chooseNext<Competitor extends { readonly share: Share }>(
   all: readonly Competitor[],

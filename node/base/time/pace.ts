@@ -14,7 +14,7 @@ import type { Steps } from "../steps.ts";
 import type { TimeAccount, Work } from "./time-account.ts";
 import type { WorkKind } from "./work-kinds.ts";
 
-/** Small steps between two readings of the clock. A power of two. */
+/** `isDue` reads the clock only once per this many steps. Must be a power of two. */
 const STEPS = 32;
 
 export class Pace {

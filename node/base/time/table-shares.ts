@@ -13,15 +13,19 @@
  *    so it only raises the cost of the commands, by a bounded factor.
  */
 
-/** The administrator's connections compete like one more table. */
+/** The pseudo table id for the administrator's connections. Together they get one table's share of the thread. */
 export const ADMINISTRATOR = -1;
 /**
- * The pseudo table id for connections that have not entered a table yet. They compete like one more table.
- * They never set `isContended`, because a lone table's own connections also start this way.
+ * The pseudo table id for connections that do not belong to a table yet, for example before AUTH. Together they get one table's
+ * share of the thread. Their activity never sets `isContended`, or a node with only one active table would count as contended
+ * whenever a client connects.
  */
 export const NEWCOMERS = 0;
 
-/** The thread counts as contended for this long after it has switched from one table to another. */
+/**
+ * Tables count as competing for the thread (`isContended`) for this long after it last switched from one table's work to
+ * another's.
+ */
 const CONTENDED_MS = 10_000;
 /**
  * The most thread time that an idle table can save up for later. Without this credit, a garbage collection pause during its next
@@ -30,8 +34,8 @@ const CONTENDED_MS = 10_000;
 const MAX_CREDIT_MS = 10;
 const MAX_LEAD_MS = 1_000;
 /**
- * The cap on a table's debt of indirect time (see `chargeIndirect`).
- * Each command pays off up to OWED_FACTOR times its own duration.
+ * Time spent on a table's socket writes and background work becomes a debt of at most MAX_OWED_MS (`chargeIndirect`).
+ * The table's commands pay it off: each is charged extra, by up to OWED_FACTOR times its own duration.
  */
 const MAX_OWED_MS = 100;
 const OWED_FACTOR = 3;
@@ -109,7 +113,10 @@ export class TableShares {
     }
   }
 
-  /** As `chargeCommands`, for commands that may just have been read from a socket. */
+  /**
+   * Like `chargeCommands`, but also charges the short gap before `fromMs` in which the commands were read from their socket
+   * (READ_GAP_MS).
+   */
   chargeInput(share: TableShare, fromMs: number, nowMs: number): void {
     this.chargeCommands(share, fromMs - this.#chargedUntilMs < READ_GAP_MS ? this.#chargedUntilMs : fromMs, nowMs);
   }
@@ -128,7 +135,10 @@ export class TableShares {
     if (!this.isContended) this.serve(share);
   }
 
-  /** Charges the time of writing to the table's sockets, or of its background work. */
+  /**
+   * Records time that the thread spent on the table's socket writes or background work.
+   * It becomes a debt (`owedMs`), which makes the table's next commands count as more expensive.
+   */
   chargeIndirect(share: TableShare, fromMs: number, nowMs: number): void {
     share.owedMs = Math.min(MAX_OWED_MS, share.owedMs + this.#take(share, fromMs, nowMs));
   }
@@ -151,19 +161,26 @@ export class TableShares {
       );
   }
 
-  /** Negative for a table that has a credit. */
+  /**
+   * Returns the table's lead: how much thread time it has used beyond its fair share, divided by its weight.
+   * Negative if it has used less than its share.
+   */
   leadMsOf(share: TableShare): number {
     return Math.max(-MAX_CREDIT_MS, share.virtualMs - this.#virtualMs);
   }
 
-  /** Advances the node's virtual time to this table's. Call it only if no waiting table has a smaller lead. */
+  /**
+   * Records that this table is served now. The node's virtual time advances to the table's, which cancels the table's lead and
+   * lowers all other leads by as much. Call it only if no waiting table has a smaller lead.
+   */
   serve(share: TableShare): void {
     this.#virtualMs = Math.max(this.#virtualMs, share.virtualMs);
   }
 
   /**
-   * Shortens all leads by the idle time since the last call, as if another table had used that time.
-   * @param weight the weight of that imaginary table. Pass Infinity to discard the idle time.
+   * Lets the thread's idle time since the last call reduce every table's lead, which is its use beyond its fair share.
+   * The idle time counts as if an imaginary table had used it.
+   * @param weight the weight of that imaginary table. Pass Infinity to ignore the idle time.
    */
   passTime(nowMs: number, weight: number): void {
     this.#virtualMs += Math.max(0, nowMs - this.#idleSinceMs) / weight;

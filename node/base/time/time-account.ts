@@ -47,7 +47,7 @@ export interface Work {
 export interface Foreground {
   /** Grows whenever clients are answered. */
   readonly answeredCount: number;
-  /** Sets the immediate that sends the replies of this tick, unless it is set. */
+  /** Schedules the `setImmediate` callback that sends this tick's replies. Does nothing if it is already scheduled. */
   schedule(): void;
 }
 
@@ -283,7 +283,10 @@ export class TimeAccount {
     setImmediate(this.#beginTick);
   }
 
-  /** Each slice needs an immediate of its own, because the promises of one slice must have run before the next begins. */
+  /**
+   * Schedules one `setImmediate` callback for each piece of work that waits for a slice.
+   * They cannot share a callback, because the promise continuations of one slice must run before the next slice begins.
+   */
   #scheduleWaiters(): void {
     let count = 0;
     for (const priority of this.#queues) if (!this.#isPaused(priority)) count += priority.waitingCount;

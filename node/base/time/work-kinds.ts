@@ -9,7 +9,10 @@ export interface WorkKindRow {
   readonly sliceMs: number;
 }
 
-/** The names are the label values of `pika_node_background_seconds_total`. In a tie, the earlier row goes first. */
+/**
+ * The priority and slice length of each kind of background work. The keys are also the label values of
+ * `pika_node_background_seconds_total`. If two kinds have used equal time, the one listed first runs first.
+ */
 export const WORK_KINDS = {
   /** The backlog: heavy commands, steps of long commands, and their reads and follow-up work. */
   command: { priority: "high", sliceMs: 3 },

@@ -88,7 +88,10 @@ function isAddress(name: string): boolean {
   return name.includes(":") || /^\d+(\.\d+){3}$/.test(name);
 }
 
-/** 16 random bytes, hex, of a positive number that has no leading zero (RFC 5280, 4.1.2.2). */
+/**
+ * Returns a random 16-byte certificate serial number in hex. The first digit is fixed, so that the number is positive and has no
+ * leading zero (RFC 5280, 4.1.2.2).
+ */
 function newSerial(): string {
   return `5${randomHex(16).slice(1)}`;
 }

@@ -8,7 +8,7 @@ export interface WasmMemory {
 }
 
 export interface WasmTable {
-  /** Gives the index of the first new element. */
+  /** Appends `count` elements with this value to the table, and returns the index of the first. */
   grow(count: number, value: unknown): number;
 }
 

@@ -1,16 +1,17 @@
 /**
- * Calls that wait in a blocking command for keys of slots that this node leads.
+ * Keeps the commands, such as BLPOP and XREAD, that are blocked on keys of slots that this node leads. They are called waiters.
+ *
  * Invariants
- * 1. Waiters of a key are served in the order of their arrival. They are served after the command (or EXEC) that
- *    touched the key has ended, never within it.
+ * 1. A key's waiters are served in the order of their arrival. That happens after the command or EXEC that changed the key
+ *    has ended, never within it.
  * 2. A waiter is served at most once. It is removed as soon as it is served, times out, is unblocked or leaves.
- * 3. A waiter whose slot is no longer served here goes back to its owner unexecuted (`onMoved`). That also happens at
- *    its timeout, because another leader may have data for it by then.
- * 4. A key of the wrong type does not wake a pop. A read of streams checks the type itself.
- * 5. Once a waiter has found nothing in a key, later waiters of the same queue are not tried. All pops of one type form
- *    a queue. So do the readers of one consumer group, and the readers that start after the same stream id.
- * 6. If a pop's client may have closed unnoticed, the pop takes nothing until it has claimed an offer (offer.ts).
- *    All waiters for which there are elements get their offers together, and pop in their order.
+ * 3. If this node no longer serves a waiter's slot, the waiter is routed again (`onMoved`). It does not even get a timeout
+ *    reply here, because the new leader may have data for it.
+ * 4. A key of the wrong type does not wake a pop. A stream read is woken, and checks the type itself.
+ * 5. Waiters that want the same data form a queue: all pops of one type, the readers of one consumer group, or the readers
+ *    that start after the same stream id. Once one waiter finds nothing, the rest of its queue is not tried.
+ * 6. If a pop's client may have disconnected unnoticed, the pop takes nothing until an offer has confirmed that the client is
+ *    still there (offer.ts). All waiters for which there are elements get their offers at once, but pop in their order.
  *    A pop does not time out while an offer may still serve it.
  */
 
@@ -81,7 +82,10 @@ const EXPIRY_RETRY_MS = 100;
 interface WatchedKey extends DatabaseKey {
   readonly name: string;
   readonly executor: SlotExecutor;
-  /** Maps each waiter to the command that retries it. The command is undefined until the key has been touched. */
+  /**
+   * Maps each blocked command to the command that retries it on this key.
+   * The retry command is built on first use, and is undefined until then.
+   */
   readonly waiters: Map<Waiter, Retry | undefined>;
   readonly offers: Map<Waiter, Offer>;
   forget: () => void;
@@ -98,7 +102,7 @@ interface Retry {
   readonly command: DataCommand;
   readonly argv: Argv;
   readonly queue: string;
-  /** The most elements that the command takes. Set once the waiter has had a binding offer. */
+  /** The most elements that the command pops, such as the COUNT of BLMPOP. Computed when an offer first reserves elements for it. */
   appetite?: number;
 }
 
@@ -115,9 +119,12 @@ interface Waiter {
 /** One walk over the waiters of a key. */
 interface Round {
   readonly watched: WatchedKey;
-  /** See `serve`. */
+  /** Whether this node's clients were just checked for closed connections, so that their pops need no offer. */
   readonly isPolled: boolean;
-  /** For each queue with a binding offer, the number of elements that this round has not offered to a waiter yet. */
+  /**
+   * The number of elements that are left for later waiters, after subtracting those reserved by the offers so far.
+   * Keyed by `Retry.queue`. A queue has an entry only once an offer has reserved some of its elements.
+   */
   readonly freeCounts: Map<string, number>;
   /** The waiters with an offer for which the key still has enough elements. The other offers are voided at the end of the round. */
   readonly covered: Set<Waiter>;
@@ -166,9 +173,10 @@ export class BlockedCalls {
   }
 
   /**
-   * Serves the waiters of all touched keys. If serving them touches more keys, their waiters are served too.
-   * @param isPolled a client of this node touched the keys after the I/O threads were polled for closed connections
-   * (clients/dispatch/departure-gate.ts).
+   * Retries the commands that are blocked on keys that have changed.
+   * A retry such as BLMOVE can change further keys, whose commands are then retried too.
+   * @param isPolled true if the I/O threads were checked for closed connections just before the write that changed the keys
+   * (clients/dispatch/departure-gate.ts). Pops of local clients then need no offer.
    */
   serve(isPolled = false): void {
     while (this.#touched.size > 0) {
@@ -249,8 +257,10 @@ export class BlockedCalls {
   }
 
   /**
-   * Makes the waiter an offer if it needs one. Returns undefined if the waiter's command is to be executed now.
-   * Returns `offered` if the waiter must wait for the answer to its own offer or to an earlier waiter's.
+   * Starts an offer (offer.ts) if the blocked pop needs one before it may take elements. Returns:
+   * - undefined if the command may be executed now.
+   * - `offered` if it must wait for the answer to its own offer, or to an earlier waiter's.
+   * - `block` if no element is left for it, or `miss` if the key must first be read from disk.
    */
   #offerIfNeeded(waiter: Waiter, retry: Retry, round: Round): "offered" | "block" | "miss" | undefined {
     const { watched, freeCounts } = round;
@@ -379,7 +389,10 @@ export class BlockedCalls {
     }
   }
 
-  /** Sets a timer that serves the key's waiters when the key expires. No command touches the key at that moment. */
+  /**
+   * Sets a timer that retries the commands blocked on the key when its TTL runs out.
+   * Nothing else would wake them, because no command writes to the key at that moment.
+   */
   #awaitExpiry(watched: WatchedKey): void {
     const ttl = renderShort(2, (reply) => watched.executor.execute(this.#ttlCommand, askOf("PTTL", watched), reply));
     const ttlMs = ttl.length === 0 ? EXPIRY_RETRY_MS : Number(ttl.toString("latin1", 1));
@@ -390,7 +403,8 @@ export class BlockedCalls {
     const wanted = WANTED_TYPES[group];
     if (wanted === undefined) return true;
     const type = renderShort(2, (reply) => watched.executor.execute(this.#typeCommand, askOf("TYPE", watched), reply));
-    // If TYPE gave no reply, let the waiter's own command run. That command meets the same problem and handles it.
+    // TYPE writes no reply if it could not run, for example on a cache miss. Return true then.
+    // The waiter's own command hits the same problem, and the caller handles it there.
     return type.length === 0 || type.toString("latin1") === wanted;
   }
 
@@ -475,7 +489,10 @@ export function awaitedKeys({ command, argv }: Pick<CommandCall, "command" | "ar
   return awaited.map((index) => Buffer.from(argv.view(index)));
 }
 
-/** Reports to the owner that the executor has just refused its command: as an error for a limit, and otherwise as moved. */
+/**
+ * Handles a command that the executor has just refused. If it exceeded a limit, the call fails with that error.
+ * Otherwise this node no longer serves the slot, and `onMoved` routes the call again.
+ */
 export function reportRefusal({ refusal }: SlotExecutor, owner: LocalOwner): void {
   if (refusal?.reason === "limit") owner.fail(refusal.error, refusal.isShortage);
   else owner.onMoved();

@@ -56,8 +56,9 @@ export class BlockingCall extends OpenCall {
   }
 
   /**
-   * Polls the clients' sockets before a pop is retried. Returns true if the pop must wait for that poll.
-   * Its client may have closed while this node was stalled, and the next leader would pop without an offer.
+   * Delays the retry of a pop until the client sockets have been polled once. Returns true if the pop must wait for that poll.
+   * Its client may have disconnected while this node was stalled. If the next leader has data, it pops at once without asking
+   * about the client, so the element would be lost.
    */
   #awaitPoll(): boolean {
     const blocking = this.#blocking;
@@ -118,8 +119,8 @@ export class BlockingCall extends OpenCall {
   }
 
   /**
-   * Makes the blocked call time out now. A call that is recalled from a peer is sent again, because handing it back does not
-   * confirm that its keys are empty.
+   * Makes the blocked call time out now. If it waits at a peer, it is cancelled there and resent with a minimal timeout.
+   * This node cannot reply nil by itself, because only the leader can confirm that the keys are empty.
    */
   #endTime(blocking: BlockingWait): void {
     const nowMs = this.lane.world.clock.monotonicMs();

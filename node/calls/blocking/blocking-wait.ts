@@ -7,7 +7,10 @@ import type { BlockedWait } from "./blocked.ts";
 
 /** How long a command that CLIENT UNBLOCK has ended waits for a leader to confirm that its keys are empty. */
 export const UNBLOCK_WAIT_MS = 1000;
-/** Caps the remaining timeout. A larger number is not an exact integer, and no node runs for that long. */
+/**
+ * The cap on the remaining timeout that `shorten` writes into a command. A larger number would not be an exact integer.
+ * The cap is harmless, because no node runs for that long.
+ */
 const MAX_REST_MS = Number.MAX_SAFE_INTEGER;
 
 export class BlockingWait {
@@ -25,7 +28,7 @@ export class BlockingWait {
    * The leader may still serve it before the recall arrives.
    */
   isRecalled = false;
-  /** Whether the client has stopped sending. The command then takes the data that its attempt finds, and does not block. */
+  /** Whether the client has closed its sending side. The command then returns any data that is already there, but does not block. */
   hasInputEnded = false;
   /**
    * Whether the command is a pop that has already blocked at some leader.

@@ -20,7 +20,10 @@ import { joined } from "../replies/replies.ts";
 import type { CommandCall } from "../slot-call.ts";
 
 export const READY = readyCommand;
-/** Tables share this limit. The lookouts may all be at one peer, and must leave room there for other calls. */
+/**
+ * The most lookouts on one node, shared among tables. Each keeps one READY call in flight, and all could go to the same peer.
+ * So they may take only half of a link's limit on calls.
+ */
 export const MAX_LOOKOUTS = MAX_IN_FLIGHT / 2;
 /** The most waiters that one answer of READY wakes. READY is sent again once they have tried the key. */
 const MAX_WOKEN = 256;

@@ -55,8 +55,9 @@ export class Offer {
   }
 
   /**
-   * Starts the offer, and asks the client whether it is still waiting.
-   * @param client undefined if the client is known to be connected. The pop then waits only for the answers of earlier waiters.
+   * Starts the offer, and asks the client's node whether the client is still connected.
+   * @param client undefined if that is already known. The offer then only keeps the pop's place in line, behind earlier waiters
+   * whose offers are unanswered.
    */
   start(client: PopClient | undefined, { clock, reserve, onLate }: OfferDeps): void {
     if (client === undefined) this.state = "claimed";

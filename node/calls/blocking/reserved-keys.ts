@@ -36,7 +36,10 @@ type Push = "lpush" | "rpush" | "xadd";
 interface Reservation {
   readonly slot: number;
   offerCount: number;
-  /** The push that leaves the elements of all these offers in place. */
+  /**
+   * The push command that may run on this key despite the reservation, because it changes none of the offered elements.
+   * Undefined if there is none.
+   */
   safePush: Push | undefined;
 }
 

@@ -1,14 +1,15 @@
 /**
- * A blocking pop, or a read of streams, over keys of several slots that may have different leaders.
- * The client's node first checks which keys have data. A pop takes from the first such key, and a read from all of them.
- * If no key has data, the command waits at the keys' lookouts (lookouts.ts), and takes from the key that wakes it.
+ * Runs a blocking pop or stream read whose keys are in several slots, which may have different leaders. The client's node first
+ * checks which keys have data. A pop takes from the first such key, and a read from all of them. If no key has data, the command
+ * waits until a leader reports data for one of its keys (lookouts.ts), and then takes from that key.
  *
  * Invariants
- * 1. A pop has at most one command in flight that takes elements. The reply of that command is always awaited.
- * 2. A timeout or CLIENT UNBLOCK ends the wait only after that command has found nothing. Neither interrupts the first check.
+ * 1. At most one single-key pop is in flight at a time, and its reply is always awaited.
+ * 2. A timeout or CLIENT UNBLOCK takes effect only after the pop in flight has found nothing. Neither interrupts the first
+ *    check of the keys.
  * 3. The timeout reply is sent only after the leaders of all keys have confirmed once more that they have no data.
- * 4. A client that closed before an element arrived takes nothing. If it closes while its pop is in flight, the element is
- *    restored.
+ * 4. A client that disconnected before an element arrived takes nothing. If it disconnects while its pop is in flight, the
+ *    element is pushed back.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -101,7 +102,8 @@ export class SpreadWait {
   /** Ends the wait. If a pop in flight returns elements, they still become the reply. */
   unblock(given: Release | "ended"): void {
     if (!this.isBlocked) return;
-    // A client that has stopped sending gets the data that the first check of the keys finds, but no data that arrives later.
+    // `ended` means that the client has closed its sending side. If the first check of the keys is still running (no
+    // `#finalCheck` yet), the client gets the data that this check finds. It never gets data that arrives later.
     const ending = this.#finalCheck === undefined ? "timeout" : "silently";
     const how = given === "ended" ? ending : given;
     // Once the wait is ending, ignore further requests to end it, unless the client has left.
@@ -120,8 +122,8 @@ export class SpreadWait {
   }
 
   /**
-   * Ends the wait. On a timeout, the keys are checked once more first, because a silent lookout may mean a missing leader and not
-   * an empty key.
+   * Ends the wait. Before a timeout reply, all keys are checked once more.
+   * The lack of a wake-up does not prove that a key is empty, because its slot may have had no leader.
    */
   #release(): void {
     if (this.#released !== "timeout" || this.#finalCheck === undefined) {
@@ -259,8 +261,8 @@ export class SpreadWait {
   async #wake(split: KeyByKey, key: SlotKey): Promise<void> {
     this.#state = "woken";
     const reply = await this.#take(split, key);
-    // The key may have changed its type or lost its group since the lookout saw it.
-    // Keep waiting in that case, and let the lookout decide whether the change ends the wait.
+    // Since the key was reported ready, it may have changed its type or lost its consumer group (`hasKeyChanged`). Do not send
+    // that error to the client. Wait again, and let the lookout's next READY decide whether the change ends the wait.
     if (!isUnserved(reply) && !isNilReply(reply) && !hasKeyChanged(reply)) this.#end(reply);
     else if (this.#released !== undefined) this.#release();
     else this.#wait();

@@ -79,7 +79,10 @@ export class RouteTable {
     return route.kind === "redirect" ? route.node.id : undefined;
   }
 
-  /** A value that is the same in two topologies exactly if the slot has the same leader and term in both. */
+  /**
+   * Returns a string that identifies the slot's leader and term. Compare it between two route tables to detect a change of
+   * either.
+   */
   leadershipOf(table: TableId, slot: number): string {
     const assignment = this.#topology.assignments.get(table)?.[slot];
     return `${assignment?.replicas[assignment.leader]?.node}/${assignment?.term}`;

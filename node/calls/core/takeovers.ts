@@ -26,7 +26,8 @@ export function findTakeovers(before: Topology, now: Topology, self: NodeId): Ta
       if (next === old) continue;
       const node = old.replicas[old.leader]?.node;
       if (next.consensus !== undefined) {
-        // An election loses no acknowledged write. Only a failover before the slot's first election can lose some.
+        // In a consistent table, an election loses no acknowledged write, so it is not a takeover.
+        // But a slot is still asynchronous until its first election, and a failover during that time can lose writes.
         const wasAsynchronous = (old.consensus ?? "joining") === "joining";
         if (wasAsynchronous && next.term > old.term && node !== undefined && wasBarred(node))
           takeovers.push({ table, slot, replaced: undefined });

@@ -1,9 +1,10 @@
 /**
- * Delays one lane's writes while the database is behind. Pure.
- * Delaying each command would break a pipeline into single commands, each with its own turn and reply. So small writes that
- * directly follow a delayed write pass without waiting. The delays that they skipped are added to the next delay.
+ * Throttles one lane's writes while flushes to the database are lagging. Pure.
+ * Delaying each write separately would break a pipeline into single commands, each with its own turn and reply.
+ * So the small writes right behind a delayed write run without waiting, and their delays are added to the next delay.
  *
- * Invariant: the longer the delay, the fewer writes share it. Near the limit of dirty memory, each write has its own delay.
+ * Invariant: the longer the delay per write, the fewer writes are grouped in this way.
+ * When the unflushed data nears its memory limit, each write waits separately.
  */
 
 /**

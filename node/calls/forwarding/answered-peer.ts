@@ -36,15 +36,19 @@ import { RunReplies, sendForwardReply } from "./peer-replies.ts";
 import type { PeerRequests, Requested } from "./peer-requests.ts";
 
 /**
- * The most open calls on one link. The tables' shares of `MAX_IN_FLIGHT` add up to less.
- * The margin also covers a peer of protocol 3, which does not count the calls that it has cancelled.
+ * The most unfinished calls that this node accepts from one link. A correct peer stays below this, although its tables together
+ * may somewhat exceed `MAX_IN_FLIGHT`. The margin also allows for peers with protocol version 3, which stop counting a call when
+ * they cancel it.
  */
 export const MAX_OPEN_CALLS = 2 * MAX_IN_FLIGHT;
 /** The link is not read while the total weight of its open calls exceeds this. */
 export const MAX_OPEN_BYTES = 64 * 1024 * 1024;
 /** The most watches on one link: one for each client that the peer can have. Tables share this limit and `MAX_WATCHED_BYTES`. */
 export const MAX_WATCHES = 65_536;
-/** Twice the bytes that one client may watch, because a client's keys count twice while its watches are merged. */
+/**
+ * The limit on the size of all keys watched over one link. It is twice one client's limit, because a client's old and new watches
+ * exist side by side while they are merged.
+ */
 const MAX_WATCHED_BYTES = 64 * 1024 * 1024;
 const MAX_WATCH_ID = 0xffffffff;
 
@@ -226,7 +230,10 @@ export class AnsweredPeer implements OfferedNode {
     turn.whenSafe(dependency, (error) => send(bytes.length > 0 ? settledForPeer([bytes], error) : []));
   }
 
-  /** As `Lane.call`. */
+  /**
+   * Runs a peer's request in the lane `key`. Returns the OpenCall if it must wait.
+   * Otherwise writes its reply or error to `reply`, or nothing if the request is refused.
+   */
   #call(key: number, requested: Requested, reply: ReplyWriter): OpenCall | undefined {
     const start = reply.length;
     const open = typeof requested === "object" ? this.lanes.call(key, requested, reply) : undefined;

@@ -18,7 +18,10 @@ import { AskedPeer } from "./asked-peer.ts";
 
 /** The interval at which calls that wait for a link check their deadline. */
 const RECHECK_MS = 100;
-/** Keeps lane numbers within V8's small integers. They wrap around long after a peer has forgotten the old lanes. */
+/**
+ * Lane numbers wrap around here, so that they stay within V8's small integers.
+ * A number is reused only long after the peers have forgotten its previous lane.
+ */
 const MAX_LANE_NUMBER = 2 ** 30 - 1;
 
 /**

@@ -10,7 +10,7 @@ import type { LaneWatch, Unwatch, Watch } from "../../wire/forwarding/watch.ts";
 import { LANES_VERSION } from "../../wire/protocol-version.ts";
 import { AnsweredPeer, type AnsweredPeerDeps } from "./answered-peer.ts";
 
-/** How long a node that stops waits for peers to take their last answers. */
+/** At shutdown, the longest time that the node waits for its peers to receive their remaining replies and stop forwarding. */
 const GOODBYE_MS = 2000;
 
 export class ForwardingServer implements PeerLinkEvents {

@@ -49,7 +49,10 @@ export class PeerLanes {
   readonly #link: PeerLink;
   /** The lanes that have open calls. */
   readonly #busy = new Map<number, Lane>();
-  /** The bytes of each lane's larger replies so far; Infinity after a refusal. */
+  /**
+   * For each lane, the total size of its replies that were larger than `COUNTED_REPLY_BYTES`.
+   * A numbered lane is cut off when this exceeds `CUT_BYTES`. A refused call sets it to Infinity, to cut the lane off at once.
+   */
   #replied = new Map<number, number>();
   /** Reusable idle lanes. Nearly all calls finish at once, and so need no lane of their own. */
   #spare: Lane;

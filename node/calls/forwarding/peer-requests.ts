@@ -57,7 +57,8 @@ export class PeerRequests {
 
   ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {
     const { routes, split, waits } = this.#deps;
-    // Refuse a peer with an older topology. It cannot know whether the slot has lost writes since the watch began.
+    // `since` marks an EXEC whose watch must be checked against the log. Refuse it if the peer's topology is older than ours.
+    // The peer may not know of a failover that has lost writes since the WATCH.
     if (forward.since !== undefined && forward.epoch < routes.epoch) return undefined;
     if (forward.isExec) return this.#ofExec(target, forward.commands, watch);
     const argv = forward.commands[0] as Argv;
@@ -102,7 +103,8 @@ export class PeerRequests {
     const slot = slotOfKeys(command.keys, argv, target.table);
     this.#lastSlot = slot;
     if (slot === target.slot || slot === NO_KEYS || slot === UNCLEAR_KEYS) return command;
-    // A call over several slots is checked again when it runs. It gets CROSSSLOT if the table has become `Spread` by then.
+    // Accept keys in several slots here, without checking that the table is `Together`.
+    // The command is checked again when it runs, and gets CROSSSLOT if the table is `Spread` by then.
     return (slot === SEVERAL_SLOTS && target.slot !== LED_SLOTS) || (takesAnySlot && slot >= 0) ? command : MISPLACED;
   }
 }

@@ -32,7 +32,10 @@ export class SendWindow {
     return replyCount < MAX_IN_FLIGHT && (replyCount + 1) * this.#expectedBytes <= REPLY_WINDOW_BYTES;
   }
 
-  /** Whether a call may be sent now. A large one goes alone, because the link does not keep it in order with others. */
+  /**
+   * Whether the lane may forward a call of this size now. A large call must wait until nothing else is in flight, because the
+   * link does not keep large messages in order with others.
+   */
   admits(weightBytes: number): boolean {
     if (this.count === 0) return true;
     const isLight = weightBytes <= LARGE_BYTES && this.#weightBytes + weightBytes <= REQUEST_WINDOW_BYTES;

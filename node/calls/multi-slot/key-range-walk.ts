@@ -1,10 +1,11 @@
 /**
- * SCANX, PKSCANRANGE and PKRSCANRANGE over a table without an ordered index. Each leader walks its slots with small SCANs and keeps one page of keys.
- * The client's node merges these pages, and then reads the values of the keys that are left.
+ * Runs SCANX, PKSCANRANGE and PKRSCANRANGE on a table without an ordered index. Each leader reads all its slots with small SCANs,
+ * and keeps only the first page of keys in the requested order. The client's node merges these pages into one, and then reads the
+ * values of that page's keys.
  *
  * Invariants
- * 1. A walk holds one page and the keys of one SCAN. Its SCANs take turns with other large work in the backlog.
- * 2. As with SCAN, a key that exists from the beginning to the end is seen. Others may be.
+ * 1. A walk keeps only one page and one SCAN's keys in memory. Its SCANs queue in the backlog, like other heavy work.
+ * 2. As with SCAN, a key that exists during the whole command is seen. A key that is added or deleted meanwhile may be missed.
  */
 
 import type { Argv } from "../../base/argv.ts";

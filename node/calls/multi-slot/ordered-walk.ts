@@ -77,7 +77,7 @@ export class OrderedWalk {
     });
   }
 
-  /** Makes a leader's reply to KEYPIECE. */
+  /** Starts the task that answers KEYPIECE on a leader. It merges the next keys from the ordered indexes of the requested slots. */
   overSlots(question: PieceQuestion): RunningTask {
     return this.#calls.run(() => this.#makePiece(question));
   }
@@ -108,7 +108,8 @@ export class OrderedWalk {
   #mergeTable(request: PieceRequest, met: readonly number[]): Promise<Merged> {
     const { table } = this.#asked;
     const assignments = this.#world.routes.topology.assignments.get(table.id);
-    // Quarantined data lack the slots that their node never held.
+    // Skip slots without any replica. They occur when a quarantined data directory is served, which has only the slots that its
+    // node held.
     const slots = met.filter((slot) => assignments?.[slot]?.replicas.length !== 0);
     if (slots.every((slot) => this.#peerOf(slot) === undefined)) return this.#mergeSlots(request, slots);
     const merge = mergeLeaders({ ...request, layout: table, memory: this.#world.memory }, this.#groupByLeader(slots));
@@ -127,8 +128,8 @@ export class OrderedWalk {
   }
 
   /**
-   * Returns the piece of keys from the leader of the question's slots.
-   * If no peer accepts the request, this node calls the slots one by one.
+   * Fetches the next keys of `question.slots` from their leader, in one request.
+   * If that leader is this node, is unreachable or refuses, this node calls each slot separately and merges the keys itself.
    */
   async #askLeader(question: PieceQuestion): Promise<Buffer> {
     const { table } = this.#asked;

@@ -17,7 +17,7 @@ export class Parts {
   readonly #world: CallWorld;
   readonly #waitMs: number;
   readonly #open: OpenCall[] = [];
-  /** The origin of the parent command. */
+  /** The client that sent the parent command, for CLIENT TRACKING. Each part runs on its behalf. */
   readonly #origin: CallOrigin | undefined;
   #lane: Lane;
   /** The deadline at which all parts stop waiting for leaders. It is set when the first part finds no leader. */
@@ -41,8 +41,8 @@ export class Parts {
   run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
     this.#outputLimitBytes = this.#world.local.outputLimitBytes;
     const replies = calls.map((call) => this.#call(call));
-    // In a consistent table, wait for each part separately. One reply dependency cannot cover the commits of several consensus
-    // groups.
+    // In a consistent table, never return the replies synchronously. The joined reply could wait for the commit of only one slot,
+    // but the slots may commit independently. So `#settle` waits for each part's commit.
     const areDone = !calls[0]?.table.isConsistent && replies.every((reply) => reply instanceof Buffer);
     return areDone ? (replies as Buffer[]) : this.#settle(calls, replies);
   }

@@ -1,6 +1,7 @@
 /**
- * Where the last PKPATTERNMATCHDEL with each pattern stopped on this node, so that a loop of calls takes linear time.
- * A position is only a hint: losing it, or some of its keys, costs time and changes no result.
+ * Remembers, for each pattern, where this node's last PKPATTERNMATCHDEL stopped. A client that repeats the command until nothing
+ * is left then does not rescan the table from the start each time. A position is only a hint.
+ * Losing it, or some of its saved keys, costs time but changes no result.
  */
 
 import { encodeBulk, readBulks } from "../../commands/keys/key-list.ts";
@@ -22,7 +23,7 @@ export interface SlotCursor {
 }
 
 export interface PatternPosition {
-  /** An index into the slots that may hold a matching key. */
+  /** The slot at which to continue, as an index into the list of slots that can hold matching keys. */
   readonly slotIndex: number;
   /** Where to continue within the slot. Undefined means from its first key. */
   readonly cursor: SlotCursor | undefined;

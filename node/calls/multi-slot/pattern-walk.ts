@@ -69,7 +69,10 @@ export class PatternWalk {
   readonly #found: string[];
   #slotIndex: number;
   #cursor: SlotCursor | undefined;
-  /** The number of slots that the walk has yet to read to their end. If it began in the middle of a slot, that slot counts twice. */
+  /**
+   * The number of slots that the walk must still finish. If it resumed in the middle of a slot, that slot counts twice, because
+   * it is read again from its start after the walk has wrapped around.
+   */
   #leftSlots: number;
   /**
    * How many slots the next step reads. It doubles while the indexes have few matching keys, so that many slots take few round
@@ -134,7 +137,8 @@ export class PatternWalk {
         this.#found.push(...keys);
         this.#cursor = next === undefined ? undefined : { kind: cursor.kind, from: next };
       }
-      // This slot has more keys. Discard the replies of the later slots, which a later step reads again.
+      // If this slot has more keys, the walk must stay on it. Discard the replies of the following slots, which a later step
+      // reads again.
       if (this.#cursor !== undefined) break;
       this.#slotIndex = (this.#slotIndex + 1) % this.#slots.length;
       this.#leftSlots--;

@@ -13,7 +13,7 @@ import { type CallTarget, LED_SLOTS, type TaskCall, taskCall } from "../slot-cal
 import type { TableView } from "../tables.ts";
 import { Parts } from "./parts.ts";
 
-/** How long a link to a leader is waited for. */
+/** How long WAIT or WAITAOF waits for a link to a leader that this node is not connected to. */
 const LINK_WAIT_MS = 1000;
 /** Caps the follower count that is sent to a peer. The cap exceeds any real count, and still prints without an exponent. */
 const MAX_COUNT = 1e9;
@@ -82,7 +82,7 @@ export class ReplicaWaits {
       const isEnough = counts.followers >= asked.count && counts.leaders >= (asked.sync?.leaderCount ?? 0);
       if (isEnough || signal.aborted || !routes.hasFailover) return counts;
       if (epoch === routes.epoch) {
-        // A timer may fire a moment early.
+        // Treat the timeout as reached 2 ms early, because the timer that ended the leaders' wait may have fired slightly early.
         if (clock.monotonicMs() >= endMs - 2) return counts;
         await new Promise<void>((resolve) => routes.scheduleRetry(resolve));
       }
@@ -135,7 +135,8 @@ export class ReplicaWaits {
 
   async #waitHere(question: WaitQuestion): Promise<Buffer> {
     const { self, table: routes } = this.#world.routes;
-    // Take the slots from the routes. The replicas' roles would omit slots whose leader is changing.
+    // By default, wait for all slots that the route table assigns to this node.
+    // Do not use the local replicas' roles for that, because they would omit a slot whose leadership is just changing.
     const slots = question.slots ?? new Set(routes?.slotsOf(question.table, self));
     // Wait until this turn's writes are in the log.
     await this.#world.turn.ended();

@@ -52,7 +52,7 @@ export interface TableCommand {
   readonly table: TableView;
   readonly protocol: Protocol;
   readonly command: DataCommand;
-  /** Must stay as it is until the reply is there. */
+  /** The command's arguments. The caller must not change or reuse them until the command has replied. */
   readonly argv: Argv;
 }
 
@@ -116,7 +116,7 @@ export class SplitCalls {
     return command.isWrite ? { reply: makeReply(calls) } : calls.run(() => makeReply(calls));
   }
 
-  /** Answers without the ordered index. */
+  /** Runs a KEYS, SCAN or range command by reading the slots' records. This is the fallback when the ordered index cannot be used. */
   #walkRecords(what: TableCommand, { kind, search }: OrderedScan): RunningTask {
     if (kind === "scan") {
       const join = new ScanJoin(what.argv, what.table.slots, new Set(slotsOfSearch(what.table, search)));
@@ -296,8 +296,8 @@ function questionOf({ table, protocol, command }: TableCommand, join: ScanJoin):
 }
 
 /**
- * Returns all slot numbers of the table. A consistent table is called slot by slot and not leader by leader.
- * Its leaders change within an epoch, so two nodes may disagree on which slots a node leads.
+ * Returns all slot numbers of the table. A command over a whole consistent table is sent to each slot, and not once to each
+ * leader. Elections change leaders without a new epoch, so two nodes may disagree on which slots a leader should cover.
  */
 function allSlotsOf({ table }: TableCommand): number[] {
   return Array.from({ length: table.slots }, (_, slot) => slot);

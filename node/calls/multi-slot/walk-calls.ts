@@ -1,6 +1,7 @@
 /**
- * The calls of one command that walks over keys in steps. The steps take turns with other large work in the backlog.
- * A walk can take minutes, so it is stopped when its client is killed or its link breaks. Its calls at peers are stopped too.
+ * Runs the sub-calls of a walk, which is a command such as KEYS that reads many keys in steps. The steps queue in the backlog
+ * with other heavy work. A walk can take minutes, so it is stopped if its client is killed, or if the link that it came over
+ * breaks. Its sub-calls at peers are then cancelled too.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -18,8 +19,8 @@ import { type CallTarget, commandCall, type RunningTask, type SlotCall } from ".
 import { Parts } from "./parts.ts";
 
 /**
- * The reply of a walk that was stopped because its client has gone or its node is stopping. No client reads it.
- * Only a peer older than protocol 10 sends this text. Newer peers hand a stopped walk back.
+ * The internal result of a walk that was stopped, because its client has gone or its node is shutting down. No client sees it.
+ * A peer below protocol version 10 sends this text over the link. A newer peer sends an empty reply instead.
  */
 export const STOPPED = errorReply("TRYAGAIN the scan was stopped");
 /** The number of values that are read before other work may run. */
@@ -58,7 +59,7 @@ export class WalkCalls {
     return await task.reply.finally(() => this.#stops.delete(stop));
   }
 
-  /** Resolves with `event`, or earlier if the walk is stopped. */
+  /** Waits until `event` resolves or the walk is stopped, whichever comes first. */
   async waitFor(event: Promise<void>): Promise<void> {
     if (this.isStopped) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -84,7 +85,10 @@ export class WalkCalls {
     return new Promise((resolve) => this.#world.backlog.add(() => resolve(Promise.try(work)), this.#table));
   }
 
-  /** Makes a reply: a small one at once, a large one in the backlog. */
+  /**
+   * Runs the generator that builds a reply. Its first steps run at once, which is enough for a small reply.
+   * The rest run as backlog jobs. Returns `STOPPED` if the walk is stopped first.
+   */
   async finish(steps: Steps<Buffer>): Promise<Buffer> {
     const step = () => {
       let next = steps.next();

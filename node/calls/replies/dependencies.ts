@@ -1,7 +1,7 @@
 /**
- * The dependency of a reply: the reply is valid only if this node led the slot when it read or wrote there. Every local command
- * has a dependency, but it is checked only after the lease has expired or on a node with consistent tables.
- * It is therefore encoded as a number, and not as an object.
+ * A reply's dependency names the slot that its command read or wrote. The reply is valid only if this node was that slot's leader
+ * at the time. It is checked only when the lease has expired, or on a node with consistent tables.
+ * But every local command records one, so it is encoded as a number to avoid an allocation.
  */
 
 import type { TableId } from "../../meta/ids.ts";

@@ -1,11 +1,11 @@
 /**
- * Holds back replies whose turn is already in the log. A reply is held if the lease had expired at the end of its turn,
- * or if its table requires followers to acknowledge each write (`minInSyncReplicas`).
+ * Withholds replies that are not yet safe to send, although their writes are in the local log. There are two reasons: the node's
+ * lease had expired at the end of the turn, or followers must first acknowledge the write (`minInSyncReplicas`).
  *
  * Invariants
- * 1. A reply is sent only while the lease holds, and only if its slot has had no failover since the reply was made.
- * 2. Each reply is settled once, at the latest when a call would give up waiting for a leader. A stall of this node or
- *    of a follower extends the wait.
+ * 1. A reply is sent only under a valid lease, and only if its slot has had no failover since the command ran.
+ * 2. Each reply is either sent or replaced by an error, exactly once. It waits at most `Routes.waitMs`, but a stall of this
+ *    node or of a follower extends that time.
  * 3. A write that waits for followers also waits for earlier transactions over several slots (unconfirmed-groups.ts).
  */
 
@@ -37,7 +37,7 @@ export interface Followers {
 
 interface Held {
   readonly dependency: Dependency;
-  /** The command was executed under this topology epoch or a later one. */
+  /** A lower bound for the topology epoch at which the command ran. The reply fails if its slot has had a takeover since. */
   readonly epoch: number;
   /** The deadline on the clock of `HeldReplies.#nowMs`, which excludes stalls of this node. */
   deadlineMs: number;
@@ -127,13 +127,14 @@ export class HeldReplies {
     waiting.writes.push({ held: this.#hold(dependency, settle), index, turn: this.#turnCount });
   }
 
-  /** Whether each slot that the call may write has as many followers as the table wants. */
+  /** Whether every slot that the call may write has at least `minInSyncReplicas` followers. */
   admits(call: SlotCall): boolean {
     const { table } = call;
     if (!this.#hasFollowers(call, 0)) return false;
     if (!mayLeaveSlot(call) || this.#followed === table) return true;
     for (let slot = 0; slot < table.slots; slot++) {
-      // A slot that is not led here refuses the transaction by itself.
+      // Skip slots that this node does not lead (`count` is undefined).
+      // A transaction that uses one is refused anyway when it runs.
       const count = this.followers?.countFollowersAt({ table: table.id, slot, index: 0 });
       if (count !== undefined && count < table.minInSync) return false;
     }
@@ -154,7 +155,7 @@ export class HeldReplies {
     return true;
   }
 
-  /** The topology, the lease or the role of a replica has changed. */
+  /** Checks all held replies and waiting writes again. Call this when the topology, the lease or a replica's role has changed. */
   noteChange(): void {
     this.#patience.renew();
     this.#recheck();

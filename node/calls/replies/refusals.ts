@@ -45,7 +45,7 @@ export function outcomeUnknownText(detail: string): string {
 /** The slot has no leader, or its leader is recovering or fenced. */
 export const NOT_SERVED = ERRORS.slotNotServed;
 
-/** The call's deadline passed while there was no link to the slot's leader. */
+/** The error for a call whose deadline passed while this node had no link to the slot's leader. */
 export const UNREACHABLE = ERRORS.clusterDown;
 
 /**

@@ -23,7 +23,10 @@ export interface ReplyTaker {
   answerRange?(buf: Buffer, start: number, end: number): void;
   /** Called as soon as the call has been executed on this node. `answer` follows when the reply is safe to send. */
   onExecuted?(): void;
-  /** Set for a blocking pop of a peer that answers offers. */
+  /**
+   * Lets the leader ask whether the client of a forwarded blocking pop is still connected.
+   * Undefined for other calls, and if the peer does not support offers.
+   */
   readonly popClient?: PopClient | undefined;
   /** Closes the connection of a client, which then gets no reply. */
   hangUp?(why: string): void;

@@ -15,10 +15,10 @@ export interface LogEnd {
   readonly index: number;
 }
 
-/** The transactions of one turn, or of several in a row. */
+/** The unacknowledged multi-slot transactions of one turn. Once a table has MAX_BATCHES, its last batch also covers later turns. */
 interface Batch {
   readonly firstTurn: number;
-  /** The index that each slot's followers have yet to reach. */
+  /** Maps each slot that the transactions wrote to the log index that its followers must still acknowledge. */
   readonly ends: Map<number, number>;
 }
 

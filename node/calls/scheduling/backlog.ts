@@ -40,8 +40,8 @@ const DIRECT_LEAD_MS = 1;
 const CONTENDED_SLICE_MS = 1;
 const YIELDING_SLICE_MS = 0.25;
 /**
- * A table that is ahead of its share pauses in case a table that is behind sends another command.
- * The pause is this fraction of its lead.
+ * A table that has exceeded its fair share leaves the thread idle for a moment, in case a table below its share sends another
+ * command. The pause is this fraction of the excess time (the table's lead).
  */
 const PATIENCE = 1 / 4;
 /** The shortest delay that a timer supports. For a shorter wait, the backlog only lets the event loop poll the sockets. */
@@ -163,7 +163,10 @@ export class Backlog {
     this.#enqueue(jobs, jobs.small, run);
   }
 
-  /** Gives the caller the rest of a slice as a job of the table. Resolves with the end of that slice, monotonic ms. */
+  /**
+   * Waits in the backlog like a job of the table. When the promise resolves, the caller may use the thread for the rest of the
+   * time slice. The result is the slice's end, in monotonic ms.
+   */
   nextSlice(table: number): Promise<number> {
     return new Promise((resolve) => {
       this.add(() => {
@@ -190,8 +193,8 @@ export class Backlog {
   }
 
   /**
-   * Lengthens a time budget if log writes are slow. When each turn ends with an fsync, short turns would spend most of the thread
-   * on syncing.
+   * Returns the time budget `wantedMs`, raised to twice the duration of a log write, up to SLICE_MS. Each turn ends with a log
+   * write. If that includes a slow fsync, very short turns would spend most of the thread's time on syncing.
    */
   #worthATurn(wantedMs: number): number {
     return Math.max(wantedMs, Math.min(SLICE_MS, 2 * this.#appendMs));
@@ -242,7 +245,10 @@ export class Backlog {
     else this.#schedule();
   };
 
-  /** Of two tables with the same lead, the one that has waited longer goes first. */
+  /**
+   * Returns the waiting table that has used the least of its fair share (the smallest lead).
+   * In a tie, the table with the oldest job wins.
+   */
   #chooseTable(): TableJobs {
     let next = present(this.#waiting[0], "a table that waits");
     for (const table of this.#waiting) {

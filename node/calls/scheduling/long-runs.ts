@@ -21,9 +21,15 @@ import type { TableHolds } from "../scripts/table-holds.ts";
 import type { CommandCall } from "../slot-call.ts";
 import type { Backlog } from "./backlog.ts";
 
-/** The normal limit on concurrent runs. It is above 1, so that a reply of a megabyte need not wait for a reply of a gigabyte. */
+/**
+ * The normal limit on long commands that run concurrently. It is above 1, so that a 1 MB reply need not wait until a 1 GB reply
+ * is built.
+ */
 const MAX_RUNNING = 4;
-/** A table that has no run may start one beyond `MAX_RUNNING`, up to this total. It then need not wait for another table's runs. */
+/**
+ * The hard limit on concurrent long commands. When `MAX_RUNNING` is reached, a table with no long command running may still start
+ * one, up to this total. So one table cannot make all others wait.
+ */
 const MAX_RUNNING_WITH_GUESTS = 2 * MAX_RUNNING;
 /** Memory is measured each time that a reply has grown by so much. */
 const MEASURE_BYTES = 1024 * 1024;

@@ -6,7 +6,10 @@
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 1000;
 const WAIT_MS = 5000;
-/** The retries that a call gets even after `WAIT_MS`, so that a slow command is also tried after the cache has shrunk. */
+/**
+ * The minimum number of retries, even if `WAIT_MS` has passed. A slow command could otherwise use up that time in one attempt,
+ * before the cache has shrunk to make room.
+ */
 const LEAST_RETRIES = 2;
 
 export class MemoryWait {

@@ -1,6 +1,7 @@
 /**
- * A short grace period that all calls of a table share during a shortage, such as missing followers. Calls wait during the
- * period, and are refused at once after it. If each call had its own wait, a pipeline would take minutes to be refused.
+ * Limits how long a table's calls wait during an outage, such as missing followers. All its calls share one short grace period.
+ * They wait until it ends, and later calls are refused at once. If each call had its own period, refusing a long pipeline would
+ * take minutes.
  */
 
 import type { Clock } from "../../base/clock.ts";

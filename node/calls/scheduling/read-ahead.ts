@@ -10,7 +10,7 @@ import type { SlotLayout } from "../../meta/slot.ts";
 import type { BatchStep, Executors } from "../../shard/executor.ts";
 import type { SlotCall } from "../slot-call.ts";
 
-/** Keys that are read ahead at one time. They must stay in the cache until their commands run. */
+/** The most keys that are prefetched at once. The number is small, because they must all stay cached until their commands run. */
 export const READ_AHEAD_KEYS = 64;
 
 interface ComingCommand extends BatchStep {

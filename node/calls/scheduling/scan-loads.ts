@@ -1,6 +1,6 @@
 /**
- * Identical scans of a slot read the disk one at a time. Such a read may cover the whole slot, and goes on when its call is
- * cancelled. So without this, each retry of a KEYS that has timed out would leave one more read on the thread pool.
+ * Prevents identical scans of a slot from reading the disk concurrently. A scan's disk read may cover the whole slot, and cannot
+ * be cancelled. So a client that keeps timing out and repeating a KEYS would otherwise pile up reads in the thread pool.
  */
 
 import { nameOfArguments, type SlotCall } from "../slot-call.ts";

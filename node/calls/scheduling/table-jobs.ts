@@ -1,6 +1,6 @@
 /**
- * One table's jobs in the backlog. Small commands that wait only for the table's share have a queue of their own, which
- * shares the table's time equally with the queue of heavy commands. Each queue is served in the order of arrival.
+ * One table's jobs in the backlog, in two FIFO queues. `heavy` holds slow commands. `small` holds cheap commands, which wait only
+ * because the table has used up its share of the thread. The two queues get equal parts of the table's time.
  */
 
 import { present } from "../../base/assert.ts";

@@ -23,7 +23,7 @@ export interface TurnGate {
   holds(dependency: Dependency): boolean;
   /** Calls `settle` when a reply with this dependency may be sent or has failed. The call is immediate if `holds` is false. */
   hold(dependency: Dependency, settle: Settle): void;
-  /** Settles when all that was executed in the table is committed. At once in an asynchronous table. */
+  /** Calls `settle` once all writes executed in the table so far are committed. For an asynchronous table, calls it at once. */
   holdForTable(table: TableId, settle: Settle): void;
 }
 
@@ -48,8 +48,9 @@ export interface TurnParticipant {
 /** Limits the turn's shared reply buffer. Once the replies reach this size, further commands wait for the next turn. */
 const FULL_BYTES = 8 * 1024 * 1024;
 /**
- * The most write weight in one turn while a peer link is behind. A link sends one window of 256 KiB in each turn, so followers
- * would never catch up if every turn logged more. The limit does not slow clients by itself, because the turns just get shorter.
+ * Caps the bytes that clients may write in one turn while replication data is queued on a peer link. A link sends at most 256 KiB
+ * per turn, so followers would never catch up if every turn logged more.
+ * The cap does not limit throughput by itself: the node just runs more, shorter turns.
  */
 const SHORT_WRITE_BYTES = 160 * 1024;
 const SHORT_TURNS = 256;
@@ -67,7 +68,7 @@ export class Turn {
   #spare: ReplyWriter;
   #spareClaims = new TurnDependencies();
   readonly #gate: TurnGate | undefined;
-  /** Run after the participants, when the turn is in the log. */
+  /** The callbacks from `atEnd`. They run after the turn's log write and the participants' `onTurnEnd`. */
   #after: (() => void)[] = [];
   readonly #append: () => string | undefined;
   readonly #fail: (error: unknown) => void;
@@ -154,7 +155,10 @@ export class Turn {
     return at;
   }
 
-  /** Copies many small replies at once, which costs little more than copying one. `place` finds them while `take` runs. */
+  /**
+   * Copies a range with many small replies into the turn's buffer in one operation, and then calls `take`.
+   * During `take`, `place` returns offsets into that copy, instead of copying each reply separately.
+   */
   copyAhead({ buf, start, end }: { buf: Buffer; start: number; end: number }, take: () => void): void {
     if (!this.isBusy) {
       this.#ahead = { buf, start, end, at: this.place(buf, start, end) };

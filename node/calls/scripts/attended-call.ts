@@ -33,10 +33,16 @@ import type { Hold, TableHolds } from "./table-holds.ts";
 /** Settings for an attempt that does not wait for room in the turn. The call has already passed that check in its lane. */
 const AT_ONCE: Pace = { takesTurns: false };
 
-/** How long a finished run waits for the node's lease to be renewed before it starts over. One long command can outlast the lease. */
+/**
+ * A single slow command in a script or EXEC can block the thread until the node's lease expires.
+ * The finished call then waits this long for a new lease, so that it can commit. Without one, it starts over.
+ */
 const LEASE_WAIT_MS = 5_000;
 const LEASE_POLL_MS = 5;
-/** How long a read-only call waits for eviction before it holds the table. A paused evictor resumes within half of this time. */
+/**
+ * How long a long read-only script or EXEC lets pending eviction run before it takes exclusive use of the table.
+ * This is twice the evictor's longest pause, so the evictor gets to run.
+ */
 const EVICTION_WAIT_MS = 200;
 const EVICTION_POLL_MS = 10;
 
@@ -77,7 +83,7 @@ export class AttendedCall {
   readonly #deps: AttendedCallDeps;
   readonly #attendance = new Attendance();
   #hold: Hold | undefined;
-  /** The replies of the hold's run, once all its commands have been executed. */
+  /** The replies of a call that has run in slices. Set when all its commands have been executed, and only the commit remains. */
   #replies: Buffer | undefined;
   #isOver = false;
 
@@ -107,7 +113,10 @@ export class AttendedCall {
     this.#isOver = true;
   }
 
-  /** Meets one need of the call. Returns the next need, if another has come up. */
+  /**
+   * Provides what the interrupted call needs: waits for its data, or runs it in time slices.
+   * Returns a further need if one arises, or undefined if the call can now be retried.
+   */
   async #meet(need: ScriptNeed): Promise<ScriptNeed | undefined> {
     if ("ready" in need) {
       // Release the table first, because the awaited work may have to read it.
@@ -117,7 +126,7 @@ export class AttendedCall {
       return undefined;
     }
     const { holds, backlog, executors } = this.#deps;
-    // The call has exceeded its time limit, and needs exclusive use of the table to run in slices. Another call may have reserved
+    // The call is too slow for one turn, and needs exclusive use of the table to run in slices. Another call may have reserved
     // the table in the same turn. In that case, this call starts over after the other one has ended.
     if (!holds.reserve(this.#call)) throw NOT_SERVED;
     if (backlog.shares.isContended || executors.changes.locks.isAny || this.#delaysEviction()) {
@@ -174,7 +183,10 @@ export class AttendedCall {
       await new Promise<void>((resolve) => backlog.add(resolve, this.#call.table.id));
   }
 
-  /** Whether the conditions that the last attempt checked still hold. If not, the call must be attempted again from the start. */
+  /**
+   * Checks that the call may still start after it has let other work run.
+   * For example, its slot must still be served here, and its watched keys must be unchanged. If not, the call starts over.
+   */
   #mayStillBegin(): boolean {
     const call = this.#call;
     const { holds, executors } = this.#deps;

@@ -22,7 +22,10 @@ const MAX_UNPAUSED_MS = 1_000;
  * waiting. It assumes that a table has, if that table was active within this time before the blocking began.
  */
 const RECENT_MS = 1_000;
-/** A stall of this length counts as risky, because a node that is blocked for 30 s loses its slots (peers/busy-peers.ts). */
+/**
+ * On a node with peers, a script is aborted once one library call has blocked the thread for this long.
+ * After 30 s, the node's slots would fail over (peers/busy-peers.ts).
+ */
 const RISKY_STALL_MS = 20_000;
 /** How often the other nodes are sent the script's CPU time. */
 const REPORT_EVERY_MS = 50;
@@ -33,7 +36,10 @@ const UNKILLABLE =
 export interface Slices {
   /** When the present slice ends, monotonic ms. */
   readonly endMs: number;
-  /** Resolves when the next slice begins. Rejects where the call cannot go on. */
+  /**
+   * Yields the thread, and resolves when the next time slice begins.
+   * Rejects if the call must be aborted, for example because it was cancelled.
+   */
   pause(): Promise<void>;
 }
 
@@ -56,7 +62,10 @@ export class LongScript implements Pacer {
   readonly #script: PreparedScript;
   readonly #deps: LongScriptDeps;
   #context: ScriptContext | undefined;
-  /** The monotonic time and CPU time at which a pause became due inside a library function, which cannot pause. */
+  /**
+   * Set when the script's time slice has ended inside a Lua library call, which cannot be paused.
+   * Holds the monotonic time and the CPU time of that moment.
+   */
   #late: { readonly sinceMs: number; readonly cpuMs: number } | undefined;
   /**
    * `#usedMs` is the CPU time of the script's earlier slices. `#sliceCpuMs` is the thread's CPU time at the start of the current

@@ -26,7 +26,10 @@ export interface RunningScript extends ScriptTimes {
   readonly name: string;
   /** The command that started the script, truncated. */
   readonly command: readonly string[];
-  /** The number of the table's function libraries. It is kept here because the table cannot be read while the script holds it. */
+  /**
+   * The number of the table's function libraries, for FUNCTION STATS.
+   * It is saved here because the table cannot be read while the script runs.
+   */
   readonly libraryCount: number;
   readonly functionCount: number;
 }

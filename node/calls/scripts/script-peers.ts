@@ -16,8 +16,8 @@ const KINDS: readonly ScriptKind[] = ["eval", "function"];
 /** The most script hashes in one `exists` message. */
 const MAX_ASKED = 10_000;
 /**
- * How long a new script waits for the peers to confirm it. The wait is counted in rounds, because this node cannot receive
- * answers while it is stalled.
+ * How long the node waits for its peers to confirm that they have received a new script.
+ * It uses ten short timers and not one long one, so that a stall of this node cannot use up the whole wait.
  */
 const SHARE_WAIT = { roundCount: 10, roundMs: 10 } as const;
 
@@ -28,7 +28,7 @@ export interface ScriptPeersDeps {
   readonly running: RunningScripts;
   readonly copies: FunctionCopies;
   readonly evals: () => EvalCommands;
-  /** Gives `OK`, an error, or undefined where no script of the table runs here. */
+  /** Kills the table's running script on this node. Returns `OK` or an error text, or undefined if no such script is running. */
   readonly kill: (table: TableId, kind: ScriptKind) => string | undefined;
 }
 
@@ -86,7 +86,7 @@ export class ScriptPeers implements ScriptSharing, FunctionSharing {
     if (found !== undefined && !wasFlushed()) this.#keep(table, found.slice(1), found.startsWith("1"));
   }
 
-  /** The scripts among these that a live peer has. */
+  /** Asks all live peers which of these script SHAs they have, and returns those that any peer has. */
   async findExisting(table: number, shas: readonly string[]): Promise<Set<string>> {
     const existing = new Set<string>();
     for (let first = 0; first < shas.length; first += MAX_ASKED) {

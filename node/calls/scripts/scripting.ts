@@ -122,7 +122,7 @@ export class Scripting {
     return answers.includes("OK") ? undefined : (answers[0] ?? NOT_BUSY);
   }
 
-  /** The table's libraries, from the leader of its slot 0. */
+  /** Fetches the table's function libraries from the leader of slot 0, which stores them. Returns an error text on failure. */
   async fetchCatalog(id: TableId): Promise<Catalog | string> {
     const { tables, ask, log } = this.#deps;
     const table = tables.get(id);
@@ -137,8 +137,8 @@ export class Scripting {
   }
 
   /**
-   * Frees the scripts, functions and sandboxes of deleted tables. An unknown table is kept, because it may have just been
-   * created.
+   * Frees the scripts, functions and sandboxes of deleted tables. Those of an unknown table are kept, because the table may be so
+   * new that it is not in this node's topology yet.
    */
   #forgetDeletedTables(): void {
     const exists = (table: number) => this.#deps.tables.get(table as TableId)?.exists !== false;

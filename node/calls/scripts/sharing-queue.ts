@@ -20,7 +20,8 @@ export class SharingQueue {
   add(table: number, sizeBytes: number, send: () => Promise<unknown>): Promise<void> {
     const queue = this.#tables.getOrInsertComputed(table, () => ({ unconfirmedBytes: 0, waiting: [] }));
     const { promise, resolve } = Promise.withResolvers<void>();
-    // An empty script counts too, so that a queue is removed only after its last script.
+    // Add 1, so that even an empty script keeps `unconfirmedBytes` above 0.
+    // The table's queue is deleted when that count reaches 0.
     const countedBytes = sizeBytes + 1;
     queue.waiting.push(() => {
       queue.unconfirmedBytes += countedBytes;

@@ -1,8 +1,9 @@
 /**
- * The tables that a long script or EXEC holds on this node. Other calls to them wait until it ends, or until they are answered BUSY.
+ * Gives a long script or EXEC exclusive use of its table on this node. This is called a hold.
+ * Other calls to the table wait until the hold ends, or get BUSY if a script runs too long.
  *
- * A call reserves the table before it takes it, and other work may run in between. Of the calls that want one table, the one
- * that has waited longest gets the reservation.
+ * A hold is acquired in two steps, `reserve` and `take`, and other work may run between them.
+ * If several calls want the same table, the one that has waited longest gets the reservation.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -142,7 +143,10 @@ export class TableHolds {
     if (!this.#tickets.has(call)) this.#tickets.set(call, this.#ticketCount++);
   }
 
-  /** Whether an older call has reserved the table. Always false for a call without a ticket, which may try to run without a hold. */
+  /**
+   * Whether an older call has reserved the table for its exclusive use. Age is the number in `#tickets`.
+   * A call that has no number yet is never held back, because it may finish without exclusive use.
+   */
   #isBehindReservation(call: SlotCall): boolean {
     const first = this.#reserved.get(call.table.id);
     return first !== undefined && (this.#tickets.get(call) ?? 0) > (this.#tickets.get(first) ?? 0);
