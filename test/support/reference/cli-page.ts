@@ -69,7 +69,7 @@ export function cliText(): string {
   return `# Command line
 ${GENERATED_NOTE} \`pika COMMAND --help\` prints the same.
 Exit codes: 0 success, 1 failure (with one message on standard error), 2 wrong usage or a restore that cannot succeed,
-3 an incomplete import or export, or an unknown answer of [\`pika status --check\`](#pika-status).
+3 a result that is incomplete or differs, or an unknown answer of [\`pika status --check\`](#pika-status).
 
 ${FIRST_STEP}
 
