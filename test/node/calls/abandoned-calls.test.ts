@@ -53,7 +53,7 @@ async function start(node: number) {
   return { other, send, goOn, expectScore };
 }
 
-test("a write and its repeats are executed once, and the last one gets the reply", async () => {
+test("a long write that a client retries after timeouts is executed once, and the last retry gets the reply", async () => {
   const { send, goOn, expectScore } = await start(0);
   const givenUp = [await send(ADD, GIVE_UP_MS), await send(ADD, GIVE_UP_MS)];
   const last = await send(`${ADD}PING\r\n`);
@@ -63,7 +63,7 @@ test("a write and its repeats are executed once, and the last one gets the reply
   await expectScore(1);
 });
 
-test("a forwarded write is not taken over, because the leader may have executed it", async () => {
+test("a forwarded write is not merged with its retry, because the leader may already have executed it", async () => {
   const { send, goOn, expectScore } = await start(1);
   const clients = [await send(ADD, GIVE_UP_MS), await send(ADD)];
   goOn();
@@ -71,7 +71,7 @@ test("a forwarded write is not taken over, because the leader may have executed 
   await expectScore(2);
 });
 
-test.each([0, 1])("equal small writes that wait at node %i are all executed", async (node) => {
+test.each([0, 1])("identical small writes that wait for a key lock are all executed, at node %i", async (node) => {
   const { other, send, goOn } = await start(node);
   const increment = command("JSON.NUMINCRBY", "{b}counter", "$", "1");
   await other.send(command("JSON.SET", "{b}counter", "$", "0")).expect("+OK\r\n");
@@ -88,7 +88,7 @@ test.each([0, 1])("equal small writes that wait at node %i are all executed", as
   expect(clients.map(({ received }) => received).sort()).toEqual(["$3\r\n[1]\r\n", "$3\r\n[2]\r\n"]);
 });
 
-test("a write that is executed but not yet answered is not taken over through its repeat", async () => {
+test("a retry is executed separately if the earlier write has already been executed and only its reply is pending", async () => {
   const { other, send, goOn, expectScore } = await start(0);
   const [first, second] = [await send(ADD, GIVE_UP_MS), await send(ADD, GIVE_UP_MS)];
   const settles: Settle[] = [];
@@ -110,12 +110,12 @@ test("a write that is executed but not yet answered is not taken over through it
   await second.expect(STORED);
 });
 
-describe.each([0, 1])("at node %i", (node) => {
+describe.each([0, 1])("for a client of node %i", (node) => {
   test.each([
-    ["from a client that closes at once", ADD, -PATIENCE_MS],
-    ["from a client that stays", ADD, undefined],
-    ["with other arguments", command("ZUNIONSTORE", "{b}total", "2", "{b}today", "{b}total"), GIVE_UP_MS],
-  ])("a write %s is executed and answered beside a later one", async (_name, text, silentMs) => {
+    ["came from a client that closed without waiting", ADD, -PATIENCE_MS],
+    ["came from a client that is still connected", ADD, undefined],
+    ["had different arguments", command("ZUNIONSTORE", "{b}total", "2", "{b}today", "{b}total"), GIVE_UP_MS],
+  ])("a later write is not treated as a retry if the earlier write %s", async (_name, text, silentMs) => {
     const { send, goOn, expectScore } = await start(node);
     const clients = [await send(text, silentMs), await send(ADD)];
     goOn();
@@ -123,7 +123,7 @@ describe.each([0, 1])("at node %i", (node) => {
     await expectScore(2);
   });
 
-  test("a read gets the reply of its repeat", async () => {
+  test("a read whose client has given up gets the same reply as its retry", async () => {
     const { send, goOn } = await start(node);
     const read = command("ZINTERCARD", "2", "{b}today", "{b}today");
     const [first, second] = [await send(read, GIVE_UP_MS), await send(read)];

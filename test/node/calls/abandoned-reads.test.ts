@@ -64,9 +64,9 @@ async function start(node: number, read: string, version = 10) {
   return { clock, other, expected, send, abandon, finish, connectionOf, countMisses: () => missCount };
 }
 
-describe.each([0, 1])("at node %i", (node) => {
+describe.each([0, 1])("for clients of node %i", (node) => {
   describe.each(["KEYS *", "SCAN 0 COUNT 1000", "LRANGE b 0 -1", "JSON.MGET {b}j {c}j $"])("%s", (read) => {
-    test("closed connections share one execution, in whichever order they close, and all get the reply", async () => {
+    test("identical reads of half-closed connections share one execution, in whichever order the connections close", async () => {
       const { expected, send, abandon, finish } = await start(node, read);
       const clients = [await send(), await send(), await send()];
       for (const at of [1, 0, 2]) await clients[at]?.end();
@@ -80,7 +80,7 @@ describe.each([0, 1])("at node %i", (node) => {
       expect(await finish(clients)).toEqual({ replies: clients.map(() => expected), executionCount: 2 });
     });
 
-    test("another read of the group runs if the runner's connection is reset or killed", async () => {
+    test("a shared read is still answered if the connection that executes it is reset or killed", async () => {
       const { other, expected, send, abandon, finish, connectionOf } = await start(node, read);
       const clients = [await abandon(), await abandon()];
       const [killed, reset] = [await abandon(), await send()];
@@ -91,13 +91,16 @@ describe.each([0, 1])("at node %i", (node) => {
     });
   });
 
-  test.each(["KEYS *", "SCAN 0 COUNT 1000"])("retries of %s start one read of the disk together", async (read) => {
-    const { abandon, finish, countMisses } = await start(node, read);
-    await finish([await abandon(), await abandon(), await abandon()]);
-    expect(countMisses()).toBe(1);
-  });
+  test.each(["KEYS *", "SCAN 0 COUNT 1000"])(
+    "retries of the same command cause only one disk read: %s",
+    async (read) => {
+      const { abandon, finish, countMisses } = await start(node, read);
+      await finish([await abandon(), await abandon(), await abandon()]);
+      expect(countMisses()).toBe(1);
+    },
+  );
 
-  test("a shared reply has every write that was acknowledged before its read was sent", async () => {
+  test("a reply that several reads share includes every write that was acknowledged before the last read was sent", async () => {
     const { other, abandon, finish } = await start(node, "KEYS *");
     await abandon();
     await other.ask("SET", "{c}later", 1);
@@ -110,7 +113,7 @@ describe.each([0, 1])("at node %i", (node) => {
     expect((await finish(clients)).replies).toEqual([["b"], ["c"], "OK", []]);
   });
 
-  test("a write behind an abandoned read is executed after it", async () => {
+  test("a write that is pipelined after an abandoned read is still executed, in order", async () => {
     const { abandon, finish } = await start(node, "LRANGE b 0 -1");
     const first = await abandon("LRANGE b 0 -1", "RPUSH b 2");
     await abandon();
@@ -118,7 +121,7 @@ describe.each([0, 1])("at node %i", (node) => {
   });
 });
 
-test("under endless repeats, one execution goes on to its end, and one more serves the rest", async () => {
+test("a client that keeps retrying a read does not keep restarting it, so two executions answer all retries", async () => {
   const { clock, expected, abandon, finish } = await start(0, "LRANGE b 0 -1");
   const clients = [];
   for (let i = 0; i < 5; i++) {
@@ -128,7 +131,7 @@ test("under endless repeats, one execution goes on to its end, and one more serv
   expect(await finish(clients)).toEqual({ replies: clients.map(() => expected), executionCount: 2 });
 });
 
-test("a leader of protocol 9 executes each forwarded read, and each client gets one reply", async () => {
+test("a leader with peer protocol 9 executes each forwarded retry separately", async () => {
   const { expected, abandon, finish } = await start(1, "LRANGE b 0 -1", 9);
   expect(await finish([await abandon(), await abandon()])).toEqual({
     replies: [expected, expected],

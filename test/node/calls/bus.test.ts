@@ -38,7 +38,7 @@ function link(version = APPLICATIONS_VERSION) {
   return { a, b, topic, heard, frames, deliver, dialled, accepted };
 }
 
-it("greets, then tells in order, and gives the answers", async () => {
+it("a peer receives the sender's state first and then its messages in order, and answers its requests", async () => {
   const { topic, heard, deliver, b, accepted } = link();
   topic.broadcast(Buffer.from("one"));
   const answers = topic.askAll(Buffer.from("two"));
@@ -48,20 +48,20 @@ it("greets, then tells in order, and gives the answers", async () => {
   expect(heard).toEqual(["state", "one", "two", "forget"]);
 });
 
-it("sends nothing to a peer of an older protocol, and does not wait for it", async () => {
+it("the bus neither sends to nor waits for a peer with an older protocol", async () => {
   const { topic, frames } = link(APPLICATIONS_VERSION - 1);
   expect(await topic.askAll(Buffer.from("one"))).toEqual(new Map());
   expect(frames).toEqual([]);
 });
 
-it("settles questions when the link ends", async () => {
+it("a pending request resolves to undefined when its link closes", async () => {
   const { a, topic, dialled } = link();
   const answer = topic.ask(B, Buffer.from("one"));
   a.dialled.onClose(dialled);
   expect(await answer).toBeUndefined();
 });
 
-it("waits for a peer that answers heartbeats, and for a silent one until it is missed", async () => {
+it("a request waits for a peer only as long as the peer answers heartbeats", async () => {
   const { a, topic, heard, deliver, dialled } = link();
   let isSettled = false;
   const first = topic.ask(B, Buffer.from("one")).finally(() => (isSettled = true));
@@ -81,7 +81,7 @@ it("waits for a peer that answers heartbeats, and for a silent one until it is m
   expect(heard).toEqual(["state", "one", "two", "three"]);
 });
 
-it("holds a bounded amount for a peer that does not read, and greets it anew after the gap", () => {
+it("the bus drops messages when the queue for a peer is full, and resends its state once the peer reads again", () => {
   const { a, topic, heard, deliver } = link();
   const sentCount = Array.from({ length: 60 }, () => topic.send(B, MIB)).filter(Boolean).length;
   expect([sentCount, a.hasRoom(B), topic.send(B, Buffer.from("lost"))]).toEqual([50, false, false]);
@@ -91,7 +91,7 @@ it("holds a bounded amount for a peer that does not read, and greets it anew aft
   expect(topic.send(B, MIB)).toBe(true);
 });
 
-it("drops nothing behind one message that is larger than all that it holds otherwise", () => {
+it("a single message above the queue limit does not cause the next message to be dropped", () => {
   const { topic, heard, deliver } = link();
   topic.send(B, Buffer.alloc(49 * MIB.length));
   topic.send(B, Buffer.from("next"));

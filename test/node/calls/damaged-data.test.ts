@@ -63,7 +63,7 @@ async function findUnrefused(node: Awaited<ReturnType<typeof startWith>>, comman
   return unrefused;
 }
 
-test("walks over damaged records get the error", async () => {
+test("KEYS, SCAN and PKSCANRANGE return an error when they reach damaged records", async () => {
   const node = await startWith(SET_KEYS);
   await node.damage(2, records, { from: 300, count: 5 });
   const walks = [
@@ -76,7 +76,7 @@ test("walks over damaged records get the error", async () => {
   expect(page).toEqual([expect.any(String), expect.objectContaining({ length: 300 })]);
 });
 
-test("RANDOMKEY, WATCH and a blocking pop of a damaged key answer", async () => {
+test("RANDOMKEY, BLPOP and a watched transaction return an error for a damaged key", async () => {
   const node = await startWith([["RPUSH", "only", "a"]], { slots: 1 });
   await node.damage(0, records);
   expect(await findUnrefused(node, [["RANDOMKEY"]])).toEqual([]);
@@ -85,7 +85,7 @@ test("RANDOMKEY, WATCH and a blocking pop of a damaged key answer", async () => 
   expect(replies).toEqual(["OK", "OK", "QUEUED", { error: expect.stringContaining(DAMAGE_TEXT) }]);
 });
 
-test("commands over a large collection with a damaged page get the error", async () => {
+test("commands on a large collection with a damaged page return an error", async () => {
   const node = await startWith([["SADD", "large", ...numberedKeys("member:", 30_000)]], { slots: 1 });
   await node.damage(0, (generation) => treeRange(generation, 1), { from: 60 });
   const commands = [
@@ -109,22 +109,25 @@ test.each([
   ["SADD", ELEMENTS, ["SSCAN long 0", "SPOP long"]],
   ["ZADD", ELEMENTS.flatMap((member) => ["1", member]), ["ZRANGE long 0 1", "ZADD long 1 m"]],
   ["RPUSH", ELEMENTS, ["LINDEX long 0", "LPUSH long x"]],
-])("commands on the damaged body of a long %s get the error, and SCAN lists its key", async (name, words, lines) => {
-  const node = await startWith(
-    [
-      [name, "long", ...words],
-      ["SET", "short", "v"],
-    ],
-    { slots: 1 },
-  );
-  await node.damage(0, (generation) => bodyRange(records(generation)));
-  const commands = [...lines, "DUMP long", "RENAME long other"].map((line) => line.split(" "));
-  expect(await findUnrefused(node, commands)).toEqual([]);
-  expect(await node.ask("SCAN", "0")).toEqual(["0", expect.arrayContaining(["long", "short"])]);
-  expect(await node.ask("GET", "short")).toBe("v");
-});
+])(
+  "commands on a long value that is damaged return an error, but SCAN still lists its key: written by %s",
+  async (name, words, lines) => {
+    const node = await startWith(
+      [
+        [name, "long", ...words],
+        ["SET", "short", "v"],
+      ],
+      { slots: 1 },
+    );
+    await node.damage(0, (generation) => bodyRange(records(generation)));
+    const commands = [...lines, "DUMP long", "RENAME long other"].map((line) => line.split(" "));
+    expect(await findUnrefused(node, commands)).toEqual([]);
+    expect(await node.ask("SCAN", "0")).toEqual(["0", expect.arrayContaining(["long", "short"])]);
+    expect(await node.ask("GET", "short")).toBe("v");
+  },
+);
 
-test("the expirer and an export pass damaged bodies", async () => {
+test("active expiry and an export continue past long values that are damaged", async () => {
   const node = await startWith(
     KEYS.slice(0, 100).map((key) => ["SET", key, ELEMENTS.join(), "EX", "3600"]),
     { slots: 1 },
@@ -136,7 +139,7 @@ test("the expirer and an export pass damaged bodies", async () => {
   await waitFor(() => node.spaceOf(0).keyCount <= 3, { what: "all intact records to expire" });
 });
 
-test("ordered scans of a damaged index get the error, and those of other slots their keys", async () => {
+test("a damaged ordered index fails only the scans that include its slot", async () => {
   const node = await startWith([...SET_KEYS, ["SET", "{a}1", "v"], ["SET", "{b}1", "v"]], ORDERED);
   const slotOf = async (key: string) => Math.floor(Number(await node.ask("CLUSTER", "KEYSLOT", key)) / 4096);
   await node.damage(await slotOf("{a}"), wholeIndexRange, { count: 1000 });
@@ -162,7 +165,7 @@ test("a damaged slot does not keep the others from building their indexes", asyn
   expect(spaces[1]?.hasKeyIndex).toBe(false);
 });
 
-test("the expirer and the evictor's samples pass damaged records", async () => {
+test("active expiry and eviction sampling continue past damaged records", async () => {
   const node = await startWith(
     KEYS.map((key) => ["SET", key, "value", "EX", "3600"]),
     { slots: 2 },
@@ -182,7 +185,7 @@ test("the expirer and the evictor's samples pass damaged records", async () => {
   await waitFor(() => space.keyCount === 100, { what: "all intact records to expire" });
 });
 
-test("the garbage of other slots is collected beside a damaged one", async () => {
+test("a damaged slot does not stop the removal of deleted data in other slots", async () => {
   const node = await startWith(SET_KEYS);
   const intactCount = KEYS.length - node.spaceOf(0).keyCount - node.spaceOf(3).keyCount;
   for (const slot of [0, 3]) await node.damage(slot, records, { from: 100 });
@@ -190,7 +193,7 @@ test("the garbage of other slots is collected beside a damaged one", async () =>
   await waitFor(() => node.engine.garbage.deletedCount >= intactCount);
 });
 
-test("an export and an import copy every key that can be read, and name the rest", async () => {
+test("an export and an import copy every readable key, and report the damaged keys", async () => {
   const node = await startWith([...SET_KEYS, ["SADD", "large", ...numberedKeys("member:", 30_000)]]);
   const large = [0, 1, 2, 3].find((slot) => node.spaceOf(slot).nextTreeId > 1) as number;
   await node.damage(large, (generation) => treeRange(generation, 1), { from: 60 });

@@ -9,17 +9,17 @@ import { waitFor } from "../../support/wait-for.ts";
 const ONE_SLOT = { tables: [{ name: "default", slots: 1 }] };
 
 describe.each([
-  ["here", { ...ONE_SLOT }, 0],
-  ["at a peer", { ...ONE_SLOT, nodeCount: 2 }, 1],
-])("a slot that is led %s", (_where, options, node) => {
-  it("runs a transaction as one, commands of the connection among the others", async () => {
+  ["the client's node", { ...ONE_SLOT }, 0],
+  ["another node", { ...ONE_SLOT, nodeCount: 2 }, 1],
+])("when the slot's leader is %s", (_where, options, node) => {
+  it("EXEC returns the replies of data commands and of PING in the order in which they were queued", async () => {
     const client = await (await openHarness(options)).client(node);
     client.send(command("MULTI") + command("SET", "a", 1) + command("PING") + command("INCR", "a") + command("EXEC"));
     await client.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n+OK\r\n+PONG\r\n:2\r\n");
     await client.send(command("MULTI") + command("EXEC")).expect("+OK\r\n*0\r\n");
   });
 
-  it("EXEC with arguments ends the transaction and says why", async () => {
+  it("EXEC with arguments discards the transaction with an arity error", async () => {
     const client = await (await openHarness(options)).client(node);
     const reason = "wrong number of arguments for 'exec' command";
     await client.send(command("eXEC", "x")).expect(`-EXECABORT Transaction discarded because of: ${reason}\r\n`);
@@ -44,7 +44,7 @@ describe.each([
       .expect("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
   });
 
-  it("the keys of a watch are limited, and one that is watched again keeps its first version", async () => {
+  it("watching a key again does not hide an earlier change, and counts against the size limit of WATCH", async () => {
     const own = await openHarness(options);
     const client = await own.client(node);
     const other = await own.client(0);
@@ -66,7 +66,7 @@ describe.each([
     await client.send(command("WATCH", key)).expect("+OK\r\n");
   });
 
-  it("a watch of 70,000 keys of one slot holds until one of them changes, and leaves nothing behind", async () => {
+  it("WATCH of 70,000 keys of one slot detects a change of one key, and EXEC releases them all", async () => {
     const own = await openHarness(options);
     const [client, other] = [await own.client(node), await own.client(0)];
     const watch = encodeText(["WATCH", ...Array.from({ length: 70_000 }, (_, i) => `{a}${i}`)]);
@@ -81,7 +81,7 @@ describe.each([
     ["none", "*1\r\n:1\r\n"],
     ["0", "*-1\r\n"],
     ["998", "*-1\r\n"],
-  ])("a thousand WATCHes take linear work, and notice a change of key %s", async (changed, reply) => {
+  ])("a thousand WATCH commands take linear work and miss no change (changed key: %s)", async (changed, reply) => {
     const own = await openHarness(options);
     const [client, other] = [await own.client(node), await own.client(0)];
     const asked = countCalls("versionOf");
@@ -116,7 +116,7 @@ describe.each([
   });
 });
 
-it("errors while queueing abort", async () => {
+it("an unknown command in MULTI aborts the transaction, but a nested MULTI or WATCH does not", async () => {
   const client = await (await openHarness()).client();
   client.send(command("MULTI") + command("NOPE") + command("SET", "a", 1) + command("EXEC"));
   await client.expect(
@@ -129,7 +129,7 @@ it("errors while queueing abort", async () => {
   );
 });
 
-it("a transaction stays in its table: what is queued behind SELECT or AUTH must not run in another", async () => {
+it("SELECT, AUTH and HELLO cannot switch to another table inside MULTI", async () => {
   const own = await openHarness({
     tables: [
       { name: "default", slots: 4 },
@@ -156,7 +156,7 @@ it("a transaction stays in its table: what is queued behind SELECT or AUTH must 
     .expect(`+OK\r\n+OK\r\n${refusal}`);
 });
 
-it("keys of several slots are refused when they are queued", async () => {
+it("MULTI refuses to queue a command whose key is in another slot than the earlier keys", async () => {
   const client = await (await openHarness()).client();
   const cross = "-CROSSSLOT Keys in request don't hash to the same slot\r\n";
   client.send(command("MULTI") + command("SET", "a", 1) + command("SET", "b", 1) + command("EXEC"));
@@ -166,7 +166,7 @@ it("keys of several slots are refused when they are queued", async () => {
   await client.send(command("WATCH", "a", "b")).expect(cross);
 });
 
-it("a failed append makes an error of EXEC", async () => {
+it("EXEC returns an error if the write to the binlog fails", async () => {
   const own = await openHarness();
   const client = await own.client();
   await client.send(command("MULTI") + command("SET", "a", 1)).expect("+OK\r\n+QUEUED\r\n");
@@ -174,7 +174,7 @@ it("a failed append makes an error of EXEC", async () => {
   await client.send(command("EXEC")).expect("-MISCONF no log\r\n");
 });
 
-it("an EXEC that its leader refuses as a whole is one error at the node that forwards it", async () => {
+it("a forwarded EXEC that the leader refuses returns a single error", async () => {
   const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
   const client = await own.client(1);
   const queue = command("MULTI") + command("SET", "a", 1) + command("PING") + command("SET", "a", 2);
@@ -193,16 +193,19 @@ it("an EXEC that its leader refuses as a whole is one error at the node that for
     .expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n+OK\r\n+PONG\r\n+OK\r\n");
 });
 
-it.each([0, 1])("commands whose arguments make no sense give their own errors in EXEC, at node %i", async (node) => {
-  const client = await (await openHarness({ nodeCount: 2 })).client(node);
-  const queued = "+OK\r\n+QUEUED\r\n+QUEUED\r\n";
-  client.send(command("MULTI") + command("LMPOP", 0, "a", "LEFT") + command("MSETNX", "a", 1, "b") + command("EXEC"));
-  const errors =
-    "-ERR numkeys should be greater than 0\r\n-ERR wrong number of arguments for 'msetnx' command\r\n+PONG\r\n";
-  await client.send(command("PING")).expect(`${queued}*2\r\n${errors}`);
-});
+it.each([0, 1])(
+  "commands with invalid arguments return their own errors in the reply of EXEC, at node %i",
+  async (node) => {
+    const client = await (await openHarness({ nodeCount: 2 })).client(node);
+    const queued = "+OK\r\n+QUEUED\r\n+QUEUED\r\n";
+    client.send(command("MULTI") + command("LMPOP", 0, "a", "LEFT") + command("MSETNX", "a", 1, "b") + command("EXEC"));
+    const errors =
+      "-ERR numkeys should be greater than 0\r\n-ERR wrong number of arguments for 'msetnx' command\r\n+PONG\r\n";
+    await client.send(command("PING")).expect(`${queued}*2\r\n${errors}`);
+  },
+);
 
-it("a table that redirects its clients runs transactions and watches for those that are at another node", async () => {
+it("a table that redirects its clients still forwards WATCH and transactions to the leader", async () => {
   const own = await openHarness({ ...ONE_SLOT, nodeCount: 2 });
   const tables = new Map(
     [...own.topology.value.tables].map(([id, table]) => [id, { ...table, clientRouting: "Redirect" as const }]),
@@ -220,14 +223,14 @@ function executorOf(own: Harness) {
   return executor;
 }
 
-describe("an EXEC of one command or of two that goes to another node", () => {
+describe("a forwarded EXEC of one or two commands", () => {
   const exec = (...commands: readonly (readonly (string | number)[])[]) =>
     [["MULTI"], ...commands, ["EXEC"]].map((words) => command(...(words as [string]))).join("");
   const one = { text: exec(["SET", "a", 1]), queued: `+OK\r\n+QUEUED\r\n` };
   const two = { text: exec(["SET", "a", 1], ["GET", "a"]), queued: `+OK\r\n+QUEUED\r\n+QUEUED\r\n` };
 
   it.each([one, two])(
-    "is one error where a limit refuses it or the append fails: $queued",
+    "returns a single error if a limit refuses it or the binlog write fails: $queued",
     async ({ text, queued }) => {
       const own = await openHarness({ tables: [{ name: "default", slots: 1 }], nodeCount: 2 });
       const client = await own.client(1);
@@ -242,7 +245,7 @@ describe("an EXEC of one command or of two that goes to another node", () => {
     },
   );
 
-  it.each([one, two])("is tried again where it leads no more, or goes by another epoch: $queued", async (what) => {
+  it.each([one, two])("is retried if the leader is not serving the slot when it arrives: $queued", async (what) => {
     const own = await openHarness({ tables: [{ name: "default", slots: 1 }], nodeCount: 2 });
     const client = await own.client(1);
     const executor = executorOf(own);
@@ -255,7 +258,7 @@ describe("an EXEC of one command or of two that goes to another node", () => {
     await client.expect(`${what.queued}${replies}`);
   });
 
-  it("has an error of one of its commands among the replies", async () => {
+  it("returns the error of a failed command inside the array of replies", async () => {
     const own = await openHarness({ tables: [{ name: "default", slots: 1 }], nodeCount: 2 });
     const client = await own.client(1);
     await client.send(command("RPUSH", "a", 1)).expect(":1\r\n");

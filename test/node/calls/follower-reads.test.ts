@@ -59,7 +59,7 @@ it("ioredis.Cluster sees one master, counts each key once, and reads from the re
   expect([0, 1, 2].map(lookupsAt)).toEqual([0, 20, 0]);
 });
 
-it("a node without data is no master in CLUSTER NODES and SHARDS", async () => {
+it("CLUSTER NODES and CLUSTER SHARDS do not list a node without data as a master", async () => {
   const flagsAt = async (node: number) =>
     String(await (await connect(node)).cluster("NODES"))
       .trim()
@@ -70,7 +70,7 @@ it("a node without data is no master in CLUSTER NODES and SHARDS", async () => {
   expect(await (await connect(2)).cluster("SHARDS")).toHaveLength(1);
 });
 
-it("a follower is a replica and reads its own data only after READONLY, and only in such a table", async () => {
+it("a follower reports itself as a replica and serves reads only after READONLY, and only in a Together table", async () => {
   const client = await connect(1);
   const state = async () => ({
     role: (await client.role())[0],
@@ -92,14 +92,14 @@ it("a follower is a replica and reads its own data only after READONLY, and only
   expect(await state()).toEqual(master);
 });
 
-it("a table that redirects sends only writes away", async () => {
+it("after READONLY, a follower of a redirecting table serves reads and answers MOVED to writes", async () => {
   nodes.publish({ clientRouting: "Redirect" });
   const client = await connect(1, true);
   expect(await servingNodeOf(client)).toBe(1);
   await expect(client.set("k", 1)).rejects.toThrow(/^MOVED/);
 });
 
-it("a read does not overtake its connection's write, and sees no key that has expired", async () => {
+it("a read at a follower sees the write that is pipelined before it, and no expired key", async () => {
   const client = await connect(1, true);
   const replies = await client.pipeline().set("k", "v", "PX", 100).get("k").exec();
   expect(replies?.[1]).toEqual([null, "v"]);
@@ -111,7 +111,7 @@ it("a read does not overtake its connection's write, and sees no key that has ex
   expect(lookupsAt(0)).toBe(1);
 });
 
-it("a follower forwards while its leader is silent, and while it is far behind", async () => {
+it("a follower forwards reads while its leader is silent or while it lags far behind", async () => {
   const [writer, client] = [await connect(0), await connect(1, true)];
   const { peering, plane } = nodes.node(1);
   const silence = vi.spyOn(peering.replication.grants, "watch").mockReturnValue(nowMs - FRESH_MS - 1);
@@ -134,7 +134,7 @@ function stopReplay(): void {
   }
 }
 
-it("a connection that watches reads from the leader, so no deposit is lost", async () => {
+it("after WATCH, a READONLY connection reads from the leader, so that no update is lost", async () => {
   const client = await connect(1, true);
   stopReplay();
   for (let i = 0; i < 30; i++) {
@@ -164,7 +164,7 @@ it.each([0, 1, 2])("keys that a client of node %i tracks with BCAST are read fro
   expect(await servingNodeOf(client)).toBe(1);
 });
 
-it("a connection that tracks reads from the leader", async () => {
+it("a READONLY connection with CLIENT TRACKING reads from the leader", async () => {
   const client = await connect(1, true);
   await client.call("client", "tracking", "on");
   expect(await servingNodeOf(client)).toBe(0);
@@ -181,7 +181,7 @@ it.each([
   expect([first, await servingNodeOf(client), await servingNodeOf(client)]).toEqual(servingNodes);
 });
 
-it("a connection reads the write that WAIT has confirmed", async () => {
+it("after WAIT, a READONLY connection reads its own write even at a lagging follower", async () => {
   const client = await connect(1, true);
   expect(await servingNodeOf(client)).toBe(1);
   stopReplay();
@@ -196,7 +196,7 @@ it("a connection reads the write that WAIT has confirmed", async () => {
   expect(await client.get("k")).toBe("new");
 });
 
-it("reads what is not cached while entries are replayed, and leaves long replies to the leader", async () => {
+it("a follower serves uncached keys while it applies writes, but forwards reads with long replies", async () => {
   const [writer, client] = [await connect(0), await connect(1, true)];
   const keys = Array.from({ length: 200 }, (_, i) => `key:${i}`);
   const write = (version: number) => Promise.all(keys.map((key) => writer.set(key, `${version}${key.repeat(300)}`)));
@@ -261,7 +261,7 @@ async function startWithStaleKeys(): Promise<[string, string]> {
   return [key, other];
 }
 
-it("readFrom: Local leaves scripts, transactions, several slots, WATCH and tracking to the leader", async () => {
+it("with readFrom: Local, the leader still serves scripts, transactions, multi-slot reads, and watched or tracked reads", async () => {
   const [key, other] = await startWithStaleKeys();
   const client = await connectAsUser(1);
   expect(await client.call("eval_ro", "return redis.call('get', KEYS[1])", 1, key)).toBe("new");
@@ -278,7 +278,7 @@ it("readFrom: Local leaves scripts, transactions, several slots, WATCH and track
   expect(await client.get(key)).toBe("new");
 });
 
-it("readFrom: Local affects no other login, follows edits, and needs a fresh replica", async () => {
+it("readFrom: Local applies only while the connection's user has the setting and the local replica is fresh", async () => {
   const [key] = await startWithStaleKeys();
   const client = await connectAsUser(1);
   expect(await (await connect(1, true)).get(key)).toBe("new");
@@ -291,7 +291,7 @@ it("readFrom: Local affects no other login, follows edits, and needs a fresh rep
   expect(await client.get(key)).toBe("new");
 });
 
-it("in a pipeline, a read stays local behind forwarded commands, unless one of them writes to its slot", async () => {
+it("a pipelined read is served locally unless an earlier forwarded command writes to its slot", async () => {
   const [key, other] = await startWithStaleKeys();
   const client = await connectAsUser(1);
   const replies = await client.pipeline().get(nodes.tagOf(2)).get(key).set(key, "own").get(other).get(key).exec();
@@ -299,7 +299,7 @@ it("in a pipeline, a read stays local behind forwarded commands, unless one of t
   expect(await client.get(key)).toBe("old");
 });
 
-it("local reads from the disk are read ahead, and keep their places among forwarded reads", async () => {
+it("a follower prefetches pipelined reads from disk, and keeps their replies in order with those of forwarded reads", async () => {
   let readMs = 0;
   await startWithLocalUser({ isSpread: true, cacheBytes: 128 * 1024, onReadSync: () => (nowMs += readMs) });
   const client = await connectAsUser(1);

@@ -40,7 +40,7 @@ async function start(options: HarnessOptions = {}) {
   return { own, stall, handOver, executorOf, forwarder: own.node(0).calls.forwardingClient };
 }
 
-test("pipelines see one Redis while leaders change, slots stop serving, and records have to be read", async () => {
+test("pipelines get the same replies as from a single Redis despite leader changes, paused slots and cache misses", async () => {
   const { own, handOver, executorOf } = await start();
   const clients = [await own.client(0), await own.client(0), await own.client(1)];
   const kind = fc.constantFrom("write", "write", "read", "read", "large", "exec", "move", "pause", "miss", "turn");
@@ -75,7 +75,7 @@ test("pipelines see one Redis while leaders change, slots stop serving, and reco
   );
 });
 
-test("a new epoch stops a pipeline only if it changes a slot for which calls are on their way", async () => {
+test("a new topology pauses a pipeline only if it changes a slot that has commands in flight", async () => {
   const { own, handOver, forwarder } = await start();
   const { statistics } = own.node(0).server;
   const release = own.links.hold("requests");
@@ -95,22 +95,25 @@ test("a new epoch stops a pipeline only if it changes a slot for which calls are
 test.each([
   { version: 4, replies: /^\+OK\r\n\+OK\r\n\$1\r\n2\r\n$/ },
   { version: 3, replies: /^-TRYAGAIN not executed.*\r\n\+OK\r\n\$1\r\n2\r\n$/ },
-])("a refused write is never executed behind a later one, in protocol $version", async ({ version, replies }) => {
-  const { own, executorOf } = await start({ links: { version } });
-  const release = own.links.hold("answers");
-  const client = await own.client(0);
-  for (const value of [1, 2]) {
-    executorOf(1).isServing = value === 2;
-    client.send(command("SET", KEYS[1], value));
-    await waitFor(() => own.links.arrived.length === value);
-  }
-  release();
-  client.send(command("GET", KEYS[1]));
-  await waitFor(() => /\$1\r\n.\r\n/.test(client.received));
-  expect(client.received).toMatch(replies);
-});
+])(
+  "a refused write is never executed after a later write of its client, in peer protocol $version",
+  async ({ version, replies }) => {
+    const { own, executorOf } = await start({ links: { version } });
+    const release = own.links.hold("answers");
+    const client = await own.client(0);
+    for (const value of [1, 2]) {
+      executorOf(1).isServing = value === 2;
+      client.send(command("SET", KEYS[1], value));
+      await waitFor(() => own.links.arrived.length === value);
+    }
+    release();
+    client.send(command("GET", KEYS[1]));
+    await waitFor(() => /\$1\r\n.\r\n/.test(client.received));
+    expect(client.received).toMatch(replies);
+  },
+);
 
-test.each([0, 1])("the reads of a client at node %i do not go back in time", async (node) => {
+test.each([0, 1])("a pipelined read never sees older data than the read before it, at node %i", async (node) => {
   const { own, stall } = await start();
   const { missed, load } = stall(0);
   const client = (await own.client(node)).send(command("EXISTS", "{b}flag") + command("EXISTS", "{b}data"));
@@ -120,7 +123,7 @@ test.each([0, 1])("the reads of a client at node %i do not go back in time", asy
   await client.expect(":1\r\n:1\r\n");
 });
 
-test("a refusal does not take back an earlier read of another slot", async () => {
+test("when the leader refuses a read, an earlier read of another slot is not resent", async () => {
   const { own, stall, handOver } = await start();
   const { missed, load } = stall(0);
   const release = own.links.hold("requests");
@@ -134,7 +137,7 @@ test("a refusal does not take back an earlier read of another slot", async () =>
   expect(own.links.arrived).toEqual(["EXISTS", "STRLEN", "STRLEN"]);
 });
 
-test("the writes of a client that has closed without reading are executed, though they had to wait", async () => {
+test("writes that wait for the disk are still executed after their client resets the connection", async () => {
   const { own, stall } = await start();
   const { missed, load } = stall(0);
   const client = (await own.client(0)).send(KEYS.map((key) => command("INCR", key) + command("GET", key)).join(""));
@@ -147,7 +150,7 @@ test("the writes of a client that has closed without reading are executed, thoug
   await other.send(command("DBSIZE")).expect(":4\r\n");
 });
 
-test("CLIENT PAUSE holds a write that was waiting when it began", async () => {
+test("CLIENT PAUSE also delays a write that was already waiting for the disk", async () => {
   const { own, stall } = await start();
   const { missed, load } = stall(0);
   const client = (await own.client(0)).send(command("INCR", "b"));

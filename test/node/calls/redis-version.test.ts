@@ -58,19 +58,19 @@ afterAll(async () => {
 describe.each([
   { settings: REDIS_74, score: "9.9", version: "7.4.1" },
   { settings: {}, score: "9.9000000000000004", version: "7.0.15" },
-])("a table of $version", ({ settings, score, version }) => {
+])("a table that emulates Redis $version", ({ settings, score, version }) => {
   beforeEach(async () => {
     await use(settings);
     await other("zadd z 9.9 m");
   });
 
-  it("prints a score alike at the leader, forwarded, on a follower and in MULTI", async () => {
+  it("uses that version's score format at the leader, at a follower, when forwarding and in MULTI", async () => {
     await nodes.caughtUp();
     for (const ask of [leader, follower, other]) expect(await ask("zscore z m")).toBe(score);
     expect(await other("multi", "zscore z m", "zscan z 0", "exec")).toEqual([score, ["0", ["m", score]]]);
   });
 
-  it("prints it alike in long reads and in commands that run in steps", async () => {
+  it("uses that version's score format in ZRANGE and ZUNION of large sorted sets", async () => {
     await other(["zadd", "large", ...Array.from({ length: 6000 }, (_, i) => ["9.9", `m${i}`]).flat()]);
     for (const line of ["zrange large 0 -1 withscores", "zunion 1 large withscores", "zunion 2 large z withscores"]) {
       const scores = ((await other(line)) as string[]).filter((_, i) => i % 2 === 1);
@@ -78,7 +78,7 @@ describe.each([
     }
   });
 
-  it("prints it alike for a pop that had to wait", async () => {
+  it("uses that version's score format for a BZPOPMIN that had to wait", async () => {
     const watcher = await connect(2);
     const popped = other("bzpopmin queue 0");
     await expect.poll(() => watcher("info clients")).toContain("blocked_clients:1");
@@ -87,7 +87,7 @@ describe.each([
     expect(await popped).toEqual(["queue", "m", score]);
   });
 
-  it("shows scripts its forms, also those that run in slices", async () => {
+  it("gives scripts that version's number format and REDIS_VERSION, even if they run for long", async () => {
     const body = `redis.call('set', 'n', 9.9)
       return {server.call('zscore', 'z', 'm'), redis.call('get', 'n'), {double = 9.9}, redis.REDIS_VERSION}`;
     const { runner } = nodes.node(0).calls.scripting;
@@ -100,14 +100,14 @@ describe.each([
     expect(await follower("get n")).toBe(score);
   });
 
-  it("tracks the keys that a script declares but does not read only as 7.0", async () => {
+  it("tracks a key that a script declares but does not read only if the version is 7.0", async () => {
     const tracker = await connect(0);
     await tracker("client tracking on", ["eval", "return redis.call('get', 'read')", "1", "declared"]);
     expect(await tracker("info stats")).toContain(`tracking_total_keys:${version === "7.4.1" ? 1 : 2}\r`);
     await tracker("client tracking off");
   });
 
-  it("shows libraries its version, while they load and when they run", async () => {
+  it("reports that version to function libraries, both while they load and when they run", async () => {
     const code = `#!lua name=lib
       local loaded = server.REDIS_VERSION
       server.register_function('f', function() return {loaded, redis.REDIS_VERSION} end)`;
@@ -119,7 +119,7 @@ describe.each([
   { kind: "Together", spread: {} },
   { kind: "Spread", spread: { leaders: undefined } },
 ])("a blocked consumer of a $kind table", ({ spread }) => {
-  it.each(["a", "a b c"])("exists while it waits for %s", async (keys) => {
+  it.each(["a", "a b c"])("is listed by XINFO CONSUMERS while it waits for the streams: %s", async (keys) => {
     await use(spread);
     const names = keys.split(" ");
     await other(...names.map((key) => `xgroup create ${key} g $ mkstream`));
@@ -135,7 +135,7 @@ describe.each([
   });
 });
 
-describe("the log", () => {
+describe("the binlog", () => {
   const POLLS = [
     "xreadgroup group g c streams a >",
     "xreadgroup group g c streams a b > >",
@@ -145,19 +145,19 @@ describe("the log", () => {
 
   beforeEach(() => other("xgroup create a g $ mkstream", "xgroup create b g $ mkstream", POLLS[1] as string));
 
-  it("does not get the empty polls of a known consumer", async () => {
+  it("gets no entry when an existing consumer polls a stream and finds nothing", async () => {
     const before = countEntries();
     await other(...POLLS, "multi", ...POLLS, "exec");
     expect(countEntries()).toBe(before);
   });
 
-  it("does not get a poll that the leader has ignored, also beside other writes", async () => {
+  it("omits a consumer's empty poll even from a transaction that has other writes", async () => {
     await other("xread block 2 streams none $", "multi", "set {a}x 1", POLLS[0] as string, "exec");
     await use(REDIS_74);
     expect(await follower("dump a")).toEqual(await leader("dump a"));
   });
 
-  it("does not get a write that only 7.4 refuses, also beside other writes", async () => {
+  it("omits a write that was refused under Redis 7.4 rules, even from a transaction that has other writes", async () => {
     await use(REDIS_74);
     const refused = ["xsetid a 1", "lrem {a}l -9223372036854775808 x"];
     const replies = await other("multi", "xadd a 5 f v", "xdel a 5", "rpush {a}l x", ...refused, "exec");
@@ -167,7 +167,7 @@ describe("the log", () => {
     expect(await follower("dump a")).toEqual(await leader("dump a"));
   });
 
-  it("keeps a consumer's times when its stream moves to another slot", async () => {
+  it("replicates a consumer's timestamps when its stream is renamed into another slot", async () => {
     await use(REDIS_74);
     await other("rename a b");
     await nodes.caughtUp();
@@ -175,7 +175,7 @@ describe("the log", () => {
     expect(await follower("dump b")).toEqual(await leader("dump b"));
   });
 
-  it("gets nothing new below feature level 3, also from scripts", async () => {
+  it("gets no entries that need feature level 3 while the cluster is below it, even from scripts", async () => {
     nodes.featureLevel = 2;
     await use({});
     const before = countEntries();

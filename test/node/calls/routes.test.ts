@@ -42,7 +42,7 @@ function request(kind: string, keys: readonly string[], lengths: Map<string, num
 }
 
 test.each([0, 1])(
-  "pipelines see one Redis across hand-overs that nodes hear of late, with minInSyncReplicas %i",
+  "pipelines get the same replies as from a single Redis when nodes learn of hand-overs late, with minInSyncReplicas %i",
   async (minInSync) => {
     const clients = [await start(0, minInSync), await cluster.harness.client(1), await cluster.harness.client(2)];
     const { topology } = cluster.harness;
@@ -93,7 +93,7 @@ test.each([0, 1])(
 );
 
 describe("a hand-over", () => {
-  test("that is given up runs what the leader held, and nothing is sent twice", async () => {
+  test("that is aborted lets the leader run the commands that were waiting, without their being resent", async () => {
     const client = await start(1);
     await cluster.fence(0);
     client.send("INCR b\r\nINCR b\r\n");
@@ -103,7 +103,7 @@ describe("a hand-over", () => {
     expect(cluster.harness.links.arrived).toHaveLength(2);
   });
 
-  test("lets the old leader answer what it has executed", async () => {
+  test("does not lose the replies to commands that the old leader has executed", async () => {
     const client = await start(1);
     const release = cluster.harness.links.hold("answers");
     client.send("INCR b\r\n");
@@ -113,7 +113,7 @@ describe("a hand-over", () => {
     await client.expect(":1\r\n");
   });
 
-  test("delays DBSIZE and FLUSHDB", async () => {
+  test("makes DBSIZE and FLUSHDB wait for the new leader", async () => {
     const client = await start(1);
     await client.send("MSET a 1 b 1 c 1\r\n").expect("+OK\r\n");
     for (const [asked, reply, to] of [
@@ -131,7 +131,7 @@ describe("a hand-over", () => {
 });
 
 describe.each([0, 1])("across hand-overs, at node %i", (node) => {
-  test("blocked pops wait on, for the rest of their time", async () => {
+  test("a blocked pop keeps waiting, with its original deadline", async () => {
     const patient = (await start(node)).send("BLPOP b 0\r\n");
     const hasty = (await cluster.harness.client(node)).send("BLPOP b 40\r\n");
     for (const to of [2, 1, 0]) {
@@ -148,7 +148,7 @@ describe.each([0, 1])("across hand-overs, at node %i", (node) => {
     await hasty.send("LLEN b\r\n").expect(":1\r\n");
   });
 
-  test("WAIT counts at the new leader", async () => {
+  test("a pending WAIT counts the followers of the new leader", async () => {
     const client = await start(node);
     cluster.acknowledge(0);
     await client.send("INCR b\r\nWAIT 1 0\r\n").expect(":1\r\n");
@@ -160,8 +160,8 @@ describe.each([0, 1])("across hand-overs, at node %i", (node) => {
   });
 });
 
-describe("a failover", () => {
-  test("ends what a hanging leader was sent, and a barred one is sent nothing", async () => {
+describe("when a leader fails", () => {
+  test("a write in flight gets `outcome unknown` at the failover, and reads, blocked pops and new writes go to the new leader", async () => {
     const client = await start(1);
     const { links, topology } = cluster.harness;
     const blocked = (await cluster.harness.client(1)).send("BLPOP b 0\r\n");
@@ -181,7 +181,7 @@ describe("a failover", () => {
     expect(client.received).toMatch(/^-ERR outcome unknown[^\r]*\r\n:0\r\n$/);
   });
 
-  test("that does not come closes the connection of a blocked pop whose link broke", async () => {
+  test("a blocked pop whose link broke has its connection closed if no failover follows", async () => {
     const client = (await start(1)).send("BLPOP b 0\r\n");
     await arrived(1);
     cluster.harness.links.cut();
@@ -189,7 +189,7 @@ describe("a failover", () => {
     expect(client.received).toBe("");
   });
 
-  test("that does not come gives no nil at the timeout of a pop whose link broke", async () => {
+  test("a timed-out pop whose reply was lost has its connection closed, without a nil, if no failover follows", async () => {
     const client = (await start(1)).send("BLPOP b 1\r\n");
     await arrived(1);
     cluster.harness.links.hold("answers");
@@ -200,17 +200,20 @@ describe("a failover", () => {
     expect(client.received).toBe("");
   });
 
-  test.each(["BLMOVE b {b}1 LEFT LEFT 0", "BRPOPLPUSH b {b}1 0"])("does not make %s again", async (asked) => {
-    const client = (await start(1)).send(`${asked}\r\n`);
-    await arrived(1);
-    cluster.harness.topology.lag(0);
-    cluster.bar(0);
-    cluster.move(0, 2);
-    await client.closed();
-    expect(client.received).toBe("");
-  });
+  test.each(["BLMOVE b {b}1 LEFT LEFT 0", "BRPOPLPUSH b {b}1 0"])(
+    "a blocked list move is not retried at the new leader, and its connection is closed: %s",
+    async (asked) => {
+      const client = (await start(1)).send(`${asked}\r\n`);
+      await arrived(1);
+      cluster.harness.topology.lag(0);
+      cluster.bar(0);
+      cluster.move(0, 2);
+      await client.closed();
+      expect(client.received).toBe("");
+    },
+  );
 
-  test("is awaited by writes for a peer that misses heartbeats, until it answers one", async () => {
+  test("writes are not forwarded to it while it misses heartbeats, and resume when it answers again", async () => {
     const client = await start(1);
     const { forwardingClient: forwarder } = cluster.node(1).calls;
     for (let round = 0; round < 3; round++) forwarder.noteRound();
@@ -221,7 +224,7 @@ describe("a failover", () => {
     await client.expect(":1\r\n");
   });
 
-  test("makes WAIT answer 0 for writes before it, and for no others", async () => {
+  test("WAIT returns 0 for writes from before the failover, and counts followers for later writes", async () => {
     const client = await start(1);
     await client.send("INCR b\r\n").expect(":1\r\n");
     cluster.bar(0);
@@ -233,7 +236,7 @@ describe("a failover", () => {
   });
 });
 
-describe("a blocking command whose time runs out between two leaders", () => {
+describe("a blocking command that times out during a failover", () => {
   const ENTRY = "*1\r\n*2\r\n$1\r\nb\r\n*1\r\n*2\r\n$3\r\n1-0\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n";
   const CASES = [
     ["XREAD BLOCK 100 STREAMS b 0", "XADD b 1 f v", ENTRY],
@@ -266,15 +269,18 @@ describe("a blocking command whose time runs out between two leaders", () => {
       return client.received !== "" || client.isClosed;
     });
 
-  test.each(CASES)("%s gets what was acknowledged before", async (asked, write, served) => {
-    const client = await loseLeader(asked, write);
-    cluster.bar(0);
-    cluster.move(0, 1);
-    await outcomeOf(client);
-    await client.expect(served);
-  });
+  test.each(CASES)(
+    "still returns the data that was acknowledged before the failover: %s",
+    async (asked, write, served) => {
+      const client = await loseLeader(asked, write);
+      cluster.bar(0);
+      cluster.move(0, 1);
+      await outcomeOf(client);
+      await client.expect(served);
+    },
+  );
 
-  test.each(CASES)("%s gets nil from a new leader that has nothing", async (asked) => {
+  test.each(CASES)("returns nil only after the new leader has found no data: %s", async (asked) => {
     const client = await loseLeader(asked);
     await cluster.settle();
     expect(client.received).toBe("");
@@ -285,28 +291,31 @@ describe("a blocking command whose time runs out between two leaders", () => {
     await client.expect("*-1\r\n");
   });
 
-  test("a read gets an error if no leader comes", async () => {
+  test("returns CLUSTERDOWN if the slot gets no new leader", async () => {
     const client = await loseLeader("XREAD BLOCK 100 STREAMS b 0", "XADD b 1 f v");
     await outcomeOf(client);
     await client.expect("-CLUSTERDOWN");
   });
 
-  test.each([0, 1])("gets no nil from a leader that was replaced without knowing it, at node %i", async (node) => {
-    const client = (await start(node)).send("BLPOP b 1\r\n");
-    await cluster.settle();
-    cluster.harness.topology.lag(0);
-    cluster.move(0, 2);
-    await (await cluster.harness.client(2)).send("RPUSH b x\r\n").expect(":1\r\n");
-    await cluster.clock.advanceAsync(1000);
-    await cluster.settle();
-    cluster.harness.topology.catchUp(0);
-    await outcomeOf(client);
-    await client.expect(POPPED);
-  });
+  test.each([0, 1])(
+    "does not return nil from a leader that does not know yet that it was replaced, at node %i",
+    async (node) => {
+      const client = (await start(node)).send("BLPOP b 1\r\n");
+      await cluster.settle();
+      cluster.harness.topology.lag(0);
+      cluster.move(0, 2);
+      await (await cluster.harness.client(2)).send("RPUSH b x\r\n").expect(":1\r\n");
+      await cluster.clock.advanceAsync(1000);
+      await cluster.settle();
+      cluster.harness.topology.catchUp(0);
+      await outcomeOf(client);
+      await client.expect(POPPED);
+    },
+  );
 });
 
 describe("a node that stops", () => {
-  test("hands back a write that was on the wire", async () => {
+  test("refuses a forwarded write that was in flight, so that it is retried at the new leader", async () => {
     const client = await start(1);
     const { links } = cluster.harness;
     const release = links.hold("requests");
@@ -323,7 +332,7 @@ describe("a node that stops", () => {
     await client.expect(":1\r\n");
   });
 
-  test("answers a client that goes on sending, and does not reset it", async () => {
+  test("answers pending commands and closes without a TCP reset, even if the client keeps sending", async () => {
     const client = await start(1);
     const errors: Error[] = [];
     const socket = Object.assign(client.socket, { allowHalfOpen: true }).on("error", (error) => errors.push(error));

@@ -34,8 +34,8 @@ async function untilBlocked(node: number) {
 describe.each([
   ["the leader", 0],
   ["another node", 1],
-])("at %s", (_, node) => {
-  it("an EXEC has keys of any slots, and commands over the whole table", async () => {
+])("in a Together table, for a client of %s", (_, node) => {
+  it("a transaction can use keys of any slots, and table-wide commands such as DBSIZE", async () => {
     await start();
     const client = await harness.client(node);
     const steps = [
@@ -49,7 +49,7 @@ describe.each([
     await client.expect(`${queued(4)}*4\r\n+OK\r\n+OK\r\n$1\r\na\r\n*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n`);
   });
 
-  it.each(["a", "b", "c"])("a change of the watched key %s ends an EXEC in another slot", async (key) => {
+  it.each(["a", "b", "c"])("a change of a watched key aborts a transaction in another slot (key %s)", async (key) => {
     await start();
     const [client, other] = [await harness.client(node), await harness.client(0)];
     const watch = command("WATCH", "a", "b") + command("WATCH", "c");
@@ -59,7 +59,7 @@ describe.each([
     await client.send(multi(command("INCR", "d"))).expect(`${queued(1)}*-1\r\n`);
   });
 
-  it("a pop waits for keys of several slots, and a move pushes to another slot", async () => {
+  it("BRPOP and BLMOVE work with keys of different slots", async () => {
     await start();
     const [popper, mover, writer] = [
       await harness.client(node),
@@ -76,7 +76,7 @@ describe.each([
     await writer.send(command("EXISTS", "a", "b") + command("LLEN", "c")).expect(":0\r\n:1\r\n");
   });
 
-  it("a transaction waits until all its slots are served, and changes none before", async () => {
+  it("a transaction changes nothing until all its slots are being served", async () => {
     await start();
     const late = harness.executors.find(TABLE, slotOfName("b"));
     if (late) late.isServing = false;
@@ -87,7 +87,7 @@ describe.each([
     await client.expect("*2\r\n:1\r\n:1\r\n");
   });
 
-  it("a SWAPDB waits for all slots, too", async () => {
+  it("SWAPDB waits until all slots are being served", async () => {
     await start();
     const [client, other] = [await harness.client(node), await harness.client(0)];
     await client.send(command("SET", "a", 1)).expect("+OK\r\n");
@@ -101,7 +101,7 @@ describe.each([
       .expect("+OK\r\n:0\r\n-ERR DB index is out of range\r\n");
   });
 
-  it("a pop that waits while its slots part has its connection closed, and gets no error", async () => {
+  it("a blocked pop has its connection closed, without an error, if its slots get different leaders", async () => {
     await start();
     const popper = await harness.client(node);
     popper.send(command("BRPOP", "a", "b", 0));
@@ -118,7 +118,7 @@ describe.each([
     expect(popper.received).toBe("");
   });
 
-  it("what was queued before the table was spread is refused as a whole", async () => {
+  it("a multi-slot transaction is aborted if the table becomes Spread before EXEC", async () => {
     await start();
     const client = await harness.client(node);
     await client.send(command("MULTI") + command("SET", "a", 1) + command("SET", "b", 1)).expect(queued(2));
@@ -132,7 +132,7 @@ describe.each([
   });
 });
 
-it("a table whose slots are not on the same nodes yet refuses keys of several slots", async () => {
+it("a Together table answers CROSSSLOT while its slots are not yet on the same nodes", async () => {
   await start();
   const { assignments } = harness.topology.value;
   const elsewhere = { term: 1, leader: 0, replicas: [{ id: 99 as never, node: harness.nodes[1]?.id as never }] };

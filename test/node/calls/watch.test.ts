@@ -32,7 +32,7 @@ async function expectOneRun(client: RespClient): Promise<void> {
 }
 
 describe.each([0, 1])("for a client at node %i", (node) => {
-  describe.each([[[2]], [[1]], [[2, 0]], [[1, 2]]])("whose slot goes to %j", (leaders) => {
+  describe.each([[[2]], [[1]], [[2, 0]], [[1, 2]]])("whose slot is handed over to the nodes %j", (leaders) => {
     test.each([0, 1])("EXEC runs if only other keys were written, with %i followers in sync", async (minInSync) => {
       const { client, other } = await start(node, { minInSync });
       await client.send("SET b 1 EX 1000\r\nWATCH b {b}absent\r\n").expect(OK + OK);
@@ -45,45 +45,54 @@ describe.each([0, 1])("for a client at node %i", (node) => {
       await expectOneRun(client);
     });
 
-    test.each(["before", "after"])("EXEC answers nil if a key was changed and changed back %s", async (when) => {
-      const { client, other } = await start(node);
-      await client.send("SET b 1\r\nWATCH b\r\n").expect(OK + OK);
-      const change = () => other.send("SET b 2\r\nSET b 1\r\n").expect(OK + OK);
-      if (when === "before") await change();
-      for (const to of leaders) cluster.move(0, to);
-      if (when === "after") await change();
-      await client.send(`${EXEC}EXISTS {b}runs\r\n`).expect(`${NIL}:0\r\n`);
-    });
+    test.each(["before", "after"])(
+      "EXEC returns nil if a watched key was changed and changed back %s the hand-over",
+      async (when) => {
+        const { client, other } = await start(node);
+        await client.send("SET b 1\r\nWATCH b\r\n").expect(OK + OK);
+        const change = () => other.send("SET b 2\r\nSET b 1\r\n").expect(OK + OK);
+        if (when === "before") await change();
+        for (const to of leaders) cluster.move(0, to);
+        if (when === "after") await change();
+        await client.send(`${EXEC}EXISTS {b}runs\r\n`).expect(`${NIL}:0\r\n`);
+      },
+    );
   });
 
-  test.each([[[2]], [[1]], [[2, 0]]])("an EXEC at the fence runs once when the slot goes to %j", async (leaders) => {
-    const { client } = await start(node);
-    await client.send("WATCH b\r\n").expect(OK);
-    await cluster.fence(0);
-    client.send(EXEC);
-    for (const to of leaders) {
+  test.each([[[2]], [[1]], [[2, 0]]])(
+    "an EXEC that arrives during a hand-over runs exactly once (next leaders: %j)",
+    async (leaders) => {
+      const { client } = await start(node);
+      await client.send("WATCH b\r\n").expect(OK);
+      await cluster.fence(0);
+      client.send(EXEC);
+      for (const to of leaders) {
+        await cluster.settle();
+        cluster.assign(0, to);
+      }
       await cluster.settle();
-      cluster.assign(0, to);
-    }
-    await cluster.settle();
-    cluster.serve(0, leaders.at(-1));
-    await expectOneRun(client);
-  });
+      cluster.serve(0, leaders.at(-1));
+      await expectOneRun(client);
+    },
+  );
 
-  test.each([0, 1, 2])("a WATCH at the fence is made when node %i serves", async (to) => {
-    const { client } = await start(node);
-    await cluster.fence(0);
-    client.send("WATCH b\r\n");
-    if (node === 1) await waitFor(() => cluster.harness.links.watchCount === 1);
-    await cluster.settle();
-    if (to === 0) cluster.serve(0, 0);
-    else cluster.move(0, to);
-    await client.expect(OK);
-    await expectOneRun(client.send(EXEC));
-  });
+  test.each([0, 1, 2])(
+    "a WATCH that arrives during a hand-over succeeds once the slot is served by node %i",
+    async (to) => {
+      const { client } = await start(node);
+      await cluster.fence(0);
+      client.send("WATCH b\r\n");
+      if (node === 1) await waitFor(() => cluster.harness.links.watchCount === 1);
+      await cluster.settle();
+      if (to === 0) cluster.serve(0, 0);
+      else cluster.move(0, to);
+      await client.expect(OK);
+      await expectOneRun(client.send(EXEC));
+    },
+  );
 
   test.each([1, 2])(
-    "a failover to node %i, which may have lost a write of the key, makes EXEC answer nil",
+    "EXEC returns nil after a failover, which may have lost a write of the watched key (new leader: node %i)",
     async (to) => {
       const { client } = await start(node);
       await client.send("WATCH b\r\n").expect(OK);
@@ -96,7 +105,7 @@ describe.each([0, 1])("for a client at node %i", (node) => {
     },
   );
 
-  test("a key that was written before its own WATCH does not count as changed", async () => {
+  test("a key that was written before it was watched does not count as changed after a hand-over", async () => {
     const { client } = await start(node);
     await client.send("WATCH {b}1\r\nWATCH {b}2\r\nSET b 1\r\n").expect(OK.repeat(3));
     cluster.move(0, 2);
@@ -105,14 +114,14 @@ describe.each([0, 1])("for a client at node %i", (node) => {
     await expectOneRun(client.send(EXEC));
   });
 
-  test("a leader that has restarted without the managers makes EXEC answer nil", async () => {
+  test("EXEC returns nil if the leader has restarted without the managers since the WATCH", async () => {
     const { client } = await start(node);
     await client.send("WATCH b\r\n").expect(OK);
     cluster.raiseTerm(0);
     await client.send(EXEC).expect(NIL);
   });
 
-  test("a new leader that speaks protocol 4 makes EXEC answer nil", async () => {
+  test("EXEC returns nil if the watched slot is handed over to a node with peer protocol 4", async () => {
     const { client } = await start(node, { version: 4 });
     await client.send("WATCH b\r\n").expect(OK);
     cluster.move(0, 2);
@@ -123,7 +132,7 @@ describe.each([0, 1])("for a client at node %i", (node) => {
   });
 });
 
-test("an EXEC that is on the wire during a hand-over runs once", async () => {
+test("an EXEC that is in flight during a hand-over runs exactly once", async () => {
   const { client } = await start(1);
   await client.send("WATCH b\r\n").expect(OK);
   const release = cluster.harness.links.hold("requests");
@@ -134,7 +143,7 @@ test("an EXEC that is on the wire during a hand-over runs once", async () => {
   await expectOneRun(client);
 });
 
-test("a node that has not heard of a failover yet gets no EXEC through", async () => {
+test("EXEC returns nil after the watched slot's leader restarts, even if the client's node learns of it late", async () => {
   const { client } = await start(1);
   const { topology, links } = cluster.harness;
   await client.send("WATCH b\r\n").expect(OK);
@@ -149,20 +158,23 @@ test("a node that has not heard of a failover yet gets no EXEC through", async (
   await client.expect(NIL);
 });
 
-test.each([1, 2])("a restart that looks like a hand-over to node %i makes EXEC answer nil", async (to) => {
-  const { client } = await start(1);
-  const { links } = cluster.harness;
-  await client.send("WATCH b\r\nGET b\r\n").expect(`${OK}$-1\r\n`);
-  links.disconnect();
-  cluster.move(0, to);
-  await links.connect();
-  await client.send(EXEC).expect(NIL);
-  await client.send("WATCH b\r\n").expect(OK);
-  cluster.move(0, 3 - to);
-  await expectOneRun(client.send(EXEC));
-});
+test.each([1, 2])(
+  "EXEC returns nil if the link to the old leader broke, since it may have restarted (new leader: node %i)",
+  async (to) => {
+    const { client } = await start(1);
+    const { links } = cluster.harness;
+    await client.send("WATCH b\r\nGET b\r\n").expect(`${OK}$-1\r\n`);
+    links.disconnect();
+    cluster.move(0, to);
+    await links.connect();
+    await client.send(EXEC).expect(NIL);
+    await client.send("WATCH b\r\n").expect(OK);
+    cluster.move(0, 3 - to);
+    await expectOneRun(client.send(EXEC));
+  },
+);
 
-test("EXEC runs after the old leader has handed over and stopped in order", async () => {
+test("a WATCH stays valid after the old leader has handed over and shut down cleanly", async () => {
   const { client } = await start(1);
   const { links } = cluster.harness;
   await client.send("WATCH b\r\n").expect(OK);
@@ -187,7 +199,7 @@ const anyRound = fc.record({
 });
 
 test(
-  "EXEC runs exactly if no watched key has changed, wherever the hand-overs fall",
+  "EXEC runs if and only if no watched key has changed, whenever hand-overs happen",
   async () => {
     const { other } = await start(1);
     const clients = await Promise.all([0, 1, 2].map((node) => cluster.harness.client(node)));

@@ -67,7 +67,7 @@ function writeMuch(client: RespClient, piece: Buffer, totalBytes: number): () =>
   return () => written - socket.writableLength;
 }
 
-it("what is behind a blocked command is read up to a limit, and all of it is run once that is served", async () => {
+it("input after a blocked command is buffered only up to a limit, and all of it runs once the command is served", async () => {
   const own = await openHarness(ONE_SLOT);
   const blocked = await own.client();
   blocked.send(command("BLPOP", "list", 0));
@@ -90,7 +90,7 @@ it("what is behind a blocked command is read up to a limit, and all of it is run
   await blocked.expect(`*2\r\n$4\r\nlist\r\n$1\r\nv\r\n${"+OK\r\n".repeat(count)}`);
 });
 
-it("a pipeline of large replies has its share of each turn only", async () => {
+it("a pipeline of large replies produces a bounded amount of output per event-loop iteration", async () => {
   const own = await openHarness(ONE_SLOT);
   const [first, second] = [await own.client(), await own.client()];
   await first.send(command("SET", "a", "x".repeat(300_000))).expect("+OK\r\n");
@@ -112,7 +112,7 @@ it("a pipeline of large replies has its share of each turn only", async () => {
   expect(Math.max(...shares)).toBeGreaterThan(MIB);
 });
 
-it("a client that has sent its pipeline and never reads makes the node hold a bounded output", async () => {
+it("the node buffers a bounded amount of output for a client that pipelines commands and never reads", async () => {
   const own = await openHarness(ONE_SLOT);
   const client = await own.client();
   await client.send(command("SET", "a", "x".repeat(100_000))).expect("+OK\r\n");
@@ -124,7 +124,7 @@ it("a client that has sent its pipeline and never reads makes the node hold a bo
   await waitFor(() => clientOf(own, 1) === undefined);
 });
 
-it("a client that never reads replies of a peer is held back, and others are served", async () => {
+it("the node stops forwarding a client's commands while the client does not read its replies", async () => {
   const limits = { hardBytes: 8 * MIB, softBytes: 0, softSeconds: 0 };
   const own = await openHarness({ ...ONE_SLOT, nodeCount: 2, server: { outputLimits: limits } });
   const client = await own.client(1);
@@ -137,7 +137,7 @@ it("a client that never reads replies of a peer is held back, and others are ser
   await client.until(() => client.received.length === 1000 * (100_000 + 11));
 }, 30_000);
 
-it("a client that asks for many large values of two nodes and does not read has few of them in its node", async () => {
+it("only a few large local and forwarded replies are buffered for a client that does not read", async () => {
   const own = await openHarness({ tables: [{ name: "default", slots: 2 }], nodeCount: 2 });
   const client = await own.client();
   const value = "x".repeat(MIB);
@@ -152,7 +152,7 @@ it("a client that asks for many large values of two nodes and does not read has 
   await client.until(() => client.received.length === 3 * count * (value.length + 12));
 }, 40_000);
 
-it("the replies to a client on their way from peers that pass the output limit close it", async () => {
+it("a client is closed if the forwarded replies that queue behind a slow reply exceed its output limit", async () => {
   const limits = { hardBytes: 4 * MIB, softBytes: 0, softSeconds: 0 };
   const own = await openHarness({
     tables: [{ name: "default", slots: 4 }],
@@ -171,7 +171,7 @@ it("the replies to a client on their way from peers that pass the output limit c
   await isServed(own);
 });
 
-it("a client that waits for its reply is not idle", async () => {
+it("the idle timeout does not close a client that is waiting for a reply", async () => {
   const clock = new VirtualClock();
   const own = await openHarness({ clock, server: { idleSeconds: 5 } });
   onTestFinished(() => own.stop());
@@ -183,7 +183,7 @@ it("a client that waits for its reply is not idle", async () => {
   await client.closed();
 });
 
-it("a client whose command CLIENT PAUSE holds is not idle", async () => {
+it("the idle timeout does not close a client whose command is delayed by CLIENT PAUSE", async () => {
   const clock = new VirtualClock();
   const own = await openHarness({ clock, server: { idleSeconds: 5 } });
   const client = await own.client();
@@ -194,7 +194,7 @@ it("a client whose command CLIENT PAUSE holds is not idle", async () => {
   await client.closed();
 });
 
-it("the soft limit closes what stays above it for its time, and only that", () => {
+it("the soft output limit triggers only if the output stays above it for the whole configured time", () => {
   const limits = { hardBytes: 1000, softBytes: 100, softSeconds: 2 };
   const guard = new OutputGuard();
   const at = (nowMs: number) => ({ monotonicMs: () => nowMs });
@@ -208,7 +208,7 @@ it("the soft limit closes what stays above it for its time, and only that", () =
   expect(guard.check(10_000, { hardBytes: 0, softBytes: 0, softSeconds: 0 }, at(9000))).toBeUndefined();
 });
 
-it("the soft limit closes a client that does not read, by CONFIG SET while it runs", async () => {
+it("a soft output limit from CONFIG SET also closes an existing client that does not read", async () => {
   const own = await openHarness(ONE_SLOT);
   const [client, admin] = [await own.client(), await own.client()];
   await client.send(command("SET", "a", "x".repeat(5 * MIB))).expect("+OK\r\n");
@@ -220,7 +220,7 @@ it("the soft limit closes a client that does not read, by CONFIG SET while it ru
   await admin.send(command("PING")).expect("+PONG\r\n");
 });
 
-it("clients that send half of something and stay cost nobody else anything, and are closed once idle too long", async () => {
+it("clients that stop in the middle of a command or a transaction block nobody, and are closed at the idle timeout", async () => {
   const own = await openHarness(ONE_SLOT);
   const admin = await own.client();
   const halves = ["*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\nab", "PI", command("MULTI") + command("SET", "a", 1)];
@@ -236,7 +236,7 @@ it("clients that send half of something and stay cost nobody else anything, and 
   await (await own.client()).send(command("GET", "a")).expect("$-1\r\n");
 });
 
-it("a stranger that claims, pipelines and never reads is held to a stranger's limits", async () => {
+it("an unauthenticated client can neither send many arguments nor make the node buffer much data", async () => {
   const own = await openHarness({ tables: [{ name: "default", slots: 1, password: "pw" }] });
   const words = await own.client();
   await words.send("*11\r\n").expect("-ERR Protocol error: unauthenticated multibulk length\r\n");
@@ -252,7 +252,7 @@ it("a stranger that claims, pipelines and never reads is held to a stranger's li
   await user.send(command("AUTH", "pw") + command("PING")).expect("+OK\r\n+PONG\r\n");
 });
 
-it("maxclients holds for those that are half open too, and a place is free again once one leaves", async () => {
+it("maxclients counts half-open connections too, and admits a new client once another leaves", async () => {
   const own = await openHarness({ server: { maxClients: 2 } });
   const halfOpen = connect({ host: "127.0.0.1", port: own.port, allowHalfOpen: true });
   halfOpen.write("*2\r\n$3\r\nGET\r\n");
@@ -272,7 +272,7 @@ it("maxclients holds for those that are half open too, and a place is free again
   halfOpen.destroy();
 });
 
-it("a connection has 16 forwards on their way at first, at most 1,024 once its replies are known to be small", async () => {
+it("a connection has 16 forwarded commands in flight at first, and up to 1,024 once its replies prove small", async () => {
   const own = await openHarness({ ...ONE_SLOT, nodeCount: 2 });
   const client = await own.client(1);
   const numbers = (from: number, count: number) => Array.from({ length: count }, (_, i) => `:${from + i}\r\n`).join("");
@@ -288,7 +288,7 @@ it("a connection has 16 forwards on their way at first, at most 1,024 once its r
   }
 });
 
-it("MULTI queues the largest command behind a small one", async () => {
+it("MULTI can queue a command of nearly the maximum size after a small command", async () => {
   const before = { ...commandLimit };
   onTestFinished(() => void Object.assign(commandLimit, before));
   commandLimit.bytes = 7.5 * MIB;
@@ -298,7 +298,7 @@ it("MULTI queues the largest command behind a small one", async () => {
     .expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:0\r\n+OK\r\n");
 });
 
-it("MULTI queues four fifths of the largest command and no more; EXEC then aborts and runs none of it", async () => {
+it("a transaction is aborted if its queued commands exceed four fifths of the maximum command size", async () => {
   const before = { ...commandLimit };
   onTestFinished(() => void Object.assign(commandLimit, before));
   commandLimit.bytes = 7.5 * MIB;

@@ -83,29 +83,29 @@ async function expectSameAsRedis(ours: readonly Ask[], isSpread: boolean): Promi
   }
 }
 
-test(`a table that is spread over three nodes answers as Redis does, seed ${SEED}`, async () => {
+test(`numbered databases behave as in Redis in a table that is spread over three nodes, seed ${SEED}`, async () => {
   const { at } = await startCluster();
   await expectSameAsRedis([await at(0), await at(1)], true);
 });
 
-test(`transactions and watches that are forwarded answer as Redis does, seed ${SEED}`, async () => {
+test(`numbered databases behave as in Redis in forwarded transactions and watches, seed ${SEED}`, async () => {
   const { at } = await startCluster({ tables: [{ name: "default", slots: 1 }] });
   await expectSameAsRedis([await at(1), await at(2)], false);
 });
 
-test(`transactions over slots that lead together answer as Redis does, seed ${SEED}`, async () => {
+test(`numbered databases behave as in Redis in the multi-slot transactions of a Together table, seed ${SEED}`, async () => {
   const { at } = await startCluster({ tables: [{ name: "default", slots: 4, leaders: "Together" }] });
   await expectSameAsRedis([await at(1), await at(0)], false);
 });
 
-test(`a node with a tiny cache answers as Redis does, and its log gives the same state, seed ${SEED}`, async () => {
+test(`numbered databases behave as in Redis with a tiny cache, and a binlog replay gives the same data, seed ${SEED}`, async () => {
   const node = await openNode({ slots: 1, cacheBytes: 32 * 1024 });
   await expectSameAsRedis([await connect(node.port), await connect(node.port)], false);
   const { live, replayed } = await node.digests();
   expect([replayed, node.complaints]).toEqual([live, []]);
 });
 
-test.each([0, 1])("a client that is blocked at node %i waits in its own database", async (node) => {
+test.each([0, 1])("a blocked client is woken only by changes in its own database, at node %i", async (node) => {
   const { at } = await startCluster({ tables: [{ name: "default", slots: 1 }] });
   const [waiter, other] = [await at(node), await at(node)];
   const wake = async (blocking: string, ...lines: string[]) => {
@@ -124,13 +124,13 @@ test.each([0, 1])("a client that is blocked at node %i waits in its own database
   expect(JSON.stringify(await wake(read, "FLUSHDB"))).toContain("UNBLOCKED the stream key no longer exists");
 });
 
-test("walks over all slots stay in the database", async () => {
+test("RANDOMKEY and PKSCANRANGE see only the selected database", async () => {
   const ask = await (await startCluster()).at(1);
   await ask("MSET a zero b zero", "SELECT 2", "SET c two");
   expect(await ask("RANDOMKEY", "PKSCANRANGE string_with_value a z")).toEqual(["c", ["", ["c", "two"]]]);
 });
 
-test("a number keeps the table that was selected by name, and a name or RESET goes back to database 0", async () => {
+test("SELECT of a database number stays in the current table, and SELECT of a table name or RESET returns to database 0", async () => {
   const tables = ["default", "orders"].map((name) => ({ name, slots: 2 }));
   const ask = await (await startCluster({ tables, nodeCount: 1 })).at(0);
   const placeAfter = async (...lines: string[]) => {
@@ -147,7 +147,7 @@ test("a number keeps the table that was selected by name, and a name or RESET go
   expect(await placeAfter("SELECT 9", "RESET")).toBe("default 0");
 });
 
-test("below feature level 2 there is database 0 alone", async () => {
+test("below feature level 2, only database 0 is available", async () => {
   const { harness, at } = await startCluster();
   const ask = await at(0);
   harness.topology.replace({ featureLevel: 1 });

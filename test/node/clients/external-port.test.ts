@@ -59,7 +59,7 @@ async function start() {
   return { cluster, ports, announce, outside };
 }
 
-test("MOVED and CLUSTER tell each connection the addresses of its own side", async () => {
+test("MOVED and CLUSTER report external addresses to external clients, and internal addresses to the rest", async () => {
   const { cluster, announce, outside } = await start();
   const inner = await cluster.client(0);
   const questions = ["GET c", "CLUSTER SLOTS", "CLUSTER SHARDS"];
@@ -77,7 +77,7 @@ test("MOVED and CLUSTER tell each connection the addresses of its own side", asy
   }
 });
 
-test("ROLE and INFO of a replica name its master's external address", async () => {
+test("ROLE and INFO at a replica give an external client the master's external address", async () => {
   const { announce, outside } = await start();
   await announce(NAMED);
   const replica = await outside(1, "AUTH orders pw", "READONLY");
@@ -85,7 +85,7 @@ test("ROLE and INFO of a replica name its master's external address", async () =
   expect(await replica.call("INFO replication")).toMatch(/master_host:n0\.example\r\n(.*\r\n)*master_port:30000/);
 });
 
-test("SENTINEL tells external addresses, and a new address is a switch for external subscribers alone", async () => {
+test("SENTINEL reports external addresses to external clients, and sends only them +switch-master if one changes", async () => {
   const { cluster, announce, outside } = await start();
   cluster.changeTable("orders", { clientRouting: "Standalone" });
   await announce(NAMED);
@@ -109,7 +109,7 @@ test("SENTINEL tells external addresses, and a new address is a switch for exter
 test.each([
   ["all nodes have an address", [0, 1, 2]],
   ["one node has no address yet", [0, 2]],
-])("a cluster client reaches every key when %s", async (_what, announced) => {
+])("an external cluster client reaches every key when %s", async (_what, announced) => {
   const { cluster, ports, announce, outside } = await start();
   await announce(Object.fromEntries(announced.map((i) => [`n${i}`, { host: "127.0.0.1", port: ports[i] ?? 0 }])));
   const client = new Cluster([{ host: "127.0.0.1", port: ports[0] ?? 0 }]);
@@ -122,7 +122,7 @@ test.each([
   expect(atOther).toEqual(announced.includes(1) ? { error: `MOVED 7365 127.0.0.1:${ports[1]}` } : "value of c");
 });
 
-test("a port that is taken is tried again, and one that is no longer wanted closes after a while", async () => {
+test("the external port retries listening while its number is in use, and closes some time after it is disabled", async () => {
   const port = await freePort();
   const other = createServer().listen(port, "127.0.0.1");
   await once(other, "listening");

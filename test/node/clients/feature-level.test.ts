@@ -5,7 +5,7 @@ import { openHarness } from "../../support/nodes/open-nodes.ts";
 const REFUSAL =
   "-ERR 'setbit' needs feature level 2: wait until all nodes run 0.2.0 and the level has risen, which 'pika status' shows\r\n";
 
-test("a new command is refused at feature level 1, alone and inside MULTI, and works at level 2", async () => {
+test("a command that needs feature level 2 is refused below that level, also inside MULTI", async () => {
   const harness = await openHarness();
   harness.topology.replace({ featureLevel: 1 });
   const client = await harness.client();

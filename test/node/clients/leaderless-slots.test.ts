@@ -30,12 +30,12 @@ function place(change: (slot: SlotAssignment) => SlotAssignment, options: Harnes
   return harness.start();
 }
 
-test("that have no leader", async () => {
+test("pipelined commands are refused after a bounded wait if their slots have no leader", async () => {
   await place((slot) => ({ ...slot, leader: -1 }));
   await expectRefused(0);
 });
 
-test("whose leader, another node, refuses them", async () => {
+test("pipelined commands are refused after a bounded wait if their leader on another node does not serve them", async () => {
   const other = "2".padStart(32, "0") as NodeId;
   const onOther = ({ replicas, ...slot }: SlotAssignment) => ({
     ...slot,
@@ -46,7 +46,7 @@ test("whose leader, another node, refuses them", async () => {
   await expectRefused(0);
 });
 
-test("what was sent later waits by itself, and is served by a leader that comes too late for the first", async () => {
+test("later commands have their own timeout, so a leader that appears after earlier commands have failed serves them", async () => {
   const own = await place((slot) => slot, { nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
   const { assignments } = own.topology.value;
   const leaderless = [...assignments].map(

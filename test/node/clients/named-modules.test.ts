@@ -6,7 +6,7 @@ import { startThreeNodes } from "../../support/nodes/server-harness.ts";
 const entry = (name: string) => ["name", name, "ver", 80_000, "path", "", "args", []];
 const line = (name: string) => `module:name=${name},ver=80000,api=1,filters=0,usedby=[],using=[],options=[]\r\n`;
 
-test("only the table with the field names its modules, and open connections follow a change", async () => {
+test("only a table with the setting `modules` lists modules, and open connections see a change of the setting", async () => {
   const cluster = await startThreeNodes();
   onTestFinished(() => cluster.stop());
   const [owner, other] = [await cluster.owner(0), await cluster.client(0)];

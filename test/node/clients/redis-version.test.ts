@@ -54,7 +54,7 @@ test("INFO and CLIENT INFO count subscribers, watched keys and blocking keys", a
   );
 });
 
-test("INFO counts the event loop's cycles, and connections that were closed for their output", async () => {
+test("INFO counts event-loop cycles, and disconnections caused by the output buffer limit", async () => {
   const cluster = await start();
   const admin = await cluster.client(0, "AUTH admin root", "SELECT orders", "CONFIG RESETSTAT");
   const read = async (name: string) =>
@@ -77,7 +77,7 @@ test("CLUSTER MYSHARDID is the same within a shard, and differs between shards",
   expect(new Set(await idsOf()).size).toBe(1);
 });
 
-test("WAITAOF waits for feature level 3, and WAIT stays out of the scripts of other tables", async () => {
+test("WAITAOF needs feature level 3, and scripts of a Redis 7.0 table may not call WAIT", async () => {
   const cluster = await start();
   const client = await cluster.client(0);
   expect(await client.call(["EVAL", "return redis.call('WAIT', 1, 0)", "0"])).toEqual({
@@ -87,14 +87,14 @@ test("WAITAOF waits for feature level 3, and WAIT stays out of the scripts of ot
   expect(await client.call("WAITAOF 0 0 0")).toEqual({ error: expect.stringContaining("needs feature level 3") });
 });
 
-describe.runIf(hasRedis && hasRedis74)("beside Redis 7.4", () => {
+describe.runIf(hasRedis && hasRedis74)("compared with Redis 7.4", () => {
   const startBoth = () =>
     Promise.all([
       startTable({ table: { redisVersion: "7.4", clientRouting: "standalone" } }),
       startProgram(findRedisServer("7.4"), ["--save", ""]),
     ]);
 
-  test("INFO has all its fields, and a table without the field has none of those that came after 7.0", async () => {
+  test("INFO has the fields that Redis added after 7.0 only in a table with redisVersion 7.4", async () => {
     const [[ours, theirs], plain, older] = await Promise.all([startBoth(), startTable(), startRedis()]);
     const fieldsOf = async ({ ask }: TestEnd) => namesIn(await ask("INFO"), ":");
     const [own, its, plainOwn, olderIts] = await Promise.all([
@@ -109,7 +109,7 @@ describe.runIf(hasRedis && hasRedis74)("beside Redis 7.4", () => {
     );
   });
 
-  test("CLIENT INFO and INFO keyspace have its fields in its order", async () => {
+  test("CLIENT INFO and INFO keyspace have the same fields in the same order", async () => {
     const ends = await startBoth();
     const [ours, theirs] = await Promise.all(
       ends.map(({ send }) =>
@@ -124,7 +124,7 @@ describe.runIf(hasRedis && hasRedis74)("beside Redis 7.4", () => {
     expect(namesIn(ours?.[2], "=")).toEqual([...namesIn(theirs?.[2], "="), "table"]);
   });
 
-  test("the new connection commands get its replies", async () => {
+  test("connection commands that Redis added after 7.0 give the same replies", async () => {
     const lines = [
       ...["WAITAOF 2 0 0", "WAITAOF -1 0 0", "WAITAOF x 0 0", "WAITAOF 0 -1 0", "WAITAOF 0 x 0", "WAITAOF 0 0 -1"],
       ...["WAITAOF 0 0 x", "WAITAOF 0 0", "CLIENT KILL MAXAGE 0", "CLIENT KILL MAXAGE -1", "CLIENT KILL MAXAGE x"],

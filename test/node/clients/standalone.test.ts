@@ -25,8 +25,8 @@ async function start(): Promise<Harness> {
   return cluster;
 }
 
-describe.runIf(hasRedis)("beside a redis-server without cluster support", () => {
-  test("every cluster command gets its reply, also in a transaction and in a script", async () => {
+describe.runIf(hasRedis)("compared with a redis-server without cluster support", () => {
+  test("a Standalone table gives the same reply to every cluster command, also in a transaction and in a script", async () => {
     const [ours, theirs] = await Promise.all([startTable({ table: { clientRouting: "standalone" } }), startRedis()]);
     const lines = sessionCommands
       .filter(({ group, name }) => group === "cluster" && !/^pkcluster|myshardid/.test(name))
@@ -55,7 +55,7 @@ describe.runIf(hasRedis)("beside a redis-server without cluster support", () => 
   });
 });
 
-test("every node is the master of a standalone Redis, and other tables stay clusters", async () => {
+test("every node presents a Standalone table as a standalone master, and other tables as clusters", async () => {
   const cluster = await start();
   for (const node of [0, 1, 2]) {
     const client = await cluster.client(node);
@@ -74,20 +74,20 @@ test("every node is the master of a standalone Redis, and other tables stay clus
   }
 });
 
-test("an open connection follows a change of the routing", async () => {
+test("a change of clientRouting applies to open connections", async () => {
   const cluster = await start();
   const client = await cluster.owner(1);
   cluster.changeTable("orders", { clientRouting: "Forward" });
   expect(await client.call("CLUSTER INFO")).toContain("cluster_state:ok");
 });
 
-test("a spread table forwards, and still refuses a transaction over several slots", async () => {
+test("a Standalone table with Spread leaders forwards commands, but still refuses a cross-slot RENAME", async () => {
   const client = await (await start()).client(0, "AUTH open any");
   expect(await client.pipeline("MSET a 1 c 2 d 3", "MGET a c d")).toEqual(["OK", ["1", "2", "3"]]);
   expect(await client.call("RENAME c d")).toEqual({ error: expect.stringMatching(/^CROSSSLOT/) });
 });
 
-test("no error says `cluster mode`, by which JuiceFS takes a server for a cluster", async () => {
+test("a Standalone table's errors never say `cluster mode`, which JuiceFS uses to detect a cluster", async () => {
   const cluster = await start();
   const client = await cluster.client(1, "AUTH admin root", "SELECT orders");
   const errors = await client.pipeline("CLUSTER INFO", "REPLICAOF 127.0.0.1 1", "SLAVEOF 127.0.0.1 1");
@@ -95,7 +95,7 @@ test("no error says `cluster mode`, by which JuiceFS takes a server for a cluste
   expect(await client.call("INFO")).toMatch(/maxmemory_policy:noeviction.*aof_enabled:1.*cluster_enabled:0/s);
 });
 
-test("PKCLUSTER tells what CLUSTER would", async () => {
+test("PKCLUSTER in a Standalone table returns what CLUSTER returns in a forwarding table", async () => {
   const cluster = await start();
   const client = await cluster.owner(1);
   const ask = (container: string) => client.pipeline(...["SLOTS", "MYID"].map((word) => `${container} ${word}`));

@@ -23,7 +23,7 @@ function doubleOf(text: string): number | undefined {
   return parseDouble(buf, 1, buf.length - 1);
 }
 
-test("integers are strict and 64 bits wide", () => {
+test("an integer argument must be in canonical form and fit in 64 bits", () => {
   for (const text of ["", "-", "+1", " 1", "1 ", "01", "-0", "-01", "1.0", "1e3", "0x1", "9223372036854775808"]) {
     expect(integerOf(text), text).toBeUndefined();
   }
@@ -37,14 +37,14 @@ test("integers are strict and 64 bits wide", () => {
   expect(integerOf("-9223372036854775808")).toBe(-9223372036854775808n);
 });
 
-test("every 64-bit integer is read back from its text, and nothing else fits", () => {
+test("every 64-bit integer is parsed from its text, and a larger value is rejected", () => {
   const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
   fc.assert(fc.property(int64, (value) => BigInt(integerOf(String(value)) ?? -1n) === value));
   expect(narrowInteger(2n ** 63n)).toBeUndefined();
   expect(narrowInteger(5n)).toBe(5);
 });
 
-test("indexes beyond the safe range are brought into it", () => {
+test("an index is clamped to JavaScript's safe integer range", () => {
   const argv = Argv.of("9223372036854775807", "-9223372036854775808", "12", "x");
   expect(readClampedInteger(argv, 0)).toBe(Number.MAX_SAFE_INTEGER);
   expect(readClampedInteger(argv, 1)).toBe(Number.MIN_SAFE_INTEGER);
@@ -53,7 +53,7 @@ test("indexes beyond the safe range are brought into it", () => {
   expect(readInteger(argv, 0)).toBe(9223372036854775807n);
 });
 
-test("doubles are strtod's", () => {
+test("doubles are parsed with the syntax of C's strtod", () => {
   const good: [string, number][] = [
     ["1", 1],
     ["+1", 1],
@@ -79,7 +79,7 @@ test("doubles are strtod's", () => {
   expect(readDouble(Argv.of("-0"), 0)).toBe(-0);
 });
 
-test("a long text that is no number at its end is read in one pass: by the square it would hold the node for minutes", () => {
+test("a long run of digits with an invalid last character is rejected in linear time", () => {
   const digits = "1".repeat(1_000_000);
   expect(doubleOf(`${digits}x`)).toBeUndefined();
   expect(doubleOf(`0x${digits}g`)).toBeUndefined();
@@ -90,7 +90,7 @@ test("every finite double is read back from its shortest text", () => {
   fc.assert(fc.property(finite, (value) => doubleOf(String(value)) === value));
 });
 
-test("option words do not mind case and mind all else", () => {
+test("option words are matched exactly, except for case", () => {
   const word = optionWord("KEEPTTL");
   const argv = Argv.of("keepttl", "KeepTTL", "KEEPTT", "KEEPTTLS", "keepttl\0");
   expect([0, 1, 2, 3, 4].map((i) => isWord(argv, i, word))).toEqual([true, true, false, false, false]);

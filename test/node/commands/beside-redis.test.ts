@@ -51,14 +51,14 @@ function keysOf(reply: Decoded) {
   });
 }
 
-describe.runIf(hasRedis)("beside redis-server", () => {
+describe.runIf(hasRedis)("compared with redis-server", () => {
   const askBoth = startBesideRedis();
   const ask = (line: string) => askBoth(...line.split(" "));
   beforeAll(async () => {
     for (const line of ["HELLO 3", "SET text a", "CONFIG SET slowlog-log-slower-than 0"]) await ask(line);
   });
 
-  it("answers each subcommand of each container, with any number of arguments, by the same shape or error", async () => {
+  it("every subcommand gives the same reply shape or error, with any number of arguments", async () => {
     const { theirs } = await ask("COMMAND LIST");
     const called = (theirs as string[]).sort().filter((name) => {
       const container = name.split("|")[0] as string;
@@ -111,7 +111,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     "COMMAND GETKEYS PING PING",
     "BGSAVE NOW",
     "LASTSAVE",
-  ])("has the shape of %s", async (line) => {
+  ])("the reply has the same shape: %s", async (line) => {
     const { ours, theirs } = await ask(line);
     expect(shapeOf(ours)).toEqual(shapeOf(theirs));
   });
@@ -123,7 +123,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     "BITOP OR a b c|BITFIELD a GET u8 0 OVERFLOW SAT|BITFIELD a SET u8 0 1|BITFIELD a GET|PFMERGE a b|LCS a b";
   const stores = "SORT a|SORT a BY store GET b STORE c STORE d|SORT_RO a GET b|GEORADIUS a 0 0 1 m STOREDIST b";
   it.each(`${lines}|${more}|${bits}|${stores}|${errors}`.split("|"))(
-    "finds the keys of %s, and what it does to them",
+    "COMMAND GETKEYS and GETKEYSANDFLAGS give the same result for %s",
     async (line) => {
       for (const subcommand of ["GETKEYS", "GETKEYSANDFLAGS"]) {
         const { ours, theirs } = await ask(`COMMAND ${subcommand} ${line}`);
@@ -132,7 +132,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     },
   );
 
-  it("knows what each command does to its keys, and where they are", async () => {
+  it("COMMAND INFO gives the same key positions and key flags for every command", async () => {
     const { ours, theirs } = await ask(
       `COMMAND INFO ${SHARED.filter((one) => !isNewer(one))
         .map(({ name }) => name)
@@ -141,16 +141,19 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     expect(keysOf(ours)).toEqual(keysOf(theirs));
   });
 
-  it.runIf(hasNewerServers)("knows that of the newer commands too, as Redis 8 does", async () => {
-    const redis = await RedisServer.start({}, programOf(NEWER_SERVERS.redis8));
-    onTestFinished(() => redis.stop());
-    // Only Valkey has DELIFEQ.
-    const names = SHARED.filter((one) => isNewer(one) && one.name !== "delifeq").map(({ name }) => name);
-    const [, theirs] = await redis.exchange([
-      ["HELLO", "3"],
-      ["COMMAND", "INFO", ...names],
-    ]);
-    const { ours } = await askBoth("COMMAND", "INFO", ...names);
-    expect(keysOf(ours)).toEqual(keysOf(decodeReplies(theirs as Buffer)[0] as Decoded));
-  });
+  it.runIf(hasNewerServers)(
+    "COMMAND INFO gives the key positions and key flags of Redis 8 for commands newer than 7.0",
+    async () => {
+      const redis = await RedisServer.start({}, programOf(NEWER_SERVERS.redis8));
+      onTestFinished(() => redis.stop());
+      // Only Valkey has DELIFEQ.
+      const names = SHARED.filter((one) => isNewer(one) && one.name !== "delifeq").map(({ name }) => name);
+      const [, theirs] = await redis.exchange([
+        ["HELLO", "3"],
+        ["COMMAND", "INFO", ...names],
+      ]);
+      const { ours } = await askBoth("COMMAND", "INFO", ...names);
+      expect(keysOf(ours)).toEqual(keysOf(decodeReplies(theirs as Buffer)[0] as Decoded));
+    },
+  );
 });

@@ -70,7 +70,7 @@ function payloadOf(type: number, members: readonly Scored[]): Buffer {
   return writer.finish(9);
 }
 
-test("the STORE commands give what the model gives", () => {
+test("stored unions, intersections and differences of large collections agree with a reference model", () => {
   fc.assert(
     fc.property(drawMembers(700), drawMembers(700), (one, other) => {
       const runner = makeRunner();
@@ -107,7 +107,7 @@ test("the STORE commands give what the model gives", () => {
   );
 });
 
-test("an intersection is right where one source rules out nearly all that another is asked for", () => {
+test("SINTER of three large sets is correct when two of them barely overlap", () => {
   const runner = makeRunner();
   const names = (from: number, count: number) => Array.from({ length: count }, (_, i) => nameOf(from + i));
   runner.call("SADD", "a", ...names(0, 1000));
@@ -116,7 +116,7 @@ test("an intersection is right where one source rules out nearly all that anothe
   expect((runner.call("SINTER", "a", "b", "c") as string[]).toSorted()).toEqual(names(995, 5).toSorted());
 });
 
-test("a union of many small collections makes no handle of a tree for them", () => {
+test("ZUNION of many small collections does not allocate a buffer for each of them", () => {
   const runner = makeRunner();
   const keys = Array.from({ length: 200 }, (_, i) => `k${i}`);
   for (const [i, key] of keys.entries()) {
@@ -130,7 +130,7 @@ test("a union of many small collections makes no handle of a tree for them", () 
   expect(allocate.mock.calls.length).toBeLessThan(keys.length / 10);
 });
 
-test("RESTORE gives the same value at both levels, and fewer pages from level 5 on", () => {
+test("RESTORE gives the same value at feature levels 4 and 5, but uses fewer pages at level 5", () => {
   const types = fc.constantFrom(RDB_TYPE.set, RDB_TYPE.hash, RDB_TYPE.zset, RDB_TYPE.list);
   fc.assert(
     fc.property(drawMembers(2200), types, (members, type) => {
@@ -152,7 +152,7 @@ test("RESTORE gives the same value at both levels, and fewer pages from level 5 
   expect(built.tx.pages.size).toBeLessThan(restored.tx.pages.size);
 });
 
-test("members with equal hashes are built in the order of their bytes", () => {
+test("RESTORE of a large collection orders members with equal hashes by their bytes", () => {
   const runner = makeRunner();
   const seen = new Map<number, string>();
   const members = Array.from({ length: 1100 }, (_, i): Scored => [`other:${i}`, i]);
@@ -172,20 +172,23 @@ test("members with equal hashes are built in the order of their bytes", () => {
   expectMembers(runner, "k", members);
 });
 
-test.each([1, 20])("a large payload in which a name comes %i more times is refused, and changes nothing", (count) => {
-  const runner = makeRunner();
-  const members = Array.from({ length: 1100 }, (_, i): Scored => [nameOf(i), i]);
-  runner.call("SADD", "k", "old");
-  for (const type of [RDB_TYPE.set, RDB_TYPE.hash, RDB_TYPE.zset]) {
-    for (const name of [nameOf(0), nameOf(701)]) {
-      const payload = payloadOf(type, [...members, ...Array.from({ length: count }, (): Scored => [name, -1])]);
-      expect(runner.call("RESTORE", "k", 0, payload, "REPLACE")).toEqual({ error: "ERR Bad data format" });
+test.each([1, 20])(
+  "RESTORE refuses a large payload with a duplicate member, and keeps the old value (%i duplicates)",
+  (count) => {
+    const runner = makeRunner();
+    const members = Array.from({ length: 1100 }, (_, i): Scored => [nameOf(i), i]);
+    runner.call("SADD", "k", "old");
+    for (const type of [RDB_TYPE.set, RDB_TYPE.hash, RDB_TYPE.zset]) {
+      for (const name of [nameOf(0), nameOf(701)]) {
+        const payload = payloadOf(type, [...members, ...Array.from({ length: count }, (): Scored => [name, -1])]);
+        expect(runner.call("RESTORE", "k", 0, payload, "REPLACE")).toEqual({ error: "ERR Bad data format" });
+      }
     }
-  }
-  expect([runner.call("SMEMBERS", "k"), runner.tx.pages.size]).toEqual([["old"], 0]);
-});
+    expect([runner.call("SMEMBERS", "k"), runner.tx.pages.size]).toEqual([["old"], 0]);
+  },
+);
 
-test("a large range is removed alike at both levels, and by a new tree only from level 5 on", () => {
+test("a large ZREMRANGEBYRANK gives the same result at feature levels 4 and 5, but rebuilds the tree only at level 5", () => {
   const range = fc.tuple(fc.nat(400), fc.nat(900)).map(([from, count]) => [from, from + count] as const);
   fc.assert(
     fc.property(drawMembers(1200), range, (members, [from, last]) => {
@@ -213,7 +216,7 @@ test("a large range is removed alike at both levels, and by a new tree only from
   expect(treeCounts).toEqual([2, 3]);
 });
 
-test("LPOS, LINSERT and LREM find what the model finds, over many leaves", () => {
+test("LPOS, LINSERT and LREM on a list of many pages agree with a reference model", () => {
   const texts = [
     "",
     "\0",

@@ -22,7 +22,7 @@ function resolve(...parts: string[]): string {
   return typeof found === "string" ? found : `found ${found.name}`;
 }
 
-test("every command is found by its name in any case, and by nothing else", () => {
+test("commands are looked up by their exact name, ignoring case", () => {
   for (const { name } of dataCommands) {
     const parts = name.split("|");
     for (const form of [parts, parts.map((part) => part.toUpperCase())]) {
@@ -34,14 +34,14 @@ test("every command is found by its name in any case, and by nothing else", () =
   }
 });
 
-test("arity is checked", () => {
+test("the registry rejects a wrong number of arguments", () => {
   expect(resolve("get")).toBe("ERR wrong number of arguments for 'get' command");
   expect(resolve("get", "a", "b")).toBe("ERR wrong number of arguments for 'get' command");
   expect(resolve("GeT", "a")).toBe("found get");
   expect(resolve("mget", "a", "b", "c")).toBe("found mget");
 });
 
-test("containers are resolved to their subcommands", () => {
+test("a container command such as CONFIG resolves to its subcommand", () => {
   expect(resolve("CONFIG", "Get", "x")).toBe("found config|get");
   expect(resolve("config")).toBe("ERR wrong number of arguments for 'config' command");
   expect(resolve("config", "get")).toBe("ERR wrong number of arguments for 'config|get' command");
@@ -50,18 +50,18 @@ test("containers are resolved to their subcommands", () => {
   expect(resolve("command", "count")).toBe("found command|count");
 });
 
-test("a name with a pipe or nothing at all is no command", () => {
+test("an empty name, or an internal name such as `config|get`, is an unknown command", () => {
   expect(resolve("config|get", "x", "y")).toContain("unknown command");
   expect(resolve("")).toBe("ERR unknown command '', with args beginning with: ");
   expect(resolve("foo", "a", "b")).toBe("ERR unknown command 'foo', with args beginning with: 'a' 'b' ");
 });
 
-test("names are there once", () => {
+test("the registry refuses two commands with the same name", () => {
   expect(() => new CommandRegistry([sessionCommand("a", 1), sessionCommand("a", 1)])).toThrow("same name");
   expect(registry.named("config|set")?.arity).toBe(-4);
   expect(registry.all.length).toBe(dataCommands.length + 4);
 });
 
-test("all records have the same fields in the same order, which gives them one hidden class", () => {
+test("all command definitions have the same fields in the same order, so that they share one V8 hidden class", () => {
   expect(new Set(dataCommands.map((command) => Object.keys(command).join())).size).toBe(1);
 });

@@ -25,7 +25,7 @@ function countExpiring(harness: EngineHarness): Promise<[number, number]> {
   });
 }
 
-test("random runs agree with the model through flushes and restarts", async () => {
+test("random string and key commands agree with a reference model across flushes and restarts", async () => {
   const options = { engine: { cacheBytes: TINY_CACHE_BYTES } };
   const between = fc.constantFrom("nothing", "nothing", "nothing", "flush", "restart");
   const run = fc.array(fc.tuple(keyStep, fc.integer({ min: 0, max: 300 }), between), { minLength: 1, maxLength: 40 });

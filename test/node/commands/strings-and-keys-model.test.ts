@@ -16,7 +16,7 @@ function countTrees(runner: CommandRunner): { readonly stored: number; readonly 
   return { stored: trees.size, described: described.length };
 }
 
-test("random runs agree with the model, replies and keys, and no tree is left behind", () => {
+test("random string and key commands agree with a reference model, and leak no B+tree", () => {
   const run = fc.array(fc.tuple(keyStep, fc.integer({ min: 0, max: 300 })), { minLength: 1, maxLength: 40 });
   fc.assert(
     fc.property(run, (steps) => {

@@ -14,14 +14,14 @@ import {
 const NOW = 1_700_000_000_000;
 const MAX = 2n ** 63n - 1n;
 
-test("amounts become absolute milliseconds", () => {
+test("relative and absolute expiries are converted to Unix milliseconds", () => {
   expect(toAbsoluteMs(5, SECONDS, NOW)).toBe(NOW + 5000);
   expect(toAbsoluteMs(-5, MILLISECONDS, NOW)).toBe(NOW - 5);
   expect(toAbsoluteMs(7, UNIX_SECONDS, NOW)).toBe(7000);
   expect(toAbsoluteMs(7, UNIX_MILLISECONDS, NOW)).toBe(7);
 });
 
-test("what overflows 64 bits is refused, what overflows a number is the last time there is", () => {
+test("an expiry that overflows 64 bits is refused, and one beyond JavaScript's safe integers is clamped", () => {
   expect(toAbsoluteMs(MAX, SECONDS, NOW)).toBeUndefined();
   expect(toAbsoluteMs(MAX, MILLISECONDS, NOW)).toBeUndefined();
   expect(toAbsoluteMs(-(2n ** 63n), SECONDS, NOW)).toBeUndefined();
@@ -30,14 +30,14 @@ test("what overflows 64 bits is refused, what overflows a number is the last tim
   expect(toAbsoluteMs(2 ** 52, MILLISECONDS, NOW)).toBe(2 ** 52 + NOW);
 });
 
-test("a time has come when it is now", () => {
+test("an expiry time that equals the current time counts as past", () => {
   expect([isPast(NOW - 1, NOW), isPast(NOW, NOW), isPast(NOW + 1, NOW)]).toEqual([true, true, false]);
   expect(remainingMs(NOW + 5, NOW)).toBe(5);
   expect(remainingMs(NOW - 5, NOW)).toBe(0);
   expect([0, 499, 500, 1499, 1500].map(toSeconds)).toEqual([0, 0, 1, 1, 2]);
 });
 
-test("NX XX GT LT compare with the expiry there is, never being the latest", () => {
+test("NX, XX, GT and LT compare with the current expiry, where no expiry counts as infinitely late", () => {
   const none = { nx: false, xx: false, gt: false, lt: false };
   const table: [Partial<typeof none>, number, number, boolean][] = [
     [{}, 0, 5, true],

@@ -51,11 +51,11 @@ test.each([
   ["", "a", false],
   ["\xff*", "\xff\x00", true],
   ["A", "a", false],
-])("%s on %s: %s", (pattern, text, expected) => {
+])("matching the glob `%s` against `%s` gives %s", (pattern, text, expected) => {
   expect(matches(pattern, text)).toBe(expected);
 });
 
-test("it agrees with the obvious matcher on every text but the empty", () => {
+test("the glob matcher agrees with a naive matcher on non-empty texts", () => {
   const letters = fc.constantFrom("a", "b", "?", "*");
   const pattern = fc.array(letters, { maxLength: 8 }).map((parts) => parts.join(""));
   const text = fc.array(fc.constantFrom("a", "b"), { minLength: 1, maxLength: 10 }).map((parts) => parts.join(""));
@@ -65,11 +65,11 @@ test("it agrees with the obvious matcher on every text but the empty", () => {
   );
 });
 
-test("a pattern that takes a recursive matcher for ever is answered", () => {
+test("the glob matcher finishes on a pattern that takes a recursive matcher exponential time", () => {
   expect(matches(`${"a*".repeat(5000)}b`, "a".repeat(5000))).toBe(false);
 });
 
-test("only a lone star matches everything", () => {
+test("matchesAll is true only for a single `*`", () => {
   expect([matchesAll(range("*")), matchesAll(range("**")), matchesAll(range("")), matchesAll(range("a"))]).toEqual([
     true,
     false,

@@ -23,23 +23,23 @@ test.each([
   ["0x1.8p1", "0", "3"],
   ["-1", "1", "0"],
   [".5", "5.", "5.5"],
-])("%s + %s = %s", (one, other, expected) => {
+])("in long double arithmetic, %s + %s = %s", (one, other, expected) => {
   expect(add(one, other)).toBe(expected);
 });
 
-test("what is no long double is refused", () => {
+test("parseLongDouble refuses malformed and out-of-range numbers", () => {
   for (const text of ["", " 1", "1 ", "abc", "nan", "1e", "--1", "0x", ".", "1e5000", "1e-5000", "9".repeat(6000)]) {
     expect(parseLongDouble(text), text.slice(0, 20)).toBeUndefined();
   }
 });
 
-test("infinite values are read and never added", () => {
+test("infinity can be parsed, but an addition with an infinite operand or result is refused", () => {
   expect(parseLongDouble("-inf")?.exponent).toBe(Number.POSITIVE_INFINITY);
   expect(add("inf", "1")).toBeUndefined();
   expect(add("1.1e4932", "1.1e4932")).toBeUndefined();
 });
 
-test("every safe integer is exact, and a sum of halves too", () => {
+test("long double sums of large integers and halves are exact", () => {
   const whole = fc.integer({ min: -(2 ** 51), max: 2 ** 51 });
   fc.assert(fc.property(whole, whole, (a, b) => add(String(a / 2), String(b / 2)) === String((a + b) / 2)));
 });

@@ -41,7 +41,7 @@ function makeTree(): { readonly id: number; readonly descriptor: string } {
   return { id, descriptor: descriptor.toString("latin1") };
 }
 
-test("a missing key is absent", () => {
+test("the record of a missing key is empty, and deleting it writes nothing", () => {
   tx.runToEnd(() => {
     expect(find()).toBe(false);
     expect([record.exists, record.type, record.isTree, record.expireAtMs, record.payloadSize]).toEqual([
@@ -56,7 +56,7 @@ test("a missing key is absent", () => {
   });
 });
 
-test("what was written is found, with its header as the format says", () => {
+test("a record is stored with the documented header, and is read back unchanged", () => {
   store(RECORD_STRING, "hi");
   expect(tx.records.get("k")).toEqual(Buffer.from([0x01, 0x68, 0x69]));
   store(RECORD_STRING, "hi", 1_800_000_000_000);
@@ -72,7 +72,7 @@ test("what was written is found, with its header as the format says", () => {
   });
 });
 
-test("a record is absent from its expiry on", () => {
+test("a record counts as missing once its expiry time is reached", () => {
   store(RECORD_STRING, "hi", tx.nowMs + 5);
   tx.nowMs += 4;
   expect(tx.runToEnd(find)).toBe(true);
@@ -81,7 +81,7 @@ test("a record is absent from its expiry on", () => {
   expect(record.type).toBe(0);
 });
 
-test("an expiry is changed without touching the payload, and removed", () => {
+test("setting and removing a record's expiry keeps its payload", () => {
   store(RECORD_STRING, "hello");
   tx.runToEnd(() => {
     find();
@@ -96,7 +96,7 @@ test("an expiry is changed without touching the payload, and removed", () => {
   expect(tx.records.get("k")?.toString("latin1")).toBe("\x01hello");
 });
 
-test("replacing and deleting give the trees to the collector, writing keeps them", () => {
+test("replacing or deleting a record frees its trees, but updating it keeps them", () => {
   const first = makeTree();
   const second = makeTree();
   store(RECORD_HASH | TREE_FORM, first.descriptor + second.descriptor);
@@ -130,7 +130,7 @@ test("a write over an expired collection discards its trees", () => {
   expect(tx.records.get("k")?.toString("latin1")).toBe("\x01new");
 });
 
-test("a record may be removed while its trees live on elsewhere", () => {
+test("deleteKeepingTrees removes a record but not its pages", () => {
   store(RECORD_HASH | TREE_FORM, makeTree().descriptor);
   tx.runToEnd(() => {
     find();
@@ -139,7 +139,7 @@ test("a record may be removed while its trees live on elsewhere", () => {
   expect([tx.pages.size, tx.records.size]).toEqual([1, 0]);
 });
 
-test("a scanned value is read without a lookup", () => {
+test("a record can be read from the bytes that a scan returned, without a lookup", () => {
   const view = new View();
   view.buf = Buffer.from("..\x01abc");
   view.start = 2;
@@ -148,7 +148,7 @@ test("a scanned value is read without a lookup", () => {
   expect(payload()).toBe("abc");
 });
 
-test("the buffer of a huge command is not kept", () => {
+test("a record keeps no reference to the buffer of a huge command", () => {
   const huge = Buffer.alloc(4 * 1024 * 1024, "k");
   tx.runToEnd(() => {
     record.find(tx, huge, 7, 8);

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import { samplePositions } from "../../../node/datatypes/sampling.ts";
 
-it("picks so many different positions, ascending, the same for the same seed", () => {
+it("samplePositions returns the requested number of distinct, ascending positions, which depend only on the seed", () => {
   fc.assert(
     fc.property(fc.integer(), fc.nat(60), fc.nat(500), (seed, count, more) => {
       const total = count + more;
@@ -19,7 +19,7 @@ it("picks so many different positions, ascending, the same for the same seed", (
 it.each([
   [2, 5],
   [2, 20],
-])("picks %d of %d, every position with the same chance", (count, total) => {
+])("samplePositions picks every position with the same probability (%d of %d)", (count, total) => {
   const random = new Prng(7);
   const rounds = 10_000;
   const hits = new Array<number>(total).fill(0);

@@ -24,26 +24,32 @@ async function start() {
 }
 
 test.each([
-  ["pages", 256, MIB, 4],
-  ["tiny entries, by their number", 1024, 1024, 4],
-  ["a trickle", 1, 100, 0],
-])("twelve slices of %s", async (_, count, sizeBytes, youngCount) => {
-  const { heap, sweeper } = await start();
-  for (let slice = 0; slice < 12; slice++) sweeper.noteEntries(count, sizeBytes);
-  expect(heap).toMatchObject({ youngCount, fullCount: 0 });
-});
+  ["page-sized entries", 256, MIB, 4],
+  ["many tiny entries", 1024, 1024, 4],
+  ["too few entries for any GC", 1, 100, 0],
+])(
+  "the sweeper triggers young-generation GCs according to the size and number of entries read: %s",
+  async (_, count, sizeBytes, youngCount) => {
+    const { heap, sweeper } = await start();
+    for (let slice = 0; slice < 12; slice++) sweeper.noteEntries(count, sizeBytes);
+    expect(heap).toMatchObject({ youngCount, fullCount: 0 });
+  },
+);
 
 test.each([
   [64 * 1024, 4],
   [1024, 0],
-])("12 MiB from sockets in chunks of %i bytes are swept %i times", async (chunkBytes, youngCount) => {
-  const { heap } = await start();
-  const chunk = Buffer.alloc(chunkBytes);
-  for (let sizeBytes = 0; sizeBytes < 12 * MIB; sizeBytes += chunkBytes) noteChunk(chunk);
-  expect(heap.youngCount).toBe(youngCount);
-});
+])(
+  "reading 12 MiB from sockets in chunks of %i bytes triggers %i young-generation GCs",
+  async (chunkBytes, youngCount) => {
+    const { heap } = await start();
+    const chunk = Buffer.alloc(chunkBytes);
+    for (let sizeBytes = 0; sizeBytes < 12 * MIB; sizeBytes += chunkBytes) noteChunk(chunk);
+    expect(heap.youngCount).toBe(youngCount);
+  },
+);
 
-test("nothing is swept while a full collection is under way, or where V8 has collected by itself", async () => {
+test("the sweeper triggers no GC during a full GC, or if V8 has just run one itself", async () => {
   const { heap, sweeper } = await start();
   heap.isMarking = true;
   sweeper.noteEntries(1, 3 * MIB);
@@ -54,7 +60,7 @@ test("nothing is swept while a full collection is under way, or where V8 has col
   expect(heap.youngCount).toBe(1);
 });
 
-test("the collector is not asked while V8 collects by itself, nor after the sweeper has stopped", async () => {
+test("the sweeper does not even query the GC state while V8 keeps collecting by itself, or after stop()", async () => {
   const { heap, sweeper } = await start();
   for (let count = 0; count < 10; count++) {
     heap.endedCount++;
@@ -65,7 +71,7 @@ test("the collector is not asked while V8 collects by itself, nor after the swee
   expect(heap).toMatchObject({ askedCount: 0, youngCount: 0 });
 });
 
-test("what only a full collection frees asks for one after each 32 MiB", async () => {
+test("abandoned long-lived buffers trigger a full GC after every 32 MiB", async () => {
   const { heap, sweeper } = await start();
   for (let count = 0; count < 80; count++) sweeper.noteAbandoned(MIB);
   expect(heap).toMatchObject({ youngCount: 0, fullCount: 2 });

@@ -15,7 +15,7 @@ function start() {
 /** V8 begins to mark when buffers have grown by some 64 MiB. These are never written to, so they take no memory. */
 const newBuffer = () => Buffer.allocUnsafeSlow(8 * 1024 * 1024);
 
-test("counts the collections that have ended", async () => {
+test("the GC log counts both full and young-generation collections when they end", async () => {
   const { log, ask } = start();
   for (const collect of [collectAll, collectYoung]) {
     const before = log.endedCount;
@@ -47,7 +47,7 @@ function beginMarking(): () => boolean {
 }
 
 test.each(["before the question", "just before the answer"])(
-  "knows of a full collection that began %s",
+  "askIfMarking reports a running full GC that began %s",
   async (when) => {
     const { log, ask } = start();
     // V8 may finish before the answer, and then that round shows only the other case.
@@ -68,7 +68,7 @@ test.each(["before the question", "just before the answer"])(
   },
 );
 
-test("has a profiler running only until it has answered", async () => {
+test("the GC profiler runs only while askIfMarking is pending", async () => {
   const [started, stopped] = [vi.spyOn(GCProfiler.prototype, "start"), vi.spyOn(GCProfiler.prototype, "stop")];
   onTestFinished(() => void vi.restoreAllMocks());
   const { ask } = start();

@@ -6,7 +6,7 @@ import { DiskUse } from "../../../node/limits/disk-use.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-test("sums up the files of a directory and those below it but the reserve, again after a while", async () => {
+test("disk use is measured periodically as the size of all files below the directory, except the reserve file", async () => {
   const directory = mkdtempSync(join(tmpdir(), "pika-disk-use-"));
   const clock = new VirtualClock();
   const use = new DiskUse(directory, clock);
@@ -27,23 +27,26 @@ test("sums up the files of a directory and those below it but the reserve, again
 test.each([
   [2, [{ tableCount: 3, openTables: 2 }]],
   [3, []],
-])("a database of three tables of which %i stay open warns of %j", async (openTables, wanted) => {
-  const directory = mkdtempSync(join(tmpdir(), "pika-disk-use-"));
-  mkdirSync(join(directory, "database"));
-  for (const name of ["1.ldb", "2.ldb", "3.ldb", "LOG"]) writeFileSync(join(directory, "database", name), "x");
-  const warned: unknown[] = [];
-  const use = new DiskUse(directory, new VirtualClock(), {
-    openTables,
-    log: { warn: (fields) => warned.push(fields) },
-  });
-  await use.start();
-  await waitFor(() => use.sizeBytes > 0);
-  await use.stop();
-  rmSync(directory, { recursive: true });
-  expect(warned).toEqual(wanted);
-});
+])(
+  "a warning is logged only if not all three SST files can stay open (limit: %i, warnings: %j)",
+  async (openTables, wanted) => {
+    const directory = mkdtempSync(join(tmpdir(), "pika-disk-use-"));
+    mkdirSync(join(directory, "database"));
+    for (const name of ["1.ldb", "2.ldb", "3.ldb", "LOG"]) writeFileSync(join(directory, "database", name), "x");
+    const warned: unknown[] = [];
+    const use = new DiskUse(directory, new VirtualClock(), {
+      openTables,
+      log: { warn: (fields) => warned.push(fields) },
+    });
+    await use.start();
+    await waitFor(() => use.sizeBytes > 0);
+    await use.stop();
+    rmSync(directory, { recursive: true });
+    expect(warned).toEqual(wanted);
+  },
+);
 
-test("keeps the last size while the directory cannot be listed", async () => {
+test("disk use keeps its last value while the directory cannot be listed", async () => {
   const directory = mkdtempSync(join(tmpdir(), "pika-disk-use-"));
   const use = new DiskUse(directory, new VirtualClock());
   writeFileSync(join(directory, "a"), "x".repeat(10));

@@ -18,12 +18,12 @@ async function watch(bufferBytes: () => number) {
   return { service, countAfter };
 }
 
-test("buffers that are known or few are left alone", async () => {
+test("no GC is forced while buffer memory is only slightly above the amount known to be in use", async () => {
   const { countAfter } = await watch(() => 1064 * MIB);
   expect(countAfter(60_000)).toBe(0);
 });
 
-test("much garbage that stays is collected once, and rarely where it is no garbage", async () => {
+test("a lasting excess of buffer memory forces one GC, and further GCs are rare if it frees nothing", async () => {
   let bytes = 1300 * MIB;
   const { countAfter, service } = await watch(() => bytes);
   expect(countAfter(1000)).toBe(0);
@@ -37,7 +37,7 @@ test("much garbage that stays is collected once, and rarely where it is no garba
   expect(countAfter(60_000)).toBe(2);
 });
 
-test("a peak that goes by itself is no reason", async () => {
+test("a short peak of buffer memory forces no GC", async () => {
   let lookCount = 0;
   const { countAfter } = await watch(() => (lookCount++ % 2 === 0 ? 1300 : 1000) * MIB);
   expect(countAfter(60_000)).toBe(0);
@@ -46,7 +46,7 @@ test("a peak that goes by itself is no reason", async () => {
 test.each([
   ["at once", heapCollector()],
   ["in steps", collectInSteps],
-])("a collection %s frees buffers that nobody refers to", async (_, collect) => {
+])("a forced GC frees unreferenced buffers when it runs %s", async (_, collect) => {
   let held: Buffer[] | undefined = Array.from({ length: 10 }, () => Buffer.alloc(10 * MIB));
   const before = process.memoryUsage().arrayBuffers;
   expect(held.length).toBe(10);
@@ -56,7 +56,7 @@ test.each([
   await waitFor(() => before - process.memoryUsage().arrayBuffers > 80 * MIB);
 });
 
-test("a collection of the young objects frees new buffers", async () => {
+test("a young-generation GC frees recently allocated buffers", async () => {
   const collectYoung = heapCollector("young");
   heapCollector()();
   for (let count = 0; count < 4; count++) Buffer.allocUnsafeSlow(MIB);

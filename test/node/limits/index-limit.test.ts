@@ -13,7 +13,7 @@ test.each([
   [1600, 1024, 0],
   [32_768, 4096, 4],
 ])(
-  "in %i MiB with a cache of %i and %i threads, the recommended limit is higher and ends the warning",
+  "the recommended memory limit is high enough to clear the index memory warning (%i MiB, cache %i MiB, %i threads)",
   (mib, cacheMib, threads) => {
     const limitIn = (memoryBytes: number) => indexLimitBytes(memoryBudget(memoryBytes, cacheMib * MIB, threads));
     for (const share of [0.7, 1, 5]) {

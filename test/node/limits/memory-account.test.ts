@@ -42,7 +42,7 @@ function setUp({ collectionMs = 0 } = {}) {
   return { clock, state, account };
 }
 
-test("under a stream of garbage, the cache leaves room for fewer collections, and gets it back afterwards", () => {
+test("the cache shrinks under constant garbage so that fewer GCs are needed, and grows back afterwards", () => {
   const { clock, state, account } = setUp({ collectionMs: 100 });
   const run = (stepCount: number, garbageBytes: number) => {
     for (let step = 0; step < stepCount; step++) {
@@ -61,7 +61,7 @@ test("under a stream of garbage, the cache leaves room for fewer collections, an
   expect(state.cacheBytes).toBeGreaterThan(9900);
 });
 
-test("a request that fits costs no collection, and garbage goes before the cache", () => {
+test("a memory request triggers a GC only if it does not fit, and does so before shrinking the cache", () => {
   const { state, account } = setUp();
   state.garbageBytes = 1500;
   expect([account.tryMakeRoom(500), state.collections]).toEqual([true, 0]);
@@ -69,7 +69,7 @@ test("a request that fits costs no collection, and garbage goes before the cache
   expect(state.cacheBytes).toBe(8000);
 });
 
-test("the cache gives up what is missing and the slack, however quickly requests follow each other", () => {
+test("the cache shrinks by the missing amount plus a margin, even for requests in quick succession", () => {
   const { state, account } = setUp();
   expect([account.tryMakeRoom(4000), state.cacheBytes]).toEqual([true, 5000]);
   expect([account.tryMakeRoom(7000), state.cacheBytes]).toEqual([true, 2000]);
@@ -78,31 +78,31 @@ test("the cache gives up what is missing and the slack, however quickly requests
   expect(account.tryMakeRoom(9500)).toBe(true);
 });
 
-test("memory outside the buffers counts too", () => {
+test("memory outside buffers also counts against the limit", () => {
   const { state, account } = setUp();
   state.otherBytes = 9500;
   expect([account.tryMakeRoom(1500), state.cacheBytes]).toEqual([true, 6000]);
 });
 
-test("a request that can never fit leaves the cache alone", () => {
+test("a memory request that can never fit does not shrink the cache", () => {
   const { state, account } = setUp();
   expect([account.tryMakeRoom(12_001), state.cacheBytes, state.collections]).toEqual([false, 8000, 0]);
 });
 
-test("the floor of the cache and the memory that is always in use are not part of the capacity", () => {
+test("the capacity for requests excludes the minimum cache size and the memory that is always in use", () => {
   const { state, account } = setUp();
   expect([account.tryMakeRoom(9501), account.tryMakeRoom(9501), account.capacityBytes]).toEqual([false, false, 9500]);
   account.balance();
   expect(state).toMatchObject({ cacheBytes: 8000, spareBytes: 2000, collections: 1 });
 });
 
-test("garbage from the start does not lower the capacity", () => {
+test("garbage from startup does not lower the capacity for requests", () => {
   const { state, account } = setUp();
   Object.assign(state, { usedBytes: 1000, garbageBytes: 1000 });
   expect(account.tryMakeRoom(10_500)).toBe(true);
 });
 
-test("while others hold the memory that a request needs, the cache stays, and the request may still fit later", () => {
+test("a request for memory that is temporarily in use fails without shrinking the cache, and succeeds later", () => {
   const { clock, state, account } = setUp();
   state.usedBytes = 3000;
   expect([account.tryMakeRoom(9500), account.tryMakeRoom(9500), account.capacityBytes]).toEqual([false, false, 9500]);
@@ -112,13 +112,13 @@ test("while others hold the memory that a request needs, the cache stays, and th
   expect(account.tryMakeRoom(9500)).toBe(true);
 });
 
-test("a replay gets the memory of the cache, even if that is not enough", () => {
+test("makeRoom, which a binlog replay uses, shrinks the cache to its minimum even if that is not enough", () => {
   const { state, account } = setUp();
   account.makeRoom(50_000);
   expect(state.cacheBytes).toBe(FLOOR_BYTES);
 });
 
-test("requests that must wait for others do not collect each time", () => {
+test("repeated requests that do not fit yet do not each trigger a GC", () => {
   const { clock, state, account } = setUp();
   Object.assign(state, { cacheBytes: FLOOR_BYTES, usedBytes: 11_000 });
   expect([account.tryMakeRoom(3000), account.tryMakeRoom(3000), state.collections]).toEqual([false, false, 1]);
@@ -127,7 +127,7 @@ test("requests that must wait for others do not collect each time", () => {
   expect([account.tryMakeRoom(3000), state.collections]).toEqual([true, 2]);
 });
 
-test("the cache grows back, but not at once into what was requested", () => {
+test("the cache grows back into requested memory only after a delay", () => {
   const { clock, state, account } = setUp();
   account.tryMakeRoom(7000);
   account.balance();
@@ -137,7 +137,7 @@ test("the cache grows back, but not at once into what was requested", () => {
   expect(state.spareBytes).toBeGreaterThan(7990);
 });
 
-test("the cache gives way to memory that nobody asked for, and a node that stays over its limit stops collecting", () => {
+test("the cache shrinks when memory use grows without a request, and GCs stop if the node stays above its limit", () => {
   const { clock, state, account } = setUp();
   state.usedBytes = 6000;
   account.balance();

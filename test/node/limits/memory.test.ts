@@ -5,14 +5,14 @@ import { transactionLimitBytes } from "../../../node/resp/transaction-limit.ts";
 
 const MIB = 1024 * 1024;
 
-test("a small container has a small cache, small memtables, and refuses large values", () => {
+test("a small memory limit gives a small cache, small memtables and a low maximum command size", () => {
   const { cacheBytes, memtableBytes, commandBytes } = memoryBudget(200 * MIB, 0);
   expect(cacheBytes).toBe(13 * MIB);
   expect(memtableBytes).toBe(4 * MIB);
   expect(commandBytes).toBeLessThan(10 * MIB);
 });
 
-test("where there is room nothing is less than it was, and nobody's cache grows by itself", () => {
+test("a large or missing memory limit gives the full default sizes, and no larger cache", () => {
   const large = memoryBudget(16 * 1024 * MIB, 0);
   expect(large).toMatchObject({ cacheBytes: 256 * MIB, memtableBytes: 16 * MIB, blockCacheBytes: 8 * MIB });
   expect([large.commandBytes, large.replyBytes]).toEqual([1024 * MIB, 1024 * MIB]);
@@ -27,11 +27,14 @@ test.each([
   [0, 64],
   [64, 32],
   [4, 16],
-])("without a limit, a chosen cache of %d MiB gives RocksDB memtables of %d MiB", (cacheMib, memtableMib) => {
-  expect(memoryBudget(Number.POSITIVE_INFINITY, cacheMib * MIB).rocks.memtableBytes).toBe(memtableMib * MIB);
-});
+])(
+  "without a memory limit, a configured cache of %d MiB gives RocksDB memtables of %d MiB",
+  (cacheMib, memtableMib) => {
+    expect(memoryBudget(Number.POSITIVE_INFINITY, cacheMib * MIB).rocks.memtableBytes).toBe(memtableMib * MIB);
+  },
+);
 
-test("a cache that was chosen is kept, also above the limit, and clients get what a fitting one would leave", () => {
+test("a configured cache above the memory limit is kept, and does not reduce the maximum command size", () => {
   expect(memoryBudget(200 * MIB, 256 * MIB).cacheBytes).toBe(256 * MIB);
   expect(memoryBudget(200 * MIB, 256 * MIB).commandBytes).toBe(memoryBudget(200 * MIB, 0).commandBytes);
 });
@@ -54,7 +57,7 @@ test("sizing.md gives the largest command, transaction and reply for each size o
   }
 });
 
-test("the parts together stay within the limit", () => {
+test("the budgets for the cache, the memtables and clients together stay within the memory limit", () => {
   for (let limitMib = 170; limitMib < 20_000; limitMib = Math.ceil(1.2 * limitMib)) {
     const { cacheBytes, memtableBytes, clientBytes } = memoryBudget(limitMib * MIB, 0);
     expect(cacheBytes + 2.5 * memtableBytes + clientBytes, `${limitMib} MiB`).toBeLessThan((limitMib - 110) * MIB);

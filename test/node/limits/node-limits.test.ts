@@ -17,7 +17,7 @@ function find(chosen: Partial<ChosenLimits>, cores = 2) {
   return { limits, warnings };
 }
 
-test("a cache that is above the limit of memory is kept and named, with the limit that it needs", () => {
+test("a cache that is too large for the memory limit is kept, with a warning that names the limit it needs", () => {
   expect(find({}).warnings).toEqual([]);
   const { limits, warnings } = find({ cacheBytes: 256 * MIB });
   expect(limits.memory.cacheBytes).toBe(256 * MIB);
@@ -25,7 +25,7 @@ test("a cache that is above the limit of memory is kept and named, with the limi
   expect(warnings).toEqual([reported]);
 });
 
-test("memoryBytes stands for what is measured", () => {
+test("the option memoryBytes overrides the detected memory limit", () => {
   const { limits, warnings } = find({ cacheBytes: 256 * MIB, memoryBytes: 640 * MIB });
   expect([limits.memoryLimit, warnings.length]).toEqual([640 * MIB, 0]);
 });
@@ -40,7 +40,7 @@ test.each([
   expect(find(chosen, cores).limits.ioThreads).toBe(count);
 });
 
-test("I/O threads take memory and files from the budget, and leave the largest command and reply as they are", () => {
+test("I/O threads reduce the memory and open-file budgets, but not the maximum command and reply sizes", () => {
   const [none, two] = [find({ memoryBytes: 640 * MIB }).limits, find({ memoryBytes: 640 * MIB }, 4).limits];
   const sharedBytes = ({ memory }: typeof none) =>
     memory.cacheBytes + 2.5 * memory.memtableBytes + (4 / 3) * memory.bufferBytes;
@@ -49,7 +49,7 @@ test("I/O threads take memory and files from the budget, and leave the largest c
   expect(none.openFiles.clients - two.openFiles.clients).toBe(16);
 });
 
-test("the limit that the operator derives causes no warning, with chosen or automatic I/O threads", () => {
+test("the memory limit that the operator computes causes no warning, with configured or automatic I/O threads", () => {
   const cacheBytes = 256 * MIB;
   expect(find({ cacheBytes, memoryBytes: 640 * MIB }, 8).warnings).toEqual([]);
   expect(find({ cacheBytes, memoryBytes: 688 * MIB, ioThreads: 2 }).warnings).toEqual([]);

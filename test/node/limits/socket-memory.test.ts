@@ -30,17 +30,17 @@ function setUp(changes: Readonly<Record<string, string | undefined>> = {}) {
 }
 
 test.each([
-  ["its own group", 4000, {}],
-  ["a group without the memory controller", 9000, { [STAT]: undefined }],
-  ["a group for four nodes", 1000, { "/cg/pod/memory.max": `${4 * LIMIT_BYTES}\n` }],
-  ["a group without a limit", 0, { "/cg/pod/memory.max": "max\n" }],
+  ["its own cgroup", 4000, {}],
+  ["a cgroup without the memory controller", 9000, { [STAT]: undefined }],
+  ["a cgroup sized for four nodes", 1000, { "/cg/pod/memory.max": `${4 * LIMIT_BYTES}\n` }],
+  ["a cgroup without a limit", 0, { "/cg/pod/memory.max": "max\n" }],
   ["cgroup v1", 0, VERSION_1],
   ["a system without cgroups", 0, { "/proc/self/mountinfo": undefined }],
-])("a node in %s counts %i bytes", (_, sizeBytes, changes) => {
+])("a node in %s counts %i bytes of kernel socket memory", (_, sizeBytes, changes) => {
   expect(setUp(changes).sockets.measureBytes()).toBe(sizeBytes);
 });
 
-test("full socket buffers cause a shortage, which ends when they are known to be empty", async () => {
+test("full kernel socket buffers cause a memory shortage until a new measurement shows them empty", async () => {
   const { files, clock, sockets } = setUp();
   const { plane } = await leadSlots();
   const sweeper = { onLargeReads: undefined };

@@ -56,16 +56,16 @@ const CATCHERS = [
   "load(f)",
 ];
 
-describe("what the world throws", () => {
+describe("a JavaScript exception from redis.call", () => {
   const sandbox = new Sandbox("eval");
 
-  it.each(CATCHERS)("passes `%s`, and leaves the sandbox usable", (catcher) => {
+  it.each(CATCHERS)("cannot be caught in Lua, and leaves the sandbox usable: `%s`", (catcher) => {
     expect(() => run(sandbox, `local function f() redis.call('stop') end ${catcher} return 1`)).toThrow(STOP);
     expect(sandbox.isBroken).toBe(false);
     expect(run(sandbox, "collectgarbage() return {pcall(redis.call, 'echo')}")).toEqual([1, "echo"]);
   });
 
-  it("leaves only garbage, however often", () => {
+  it("leaks no Lua memory, however often it is thrown", () => {
     const invocation = invocationOf(sandbox, "local t = {('x'):rep(3000)} pcall(redis.call, 'stop', t[1])");
     const reply = new ReplyWriter(testMemory);
     for (let i = 0; i < 3000; i++) {
@@ -87,7 +87,7 @@ it.each([
   "string.rep('', 2^31 - 1)",
   "table.insert({}, -2^31 + 1, 1)",
   "local s = ('x'):rep(1000):rep(100) while true do redis.sha1hex(s) end",
-])("`%s` is ended for its time", (source) => {
+])("a script is aborted at the time limit: `%s`", (source) => {
   const sandbox = new Sandbox("eval");
   expect(() => run(sandbox, source, worldOf({}, 10))).toThrow(NO_TIME);
   expect(sandbox.isBroken).toBe(true);
@@ -100,13 +100,13 @@ it.each([
   "local t = {('x'):rep(1000)} for i = 1, 40 do t = {t, t} end pcall(cjson.encode, t)",
   "local t = {('x'):rep(1000)} for i = 1, 14 do t = {t, t, t} end pcall(cmsgpack.pack, t)",
   "local t = {('x'):rep(1000)} for i = 1, 40 do t = {t, t} end return t",
-])("`%s` is ended for its memory", (source) => {
+])("a script is aborted at the memory limit: `%s`", (source) => {
   const sandbox = new Sandbox("eval");
   expect(() => run(sandbox, source)).toThrow(NO_MEMORY);
   expect(sandbox.grownBytes).toBeLessThan(1.5 * MEMORY_BYTES);
 });
 
-it("recursion is an error of Lua, or breaks only the sandbox", () => {
+it("excessive recursion raises a Lua error, or at worst breaks only its own sandbox", () => {
   const sandbox = new Sandbox("eval");
   const errorOf = (source: string) => (run(sandbox, source) as { error: string }).error;
   expect(errorOf("local function f() return 1 + f() end f()")).toContain("stack overflow");
@@ -117,7 +117,7 @@ it("recursion is an error of Lua, or breaks only the sandbox", () => {
   expect(sandbox.isBroken).toBe(true);
 });
 
-it("nothing that later scripts use can be changed, and no compiled chunk is loaded", () => {
+it("a script can neither change the globals that later scripts use nor load Lua bytecode", () => {
   const sandbox = new Sandbox("eval");
   const changes = ["getmetatable('').__index = {}", "string.len = nil", "table.insert(redis, 1)", "rawset(math, 1, 1)"];
   for (const change of changes) {
@@ -130,7 +130,7 @@ it("nothing that later scripts use can be changed, and no compiled chunk is load
   expect(sandbox.compile("\x1bLuaQ", worldOf())).toContain("unexpected symbol");
 });
 
-it("a script is paused inside pcall, a coroutine and the matcher, and goes on where it was", async () => {
+it("a script can be paused and resumed in a pattern match inside pcall inside a coroutine", async () => {
   const sandbox = new Sandbox("eval");
   const source = `
     local match = coroutine.wrap(function() return select(2, pcall(string.find, ('a'):rep(22), ('a-'):rep(5) .. 'b')) end)

@@ -44,8 +44,8 @@ function cut(bytes: Buffer, cuts: readonly number[]): Buffer[] {
 
 const text = (line: string) => decode([Buffer.from(line, "latin1")]);
 
-describe("arrays", () => {
-  it("gives the arguments of each command in place", () => {
+describe("the RESP decoder", () => {
+  it("returns each command's arguments without copying them", () => {
     const chunk = Buffer.from("*2\r\n$3\r\nGET\r\n$1\r\na\r\n*1\r\n$4\r\nPING\r\n");
     const decoder = new Decoder();
     decoder.feed(chunk);
@@ -58,7 +58,7 @@ describe("arrays", () => {
     expect(decoder.bufferedBytes).toBe(0);
   });
 
-  it("lets go of a pool that its chunk was cut from, in a command and behind one", () => {
+  it("no longer refers to a pooled input buffer after detach(), whether or not a command is incomplete", () => {
     const pool = Buffer.from("....*1\r\n$4\r\nPING\r\n*2\r\n$3\r\nGET\r\n$1\r\n");
     for (const nextCount of [1, 2]) {
       const decoder = new Decoder();
@@ -73,11 +73,11 @@ describe("arrays", () => {
     }
   });
 
-  it("ignores empty and negative counts", () => {
+  it("ignores arrays with a zero or negative length", () => {
     expect(text("*0\r\n*-1\r\n*-10\r\n*1\r\n$4\r\nPING\r\n")).toEqual({ commands: [["PING"]], error: "" });
   });
 
-  it("takes empty arguments", () => {
+  it("accepts empty arguments", () => {
     expect(text("*2\r\n$4\r\nECHO\r\n$0\r\n\r\n").commands).toEqual([["ECHO", ""]]);
   });
 
@@ -96,14 +96,14 @@ describe("arrays", () => {
     [`*1\r\n$${"1".repeat(70000)}`, "too big bulk count string"],
     ["x".repeat(70000), "too big inline request"],
     ['set "a\r\n', "unbalanced quotes in request"],
-  ])("answers Redis's error to %.20j", (line, error) => {
+  ])("returns Redis's protocol error for %.20j", (line, error) => {
     expect(text(line).error).toBe(`ERR Protocol error: ${error}`);
     const bytes = Buffer.from(line);
     const cuts = Array.from({ length: 300 }, (_, i) => i * 233);
     expect(decode(cut(bytes, cuts)).error).toBe(`ERR Protocol error: ${error}`);
   });
 
-  it("wants less from a connection that has not authenticated", () => {
+  it("applies lower size limits to an unauthenticated connection", () => {
     const eleven = encode(Array.from({ length: 11 }, () => Buffer.from("a")));
     expect(decode([eleven], UNAUTHENTICATED_LIMITS).error).toBe("ERR Protocol error: unauthenticated multibulk length");
     const long = encode([Buffer.alloc(16 * 1024 + 1)]);
@@ -111,13 +111,16 @@ describe("arrays", () => {
     expect(decode([encode([Buffer.alloc(16 * 1024)])], UNAUTHENTICATED_LIMITS).commands).toHaveLength(1);
   });
 
-  it.each(["POST / HTTP/1.1\r\n", "Host: localhost\r\n", "hOST:\r\n"])("runs nothing behind %j of HTTP", (line) => {
-    const { commands, error } = text(`PING\r\n${line}\r\nFLUSHALL\r\n`);
-    expect([commands, error]).toEqual([[["PING"]], expect.stringContaining("an HTTP request")]);
-    expect(text("POSTS\r\nHOST\r\n").commands).toEqual([["POSTS"], ["HOST"]]);
-  });
+  it.each(["POST / HTTP/1.1\r\n", "Host: localhost\r\n", "hOST:\r\n"])(
+    "stops at a line that looks like HTTP: %j",
+    (line) => {
+      const { commands, error } = text(`PING\r\n${line}\r\nFLUSHALL\r\n`);
+      expect([commands, error]).toEqual([[["PING"]], expect.stringContaining("an HTTP request")]);
+      expect(text("POSTS\r\nHOST\r\n").commands).toEqual([["POSTS"], ["HOST"]]);
+    },
+  );
 
-  it("drops a command that is too large, says its size, and goes on behind it", () => {
+  it("skips an oversized command, reports its size, and continues with the next command", () => {
     const limits = { ...FULL_LIMITS, commandBytes: 40 };
     const fitting = ["a".repeat(10), "b".repeat(10)];
     const large = encode([Buffer.alloc(10), Buffer.from("PING\r\n".repeat(5)), Buffer.alloc(0), Buffer.alloc(100)]);
@@ -132,7 +135,7 @@ describe("arrays", () => {
     );
   });
 
-  it("takes more than a million arguments where the node's memory allows it", () => {
+  it("accepts more than a million arguments if the node's memory allows it", () => {
     const count = 1_100_000;
     const bytes = Buffer.from(`*${count}\r\n${"$0\r\n\r\n".repeat(count)}`);
     const decoder = new Decoder();
@@ -157,7 +160,7 @@ describe("arrays", () => {
   });
 });
 
-describe("any cut of the bytes", () => {
+describe("splitting the input at any points", () => {
   const argument = fc.oneof(
     { weight: 5, arbitrary: fc.uint8Array({ maxLength: 12 }).map((bytes) => Buffer.from(bytes)) },
     { weight: 1, arbitrary: fc.integer({ min: 0, max: 5000 }).map((size) => Buffer.alloc(size, 13)) },
@@ -179,7 +182,7 @@ describe("any cut of the bytes", () => {
     );
   });
 
-  it("gives the same commands from input that was queued", () => {
+  it("gives the same commands if some chunks are queued before they are decoded", () => {
     const words = Array.from({ length: 100 }, (_, i) => String(i).repeat(1000));
     const bytes = Buffer.concat(words.map((word) => encode([Buffer.from(word)])));
     fc.assert(
@@ -197,7 +200,7 @@ describe("any cut of the bytes", () => {
     );
   });
 
-  it("gives the same for garbage, errors included", () => {
+  it("gives the same commands and errors for invalid input", () => {
     const piece = fc.oneof(
       fc.constantFrom(
         "*",
@@ -227,8 +230,8 @@ describe("any cut of the bytes", () => {
   });
 });
 
-describe("memory", () => {
-  it("allocates nothing for what is only claimed", () => {
+describe("to save memory, the decoder", () => {
+  it("allocates nothing for lengths that are announced but not yet received", () => {
     const decoder = new Decoder();
     const before = process.memoryUsage().arrayBuffers;
     decoder.feed(Buffer.from("*1048576\r\n$536870912\r\nx"));
@@ -238,7 +241,7 @@ describe("memory", () => {
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(1024 * 1024);
   });
 
-  it("takes a bulk string of many chunks with few copies", () => {
+  it("copies a bulk string only a few times when it arrives in many chunks", () => {
     const size = 8 * 1024 * 1024;
     const bytes = encode([Buffer.from("SET"), Buffer.from("k"), Buffer.alloc(size, 7)]);
     const decoder = new Decoder();
@@ -253,7 +256,7 @@ describe("memory", () => {
     expect(buffers.size).toBeLessThan(20);
   });
 
-  it("gives back the room of a command with very many arguments", () => {
+  it("shrinks its array of offsets after a command with very many arguments", () => {
     const decoder = new Decoder();
     decoder.feed(encode(Array.from({ length: 50000 }, () => Buffer.from("a"))));
     expect(decoder.next()).toBe("command");
@@ -270,7 +273,7 @@ describe("a large command", () => {
   it.each([
     ["one long argument and options", () => `*5\r\n${[3, 1, 20_000_000, 2, 2].map(bulk).join("")}`],
     ["many arguments", () => `*20002\r\n${bulk(5)}${bulk(1)}${bulk(1000).repeat(20_000)}`],
-  ])("of %s is moved only while little of it has come, though others follow it", (_what, make) => {
+  ])("is copied to a larger buffer only early in its arrival, even if more commands follow: %s", (_what, make) => {
     const bytes = Buffer.from(make() + "PING\r\n".repeat(20_000), "latin1");
     const decoder = new Decoder();
     let lastMoveAt = 0;
@@ -284,7 +287,7 @@ describe("a large command", () => {
     expect(lastMoveAt).toBeLessThan(1_000_000);
   });
 
-  it("gets no room for its claim alone", () => {
+  it("gets no large buffer just for announcing its length", () => {
     const decoder = new Decoder();
     for (const text of ["*1\r\n$500000000\r\n", "x".repeat(1000)]) {
       decoder.feed(Buffer.from(text));
@@ -294,7 +297,7 @@ describe("a large command", () => {
     expect(decoder.argv.buf.length).toBeLessThan(3000);
   });
 
-  it("that is refused while it arrives holds no memory, and is answered at its end", () => {
+  it("that is refused while it arrives uses no memory, and gets its error after its last byte", () => {
     const bytes = Buffer.from(`*3\r\n${[3, 1_000_000, 2].map(bulk).join("")}PING\r\n`);
     const decoder = new Decoder();
     decoder.feed(bytes.subarray(0, 100_000));

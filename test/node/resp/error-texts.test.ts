@@ -10,11 +10,11 @@ import {
   wrongArityText,
 } from "../../../node/resp/error-texts.ts";
 
-test("every fixed text starts with a code word and fits one line", () => {
+test("every fixed error text starts with an error code and has only one line", () => {
   for (const text of Object.values(ERRORS)) expect(text).toMatch(/^[A-Z]+ [^\r\n]+$/);
 });
 
-test("the texts with a part of their own", () => {
+test("error texts with parameters include the given names and numbers", () => {
   expect(wrongArityText("get")).toBe("ERR wrong number of arguments for 'get' command");
   expect(invalidExpireText("set")).toBe("ERR invalid expire time in 'set' command");
   expect(outsideRangeText(-5, 7)).toBe("ERR value is out of range, value must between -5 and 7");
@@ -23,7 +23,7 @@ test("the texts with a part of their own", () => {
   expect(noInputKeyText("zunion")).toBe("ERR at least 1 input key is needed for 'zunion' command");
 });
 
-test("an unknown command is shown with the beginning of its arguments", () => {
+test("the error for an unknown command quotes only the beginning of its arguments", () => {
   expect(unknownCommandText("foo", ["a", "b c"])).toBe(
     "ERR unknown command 'foo', with args beginning with: 'a' 'b c' ",
   );

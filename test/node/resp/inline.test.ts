@@ -29,7 +29,7 @@ describe("splitInline", () => {
   });
 });
 
-it("is what the decoder uses, line by line, with LF or CR LF", () => {
+it("the decoder parses inline commands that end in LF or CRLF, and skips blank lines", () => {
   const decoder = new Decoder();
   decoder.feed(Buffer.from('\r\n  \r\nPING\nset k "a b"\r\n'));
   expect(decoder.next()).toBe("command");

@@ -26,7 +26,7 @@ const { value } = fc.letrec<{ value: Value }>((tie) => ({
   ),
 }));
 
-it("finds the end of each of several replies", () => {
+it("replyEnd finds the end of each of several consecutive replies", () => {
   fc.assert(
     fc.property(fc.array(value, { maxLength: 6 }), fc.constantFrom(2 as const, 3 as const), (values, protocol) => {
       const reply = new ReplyWriter(testMemory);
@@ -44,7 +44,7 @@ it("finds the end of each of several replies", () => {
   );
 });
 
-it("knows maps, sets, verbatim texts and one-line types", () => {
+it("replyEnd handles maps, sets, verbatim strings, nulls and errors", () => {
   for (const text of [
     "%1\r\n+a\r\n:1\r\n",
     "~2\r\n#t\r\n,1.5\r\n",
@@ -58,7 +58,7 @@ it("knows maps, sets, verbatim texts and one-line types", () => {
   }
 });
 
-it("reads headers", () => {
+it("a reply's length header, line end and error marker are recognized", () => {
   expect(headerNumber(Buffer.from("*12\r\n"), 0)).toBe(12);
   expect(headerNumber(Buffer.from("x$-1\r\n"), 1)).toBe(-1);
   expect(lineEnd(Buffer.from("+OK\r\n+B\r\n"), 5)).toBe(9);

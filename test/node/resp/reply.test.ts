@@ -13,11 +13,11 @@ function written(protocol: Protocol, write: (reply: ReplyWriter) => void): strin
 type Case = [what: string, write: (reply: ReplyWriter) => void, resp2: string, resp3: string];
 
 const CASES: Case[] = [
-  ["simple", (r) => r.simple("PONG"), "+PONG\r\n", "+PONG\r\n"],
+  ["simple string", (r) => r.simple("PONG"), "+PONG\r\n", "+PONG\r\n"],
   ["ok", (r) => r.ok(), "+OK\r\n", "+OK\r\n"],
   ["error", (r) => r.error("ERR a\r\nb"), "-ERR a  b\r\n", "-ERR a  b\r\n"],
-  ["error that shows bytes", (r) => r.error("ERR \xc3\xa9\xff"), "-ERR \xc3\xa9\xff\r\n", "-ERR \xc3\xa9\xff\r\n"],
-  ["error in other letters", (r) => r.error("ERR \u0142"), "-ERR \xc5\x82\r\n", "-ERR \xc5\x82\r\n"],
+  ["error with raw bytes", (r) => r.error("ERR \xc3\xa9\xff"), "-ERR \xc3\xa9\xff\r\n", "-ERR \xc3\xa9\xff\r\n"],
+  ["error with characters beyond Latin-1", (r) => r.error("ERR \u0142"), "-ERR \xc5\x82\r\n", "-ERR \xc5\x82\r\n"],
   ["integer", (r) => r.integer(-42), ":-42\r\n", ":-42\r\n"],
   ["integer 10", (r) => r.integer(10), ":10\r\n", ":10\r\n"],
   ["integer of ten digits", (r) => r.integer(9_876_543_210), ":9876543210\r\n", ":9876543210\r\n"],
@@ -36,13 +36,13 @@ const CASES: Case[] = [
 ];
 
 describe.each(CASES)("%s", (_what, write, resp2, resp3) => {
-  it("has its form in both protocols", () => {
+  it("is encoded correctly in RESP2 and RESP3", () => {
     expect(written(2, write)).toBe(resp2);
     expect(written(3, write)).toBe(resp3);
   });
 });
 
-it("grows for what does not fit, and keeps what was written", () => {
+it("the reply buffer grows as needed and keeps its contents", () => {
   const reply = new ReplyWriter(testMemory);
   const big = Buffer.alloc(300_000, 120);
   reply.ok();
@@ -52,7 +52,7 @@ it("grows for what does not fit, and keeps what was written", () => {
   expect(text).toBe(`+OK\r\n$300000\r\n${"x".repeat(300_000)}\r\n$200000\r\n${"y".repeat(200_000)}\r\n`);
 });
 
-it("never writes past its buffer, whatever was written before", () => {
+it("short replies are written intact at the boundary where the reply buffer must grow", () => {
   const bytes = Buffer.alloc(70_000, 97);
   fc.assert(
     fc.property(fc.integer({ min: 65_500, max: 65_540 }), (size) => {
@@ -66,7 +66,7 @@ it("never writes past its buffer, whatever was written before", () => {
   );
 });
 
-it("rewinds to a mark", () => {
+it("rewind discards everything that was written after the mark", () => {
   expect(
     written(2, (reply) => {
       reply.ok();
@@ -78,7 +78,7 @@ it("rewinds to a mark", () => {
   ).toBe("+OK\r\n:1\r\n");
 });
 
-it("gives back the room of a very long reply when cleared", () => {
+it("clear() releases the buffer of a very large reply", () => {
   const reply = new ReplyWriter(testMemory);
   reply.bulk(Buffer.alloc(8 * 1024 * 1024));
   reply.clear();
@@ -86,7 +86,7 @@ it("gives back the room of a very long reply when cleared", () => {
   expect(reply.buf.length).toBeLessThan(1024 * 1024);
 });
 
-it("puts what was written last in front", () => {
+it("putBefore moves the bytes that were written last to an earlier mark", () => {
   const text = written(2, (reply) => {
     reply.ok();
     const mark = reply.mark();
@@ -120,11 +120,11 @@ it.each([
   [Number.NEGATIVE_INFINITY, "-inf"],
   [Number.NaN, "nan"],
   [1e21, "1e+21"],
-])("formats %d as %s, as redis-server 7.0 does", (value, text) => {
+])("the double %d is formatted as %s, as in Redis 7.0", (value, text) => {
   expect(formatDouble(value)).toBe(text);
 });
 
-it("opens a bulk string that is given in pieces, and says when its memory is given away", () => {
+it("a bulk string can be written in parts, and a large one marks the buffer as disposable", () => {
   const reply = new ReplyWriter(testMemory);
   reply.bulkBegin(4);
   reply.raw(Buffer.from("ab"));
@@ -139,7 +139,7 @@ it("opens a bulk string that is given in pieces, and says when its memory is giv
   expect(reply.buf).not.toBe(buf);
 });
 
-describe("a reply beyond the limit", () => {
+describe("the limits on a reply's memory", () => {
   const before = { ...testMemory };
   beforeEach(() => {
     testMemory.maxReplyBytes = 100_000;
@@ -148,7 +148,7 @@ describe("a reply beyond the limit", () => {
     Object.assign(testMemory, before);
   });
 
-  it("ends where it passes it, with the replies before it whole and the room given back", () => {
+  it("abort an oversized reply early, and leave earlier replies intact", () => {
     const reply = new ReplyWriter(testMemory);
     reply.bulk(Buffer.alloc(90_000, "a"));
     const mark = reply.begin();
@@ -164,7 +164,7 @@ describe("a reply beyond the limit", () => {
     expect(reply.buf.length).toBeLessThan(200_000);
   });
 
-  it("is none where the reply is there already: it is passed on whole", () => {
+  it("do not apply to a finished reply that is only passed on", () => {
     const reply = new ReplyWriter(testMemory);
     reply.begin();
     reply.end();
@@ -174,7 +174,7 @@ describe("a reply beyond the limit", () => {
     expect(reply.length).toBe(1_000_000);
   });
 
-  it("ends a large reply where there is no memory beside what others have, and no small one", () => {
+  it("abort only large replies with OOM when the node has no free memory", () => {
     testMemory.maxReplyBytes = 2 ** 30;
     testMemory.tryMakeRoom = () => false;
     const reply = new ReplyWriter(testMemory);
@@ -186,7 +186,7 @@ describe("a reply beyond the limit", () => {
     expect(() => reply.bulk(Buffer.alloc(30_000_000))).toThrow(/^OOM the reply needs \d+ more bytes/);
   });
 
-  it("is written all the same where a log is replayed", () => {
+  it("do not apply during a binlog replay", () => {
     const reply = new ReplyWriter(testMemory, { isLimited: false });
     reply.bulk(Buffer.alloc(1_000_000));
     expect(reply.length).toBeGreaterThan(1_000_000);

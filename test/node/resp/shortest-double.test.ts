@@ -23,11 +23,11 @@ it.each([
   [Number.MAX_VALUE, "1.7976931348623157e+308"],
   [Number.NEGATIVE_INFINITY, "-inf"],
   [Number.NaN, "nan"],
-])("prints %d as %s", (value, text) => {
+])("formatShortestDouble prints %d as %s", (value, text) => {
   expect(formatShortestDouble(value)).toBe(text);
 });
 
-it("prints what reads back as the same double", () => {
+it("the output of formatShortestDouble parses back to the same double", () => {
   const doubles = fc.double({ noNaN: true, noDefaultInfinity: true });
   fc.assert(
     fc.property(doubles, (value) => Object.is(Number(formatShortestDouble(value)), value)),
@@ -37,20 +37,25 @@ it("prints what reads back as the same double", () => {
 
 const hasRedis74 = canRun("doubles beside Redis 7.4", hasMicromamba() ? "" : MICROMAMBA_ADVICE);
 
-it.runIf(hasRedis74)("prints as Redis 7.4 does, also where that is not the shortest text", async () => {
-  const random = new RandomSource(seedOr(1));
-  const digits = () => random.picks([..."123456789"], 1, 17).join("");
-  const values = Array.from({ length: budget(20_000) }, (_, i) =>
-    i % 10 === 0
-      ? 2 ** random.integer(-1000, 1023)
-      : Number(`${digits()}e${i % 2 === 0 ? random.integer(-300, 290) : random.integer(-12, 3)}`),
-  );
-  const redis = await RedisServer.start({}, findRedisServer("7.4"));
-  const replies = await redis
-    .exchange(values.map((value, i) => ["zincrby", "z", `${value}`, `${i}`]))
-    .finally(() => redis.stop());
-  const texts = decodeReplies(Buffer.concat(replies)) as string[];
-  for (const [i, value] of values.entries()) assert.equal(formatShortestDouble(value), texts[i]);
-  const digitsOf = (text = "") => text.replace(/e.*|\./g, "").replace(/^0+|0+$/g, "");
-  expect(values.some((value, i) => !Number.isInteger(value) && digitsOf(texts[i]) !== digitsOf(`${value}`))).toBe(true);
-});
+it.runIf(hasRedis74)(
+  "formatShortestDouble matches Redis 7.4, even where Redis does not print the shortest text",
+  async () => {
+    const random = new RandomSource(seedOr(1));
+    const digits = () => random.picks([..."123456789"], 1, 17).join("");
+    const values = Array.from({ length: budget(20_000) }, (_, i) =>
+      i % 10 === 0
+        ? 2 ** random.integer(-1000, 1023)
+        : Number(`${digits()}e${i % 2 === 0 ? random.integer(-300, 290) : random.integer(-12, 3)}`),
+    );
+    const redis = await RedisServer.start({}, findRedisServer("7.4"));
+    const replies = await redis
+      .exchange(values.map((value, i) => ["zincrby", "z", `${value}`, `${i}`]))
+      .finally(() => redis.stop());
+    const texts = decodeReplies(Buffer.concat(replies)) as string[];
+    for (const [i, value] of values.entries()) assert.equal(formatShortestDouble(value), texts[i]);
+    const digitsOf = (text = "") => text.replace(/e.*|\./g, "").replace(/^0+|0+$/g, "");
+    expect(values.some((value, i) => !Number.isInteger(value) && digitsOf(texts[i]) !== digitsOf(`${value}`))).toBe(
+      true,
+    );
+  },
+);

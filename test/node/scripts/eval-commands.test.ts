@@ -126,7 +126,7 @@ const COMMANDS = [
   ...["script nosuch", "script exists"],
 ].map((line) => line.split(" "));
 
-describe.runIf(hasRedis)("beside redis-server", () => {
+describe.runIf(hasRedis)("compared with redis-server", () => {
   let redis: RedisServer;
   let nodes: LinkedNodes;
   let client: RespClient;
@@ -153,11 +153,11 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     assert.deepEqual(differences.slice(0, 12), []);
   }
 
-  it.each(["2", "3"])("scripts at the edges get the same bytes in RESP%s", (protocol) =>
+  it.each(["2", "3"])("scripts with edge cases give identical replies in RESP%s", (protocol) =>
     compare(protocol, [...SCRIPTS.map((script) => ["eval", script, "0"]), ...COMMANDS]),
   );
 
-  it("the four commands, SCRIPT LOAD and transactions do", () =>
+  it("EVAL, EVALSHA, their _RO variants and SCRIPT give identical replies, also in a transaction", () =>
     compare("2", [
       ["script", "flush"],
       ["multi"],
@@ -172,7 +172,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
       ["script", "exists", SHA_OF_RETURN_1, "no", "0".repeat(40)],
     ]));
 
-  it.each(seeds({ first: 1, count: 2 }))("random scripts do, seed %i", async (seed) => {
+  it.each(seeds({ first: 1, count: 2 }))("random scripts give identical replies, seed %i", async (seed) => {
     const random = new RandomSource(seed);
     const scripts = Array.from({ length: 400 }, () => ["eval", randomScript(random), "2", "one", "two", "7"]);
     await compare(String(2 + (seed % 2)), scripts);
@@ -183,7 +183,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     expect(await followed).toEqual(await led);
   });
 
-  it("random commands and numbers differ within a script, and between the scripts of a transaction", async () => {
+  it("SRANDMEMBER varies within a script, and math.random varies between the scripts of a transaction", async () => {
     const draws = "local seen = {} for i = 1, 8 do seen[i] = redis.call('srandmember', 's') end return seen";
     const members = Array.from({ length: 100 }, (_, i) => `m${i}`);
     const number = ["eval", "return math.random(2^30)", "0"];

@@ -19,7 +19,7 @@ const COUNTER = library(
     callback = function(keys, args) count = count + 1 return {count, keys, args, redis.pcall('del', 'k')} end}`,
 );
 
-describe.runIf(hasRedis)("beside redis-server", () => {
+describe.runIf(hasRedis)("compared with redis-server", () => {
   const ask = startBesideRedis();
   async function compare(...commands: readonly (readonly string[])[]): Promise<void> {
     for (const command of commands) {
@@ -28,7 +28,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     }
   }
 
-  it("libraries are loaded, called, listed and refused alike", async () => {
+  it("loading, calling and listing function libraries give the same replies and errors", async () => {
     const wrong = [
       ...[
         "return 1",
@@ -81,7 +81,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     );
   });
 
-  it("each restores the other's dump, by every policy", async () => {
+  it("each server restores the other's FUNCTION DUMP, with every restore policy", async () => {
     await compare(["function", "flush"], ["function", "load", simple("a")], ["function", "load", simple("b")]);
     const { ours, theirs } = await ask("function", "dump");
     const dumps = [ours, theirs] as string[];
@@ -101,7 +101,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
   });
 });
 
-it("libraries are in the log, and a node that has only the data can run them", async () => {
+it("function libraries survive a binlog replay, and are reloaded from storage after the node drops its caches", async () => {
   const node = await LiveNode.start({ slots: 4 });
   const client = await RespClient.connect(node.port);
   const ask = async (...command: string[]) => String((await client.exchange([command]))[0]);
@@ -121,16 +121,16 @@ it("libraries are in the log, and a node that has only the data can run them", a
   expect(node.complaints).toEqual([]);
 });
 
-describe("stored bytes", () => {
+describe("the stored bytes of a function library", () => {
   const example = createLibrary("n", "c", [{ name: "f", description: undefined, flags: ["no-writes"] }]);
   const anyBytes = fc.array(fc.oneof(fc.nat(3), fc.constantFrom(0xc3, 245), fc.nat(255)), { maxLength: 16 });
 
-  it("of a library are those of the format's page", () => {
+  it("match the example in the format documentation", () => {
     expect(encodeLibrary(example).toString("hex")).toBe("0101630101660100");
     expect(decodeLibrary("n", encodeLibrary(example))).toEqual(example);
   });
 
-  it("that are damaged are refused with a reply", () => {
+  it("cause an error reply, not a crash, if they are damaged", () => {
     const check = (bytes: number[]) => {
       try {
         expect(decodeLibrary("n", Buffer.from([1, ...bytes])).code.length).toBeLessThan(bytes.length);

@@ -7,7 +7,7 @@ const { bytes } = commandLimit;
 beforeEach(() => void Object.assign(commandLimit, { bytes: LIMIT_BYTES }));
 afterEach(() => void Object.assign(commandLimit, { bytes }));
 
-it("a table that sends script after script loses its own unused ones, and none that was loaded", () => {
+it("a table that floods the script cache evicts only its own unused scripts, and none from SCRIPT LOAD", () => {
   const cache = new ScriptCache();
   const add = (table: number, body: string, isLoaded = false) =>
     cache.add(table, createScript(body, isLoaded) as Script);

@@ -66,10 +66,10 @@ async function start(via: number) {
 }
 
 describe.each([
-  ["here", 0],
-  ["at a peer", 1],
-])("%s", (_, via) => {
-  it("one entry serves all who read behind it, from its key alone, and makes one log entry", async () => {
+  ["the leader", 0],
+  ["another node", 1],
+])("blocked stream reads of a client that is connected to %s", (_, via) => {
+  it("one XADD serves every XREAD that waits for an entry after a lower id, and only the XADD is logged", async () => {
     const { write, wait, executor } = await start(via);
     await write("XADD s 1 f v");
     const ahead = await wait("XREAD BLOCK 0 STREAMS s 2");
@@ -82,7 +82,7 @@ describe.each([
     await ahead.expect(served("s", 3));
   });
 
-  it("XREAD waits on while its key is deleted, of another type or without the entry", async () => {
+  it("XREAD keeps waiting if its key is deleted, changes its type or loses the new entry", async () => {
     const { write, wait } = await start(via);
     await write("XADD s 5 f v");
     const reader = await wait("XREAD BLOCK 0 STREAMS s $");
@@ -100,7 +100,7 @@ describe.each([
     await reader.expect(served("s", 7));
   });
 
-  it("consumers are served in their order, each group by itself, and only they run", async () => {
+  it("each group serves its blocked consumers in arrival order, and does not retry the rest once the entries run out", async () => {
     const { write, wait, execute } = await start(via);
     await write("XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATE s h $");
     const readers: RespClient[] = [];
@@ -126,7 +126,7 @@ describe.each([
     ["PEXPIRE s 5", NO_KEY],
     ["XGROUP DESTROY s g", NO_GROUP],
     ["RENAME other s", NO_GROUP],
-  ])("%s ends the wait of all consumers", async (line, error) => {
+  ])("all blocked consumers get an error after %s", async (line, error) => {
     const { write, wait } = await start(via);
     await write("XGROUP CREATE s g $ MKSTREAM", "XADD other 1 f v");
     const read = "XREADGROUP GROUP g c BLOCK 0 STREAMS s >";
@@ -143,7 +143,7 @@ describe.each([
     await reader.expect(served("s", ...ids.slice(0, 1000)));
   });
 
-  it("times out, is unblocked, and does not wait in a transaction or without BLOCK", async () => {
+  it("XREAD waits only with BLOCK and outside MULTI, until its timeout or CLIENT UNBLOCK", async () => {
     const { own, wait } = await start(via);
     const client = await own.client(via);
     await client.send(commands("XREAD BLOCK 5 STREAMS s $", "XREAD STREAMS s $")).expect("*-1\r\n*-1\r\n");
@@ -153,7 +153,7 @@ describe.each([
     await reader.expect("-UNBLOCKED client unblocked");
   });
 
-  it("those behind a waiter that left while records were loaded are served", async () => {
+  it("later readers are still served if the first is unblocked while its key is loaded from disk", async () => {
     const { own, write, wait, executor, execute } = await start(via);
     const [first, second] = [await wait("XREAD BLOCK 0 STREAMS s 0"), await wait("XREAD BLOCK 0 STREAMS s 0")];
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -166,7 +166,7 @@ describe.each([
     await second.expect(served("s", 1));
   });
 
-  it("$ keeps its meaning over a hand-over", async () => {
+  it("XREAD with the id $ misses no entry that is added during a hand-over", async () => {
     const { own, write, wait, handOver } = await start(via);
     await write("XADD s 1 f v");
     const reader = await wait("XREAD BLOCK 0 STREAMS s $");
@@ -178,8 +178,8 @@ describe.each([
   });
 });
 
-describe("through a link", () => {
-  it("$ keeps its meaning when the link breaks, and a reply that was lost is given once", async () => {
+describe("forwarded stream reads", () => {
+  it("XREAD with the id $ returns each new entry exactly once if the link to the leader breaks", async () => {
     const { own, write, wait } = await start(1);
     await write("XADD s 1 f v");
     const reader = await wait("XREAD BLOCK 0 STREAMS s $");
@@ -191,7 +191,7 @@ describe("through a link", () => {
     await reader.send(commands("PING")).expect(`${served("s", 2, 3)}+PONG\r\n`);
   });
 
-  it("an entry that comes while the start is on its way is not missed", async () => {
+  it("XREAD gets an entry that is added while the leader's answer that resolves $ is in flight", async () => {
     const { own, write } = await start(1);
     const release = own.links.hold("answers");
     const reader = (await own.client(1)).send(commands("XREAD BLOCK 0 STREAMS s $"));
@@ -201,7 +201,7 @@ describe("through a link", () => {
     await reader.expect(served("s", 1));
   });
 
-  it("a key that gets another type while the start is on its way ends no wait", async () => {
+  it("XREAD keeps waiting if a key changes its type while the leader's answer that resolves $ is in flight", async () => {
     const { own, write } = await start(1);
     const release = own.links.hold("answers");
     const reader = (await own.client(1)).send(commands("XREAD BLOCK 0 STREAMS other s $ $"));
@@ -213,19 +213,22 @@ describe("through a link", () => {
     await reader.expect(served("s", 1));
   });
 
-  it.each(["the start", "a broken link"])("an unblocked read gets its nil from the leader after %s", async (what) => {
-    const { own } = await start(1);
-    const release = own.links.hold("answers");
-    const reader = (await own.client(1)).send(commands("XREAD BLOCK 0 STREAMS s $"));
-    await waitFor(() => own.links.arrived.length === 1);
-    await (await own.client(1)).send(commands(`CLIENT UNBLOCK ${own.clientId(1, 2)}`)).expect(":1\r\n");
-    if (what === "the start") release();
-    else own.links.cut();
-    await reader.expect("*-1\r\n");
-    expect(own.links.arrived.length).toBeGreaterThan(1);
-  });
+  it.each(["the start", "a broken link"])(
+    "an XREAD that is unblocked while it resolves its start id returns nil only from the leader (resumed by %s)",
+    async (what) => {
+      const { own } = await start(1);
+      const release = own.links.hold("answers");
+      const reader = (await own.client(1)).send(commands("XREAD BLOCK 0 STREAMS s $"));
+      await waitFor(() => own.links.arrived.length === 1);
+      await (await own.client(1)).send(commands(`CLIENT UNBLOCK ${own.clientId(1, 2)}`)).expect(":1\r\n");
+      if (what === "the start") release();
+      else own.links.cut();
+      await reader.expect("*-1\r\n");
+      expect(own.links.arrived.length).toBeGreaterThan(1);
+    },
+  );
 
-  it("CLIENT UNBLOCK gives no nil for an entry whose reply was lost", async () => {
+  it("after CLIENT UNBLOCK, XREAD returns an error instead of nil if the leader's reply was lost", async () => {
     const { own, write } = await start(1);
     await write("XADD s 1 f v");
     own.links.hold("answers");
@@ -236,7 +239,7 @@ describe("through a link", () => {
     await reader.expect("-CLUSTERDOWN");
   });
 
-  it("reads without BLOCK travel together, and nobody counts as blocked", async () => {
+  it("reads without BLOCK are pipelined to the leader, and their client does not count as blocked", async () => {
     const { own } = await start(1);
     const release = own.links.hold("answers");
     const reader = (await own.client(1)).send(commands("XREAD STREAMS s $", "XREAD COUNT 1 STREAMS block 0"));
@@ -246,7 +249,7 @@ describe("through a link", () => {
     await reader.expect("*-1\r\n*-1\r\n");
   });
 
-  it("XREADGROUP is not sent twice", async () => {
+  it("XREADGROUP is not resent after the link to the leader breaks", async () => {
     const { own, write, wait } = await start(1);
     await write("XGROUP CREATE s g $ MKSTREAM");
     const reader = await wait("XREADGROUP GROUP g c BLOCK 0 STREAMS s >");

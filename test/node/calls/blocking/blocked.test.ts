@@ -17,8 +17,8 @@ async function blocked(forwarder: RespClient, count: number): Promise<void> {
   });
 }
 
-describe("here", () => {
-  it("serves waiters in the order of their arrival, one element each", async () => {
+describe("blocking commands at the slot's leader", () => {
+  it("blocked clients are served in arrival order, one element each", async () => {
     const own = await start();
     const forwarder = await own.client();
     const clients: RespClient[] = [];
@@ -37,7 +37,7 @@ describe("here", () => {
     await forwarder.send(command("RPUSH", "l", "z") + command("LLEN", "l")).expect(":1\r\n:1\r\n");
   });
 
-  it("is not woken by a transaction that leaves the key empty or of another type", async () => {
+  it("BLPOP is not woken by a transaction that pushes to its list and then replaces it with a string", async () => {
     const own = await start();
     const forwarder = await own.client();
     const client = await own.client();
@@ -53,7 +53,7 @@ describe("here", () => {
     await client.expect("*2\r\n$1\r\nl\r\n$1\r\n2\r\n");
   });
 
-  it("serves a waiter from the key that was written first, whatever its other keys hold", async () => {
+  it("a blocked client is served from the key that was written first, whatever its other keys hold", async () => {
     const own = await start();
     const forwarder = await own.client();
     const [lists, sets, counted] = [await own.client(), await own.client(), await own.client()];
@@ -70,7 +70,7 @@ describe("here", () => {
     await forwarder.send(command("BLPOP", "a", "d", 0)).expect("-WRONGTYPE");
   });
 
-  it("a move that waits for its source keeps nobody from its destination", async () => {
+  it("a blocked BLMOVE does not delay a BLPOP on its destination list", async () => {
     const own = await start();
     const forwarder = await own.client();
     const [mover, popper] = [await own.client(), await own.client()];
@@ -82,7 +82,7 @@ describe("here", () => {
     await popper.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n");
   });
 
-  it("what serving one waiter changes serves the next", async () => {
+  it("the element that a woken BLMOVE pushes wakes a BLPOP on its destination list", async () => {
     const own = await start();
     const forwarder = await own.client();
     const first = await own.client();
@@ -96,7 +96,7 @@ describe("here", () => {
     await second.expect("*2\r\n$1\r\nb\r\n$1\r\nv\r\n");
   });
 
-  it("times out, and can be unblocked", async () => {
+  it("a blocked pop ends at its timeout or on CLIENT UNBLOCK", async () => {
     const own = await start();
     const forwarder = await own.client();
     const client = await own.client();
@@ -113,7 +113,7 @@ describe("here", () => {
     await client.expect("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n+PONG\r\n");
   });
 
-  it("commands behind a blocked one wait", async () => {
+  it("commands that are pipelined after a blocked pop wait for it", async () => {
     const own = await start();
     const forwarder = await own.client();
     const client = await own.client();
@@ -124,8 +124,8 @@ describe("here", () => {
   });
 });
 
-describe("at a peer", () => {
-  it("waits there, is served, times out, and is forgotten when the client leaves", async () => {
+describe("forwarded blocking commands", () => {
+  it("BLPOP waits at the leader until a push, its timeout or the client's disconnect", async () => {
     const own = await start({ nodeCount: 2 });
     const forwarder = await own.client(0);
     const client = await own.client(1);
@@ -145,7 +145,7 @@ describe("at a peer", () => {
   });
 });
 
-it("a client that waits for data goes on waiting while its slot has no leader, and can be unblocked then", async () => {
+it("CLIENT UNBLOCK ends a blocked pop with CLUSTERDOWN while its slot has no leader", async () => {
   const own = await start();
   const client = (await own.client()).send(command("BLPOP", "l", 0));
   const { server, executors } = own.nodes[0] as NonNullable<(typeof own.nodes)[0]>;
@@ -156,7 +156,7 @@ it("a client that waits for data goes on waiting while its slot has no leader, a
   await client.expect("-CLUSTERDOWN Hash slot not served\r\n");
 });
 
-it("CLIENT UNBLOCK takes nothing away that a peer has served already", async () => {
+it("CLIENT UNBLOCK does not lose an element that the leader has already popped", async () => {
   const own = await start({ nodeCount: 2, links: { version: 9 } });
   const [pusher, forwarder, client] = [await own.client(0), await own.client(1), await own.client(1)];
   client.send(command("BLPOP", "l", 0));

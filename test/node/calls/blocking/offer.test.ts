@@ -29,7 +29,7 @@ async function start(links: HarnessLinkOptions = {}) {
 
 describe.each(QUEUE_KINDS)("$pop", (kind) => {
   test.each(["", "; QUIT"])(
-    "takes no job if the push reaches the leader before the close (pipeline%s)",
+    "a worker that has closed takes no job, even if the leader sees the push before the close (pipeline: pop%s)",
     async (rest) => {
       const { slots, harness, wait, producer } = await start();
       const run = (line: string) => producer.askAll([line.replaceAll("@", "b")]);
@@ -51,7 +51,7 @@ describe.each(QUEUE_KINDS)("$pop", (kind) => {
   );
 });
 
-test("no job goes to a worker that has closed on an I/O thread, wherever it and the producer are", async () => {
+test("with I/O threads, a worker that has closed gets no job, whichever nodes the worker and the producer use", async () => {
   const tables = [{ name: "default", slots: 4 }];
   const harness = await openHarness({ nodeCount: 2, tables, server: { ioThreads: 2 } });
   for (const nodes of ["00", "01", "10", "11"]) {
@@ -63,33 +63,39 @@ test("no job goes to a worker that has closed on an I/O thread, wherever it and 
 });
 
 test.each([
-  ["at the leader, after a forwarded push", 0, "BLPOP b 0"],
-  ["at another node", 1, "BLPOP b 0"],
-  ["over several slots", 1, "XREADGROUP GROUP g w BLOCK 0 STREAMS b c > >"],
-])("a pop waits for a poll of the I/O threads %s", async (_name, node, pop) => {
-  const { slots, harness, wait, producer } = await start();
-  const isStream = pop.startsWith("X");
-  const polls: (() => void)[] = [];
-  slots.node(node).calls.sockets.pollThreads = (done) => polls.push(done);
-  if (isStream) await producer.askAll(["XGROUP CREATE b g $ MKSTREAM", "XGROUP CREATE c g $ MKSTREAM"]);
-  const { worker } = await wait(node, pop);
-  await harness.client(2, isStream ? "XADD b 1 name job" : "RPUSH b job");
-  await waitFor(() => polls.length > 0);
-  worker.socket.end();
-  await slots.settle();
-  for (const done of polls) done();
-  await worker.closed();
-  expect(`${await producer.askAll([isStream ? "XREADGROUP GROUP g o STREAMS b >" : "LPOP b"])}`).toContain("job");
-});
+  ["a worker at the leader, with a forwarded push", 0, "BLPOP b 0"],
+  ["a worker at another node", 1, "BLPOP b 0"],
+  ["a worker that reads several slots", 1, "XREADGROUP GROUP g w BLOCK 0 STREAMS b c > >"],
+])(
+  "a blocked pop takes a job only after the I/O threads have checked for closed sockets: %s",
+  async (_name, node, pop) => {
+    const { slots, harness, wait, producer } = await start();
+    const isStream = pop.startsWith("X");
+    const polls: (() => void)[] = [];
+    slots.node(node).calls.sockets.pollThreads = (done) => polls.push(done);
+    if (isStream) await producer.askAll(["XGROUP CREATE b g $ MKSTREAM", "XGROUP CREATE c g $ MKSTREAM"]);
+    const { worker } = await wait(node, pop);
+    await harness.client(2, isStream ? "XADD b 1 name job" : "RPUSH b job");
+    await waitFor(() => polls.length > 0);
+    worker.socket.end();
+    await slots.settle();
+    for (const done of polls) done();
+    await worker.closed();
+    expect(`${await producer.askAll([isStream ? "XREADGROUP GROUP g o STREAMS b >" : "LPOP b"])}`).toContain("job");
+  },
+);
 
-test.each([9, 10])("protocol %i serves the waiters of all nodes in order, before the next command", async (version) => {
-  const { wait, producer } = await start({ version });
-  const waiters = [await wait(1), await wait(0), await wait(2, "BLMPOP 0 1 b LEFT COUNT 2"), await wait(1)];
-  expect(await producer.askAll(["RPUSH b 1 2 3 4 5 6", "LPOP b", "EXISTS b"])).toEqual([6, "6", 0]);
-  expect((await Promise.all(waiters.map(({ reply }) => reply))).map(String)).toEqual(["b,1", "b,2", "b,3,4", "b,5"]);
-});
+test.each([9, 10])(
+  "a push serves the blocked clients of all nodes in order before the next command runs, in peer protocol %i",
+  async (version) => {
+    const { wait, producer } = await start({ version });
+    const waiters = [await wait(1), await wait(0), await wait(2, "BLMPOP 0 1 b LEFT COUNT 2"), await wait(1)];
+    expect(await producer.askAll(["RPUSH b 1 2 3 4 5 6", "LPOP b", "EXISTS b"])).toEqual([6, "6", 0]);
+    expect((await Promise.all(waiters.map(({ reply }) => reply))).map(String)).toEqual(["b,1", "b,2", "b,3,4", "b,5"]);
+  },
+);
 
-test("a consistent table keeps the job of a closed worker, and serves one that stays", async () => {
+test("in a consistent table, jobs go only to workers that are still connected", async () => {
   const nodes = await openNodes({ slots: 4, isConsistent: true });
   const leader = await nodes.elected();
   const { port } = nodes.node(nodes.node(0) === leader ? 1 : 0);
@@ -108,7 +114,7 @@ test("a consistent table keeps the job of a closed worker, and serves one that s
   expect(await replies).toEqual([["b", "x"]]);
 });
 
-test("CLIENT UNBLOCK behind a claim loses no job", async () => {
+test("CLIENT UNBLOCK loses no job if the worker's node has already asked the leader to pop it", async () => {
   const { slots, harness, wait, producer } = await start();
   const { id, neighbour, reply } = await wait(1);
   const release = harness.links.hold("requests");
@@ -119,14 +125,14 @@ test("CLIENT UNBLOCK behind a claim loses no job", async () => {
   expect([await reply, await producer.ask("LLEN", "b")]).toEqual([["b", "x"], 0]);
 });
 
-test("the next command sees the end of a chain of moves", async () => {
+test("a push passes through a chain of blocked BLMOVEs before the next command runs", async () => {
   const { wait, producer } = await start();
   await wait(1, "BLMOVE b {b}2 LEFT LEFT 0");
   await wait(2, "BLMOVE {b}2 {b}3 LEFT LEFT 0");
   expect(await producer.askAll(["RPUSH b x", "LLEN {b}2", "LPOP {b}3"])).toEqual([1, 0, "x"]);
 });
 
-test("a stalled node delays a queue once, and its workers keep their places", async () => {
+test("a stalled node delays a queue only once, and its workers keep their order", async () => {
   const { slots, harness, wait, producer } = await start();
   const [closed, first, second, local] = [await wait(1), await wait(1), await wait(1), await wait(0)];
   const release = harness.links.hold("answers");
@@ -139,7 +145,7 @@ test("a stalled node delays a queue once, and its workers keep their places", as
   expect(`${[await first.reply, await second.reply]}`).toBe("b,2,b,3");
 });
 
-test("a node stops being late with its overdue answer, although later offers are unanswered", async () => {
+test("the leader reserves jobs for a slow node again once its overdue answer arrives, even if later answers are pending", async () => {
   const { slots, wait, producer } = await start();
   const polls: (() => void)[] = [];
   const [first, , third] = [await wait(1), await wait(1, "BLPOP {b}2 0"), await wait(1, "BLPOP {b}3 0")];
@@ -156,7 +162,7 @@ test("a node stops being late with its overdue answer, although later offers are
   expect(await third.reply).toEqual(["{b}3", "3"]);
 });
 
-describe("a later write leaves the offered element to the worker", () => {
+describe("a blocked worker gets the pushed element, even if the next write would remove or change it", () => {
   test.each([
     "MULTI; DEL b; RPUSH b y; EXEC",
     "MULTI; RPUSH b y; LTRIM b -1 -1; EXEC",
@@ -196,7 +202,7 @@ describe("a later write leaves the offered element to the worker", () => {
     expect(`${await reply}`).toBe("b,1-0,name,x");
   });
 
-  test("ZADDs of one member, however many offers they wait for", async () => {
+  test("repeated ZADDs of the same member, each of which serves another worker", async () => {
     const { slots, harness, wait } = await start();
     const workers: Promise<unknown>[] = [];
     for (let i = 0; i < 8; i++) workers.push((await wait(1, "BZPOPMIN b 0")).reply);
@@ -215,17 +221,20 @@ test.each([
   ["BLMOVE b {b}2 RIGHT LEFT 0", "LPUSH b x"],
   ["BLMPOP 0 2 {b}2 b LEFT", "RPUSH b x"],
   ["XREADGROUP GROUP g w BLOCK 0 STREAMS {b}s >", "XADD {b}s * name x"],
-])("an offer to %s does not delay %s", async (pop, push) => {
-  const { harness, wait, producer } = await start();
-  await producer.askAll(["XGROUP CREATE {b}s g $ MKSTREAM"]);
-  const { reply } = await wait(1, pop);
-  const release = harness.links.hold("answers");
-  await producer.askAll(`${push}; ${push}`.split("; "));
-  release();
-  expect(`${await reply}`).toContain("x");
-});
+])(
+  "while the leader checks that the client of %s is still connected, this push is not delayed: %s",
+  async (pop, push) => {
+    const { harness, wait, producer } = await start();
+    await producer.askAll(["XGROUP CREATE {b}s g $ MKSTREAM"]);
+    const { reply } = await wait(1, pop);
+    const release = harness.links.hold("answers");
+    await producer.askAll(`${push}; ${push}`.split("; "));
+    release();
+    expect(`${await reply}`).toContain("x");
+  },
+);
 
-test("a pipeline that causes one offer after another does not starve a waiting command", async () => {
+test("a pipeline that wakes one worker after another does not starve another client's transaction", async () => {
   const { slots, harness, wait, producer } = await start();
   for (let i = 0; i < 4; i++) await wait(1, "BZPOPMIN b 0");
   const [pipelining, release] = [await harness.client(2), harness.links.hold("answers")];
@@ -238,18 +247,21 @@ test("a pipeline that causes one offer after another does not starve a waiting c
   await added;
 });
 
-test.each([0, 2])("the pop of an earlier push does not break a WATCH at node %i", async (node) => {
-  const { slots, harness, wait, producer } = await start();
-  await wait(1);
-  const [client, release] = [await harness.client(node), harness.links.hold("answers")];
-  await producer.ask("RPUSH", "b", "x");
-  const replies = client.askAll(["WATCH b", "LLEN b", "MULTI", "RPUSH b y", "EXEC"]);
-  await slots.settle();
-  release();
-  expect(await replies).toEqual(["OK", 0, "OK", "QUEUED", [1]]);
-});
+test.each([0, 2])(
+  "a pop that is woken by a push before the WATCH does not abort the transaction, at node %i",
+  async (node) => {
+    const { slots, harness, wait, producer } = await start();
+    await wait(1);
+    const [client, release] = [await harness.client(node), harness.links.hold("answers")];
+    await producer.ask("RPUSH", "b", "x");
+    const replies = client.askAll(["WATCH b", "LLEN b", "MULTI", "RPUSH b y", "EXEC"]);
+    await slots.settle();
+    release();
+    expect(await replies).toEqual(["OK", 0, "OK", "QUEUED", [1]]);
+  },
+);
 
-test("a WATCH of protocol 4, which cannot wait, is made during an offer", async () => {
+test("in peer protocol 4, WATCH succeeds without waiting for a pending pop of its key", async () => {
   const { slots, harness, wait } = await start({ version: 4 });
   slots.node(0).calls.sockets.pollThreads = () => {};
   await wait(0);
@@ -258,7 +270,7 @@ test("a WATCH of protocol 4, which cannot wait, is made during an offer", async 
 });
 
 test.each(["RENAME {b}new b", "COPY {b}new b", "SORT {b}new ALPHA STORE b"])(
-  "%s serves a worker of the same node only after a poll of the I/O threads",
+  "a blocked worker at the leader is served only after the I/O threads have checked for closed sockets: %s",
   async (line) => {
     const { slots, wait, producer } = await start();
     slots.node(0).calls.sockets.pollThreads = () => {};
@@ -274,24 +286,27 @@ test.each([
   ["at the former leader", 0, false],
   ["at the next leader", 1, false],
   ["at a third node", 2, false],
-  ["before its node has the refusal", 2, true],
-])("a worker that closes during a hand-over with QUIT behind its pop takes no job: %s", async (_name, node, isHeld) => {
-  const { slots, harness, wait, producer } = await start();
-  const { worker } = await wait(node, "BRPOP b 0; QUIT");
-  const release = isHeld ? harness.links.hold("answers") : undefined;
-  slots.assign(0, 1);
-  await slots.settle();
-  worker.socket.end();
-  await slots.settle();
-  // The job is in the queue by the time that the next leader could try the pop.
-  slots.executeInData(0, "RPUSH", "b", "job");
-  slots.serve(0, 1);
-  release?.();
-  await worker.closed();
-  expect(await producer.ask("LPOP", "b")).toBe("job");
-});
+  ["while the former leader's refusal is in flight", 2, true],
+])(
+  "a worker that pipelines BRPOP and QUIT, and closes during a hand-over, takes no job: %s",
+  async (_name, node, isHeld) => {
+    const { slots, harness, wait, producer } = await start();
+    const { worker } = await wait(node, "BRPOP b 0; QUIT");
+    const release = isHeld ? harness.links.hold("answers") : undefined;
+    slots.assign(0, 1);
+    await slots.settle();
+    worker.socket.end();
+    await slots.settle();
+    // The job is in the queue by the time that the next leader could try the pop.
+    slots.executeInData(0, "RPUSH", "b", "job");
+    slots.serve(0, 1);
+    release?.();
+    await worker.closed();
+    expect(await producer.ask("LPOP", "b")).toBe("job");
+  },
+);
 
-test("an answer for a job that is gone does not claim a later one", async () => {
+test("a late confirmation that a worker is connected is not valid for a job that was pushed afterwards", async () => {
   const { slots, harness, wait, producer } = await start();
   const { worker } = await wait(1);
   const release = harness.links.hold("requests");
@@ -308,7 +323,7 @@ test("an answer for a job that is gone does not claim a later one", async () => 
   expect(await producer.ask("LPOP", "b")).toBe("2");
 });
 
-describe("while an offer is unanswered", () => {
+describe("while the leader waits for a node to confirm that its blocked worker is still connected", () => {
   async function offer(pop = "BLPOP b 0") {
     const started = await start();
     const [first, second] = [await started.wait(1, pop), await started.wait(2, pop)];
@@ -317,7 +332,7 @@ describe("while an offer is unanswered", () => {
     return { ...started, first, second, release };
   }
 
-  test("a timeout waits for the answer", async () => {
+  test("the worker's timeout is postponed, so it still gets the job", async () => {
     const { slots, first, second, release } = await offer("BLPOP b 0.01");
     await slots.clock.advanceAsync(10);
     release();
@@ -325,7 +340,7 @@ describe("while an offer is unanswered", () => {
   });
 
   test.each(["KILL ID @", "UNBLOCK @ ERROR"])(
-    "CLIENT %s passes the job on, even to an overdue waiter",
+    "the next worker gets the job, even past its timeout, if the first is removed by CLIENT %s",
     async (line) => {
       const { slots, first, second, release } = await offer("BLPOP b 0.01");
       await slots.clock.advanceAsync(10);
@@ -335,7 +350,7 @@ describe("while an offer is unanswered", () => {
     },
   );
 
-  test("a hand-over keeps the job for the worker that stays", async () => {
+  test("the job survives a hand-over and goes to the worker that is still connected", async () => {
     const { slots, first, second, release } = await offer();
     slots.move(0, 1);
     await slots.settle();
@@ -351,7 +366,7 @@ describe("while an offer is unanswered", () => {
     await harness.links.connect();
   });
 
-  test("pushes go on, but do not overtake a pop that waits", async () => {
+  test("pushes are accepted, but do not overtake an earlier pop that is being delayed", async () => {
     const { slots, harness, producer, release } = await offer();
     await producer.ask("RPUSH", "b", "y");
     (await harness.client(0)).send("BLPOP {b}other b 0\r\n").socket.end();
@@ -369,7 +384,7 @@ describe("while an offer is unanswered", () => {
     expect(`${[await first.reply, await second.reply]}`).toBe("b,x,{b}2,y");
   });
 
-  test("a long script that begins keeps the pop waiting", async () => {
+  test("a long script that starts meanwhile delays the pop until it ends", async () => {
     const { slots, first, release } = await offer();
     const { holds } = slots.node(0).calls.scripting;
     const [find, waits] = [vi.spyOn(holds, "find").mockReturnValue({} as Hold), vi.spyOn(holds, "wait")];

@@ -58,10 +58,12 @@ async function holdPop(writer: Redis, push: string): Promise<() => void> {
   return release;
 }
 
-it.runIf(hasRedis).each([2, 3])("what does not wait is answered as by Redis, in RESP%i", async (protocol) => {
-  await start();
-  const [redis, ours] = await Promise.all([RedisServer.start(), RespClient.connect(slots.node(0).port)]);
-  const lines = `rpush d 1 2 3 4 5|rpush c x y|blpop b c d 0|brpop b c d 0|brpop b c d 0|blmpop 0 3 b c d right count 2
+it.runIf(hasRedis).each([2, 3])(
+  "blocking commands over several slots reply like Redis when they need not wait, in RESP%i",
+  async (protocol) => {
+    await start();
+    const [redis, ours] = await Promise.all([RedisServer.start(), RespClient.connect(slots.node(0).port)]);
+    const lines = `rpush d 1 2 3 4 5|rpush c x y|blpop b c d 0|brpop b c d 0|brpop b c d 0|blmpop 0 3 b c d right count 2
     set c v|blpop b c d 0|blpop b d c 0|blpop b c x|blpop b c -1|blmpop 0 2 b c up|bzmpop 0 2 b c up|bzmpop x 2 b c up
     del c d|zadd d 1 m 2.5 n 3 o 4 p|bzpopmin b c d 0|bzpopmax c d 0|bzmpop 0 2 c d min count 5
     xadd c 1 f v|xadd c 2 f v|xadd d 3 f v|xread streams b d c 0 0 0|xread count 1 block 0 streams c d 0 $|xread streams c d $ 3
@@ -69,20 +71,21 @@ it.runIf(hasRedis).each([2, 3])("what does not wait is answered as by Redis, in 
     xgroup create c g 0|xreadgroup group g ann streams c d > >|xpending c g|xgroup create d g 0|xreadgroup group g ann streams c d > $
     xreadgroup group g ann count 1 streams d c > >|xreadgroup group g bob block 0 noack streams c d > >
     xreadgroup group g ann streams c d > >|xreadgroup group g ann streams c d 0 9|xpending c g|ready now list b`;
-  const commands = lines.split(/\||\n +/).map((line) => line.split(" "));
-  try {
-    const replies = await Promise.all(
-      [ours, redis].map((one) => one.exchange([["hello", `${protocol}`], ...commands])),
-    );
-    const [own, theirs] = replies.map((all) => all.slice(1).map((reply, i) => `${commands[i]}: ${reply}`));
-    expect(own).toEqual(theirs);
-  } finally {
-    ours.close();
-    await redis.stop();
-  }
-});
+    const commands = lines.split(/\||\n +/).map((line) => line.split(" "));
+    try {
+      const replies = await Promise.all(
+        [ours, redis].map((one) => one.exchange([["hello", `${protocol}`], ...commands])),
+      );
+      const [own, theirs] = replies.map((all) => all.slice(1).map((reply, i) => `${commands[i]}: ${reply}`));
+      expect(own).toEqual(theirs);
+    } finally {
+      ours.close();
+      await redis.stop();
+    }
+  },
+);
 
-it("is refused in a transaction, for a move, with too many keys, and below feature level 2", async () => {
+it("blocking on several slots is refused in MULTI, for BLMOVE, with too many keys, and below feature level 2", async () => {
   const client = await start();
   await expect(run(client, "blmove b c left left 0")).rejects.toThrow(/^CROSSSLOT/);
   await expect(client.multi().blpop("b", "c", 0).exec()).rejects.toThrow(/CROSSSLOT|EXECABORT/);
@@ -91,8 +94,8 @@ it("is refused in a transaction, for a move, with too many keys, and below featu
   await expect(run(client, "blpop b c 0")).rejects.toThrow(/^CROSSSLOT/);
 });
 
-describe("a pop that waits", () => {
-  it("ends by its timeout or by CLIENT UNBLOCK, and leaves nothing at the leaders", async () => {
+describe("a blocked pop over several slots", () => {
+  it("ends at its timeout or on CLIENT UNBLOCK, and leaves no request open at the leaders", async () => {
     await start();
     const timed = await wait("blpop b c d 2");
     const other = await wait("bzpopmin b c d 0");
@@ -112,15 +115,18 @@ describe("a pop that waits", () => {
   it.each([
     ["blpop b c 1", "rpush c x", texts("c", "x")],
     ["xread block 1000 streams b c $ $", "xadd c 1 f v", `*1\r\n*2\r\n$1\r\nc\r\n*1\r\n*2\r\n$3\r\n1-0\r\n`],
-  ])("%s gets what came while a leader was unreachable and its time ran out", async (line, write, served) => {
-    const writer = await start();
-    const waiter = await wait(line);
-    slots.harness.links.disconnect();
-    await run(writer, write);
-    await slots.clock.advanceAsync(1000);
-    await slots.harness.links.connect();
-    await waiter.expect(served);
-  });
+  ])(
+    "returns data that was written while the leader was unreachable, even past its timeout: %s",
+    async (line, write, served) => {
+      const writer = await start();
+      const waiter = await wait(line);
+      slots.harness.links.disconnect();
+      await run(writer, write);
+      await slots.clock.advanceAsync(1000);
+      await slots.harness.links.connect();
+      await waiter.expect(served);
+    },
+  );
 
   it("gets an error at its timeout if a leader stays unreachable", async () => {
     await start();
@@ -133,7 +139,7 @@ describe("a pop that waits", () => {
     await waiter.expect("-CLUSTERDOWN");
   });
 
-  it("gets nil at its timeout although a key has got another type", async () => {
+  it("gets nil at its timeout even if one of its keys has changed its type", async () => {
     const writer = await start();
     const waiter = await wait("blpop b c 1");
     await run(writer, "set c text");
@@ -141,7 +147,7 @@ describe("a pop that waits", () => {
     await waiter.expect(NIL);
   });
 
-  it("is not woken by another type, and follows its keys through a hand-over and a broken link", async () => {
+  it("keeps waiting through a type change, a hand-over and a broken link, until an element arrives", async () => {
     const writer = await start();
     const waiter = await wait("brpop b c d 0");
     await run(writer, "set c text");
@@ -152,7 +158,7 @@ describe("a pop that waits", () => {
     await waiter.expect(texts("d", "2"));
   });
 
-  it("costs one pop for one element however many wait, and serves them in their order", async () => {
+  it("is served in arrival order, with one forwarded pop per element however many clients wait", async () => {
     const writer = await start();
     const waiters: RespClient[] = [];
     for (let i = 0; i < 20; i++) waiters.push((await slots.harness.client(0)).send(command("blpop", "c", "d", 0)));
@@ -171,7 +177,7 @@ describe("a pop that waits", () => {
     await waiters[2]?.expect(texts("c", "3"));
   });
 
-  it("gets an element that another node was told of and does not take", async () => {
+  it("gets an element if the node that was notified first does not pop it in time", async () => {
     const writer = await start();
     await wait("blpop c d 0", 2);
     const second = await wait("blpop c d 0", 1);
@@ -182,7 +188,7 @@ describe("a pop that waits", () => {
     release();
   });
 
-  it("gets the element that was on its way when its time ran out", async () => {
+  it("gets an element that was in flight when its timeout expired", async () => {
     const writer = await start();
     const waiter = await wait("blpop b c 1");
     const release = await holdPop(writer, "rpush c x");
@@ -200,20 +206,23 @@ describe("a pop that waits", () => {
       "zrange c 0 -1 withscores",
       ["x", "0.10000000000000001", "y", "inf"],
     ],
-  ])("puts back what was on its way when its client left: %s", async (...[pop, push, read, whole]) => {
-    const writer = await start();
-    const waiter = await wait(pop);
-    const release = await holdPop(writer, push);
-    expect(await run(writer, read)).not.toEqual(whole);
-    waiter.socket.end();
-    await slots.settle();
-    release();
-    await waiter.closed();
-    expect(waiter.received).toBe("");
-    expect(await run(writer, read)).toEqual(whole);
-  });
+  ])(
+    "restores the popped elements if its client disconnects while they are in flight: %s",
+    async (...[pop, push, read, whole]) => {
+      const writer = await start();
+      const waiter = await wait(pop);
+      const release = await holdPop(writer, push);
+      expect(await run(writer, read)).not.toEqual(whole);
+      waiter.socket.end();
+      await slots.settle();
+      release();
+      await waiter.closed();
+      expect(waiter.received).toBe("");
+      expect(await run(writer, read)).toEqual(whole);
+    },
+  );
 
-  it("has its connection closed where nobody knows whether it has popped", async () => {
+  it("has its connection closed if a broken link leaves it unknown whether an element was popped", async () => {
     const writer = await start();
     const waiter = await wait("blpop b c 0");
     await holdPop(writer, "rpush c x");
@@ -223,7 +232,7 @@ describe("a pop that waits", () => {
     expect(waiter.received).toBe("");
   });
 
-  it("is answered when followers have it, and counts for WAIT", async () => {
+  it("is replicated like any write: its reply waits for the followers, and WAIT covers it", async () => {
     const writer = await start(1);
     const waiter = await wait("blpop b c 0");
     slots.acknowledge(slots.indexOf(1) + 1);
@@ -238,7 +247,7 @@ describe("a pop that waits", () => {
     await waiter.send(command("wait", 1, 0)).expect(":0\r\n");
   });
 
-  it("sees its own database only", async () => {
+  it("is woken only by pushes in its own database", async () => {
     const writer = await start();
     const other = connect(0);
     await other.select(1);
@@ -252,11 +261,11 @@ describe("a pop that waits", () => {
   });
 });
 
-describe("a read of streams that waits", () => {
+describe("a blocked stream read over several slots", () => {
   const entry = (key: string, id: string) =>
     `*1\r\n*2\r\n$1\r\n${key}\r\n*1\r\n*2\r\n$3\r\n${id}\r\n${texts("f", "v")}`;
 
-  it("misses no entry behind `$`, and all readers get it", async () => {
+  it("with the id `$`, returns an entry that was added while the link to the leader was down", async () => {
     const writer = await start();
     await run(writer, "xadd c 1 f v");
     const readers = [await wait("xread block 0 streams b c $ $"), await wait("xread block 0 streams d c $ $", 2)];
@@ -266,7 +275,7 @@ describe("a read of streams that waits", () => {
     for (const reader of readers) await reader.expect(entry("c", "2-0"));
   });
 
-  it("gives an entry to one consumer of a group, and ends with the group or the key", async () => {
+  it("with a consumer group, waits until it gets an entry of its own, or the group or the key is deleted", async () => {
     const writer = await start();
     for (const key of ["b", "c", "d"]) await run(writer, `xgroup create ${key} g $ mkstream`);
     const first = await wait("xreadgroup group g ann block 0 streams b c > >");

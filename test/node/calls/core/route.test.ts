@@ -18,7 +18,7 @@ function withRouting(topology: Topology, clientRouting: "Forward" | "Redirect"):
   return { ...topology, tables };
 }
 
-it("sends each slot to its leader, the way its table wants it", () => {
+it("each slot is routed to its leader, by forwarding or redirecting as its table specifies", () => {
   fc.assert(
     fc.property(topologyArbitrary(), fc.constantFrom("Forward" as const, "Redirect" as const), (any, clientRouting) => {
       const topology = withRouting(any, clientRouting);
@@ -38,7 +38,7 @@ it("sends each slot to its leader, the way its table wants it", () => {
   );
 });
 
-it("names each leader of a table once, and tells when a slot has none", () => {
+it("the routes list each leader of a table once, and report whether any slot has no leader", () => {
   fc.assert(
     fc.property(topologyArbitrary(), (topology) => {
       const routes = new RouteTable(topology, SELF);
@@ -54,7 +54,7 @@ it("names each leader of a table once, and tells when a slot has none", () => {
   );
 });
 
-it("gives the same routes from an earlier table as from nothing", () => {
+it("routes that are updated from an earlier topology equal routes that are built from scratch", () => {
   const changes = fc.record({ slots: fc.array(fc.nat(7)), isMoved: fc.boolean(), isRedirecting: fc.boolean() });
   fc.assert(
     fc.property(topologyArbitrary(), changes, (any, { slots, isMoved, isRedirecting }) => {

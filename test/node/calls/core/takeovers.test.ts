@@ -22,16 +22,31 @@ function view(slot: Partial<SlotAssignment> = {}, bars: Record<string, Bar> = {}
 
 const AT_B = { term: 2, leader: 1 };
 test.each([
-  ["a hand-over", view(), view(AT_B), []],
-  ["a hand-over long after a bar", view({}, { [A]: lifted }), view(AT_B, { [A]: lifted }), []],
-  ["a hand-over while another node is barred", view(), view(AT_B, { [C]: barred }), []],
-  ["a hand-over that is given up", view({ successor: replicaId(2) }), view({ term: 2 }), []],
-  ["a bar alone", view(), view({}, { [A]: barred }), []],
-  ["a failover", view({}, { [A]: barred }), view(AT_B, { [A]: barred }), [A]],
-  ["a failover of which only the end is seen", view(), view(AT_B, { [A]: lifted }), [A]],
-  ["a leader that has left the cluster", view(), { ...view(AT_B), nodes: new Map() }, [A]],
-  ["a hand-over and a failover in one step", view(), view({ term: 3, leader: 2 }, { [B]: lifted }), [undefined]],
-  ["a restart", view(), view({ term: 2 }), [undefined]],
-])("%s", (_name, before, now, replaced) => {
+  ["a hand-over loses no writes", view(), view(AT_B), []],
+  [
+    "a hand-over loses no writes if the old leader's lease was revoked and restored earlier",
+    view({}, { [A]: lifted }),
+    view(AT_B, { [A]: lifted }),
+    [],
+  ],
+  ["a hand-over loses no writes while a third node's lease is revoked", view(), view(AT_B, { [C]: barred }), []],
+  ["an aborted hand-over loses no writes", view({ successor: replicaId(2) }), view({ term: 2 }), []],
+  ["a revoked lease without a leader change loses no writes", view(), view({}, { [A]: barred }), []],
+  ["a failover may lose writes", view({}, { [A]: barred }), view(AT_B, { [A]: barred }), [A]],
+  [
+    "a failover may lose writes even if the old leader's lease is already restored",
+    view(),
+    view(AT_B, { [A]: lifted }),
+    [A],
+  ],
+  ["replacing a leader that has left the cluster may lose writes", view(), { ...view(AT_B), nodes: new Map() }, [A]],
+  [
+    "a hand-over and a failover in one topology update may lose writes",
+    view(),
+    view({ term: 3, leader: 2 }, { [B]: lifted }),
+    [undefined],
+  ],
+  ["a restart of the leader may lose writes", view(), view({ term: 2 }), [undefined]],
+])("findTakeovers concludes that %s", (_name, before, now, replaced) => {
   expect(findTakeovers(before, now, C).map((one) => one.replaced)).toStrictEqual(replaced);
 });

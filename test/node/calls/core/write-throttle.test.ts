@@ -20,7 +20,7 @@ function delaysOf(count: number, delayMs: number, { isSmall = true, turnsApart =
   return delays;
 }
 
-test("writes of a pipeline share delays, and wait as long in all", () => {
+test("pipelined writes are delayed in batches, with the same total delay", () => {
   expect(delaysOf(17, 2)).toEqual([2, 16, 16]);
   expect(delaysOf(68, 0.25)).toEqual([1, 8, 8]);
 });
@@ -30,7 +30,7 @@ test("delays that are too short for a timer are added up", () => {
   expect(delaysOf(2, 0.25, { isSmall: false })).toEqual([0.25, 0.25]);
 });
 
-test("each write has its own delay if it is large, comes later, or the delay is long", () => {
+test("a write gets its own delay if it is large, if it is not pipelined, or if the delay is long", () => {
   expect(delaysOf(3, 2, { isSmall: false })).toEqual([2, 2, 2]);
   expect(delaysOf(3, 2, { turnsApart: 2 })).toEqual([2, 2, 2]);
   expect(delaysOf(3, 50)).toEqual([50, 50, 50]);

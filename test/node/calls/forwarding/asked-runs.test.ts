@@ -40,7 +40,7 @@ const replyOf = (first: number, ...texts: readonly string[]) => ({
   start: 0,
 });
 
-it("sends the commands of a turn once, at its end, and gives each its answer", () => {
+it("the commands of one event-loop iteration are forwarded as one batch, and each gets its own reply", () => {
   const { runs, sent, got, one, endTurn } = setUp();
   for (const text of ["a", "b", "c"]) expect(runs.add(one(text))).toBe(true);
   expect(sent).toEqual([]);
@@ -53,7 +53,7 @@ it("sends the commands of a turn once, at its end, and gives each its answer", (
   expect([runs.commandCount, runs.has(1)]).toEqual([0, false]);
 });
 
-it("begins another run for another epoch, protocol or table, and when one is full", () => {
+it("a new batch starts when the epoch, the protocol or the table changes, or when the batch is full", () => {
   const { runs, sent, one, endTurn } = setUp();
   runs.add(one("a"));
   runs.add(one("b", { epoch: 2 }));
@@ -66,7 +66,7 @@ it("begins another run for another epoch, protocol or table, and when one is ful
   expect(runs.add(one("x".repeat(40_000)))).toBe(false);
 });
 
-it("takes no answer twice, and none that was not asked for", () => {
+it("a duplicate or unrequested reply is rejected", () => {
   const { runs, one, got, endTurn } = setUp();
   runs.add(one("a"));
   runs.add(one("b"));
@@ -78,7 +78,7 @@ it("takes no answer twice, and none that was not asked for", () => {
   expect(got).toEqual(["A"]);
 });
 
-it("tells what was sent from what was not when the link ends", () => {
+it("takeAll returns the unanswered commands, divided into sent and unsent", () => {
   const { runs, one, endTurn, sent } = setUp();
   runs.add(one("a"));
   const second = one("b");

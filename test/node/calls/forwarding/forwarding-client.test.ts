@@ -26,7 +26,7 @@ async function start(options: HarnessOptions = {}) {
   };
 }
 
-describe("a link that breaks", () => {
+describe("when the link to the leader breaks", () => {
   /** Sends the commands, and cuts the link when the leader has executed so many. */
   async function cutAfter(commands: string, count: number) {
     const started = await start();
@@ -46,7 +46,7 @@ describe("a link that breaks", () => {
       command("MULTI") + command("GET", "a") + command("EXEC"),
       `+OK\r\n+QUEUED\r\n*1\r\n${bulk("1")}`,
     ],
-  ])("makes no error of %s, which is asked again and counted once", async (_name, commands, replies) => {
+  ])("a read is retried without an error, and counted once in commandstats: %s", async (_name, commands, replies) => {
     const { client, links } = await cutAfter(commands, 1);
     await client.expect(replies);
     expect(links.arrived).toEqual(["GET", "GET"]);
@@ -54,7 +54,7 @@ describe("a link that breaks", () => {
     await waitFor(() => client.received.includes("cmdstat_get:calls=1,"));
   });
 
-  it("makes no error of reads over several slots", async () => {
+  it("reads over several slots are retried without an error", async () => {
     const { own, links, client } = await start({ tables: [{ name: "default", slots: 2 }] });
     await client.send(command("MSET", "a", 1, "b", 2)).expect("+OK\r\n");
     links.hold("answers");
@@ -66,7 +66,7 @@ describe("a link that breaks", () => {
     await other.expect(":2\r\n");
   });
 
-  it("leaves the outcome of a write unknown, which is not sent again", async () => {
+  it("a write in flight gets `outcome unknown` and is not resent", async () => {
     const { client, links } = await cutAfter(command("GET", "b") + command("INCR", "a") + command("GET", "a"), 3);
     await waitFor(() => client.received.endsWith(bulk("2")));
     expect(client.received).toMatch(/^\$-1\r\n-ERR outcome unknown[^\r]*\r\n\$1\r\n2\r\n$/);
@@ -74,13 +74,13 @@ describe("a link that breaks", () => {
     expect(links.arrived).toEqual(["GET", "INCR", "GET", "GET", "GET"]);
   });
 
-  it("lets no read see a write that its client sent behind it", async () => {
+  it("a read gets TRYAGAIN if a retry could see a write that was pipelined after it", async () => {
     const { client } = await cutAfter(command("GET", "a") + command("DEL", "a"), 2);
     await waitFor(() => client.received.includes("outcome unknown"));
     expect(client.received).toMatch(/^-TRYAGAIN /);
   });
 
-  it("ends what is blocked at the leader, and loses no watch", async () => {
+  it("a blocked pop ends with an error, but a WATCH stays valid", async () => {
     const { own, links, client, atLeader } = await start();
     await client.send(command("WATCH", "a")).expect("+OK\r\n");
     const blocked = (await own.client(1)).send(command("BLPOP", "l", 0));
@@ -92,8 +92,8 @@ describe("a link that breaks", () => {
   });
 });
 
-describe("calls that are abandoned", () => {
-  it("end as if the link broke, while the others on the link get their replies", async () => {
+describe("forwarded commands that the node stops waiting for", () => {
+  it("end as if the link had broken, while other commands on the link still get their replies", async () => {
     const { own, links, forwarder, client, atLeader } = await start();
     const peer = forwarder.find(own.node(0).id);
     const release = links.hold("answers");
@@ -116,8 +116,8 @@ describe("calls that are abandoned", () => {
   });
 });
 
-describe("without a link", () => {
-  it("commands wait for one, and go in their order", async () => {
+describe("without a link to the leader", () => {
+  it("commands wait for the link, and are then forwarded in order", async () => {
     const { own, links, client, server } = await start();
     links.disconnect();
     client.send(command("APPEND", "s", "x") + command("APPEND", "s", "y") + command("GET", "s"));
@@ -128,7 +128,7 @@ describe("without a link", () => {
     await watcher.expect("+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
   });
 
-  it("they wait a bounded time, all together, and say that nothing was executed", async () => {
+  it("all commands of a pipeline fail with CLUSTERDOWN after one shared timeout, and none is executed", async () => {
     const clock = new VirtualClock();
     const { links, client, server } = await start({ clock });
     links.disconnect();
@@ -144,23 +144,28 @@ describe("without a link", () => {
 });
 
 describe.each(TRANSPORTS)("over %s", (_name, tls) => {
-  it.each([200_000, 3 * MIB])("a link that is full of values of %i bytes refuses none", async (sizeBytes) => {
-    const { own, links, forwarder, server } = await start({ links: { tls, limits: { maxQueuedBytes: 1024 } } });
-    const release = links.hold("requests");
-    const clients = await Promise.all(Array.from({ length: 10 }, () => own.client(1)));
-    const count = sizeBytes > MIB ? 1 : 15;
-    for (const [i, client] of clients.entries()) {
-      client.send(command("SET", i, "v".repeat(sizeBytes)).repeat(count) + command("APPEND", i, "!"));
-    }
-    // Each client has sent more than its node has taken on.
-    const held = () =>
-      [...server.clients.all()].filter(({ bufferUse, session }) => session.lane.isHeldUp || bufferUse.inputBytes > MIB);
-    await waitFor(() => held().length === 10);
-    expect(forwarder.inFlightCount * sizeBytes).toBeLessThan(20 * MIB);
-    release();
-    for (const client of clients) await client.expect(`${"+OK\r\n".repeat(count)}:${sizeBytes + 1}\r\n`);
-    expect(links.peers.flatMap(({ closed }) => closed)).toEqual([]);
-  });
+  it.each([200_000, 3 * MIB])(
+    "a congested link delays writes instead of refusing them, with values of %i bytes",
+    async (sizeBytes) => {
+      const { own, links, forwarder, server } = await start({ links: { tls, limits: { maxQueuedBytes: 1024 } } });
+      const release = links.hold("requests");
+      const clients = await Promise.all(Array.from({ length: 10 }, () => own.client(1)));
+      const count = sizeBytes > MIB ? 1 : 15;
+      for (const [i, client] of clients.entries()) {
+        client.send(command("SET", i, "v".repeat(sizeBytes)).repeat(count) + command("APPEND", i, "!"));
+      }
+      // Each client has sent more than its node has taken on.
+      const held = () =>
+        [...server.clients.all()].filter(
+          ({ bufferUse, session }) => session.lane.isHeldUp || bufferUse.inputBytes > MIB,
+        );
+      await waitFor(() => held().length === 10);
+      expect(forwarder.inFlightCount * sizeBytes).toBeLessThan(20 * MIB);
+      release();
+      for (const client of clients) await client.expect(`${"+OK\r\n".repeat(count)}:${sizeBytes + 1}\r\n`);
+      expect(links.peers.flatMap(({ closed }) => closed)).toEqual([]);
+    },
+  );
 
   it("a small reply overtakes the large one of another client", async () => {
     const { own, links, client, atLeader, server } = await start({ links: { tls } });
@@ -187,7 +192,7 @@ describe.each(TRANSPORTS)("over %s", (_name, tls) => {
   });
 });
 
-it("a client that turns from small replies to large ones and does not read has few of them made", async () => {
+it("forwarded replies use bounded memory when a client switches from small to large values and stops reading", async () => {
   const { own, client, atLeader, forwarder, server } = await start();
   const value = "v".repeat(200_000);
   await atLeader.send(command("SET", "a", value)).expect("+OK\r\n");
@@ -202,7 +207,7 @@ it("a client that turns from small replies to large ones and does not read has f
   await client.expect(bulk(value).repeat(300));
 });
 
-it("a further WATCH at a peer misses no change of the keys before it", async () => {
+it("a second forwarded WATCH does not hide a change of the keys that were watched first", async () => {
   const { client, atLeader } = await start();
   await client.send(command("WATCH", "a")).expect("+OK\r\n");
   await atLeader.send(command("SET", "a", 1)).expect("+OK\r\n");
@@ -211,7 +216,7 @@ it("a further WATCH at a peer misses no change of the keys before it", async () 
   await client.expect("+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
 });
 
-it("an element that a peer has popped reaches a client that has stopped sending meanwhile", async () => {
+it("an element that the leader has popped still reaches a client that has half-closed its connection meanwhile", async () => {
   const { links, client, atLeader, own } = await start();
   const release = links.hold("answers");
   await atLeader.send(command("RPUSH", "l", 1)).expect(":1\r\n");

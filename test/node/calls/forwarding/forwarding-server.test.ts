@@ -101,7 +101,7 @@ async function expectAnswers(texts: readonly string[], wanted: readonly unknown[
   expect(texts).toEqual(wanted);
 }
 
-test("a run is answered in one message, after its turn is in the log", async () => {
+test("a batch of forwarded commands is answered in one message, after the binlog write", async () => {
   const { run, link } = await start();
   const texts = run(["INCR b", "INCR b", "INCR c"], [1, 1, 2]);
   expect(texts).toEqual([]);
@@ -109,13 +109,13 @@ test("a run is answered in one message, after its turn is in the log", async () 
   expect(link.messageCount).toBe(1);
 });
 
-test("a node that has its replicas and does not know its tables yet refuses, so that it is asked again", async () => {
+test("a node that has its replicas but does not know its tables yet refuses forwarded commands, so that they are retried", async () => {
   const { run, forward } = await start({ knowsNoTables: true });
   await expectAnswers(run(["INCR b"]), ["refused"]);
   await expectAnswers(forward(["INCR b"]), ["refused"]);
 });
 
-test("a node that stops answers what it has executed, and hands back the rest", async () => {
+test("a stopping node answers the commands that it has executed, and refuses the rest", async () => {
   const { run, forward, stall, serving } = await start();
   const executed = run(["INCR b"], [1]);
   const blocked = forward(["BLPOP c 0"], { lane: 2 });
@@ -126,7 +126,7 @@ test("a node that stops answers what it has executed, and hands back the rest", 
   await expectAnswers(run(["INCR b"], [4]), ["refused"]);
 });
 
-test("nothing overtakes a refused call in its lane, and a turn that fails leaves it refused", async () => {
+test("once a client's command is refused, its later commands are refused too, even if the binlog write fails", async () => {
   const { run, executor, executors } = await start();
   executor.isServing = false;
   await expectAnswers(run(["INCR b"], [1]), ["refused"]);
@@ -137,9 +137,9 @@ test("nothing overtakes a refused call in its lane, and a turn that fails leaves
 });
 
 test.each([
-  { peer: "with lanes its own client", lanes: [1, 1, 2], early: [":1"], all: [":2", ":3", ":1"] },
-  { peer: "of protocol 3 its slot", lanes: undefined, early: [], all: [":1", ":2", ":3"] },
-])("a write that waits for records holds up, at a peer $peer", async ({ lanes, early, all }) => {
+  { peer: "only its own client", lanes: [1, 1, 2], early: [":1"], all: [":2", ":3", ":1"] },
+  { peer: "its whole slot in peer protocol 3", lanes: undefined, early: [], all: [":1", ":2", ":3"] },
+])("a forwarded write that waits for the disk delays $peer", async ({ lanes, early, all }) => {
   const { run, stall, turn } = await start();
   const load = stall();
   const texts = run(["INCR b", "INCR b", "INCR b"], lanes);
@@ -149,7 +149,7 @@ test.each([
   await expectAnswers(texts, all);
 });
 
-test("at a peer of protocol 3 a read that waits for records lets reads pass, and no write", async () => {
+test("in peer protocol 3, a read that waits for the disk can be overtaken by reads but not by writes", async () => {
   const { run, stall, turn } = await start();
   const load = stall();
   const texts = run(["EXISTS b", "EXISTS c", "INCR b"]);
@@ -159,7 +159,7 @@ test("at a peer of protocol 3 a read that waits for records lets reads pass, and
   await expectAnswers(texts, [":0", ":0", ":1"]);
 });
 
-test("forwarded writes are put off while the database is behind, and other clients' reads are not", async () => {
+test("write throttling delays forwarded writes, but not the reads of other clients", async () => {
   const clock = new VirtualClock();
   const { run, turn } = await start({ clock, writeDelayMs: () => 20 });
   const texts = run(["INCR b", "EXISTS b"], [1, 2]);
@@ -168,7 +168,7 @@ test("forwarded writes are put off while the database is behind, and other clien
   await expectAnswers(texts, [":1", ":0"]);
 });
 
-test("calls go on as the link has room, and never after its end", async () => {
+test("a command that waits for a congested link runs when the link drains, but not after it has closed", async () => {
   const { run, stall, link, serving, turn, executor } = await start();
   for (const lane of [1, 2]) {
     stall()();
@@ -185,7 +185,7 @@ test("calls go on as the link has room, and never after its end", async () => {
   expect(executor.executedCount).toBe(1);
 });
 
-test("the replies of one turn are bounded, however many clients ask", async () => {
+test("the replies of one event-loop iteration have a bounded total size, however many clients ask", async () => {
   const { run, turn } = await start();
   await expectAnswers(run([`SET b ${"v".repeat(200_000)}`]), ["+OK"]);
   const lanes = Array.from({ length: 150 }, (_, i) => i + 1);
@@ -196,7 +196,7 @@ test("the replies of one turn are bounded, however many clients ask", async () =
   }
 });
 
-test("a command whose keys are not of the named slot is not executed; one without clear keys gives its error", async () => {
+test("a forwarded command is not executed if its keys do not belong to the slot that the request names", async () => {
   const { run, forward, executor } = await start();
   const misplaced = [expect.stringMatching(/^-ERR the keys of a forwarded command do not belong to the slot/)];
   await expectAnswers(run(["SET a 1"]), misplaced);
@@ -207,14 +207,14 @@ test("a command whose keys are not of the named slot is not executed; one withou
   await expectAnswers(forward(["MSET a 1 b"]), [expect.stringMatching(/^-ERR wrong number of arguments/)]);
 });
 
-test("more open calls than a peer may have are a protocol error", async () => {
+test("a peer that exceeds its limit of commands in flight causes a protocol error", async () => {
   const { run, stall } = await start();
   stall();
   for (let count = 0; count < MAX_OPEN_CALLS; count += 1024) run(new Array(1024).fill("INCR b"));
   expect(() => run(["INCR b"])).toThrow(/more forwards than it may have in flight/);
 });
 
-test("a link is not read while its open calls take too much memory", async () => {
+test("the node stops reading from a link while its pending commands use too much memory", async () => {
   const { forward, stall, link } = await start();
   const load = stall();
   const commands = [Argv.of("SETNX", "b", Buffer.alloc(MIB))];
@@ -227,7 +227,7 @@ test("a link is not read while its open calls take too much memory", async () =>
   await waitFor(() => !link.isHeld);
 });
 
-test("a watch serves one EXEC of the link that made it", async () => {
+test("a watch id is valid for only one EXEC", async () => {
   const { forward, watch } = await start();
   const watchId = watch(Buffer.from("b"));
   await expectAnswers(forward([], { watchId: watchId + 1 }), ["watchBroken"]);
@@ -238,16 +238,19 @@ test("a watch serves one EXEC of the link that made it", async () => {
 test.each([
   [MAX_WATCHES, 1],
   [2044, 32 * 1024],
-])("a link has %i watches of %i bytes, and one more for each that it lets go", async (count, sizeBytes) => {
-  const { watch, serving, link } = await start();
-  const key = Buffer.alloc(sizeBytes);
-  for (let i = 1; i < count; i++) watch(key);
-  expect([watch(key), watch(key)]).toEqual([count, Number.NaN]);
-  for (let i = 0; i < 2; i++) serving.handlers.unwatch(link, 0, { watchId: 5 });
-  expect([watch(key), watch(key)]).toEqual([count + 1, Number.NaN]);
-});
+])(
+  "a link can hold %i watches of %i bytes, and releasing a watch makes room for exactly one more",
+  async (count, sizeBytes) => {
+    const { watch, serving, link } = await start();
+    const key = Buffer.alloc(sizeBytes);
+    for (let i = 1; i < count; i++) watch(key);
+    expect([watch(key), watch(key)]).toEqual([count, Number.NaN]);
+    for (let i = 0; i < 2; i++) serving.handlers.unwatch(link, 0, { watchId: 5 });
+    expect([watch(key), watch(key)]).toEqual([count + 1, Number.NaN]);
+  },
+);
 
-test("a watch in a lane counts against the link's limit, unless it is refused", async () => {
+test("a forwarded WATCH that is waiting counts against the link's limit until it is refused", async () => {
   const { serving, executor, link, watch } = await start();
   const key = Buffer.alloc(32 * 1024);
   const keys = Array.from({ length: 2044 }, () => ({ database: 0, key }));
@@ -277,7 +280,7 @@ test("a reply that is too large for a message becomes an error", () => {
   expect(sent).toBe("-ERR the command was executed, but its reply is too large to be forwarded\r\n");
 });
 
-test("what a blocked client is told meanwhile does not get between the replies of a run", async () => {
+test("replies to a blocked local client do not leak into the replies to forwarded commands", async () => {
   const { run, executor } = await start();
   const client = await (harness as Harness).client();
   client.send("BLPOP b 0\r\nECHO private\r\n");
@@ -291,7 +294,7 @@ test("what a blocked client is told meanwhile does not get between the replies o
   await client.expect("-OOM no room\r\n$7\r\nprivate\r\n");
 });
 
-test("large replies to many clients stop when the link does not take them", async () => {
+test("the node stops producing large replies while the link is congested", async () => {
   const { run, link, turn, serving } = await start();
   await expectAnswers(run([`SET b ${"v".repeat(300_000)}`]), ["+OK"]);
   link.hasLargeRoom = false;

@@ -12,7 +12,7 @@ function windowOf(window: SendWindow): number {
   return count;
 }
 
-it("begins with 16, opens to 1,024 by 64 small replies, and closes at once by a large one", () => {
+it("the window starts at 16 commands, grows to 1,024 after 64 small replies, and shrinks at once after a large reply", () => {
   const window = new SendWindow();
   expect(windowOf(window)).toBe(16);
   for (let i = 0; i < 16; i++) window.noteReply(5);
@@ -25,7 +25,7 @@ it("begins with 16, opens to 1,024 by 64 small replies, and closes at once by a 
   expect(windowOf(window)).toBe(1);
 });
 
-it("replies of one size never take more than 4 MiB once one of them has come, or are one", () => {
+it("the window admits only as many commands as fit in 4 MiB at the last reply's size, but at least one", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(4 * MIB)), fc.integer({ min: 1, max: 64 * MIB }), (before, sizeBytes) => {
       const window = new SendWindow();
@@ -39,7 +39,7 @@ it("replies of one size never take more than 4 MiB once one of them has come, or
   );
 });
 
-it("sends a large call alone, and a megabyte of others together", () => {
+it("the window admits either one large command or up to 1 MiB of smaller commands", () => {
   const window = new SendWindow();
   expect(window.admits(100 * MIB)).toBe(true);
   window.add(1, MIB / 8);

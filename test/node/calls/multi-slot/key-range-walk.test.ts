@@ -43,7 +43,7 @@ test.each([
   { slots: 8, nodeCount: 3, how: "alone" },
   { slots: 8, nodeCount: 2, how: "by another topology" },
 ])(
-  "$slots slots on $nodeCount nodes, $how: pages of the sorted keys",
+  "key range scans return the keys in sorted pages: $slots slots on $nodeCount nodes, $how",
   { timeout: hangLimitMs() },
   async ({ slots, nodeCount, how }) => {
     const { harness, socket, call } = await start(slots, nodeCount);
@@ -68,7 +68,7 @@ test.each([
   },
 );
 
-test("wrong arguments are refused before any peer is asked", async () => {
+test("a range scan with invalid arguments is refused without being forwarded", async () => {
   const { harness, call } = await start(4, 2);
   for (const type of ["stream", "string_with_value"])
     expect(await call("SCANX", type, "")).toEqual({ error: "ERR invalid DB for ''" });
@@ -79,7 +79,7 @@ test("wrong arguments are refused before any peer is asked", async () => {
   expect(harness.links.arrived).toEqual([]);
 });
 
-test("a slot is read in steps, each in a turn of its own, even where the table has no other", async () => {
+test("a range scan yields to the event loop between its steps, even in a table with one slot", async () => {
   const { harness, call, fill } = await start(1, 1);
   await fill(3.5 * STEP_RECORDS);
   const turns = new Set<number>();
@@ -88,7 +88,7 @@ test("a slot is read in steps, each in a turn of its own, even where the table h
   expect(turns.size).toBe(4);
 });
 
-test("only one request and one page travel between two nodes", async () => {
+test("SCANX sends another node one request for all the slots that it leads", async () => {
   const { harness, call, fill } = await start(8, 2);
   await fill(100);
   harness.links.arrived = [];
@@ -96,7 +96,7 @@ test("only one request and one page travel between two nodes", async () => {
   expect(harness.links.arrived).toEqual(["SCANX"]);
 });
 
-test("keys that lose their string before the values are read are left out", async () => {
+test("PKSCANRANGE omits keys that are deleted or change their type before their values are read", async () => {
   const { harness, call, fill } = await start(1, 2);
   await fill(4);
   const other = await harness.client(0);
@@ -109,7 +109,7 @@ test("keys that lose their string before the values are read are left out", asyn
   expect(await reply).toEqual(["k10003", ["k10002", "v"]]);
 });
 
-test("the slots of a leader that stops its walk are walked by the client's node", async () => {
+test("the client's node completes a range scan that a leader aborts", async () => {
   const { call, fill } = await start(8, 2);
   await fill(100);
   const { overSlots } = KeyRangeWalk.prototype;
@@ -121,7 +121,7 @@ test("the slots of a leader that stops its walk are walked by the client's node"
   expect(await call("SCANX", "string", "k10097")).toEqual(["", ["k10097", "k10098", "k10099"]]);
 });
 
-test("a walk ends at the leader when its client is killed", async () => {
+test("the leader stops a range scan when the client is killed", async () => {
   const { harness, socket, call } = await start(1, 2);
   const id = await call("CLIENT", "ID");
   // The slot seems to have no end.

@@ -18,28 +18,32 @@ test.each([
   ["a Range table", { table: { firstKeys: firstKeysOf(["b", "c", "d"]), orderedKeys: true as const } }, MIB],
   // More pieces than may be uncommitted, and more than a short transaction moves.
   ["a consistent table", { isConsistent: true }, 9 * MIB],
-])("in %s, a value above the cache moves alone, in a MULTI and in a script", async (_name, options, sizeBytes) => {
-  const nodes = await openNodes({ slots: SLOTS.length, cacheBytes: MIB / 2, ...options });
-  const client = new RespClient(nodes.node(2).server.port);
-  onTestFinished(() => client.close());
-  const text = longText(sizeBytes);
-  await client.askAll([["SET", "a", text]]);
-  expect(await client.ask("RENAME", "a", "b")).toBe("OK");
-  await client.askAll([["MULTI"], ["RENAME", "b", "c"], ["APPEND", "c", "?"]]);
-  expect(await client.ask("EXEC")).toEqual(["OK", sizeBytes + 1]);
-  expect(await client.ask("EVAL", MOVE, 2, "c", "a")).toBe(sizeBytes + 2);
-  expect((await client.ask("GET", "a")) === `${text}?!`).toBe(true);
-  expect(await client.ask("DBSIZE")).toBe(1);
-  for (const slot of SLOTS) {
-    const [one, other] = [0, 1].map((node) => nodes.node(node).plane.replicas.find(TABLE, slot));
-    const isApplied = () => one?.shard.state.index === one?.last.index && other?.shard.state.index === one?.last.index;
-    await waitFor(isApplied, { what: "both replicas to execute the log" });
-    expect(await other?.digest()).toEqual(await one?.digest());
-  }
-  expect(nodes.complaints).toEqual([]);
-});
+])(
+  "a value larger than the cache can be renamed across slots directly, in MULTI and in a script: %s",
+  async (_name, options, sizeBytes) => {
+    const nodes = await openNodes({ slots: SLOTS.length, cacheBytes: MIB / 2, ...options });
+    const client = new RespClient(nodes.node(2).server.port);
+    onTestFinished(() => client.close());
+    const text = longText(sizeBytes);
+    await client.askAll([["SET", "a", text]]);
+    expect(await client.ask("RENAME", "a", "b")).toBe("OK");
+    await client.askAll([["MULTI"], ["RENAME", "b", "c"], ["APPEND", "c", "?"]]);
+    expect(await client.ask("EXEC")).toEqual(["OK", sizeBytes + 1]);
+    expect(await client.ask("EVAL", MOVE, 2, "c", "a")).toBe(sizeBytes + 2);
+    expect((await client.ask("GET", "a")) === `${text}?!`).toBe(true);
+    expect(await client.ask("DBSIZE")).toBe(1);
+    for (const slot of SLOTS) {
+      const [one, other] = [0, 1].map((node) => nodes.node(node).plane.replicas.find(TABLE, slot));
+      const isApplied = () =>
+        one?.shard.state.index === one?.last.index && other?.shard.state.index === one?.last.index;
+      await waitFor(isApplied, { what: "both replicas to execute the log" });
+      expect(await other?.digest()).toEqual(await one?.digest());
+    }
+    expect(nodes.complaints).toEqual([]);
+  },
+);
 
-test("an element that is more than a consistent table lets be uncommitted does not make a RENAME begin again", async () => {
+test("RENAME does not restart for an element that exceeds a consistent table's limit on uncommitted bytes", async () => {
   const nodes = await openNodes({ slots: SLOTS.length, cacheBytes: 64 * MIB, isConsistent: true });
   const client = new RespClient((await nodes.elected()).server.port);
   onTestFinished(() => client.close());

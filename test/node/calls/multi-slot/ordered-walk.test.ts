@@ -36,41 +36,44 @@ test.each([
   { name: "ranges", options: RANGES, isReady: true },
   { name: "a consistent table", options: { slots: 4, isConsistent: true }, isReady: true },
   { name: "a slot without its index", options: SPREAD, isReady: false },
-])("$name: all commands answer as a sorted map does", async ({ options, isReady }) => {
-  const { nodes, clients, setIndex } = await openOrdered(options);
-  const random = new RandomSource(seedOr(1));
-  const names = [...new Set(Array.from({ length: 250 }, () => randomName(random)))];
-  const strings = names.filter((_, i) => i % 4 > 0);
-  const values = new Map(strings.map((key) => [key, `of ${key}`]));
-  await clients[0].call("HELLO 3");
-  await setKeys(clients[0], [...strings.slice(0, 80), "a gone"]);
-  await nodes.flush();
-  await setKeys(clients[0], strings.slice(80));
-  await Promise.all(names.filter((name) => !values.has(name)).map((name) => clients[0].call(["SADD", name, "m"])));
-  await clients[0].call(["DEL", "a gone"]);
-  if (!isReady) await setIndex({ missingIn: 5 });
-  const recordScans = vi.spyOn(OverlayTransaction.prototype, "scanRecords");
-  for (let round = 0; round < budget(6); round++) {
-    const client = clients[round % 3] as RespClient;
-    const { form, words, replyFor } = randomRange(random);
-    const type = form === "from" ? "string" : "string_with_value";
-    assert.deepEqual(await client.call([NAMES[form], type, ...words]), replyFor(values, form !== "from"));
-    const prefix = random.pick(["a", "c", "\xff", "\x00"]);
-    const wanted = names.filter((name) => name.startsWith(prefix)).sort();
-    assert.deepEqual(await client.call(["KEYS", `${prefix}*`]), wanted);
-    const scan = (cursor: string, i: number) =>
-      (clients[i % 3] as RespClient).call(["SCAN", cursor, "MATCH", `${prefix}*`, "TYPE", "string"]);
-    const found = keysOf(await scanPages(scan));
-    assert.deepEqual(
-      isReady ? found : found.sort(),
-      wanted.filter((name) => values.has(name)),
-    );
-  }
-  expect(await clients[2].call("KEYS *")).toEqual(names.toSorted());
-  expect(recordScans.mock.calls.length > 0).toBe(!isReady);
-});
+])(
+  "with ordered keys, all scan commands return the same results as a sorted map: $name",
+  async ({ options, isReady }) => {
+    const { nodes, clients, setIndex } = await openOrdered(options);
+    const random = new RandomSource(seedOr(1));
+    const names = [...new Set(Array.from({ length: 250 }, () => randomName(random)))];
+    const strings = names.filter((_, i) => i % 4 > 0);
+    const values = new Map(strings.map((key) => [key, `of ${key}`]));
+    await clients[0].call("HELLO 3");
+    await setKeys(clients[0], [...strings.slice(0, 80), "a gone"]);
+    await nodes.flush();
+    await setKeys(clients[0], strings.slice(80));
+    await Promise.all(names.filter((name) => !values.has(name)).map((name) => clients[0].call(["SADD", name, "m"])));
+    await clients[0].call(["DEL", "a gone"]);
+    if (!isReady) await setIndex({ missingIn: 5 });
+    const recordScans = vi.spyOn(OverlayTransaction.prototype, "scanRecords");
+    for (let round = 0; round < budget(6); round++) {
+      const client = clients[round % 3] as RespClient;
+      const { form, words, replyFor } = randomRange(random);
+      const type = form === "from" ? "string" : "string_with_value";
+      assert.deepEqual(await client.call([NAMES[form], type, ...words]), replyFor(values, form !== "from"));
+      const prefix = random.pick(["a", "c", "\xff", "\x00"]);
+      const wanted = names.filter((name) => name.startsWith(prefix)).sort();
+      assert.deepEqual(await client.call(["KEYS", `${prefix}*`]), wanted);
+      const scan = (cursor: string, i: number) =>
+        (clients[i % 3] as RespClient).call(["SCAN", cursor, "MATCH", `${prefix}*`, "TYPE", "string"]);
+      const found = keysOf(await scanPages(scan));
+      assert.deepEqual(
+        isReady ? found : found.sort(),
+        wanted.filter((name) => values.has(name)),
+      );
+    }
+    expect(await clients[2].call("KEYS *")).toEqual(names.toSorted());
+    expect(recordScans.mock.calls.length > 0).toBe(!isReady);
+  },
+);
 
-test("a prefix costs one question to each leader and one seek for each slot that it meets", async () => {
+test("a prefix scan costs one request per leader, and one seek per slot that can hold the prefix", async () => {
   const { clients, takeSeekCount } = await openOrdered(SPREAD);
   const [client] = clients;
   await setKeys(client, [...numberedKeys("user:", 40), ...numberedKeys("{t}", 5), ...numberedKeys("other:", 500)]);
@@ -89,7 +92,7 @@ test("a prefix costs one question to each leader and one seek for each slot that
   expect(await clients[1].call("INFO commandstats")).not.toMatch(/cmdstat_(key|scan)/);
 });
 
-test("in a Range table, no range behind a full page is asked", async () => {
+test("in a Range table, a scan reads no further ranges once its page is full", async () => {
   const { clients, takeSeekCount } = await openOrdered(RANGES);
   await setKeys(clients[0], ["a1", "ab1", "ab2", "b1", "d1"]);
   expect(await clients[0].call(["PKSCANRANGE", "string", "a", "", "LIMIT", "2"])).toEqual(["ab2", ["a1", "ab1"]]);
@@ -98,7 +101,7 @@ test("in a Range table, no range behind a full page is asked", async () => {
   expect(takeSeekCount()).toBe(1);
 });
 
-test("many keys are read in steps, and a SCAN whose filter rejects them all stays short", async () => {
+test("scans of many keys do bounded work per step, even if their filter rejects every key", async () => {
   const { nodes, clients } = await openOrdered({ slots: 2 });
   const keys = numberedKeys("k", 5 * SCAN_SKIPPED_KEYS);
   await setKeys(clients[0], keys);
@@ -115,7 +118,7 @@ test("many keys are read in steps, and a SCAN whose filter rejects them all stay
   expect(await clients[2].call(["SCANX", "string", "", "MATCH", "*04999"])).toEqual(["", ["k04999"]]);
 });
 
-test("a cursor can be repeated, holds through SWAPDB, and begins again for another database or prefix", async () => {
+test("a SCAN cursor can be reused, even after SWAPDB, but restarts the scan for another database or prefix", async () => {
   const { clients } = await openOrdered(SPREAD);
   const keys = numberedKeys("k", 6);
   const scan = async (index: 0 | 1 | 2, cursor: string, match = "k*") =>
@@ -130,7 +133,7 @@ test("a cursor can be repeated, holds through SWAPDB, and begins again for anoth
   expect((await scan(1, cursor, "k0*"))[1]).toEqual(first);
 });
 
-test("a walk begins again when its cursor's node is gone, and ends even if no place is ever found", async () => {
+test("a SCAN restarts if its cursor's state is lost, and still finishes if that happens on every call", async () => {
   const { nodes, clients } = await openOrdered({ slots: 4 });
   const keys = numberedKeys("k", 30);
   await setKeys(clients[0], keys);
@@ -144,21 +147,24 @@ test("a walk begins again when its cursor's node is gone, and ends even if no pl
   expect([...new Set(keysOf(pages))].sort()).toEqual(keys);
 });
 
-test.each([1, 4])("%i slots: a walk misses no key when the index goes or comes meanwhile", async (slots) => {
-  const { nodes, clients, setIndex } = await openOrdered({ slots });
-  const keys = numberedKeys("k", 60);
-  await setKeys(clients[0], keys);
-  const scan = (cursor: string) => clients[2].call(`SCAN ${cursor} MATCH k*`);
-  const [ordered] = (await scan("0")) as ScanPage;
-  nodes.publish({});
-  expect(keysOf(await scanPages(scan, ordered)).sort()).toEqual(keys);
-  const [byHash, first] = (await scan("0")) as ScanPage;
-  await setIndex("complete");
-  expect([isOrdered(ordered), isOrdered(byHash)]).toEqual([true, false]);
-  expect([...first, ...keysOf(await scanPages(scan, byHash))].sort()).toEqual(keys);
-});
+test.each([1, 4])(
+  "SCAN misses no key if the ordered index is dropped or built between its calls (%i slots)",
+  async (slots) => {
+    const { nodes, clients, setIndex } = await openOrdered({ slots });
+    const keys = numberedKeys("k", 60);
+    await setKeys(clients[0], keys);
+    const scan = (cursor: string) => clients[2].call(`SCAN ${cursor} MATCH k*`);
+    const [ordered] = (await scan("0")) as ScanPage;
+    nodes.publish({});
+    expect(keysOf(await scanPages(scan, ordered)).sort()).toEqual(keys);
+    const [byHash, first] = (await scan("0")) as ScanPage;
+    await setIndex("complete");
+    expect([isOrdered(ordered), isOrdered(byHash)]).toEqual([true, false]);
+    expect([...first, ...keysOf(await scanPages(scan, byHash))].sort()).toEqual(keys);
+  },
+);
 
-test("the slots of a leader that stops its walk are merged by the client's node", async () => {
+test("the client's node completes an ordered scan that a leader aborts", async () => {
   const { clients } = await openOrdered(SPREAD);
   await setKeys(clients[0], numberedKeys("k", 30));
   const { overSlots } = OrderedWalk.prototype;
@@ -174,7 +180,7 @@ test("the slots of a leader that stops its walk are merged by the client's node"
   expect(stopped).toHaveBeenCalledTimes(2);
 });
 
-test("a consistent table's question does not wait for a leader that was replaced within the epoch", async () => {
+test("in a consistent table, KEYS stops waiting for a leader that an election replaces without a new topology", async () => {
   const { nodes, clients } = await openOrdered({ slots: 2, isConsistent: true });
   const index = (await nodes.elected()) === nodes.node(2) ? 1 : 2;
   await setKeys(clients[index], numberedKeys("k", 9));
@@ -191,7 +197,7 @@ test("a consistent table's question does not wait for a leader that was replaced
   expect(await keys).toEqual(numberedKeys("k", 9));
 });
 
-test("a killed client's walk stops at the leader", async () => {
+test("the leader stops an ordered scan when the client is killed", async () => {
   const { nodes, clients } = await openOrdered({ slots: 1 });
   const id = await clients[2].call("CLIENT ID");
   // A slot that never gets to its end.
@@ -205,7 +211,7 @@ test("a killed client's walk stops at the leader", async () => {
   expect(await walks.mock.results[0]?.value.reply).toBe(STOPPED);
 });
 
-test("a user needs the same rights as without the index, and READONLY changes nothing", async () => {
+test("scans need the same ACL permissions with the ordered index as without it, also after READONLY", async () => {
   const { nodes, clients } = await openOrdered({ slots: 1 });
   const [, client] = clients;
   await setKeys(client, ["b", "a2", "a1"]);

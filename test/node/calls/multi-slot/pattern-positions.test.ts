@@ -5,7 +5,7 @@ import { tableId } from "../../../../node/meta/ids.ts";
 const [QUIET, BUSY] = [tableId(1), tableId(2)];
 const POSITION = { slotIndex: 3, cursor: undefined, found: ["", "\xff\r\n"] };
 
-test("a table with many patterns evicts only its own oldest positions", () => {
+test("a table with too many patterns evicts only its own oldest scan positions", () => {
   const positions = new PatternPositions();
   positions.save(QUIET, "0", POSITION);
   for (let i = 0; i < MAX_POSITIONS; i++) positions.save(BUSY, `${i}`, POSITION);
@@ -14,7 +14,7 @@ test("a table with many patterns evicts only its own oldest positions", () => {
   expect([positions.find(QUIET, "0"), positions.find(BUSY, "1")]).toEqual([POSITION, POSITION]);
 });
 
-test("a position keeps a bounded number of bytes of keys", () => {
+test("a saved scan position limits the total size of the keys that it remembers", () => {
   const positions = new PatternPositions();
   positions.save(QUIET, "0", { ...POSITION, found: Array<string>(100).fill("k".repeat(10_000)) });
   expect(positions.find(QUIET, "0")?.found).toHaveLength(3);

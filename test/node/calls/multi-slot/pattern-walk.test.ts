@@ -45,42 +45,45 @@ test.each<{ name: string; options: LinkedOptions; index?: "complete" | "partial"
   { name: "ordered keys", options: { ...SPREAD, slots: 32 }, index: "complete" },
   { name: "a slot without its index", options: SPREAD, index: "partial" },
   { name: "a Range table", options: { firstKeys: ["b", "", "a001", "c"], isSpread: true }, index: "complete" },
-])("$name: each call at any node deletes max keys or all that match, also at followers", async ({ options, index }) => {
-  const ordered = index && (await openOrdered(options));
-  const nodes = ordered?.nodes ?? (await openNodes(options));
-  if (index === "partial") await ordered?.setIndex({ missingIn: 5 });
-  const clients = [0, 1, 2].map((at) => nodes.client(at));
-  const random = new RandomSource(seedOr(1));
-  const names = ["a", "b", "{t}", "\xff"].flatMap((prefix) => numberedKeys(prefix, 200));
-  await setKeys(nodes.client(0), names);
-  for (const client of clients) await client.call("SELECT 3");
-  const types = new Map<string, string>();
-  for (let round = 0; round < budget(30); round++) {
-    const client = random.pick(clients);
-    const added = round === 0 ? names : Array.from({ length: 20 }, () => random.pick(names));
-    for (const key of added) types.set(key, random.pick(["string", "set"]));
-    await client.ask("DEL", ...added);
-    await client.askAll(added.map((key) => [types.get(key) === "set" ? "SADD" : "SET", key, "v"]));
-    if (round % 10 === 0) await nodes.flush();
-    const [pattern, expression] = random.pick(PATTERNS);
-    const [type, max] = [random.pick([[], ["set"]]), random.pick([1, 10, 100])];
-    const isWanted = (key: string) => expression.test(key) && type.every((one) => one === types.get(key));
-    const count = Math.min(max, [...types.keys()].filter(isWanted).length);
-    assert.equal(await client.call(["PKPATTERNMATCHDEL", pattern, ...type, `${max}`]), count);
-    const gone = [...new Set(types.keys()).difference(new Set((await client.call("KEYS *")) as string[]))];
-    assert.deepEqual([gone.length, gone.every(isWanted)], [count, true]);
-    for (const key of gone) types.delete(key);
-  }
-  expect(await nodes.client(1).call("DBSIZE")).toBe(names.length);
-  const replicas = [0, 1, 2].flatMap((at) => [...nodes.node(at).plane.replicas.all()]);
-  for (const copies of Map.groupBy(replicas, ({ table, slot }) => `${table} ${slot}`).values()) {
-    await waitFor(() => new Set(copies.map(({ applied }) => applied.index)).size === 1);
-    expect(new Set(await Promise.all(copies.map((copy) => copy.digest()))).size).toBe(1);
-  }
-  expect(nodes.complaints).toEqual([]);
-});
+])(
+  "PKPATTERNMATCHDEL at any node deletes the matching keys up to its limit, on all replicas: $name",
+  async ({ options, index }) => {
+    const ordered = index && (await openOrdered(options));
+    const nodes = ordered?.nodes ?? (await openNodes(options));
+    if (index === "partial") await ordered?.setIndex({ missingIn: 5 });
+    const clients = [0, 1, 2].map((at) => nodes.client(at));
+    const random = new RandomSource(seedOr(1));
+    const names = ["a", "b", "{t}", "\xff"].flatMap((prefix) => numberedKeys(prefix, 200));
+    await setKeys(nodes.client(0), names);
+    for (const client of clients) await client.call("SELECT 3");
+    const types = new Map<string, string>();
+    for (let round = 0; round < budget(30); round++) {
+      const client = random.pick(clients);
+      const added = round === 0 ? names : Array.from({ length: 20 }, () => random.pick(names));
+      for (const key of added) types.set(key, random.pick(["string", "set"]));
+      await client.ask("DEL", ...added);
+      await client.askAll(added.map((key) => [types.get(key) === "set" ? "SADD" : "SET", key, "v"]));
+      if (round % 10 === 0) await nodes.flush();
+      const [pattern, expression] = random.pick(PATTERNS);
+      const [type, max] = [random.pick([[], ["set"]]), random.pick([1, 10, 100])];
+      const isWanted = (key: string) => expression.test(key) && type.every((one) => one === types.get(key));
+      const count = Math.min(max, [...types.keys()].filter(isWanted).length);
+      assert.equal(await client.call(["PKPATTERNMATCHDEL", pattern, ...type, `${max}`]), count);
+      const gone = [...new Set(types.keys()).difference(new Set((await client.call("KEYS *")) as string[]))];
+      assert.deepEqual([gone.length, gone.every(isWanted)], [count, true]);
+      for (const key of gone) types.delete(key);
+    }
+    expect(await nodes.client(1).call("DBSIZE")).toBe(names.length);
+    const replicas = [0, 1, 2].flatMap((at) => [...nodes.node(at).plane.replicas.all()]);
+    for (const copies of Map.groupBy(replicas, ({ table, slot }) => `${table} ${slot}`).values()) {
+      await waitFor(() => new Set(copies.map(({ applied }) => applied.index)).size === 1);
+      expect(new Set(await Promise.all(copies.map((copy) => copy.digest()))).size).toBe(1);
+    }
+    expect(nodes.complaints).toEqual([]);
+  },
+);
 
-test("a loop reads the table three times at most, and a resumed call finds keys before its position", async () => {
+test("repeated PKPATTERNMATCHDEL calls resume their scan and wrap around, so they read the table at most three times", async () => {
   const client = (await openNodes({ slots: 1 })).client(2);
   const doomed = numberedKeys("a", 505);
   await setKeys(client, [...doomed, ...numberedKeys("b", 4400)]);
@@ -93,7 +96,7 @@ test("a loop reads the table three times at most, and a resumed call finds keys 
   expect(await client.call("PKPATTERNMATCHDEL a*")).toBe(90);
 });
 
-test("with ordered keys, a prefix reads no other keys, and a loop survives the removal of the index", async () => {
+test("PKPATTERNMATCHDEL reads only its prefix from the ordered index, and falls back to a scan if the index is dropped", async () => {
   const {
     clients: [, , client],
     takeSeekCount,
@@ -109,41 +112,47 @@ test("with ordered keys, a prefix reads no other keys, and a loop survives the r
   expect(await deleteAll(client, "b*")).toBe(2900);
 });
 
-test.each([0, 2])("at node %i, a key whose type has changed since it was found is spared", async (at) => {
-  const client = (await openNodes({ slots: 1 })).client(at);
-  await setKeys(client, ["a", "b", "c"]);
-  expect(await client.call("PKPATTERNMATCHDEL * string 1")).toBe(1);
-  const [key] = (await client.call("KEYS *")) as string[];
-  await client.pipeline(`DEL ${key}`, `SADD ${key} m`);
-  expect(await client.pipeline("PKPATTERNMATCHDEL * string", "KEYS *")).toEqual([1, [key]]);
-});
+test.each([0, 2])(
+  "PKPATTERNMATCHDEL with a type keeps a key whose type has changed since the scan found it, at node %i",
+  async (at) => {
+    const client = (await openNodes({ slots: 1 })).client(at);
+    await setKeys(client, ["a", "b", "c"]);
+    expect(await client.call("PKPATTERNMATCHDEL * string 1")).toBe(1);
+    const [key] = (await client.call("KEYS *")) as string[];
+    await client.pipeline(`DEL ${key}`, `SADD ${key} m`);
+    expect(await client.pipeline("PKPATTERNMATCHDEL * string", "KEYS *")).toEqual([1, [key]]);
+  },
+);
 
-test.each(["a*", "a* string"])("keyspace events and WATCH see ordinary deletions for %s", async (form) => {
-  const nodes = await openNodes();
-  const [client, watcher, listener] = [nodes.client(2), nodes.client(1), nodes.client(0)];
-  await setKeys(client, ["a1", "a2", "b"]);
-  await listener.pipeline("HELLO 3", "CONFIG SET notify-keyspace-events EAm");
-  listener.socket.write("PSUBSCRIBE __keyevent*\r\n");
-  await waitFor(() => listener.pushes.length === 1);
-  await watcher.call("WATCH a1");
-  expect(await client.call(`PKPATTERNMATCHDEL ${form}`)).toBe(2);
-  expect(await watcher.pipeline("MULTI", "GET b", "EXEC")).toEqual(["OK", "QUEUED", null]);
-  await waitFor(() => listener.pushes.length >= 3);
-  expect(
-    JSON.stringify(listener.pushes)
-      .match(/@0__:\w+","\w+/g)
-      ?.sort(),
-  ).toEqual(['@0__:del","a1', '@0__:del","a2']);
-});
+test.each(["a*", "a* string"])(
+  "keyspace events and WATCH see ordinary deletions for PKPATTERNMATCHDEL %s",
+  async (form) => {
+    const nodes = await openNodes();
+    const [client, watcher, listener] = [nodes.client(2), nodes.client(1), nodes.client(0)];
+    await setKeys(client, ["a1", "a2", "b"]);
+    await listener.pipeline("HELLO 3", "CONFIG SET notify-keyspace-events EAm");
+    listener.socket.write("PSUBSCRIBE __keyevent*\r\n");
+    await waitFor(() => listener.pushes.length === 1);
+    await watcher.call("WATCH a1");
+    expect(await client.call(`PKPATTERNMATCHDEL ${form}`)).toBe(2);
+    expect(await watcher.pipeline("MULTI", "GET b", "EXEC")).toEqual(["OK", "QUEUED", null]);
+    await waitFor(() => listener.pushes.length >= 3);
+    expect(
+      JSON.stringify(listener.pushes)
+        .match(/@0__:\w+","\w+/g)
+        ?.sort(),
+    ).toEqual(['@0__:del","a1', '@0__:del","a2']);
+  },
+);
 
-test("it covers the whole table where clients are redirected", async () => {
+test("PKPATTERNMATCHDEL covers all slots even in a table that redirects its clients", async () => {
   const nodes = await openNodes(SPREAD);
   await setKeys(nodes.client(0), numberedKeys("a", 150));
   nodes.publish({ clientRouting: "Redirect" });
   expect(await nodes.client(1).pipeline("PKPATTERNMATCHDEL a*", "PKPATTERNMATCHDEL a* string")).toEqual([100, 50]);
 });
 
-test("it works in a table that is above its quota", async () => {
+test("PKPATTERNMATCHDEL works in a table that is above its quota", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
   await client.askAll(numberedKeys("a", 150).map((key) => ["SET", key, "v".repeat(30_000)]));
@@ -152,7 +161,7 @@ test("it works in a table that is above its quota", async () => {
   expect(await client.pipeline("PKPATTERNMATCHDEL a* string", "PKPATTERNMATCHDEL a*")).toEqual([100, 50]);
 });
 
-test("a user needs the command and write access to all keys", async () => {
+test("PKPATTERNMATCHDEL requires permission for the command and write access to all keys", async () => {
   const nodes = await openNodes();
   const allowed = ["+@all ~*", "+pkpatternmatchdel %W~*"];
   const all = [...allowed, "+@all ~a*", "+@all %R~* ~a*", "+@all -@dangerous ~*", "+@all ~a* (+get ~*)"];
@@ -166,7 +175,7 @@ test("a user needs the command and write access to all keys", async () => {
   }
 });
 
-test("it is refused in MULTI, in scripts, in a read-only table and below feature level 6", async () => {
+test("PKPATTERNMATCHDEL is refused in MULTI, in scripts, in a read-only table and below feature level 6", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
   await client.call("SET a v");
@@ -188,7 +197,7 @@ test("it is refused in MULTI, in scripts, in a read-only table and below feature
   expect(await client.pipeline("PKPATTERNMATCHDEL *", "EXISTS a")).toEqual([errorWith("needs feature level 6"), 1]);
 });
 
-test("an unreachable slot gives an error instead of 0", async () => {
+test("PKPATTERNMATCHDEL returns an error instead of 0 if a slot is unreachable", async () => {
   const nodes = await openNodes(SPREAD);
   await nodes.stopNode(nodes.node(2));
   nodes.node(0).calls.routes.waitMs = 20;
@@ -197,7 +206,7 @@ test("an unreachable slot gives an error instead of 0", async () => {
   });
 });
 
-test("other clients are served during an endless walk, and CLIENT KILL stops it", async () => {
+test("other clients are served during an endless PKPATTERNMATCHDEL, and CLIENT KILL stops it", async () => {
   const nodes = await openNodes();
   const [client, other] = [nodes.client(0), nodes.client(0)];
   const id = await client.call("CLIENT ID");
@@ -210,51 +219,60 @@ test("other clients are served during an endless walk, and CLIENT KILL stops it"
   expect(await walks.mock.results[0]?.value.reply).toBe(STOPPED);
 });
 
-test.each(["PKPATTERNMATCHDEL *", "DEL a b c d"])("%s reports an unknown outcome before other errors", async (line) => {
-  const client = (await openNodes(SPREAD)).client(0);
-  await setKeys(client, [..."abcd"]);
-  const { ask } = Parts.prototype;
-  const fail = async (calls: readonly unknown[]) =>
-    calls.map((_, i) => errorReply(i === 0 ? NO_REPLICAS : UNREPLICATED_WRITE));
-  vi.spyOn(Parts.prototype, "run").mockImplementation(fail);
-  vi.spyOn(Parts.prototype, "ask").mockImplementation(function (this: Parts, calls) {
-    return calls[0]?.isWrite ? fail(calls) : ask.call(this, calls);
-  });
-  expect(await client.call(line)).toEqual({ error: UNREPLICATED_WRITE });
-});
+test.each(["PKPATTERNMATCHDEL *", "DEL a b c d"])(
+  "if slots fail with different errors, the client gets `outcome unknown`: %s",
+  async (line) => {
+    const client = (await openNodes(SPREAD)).client(0);
+    await setKeys(client, [..."abcd"]);
+    const { ask } = Parts.prototype;
+    const fail = async (calls: readonly unknown[]) =>
+      calls.map((_, i) => errorReply(i === 0 ? NO_REPLICAS : UNREPLICATED_WRITE));
+    vi.spyOn(Parts.prototype, "run").mockImplementation(fail);
+    vi.spyOn(Parts.prototype, "ask").mockImplementation(function (this: Parts, calls) {
+      return calls[0]?.isWrite ? fail(calls) : ask.call(this, calls);
+    });
+    expect(await client.call(line)).toEqual({ error: UNREPLICATED_WRITE });
+  },
+);
 
-test.each(["UNPAUSE", "KILL"])("a call that began before CLIENT PAUSE WRITE waits until CLIENT %s", async (end) => {
-  const nodes = await openNodes();
-  const [client, other] = [nodes.client(0), nodes.client(0)];
-  const [id] = await client.pipeline("CLIENT ID", "SET a v");
-  const walks = vi.spyOn(PatternWalk.prototype, "start");
-  const page = Buffer.from("*2\r\n$1\r\n1\r\n*0\r\n");
-  const scans = vi.spyOn(commandNamed("scan"), "execute").mockImplementation(({ reply }) => reply.raw(page));
-  void client.call("PKPATTERNMATCHDEL a*").catch(() => undefined);
-  await waitFor(() => scans.mock.calls.length > 1);
-  await other.call("CLIENT PAUSE 600000 WRITE");
-  scans.mockImplementation(({ reply }) => reply.raw(Buffer.from("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n")));
-  await waitFor(async () => String(await other.call(`CLIENT LIST ID ${id}`)).includes("flags=b"));
-  expect(await other.call("EXISTS a")).toBe(1);
-  const isKilled = end === "KILL";
-  await other.call(isKilled ? `CLIENT KILL ID ${id}` : "CLIENT UNPAUSE");
-  expect(await walks.mock.results[0]?.value.reply).toEqual(isKilled ? STOPPED : Buffer.from(":1\r\n"));
-  expect(await other.call("EXISTS a")).toBe(isKilled ? 1 : 0);
-});
+test.each(["UNPAUSE", "KILL"])(
+  "a PKPATTERNMATCHDEL that began before CLIENT PAUSE WRITE waits until CLIENT %s",
+  async (end) => {
+    const nodes = await openNodes();
+    const [client, other] = [nodes.client(0), nodes.client(0)];
+    const [id] = await client.pipeline("CLIENT ID", "SET a v");
+    const walks = vi.spyOn(PatternWalk.prototype, "start");
+    const page = Buffer.from("*2\r\n$1\r\n1\r\n*0\r\n");
+    const scans = vi.spyOn(commandNamed("scan"), "execute").mockImplementation(({ reply }) => reply.raw(page));
+    void client.call("PKPATTERNMATCHDEL a*").catch(() => undefined);
+    await waitFor(() => scans.mock.calls.length > 1);
+    await other.call("CLIENT PAUSE 600000 WRITE");
+    scans.mockImplementation(({ reply }) => reply.raw(Buffer.from("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n")));
+    await waitFor(async () => String(await other.call(`CLIENT LIST ID ${id}`)).includes("flags=b"));
+    expect(await other.call("EXISTS a")).toBe(1);
+    const isKilled = end === "KILL";
+    await other.call(isKilled ? `CLIENT KILL ID ${id}` : "CLIENT UNPAUSE");
+    expect(await walks.mock.results[0]?.value.reply).toEqual(isKilled ? STOPPED : Buffer.from(":1\r\n"));
+    expect(await other.call("EXISTS a")).toBe(isKilled ? 1 : 0);
+  },
+);
 
-test.each(["a*", "a* string"])("a client with NOLOOP gets no invalidation for its own deletion of %s", async (form) => {
-  const nodes = await openNodes({ slots: 1 });
-  for (const at of [0, 2]) {
-    const [client, other] = [nodes.client(at), nodes.client(1)];
-    await other.call("SET a v");
-    await client.pipeline("HELLO 3", "CLIENT TRACKING on NOLOOP", "GET a", "GET b");
-    expect(await client.call(`PKPATTERNMATCHDEL ${form}`)).toBe(1);
-    await other.call("SET b v");
-    expect(await client.takePushes(1)).toEqual([["invalidate", ["b"]]]);
-  }
-});
+test.each(["a*", "a* string"])(
+  "a client with NOLOOP gets no invalidation for its own PKPATTERNMATCHDEL %s",
+  async (form) => {
+    const nodes = await openNodes({ slots: 1 });
+    for (const at of [0, 2]) {
+      const [client, other] = [nodes.client(at), nodes.client(1)];
+      await other.call("SET a v");
+      await client.pipeline("HELLO 3", "CLIENT TRACKING on NOLOOP", "GET a", "GET b");
+      expect(await client.call(`PKPATTERNMATCHDEL ${form}`)).toBe(1);
+      await other.call("SET b v");
+      expect(await client.takePushes(1)).toEqual([["invalidate", ["b"]]]);
+    }
+  },
+);
 
-test("with ordered keys, the seeks of a loop do not grow with the table", async () => {
+test("with ordered keys, the number of seeks to delete a prefix does not grow with the table", async () => {
   const { nodes, takeSeekCount } = await openOrdered({ slots: 1 });
   const client = nodes.client(0);
   const countSeeks = async (prefix: string): Promise<number> => {

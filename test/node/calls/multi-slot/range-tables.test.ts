@@ -49,7 +49,7 @@ async function expectEqualReplicas(nodes: LinkedNodes): Promise<void> {
   expect(nodes.complaints).toEqual([]);
 }
 
-describe("a spread table", () => {
+describe("a Range table with Spread leaders", () => {
   test("keeps each key in its range, whichever node is asked, and splits commands by range", async () => {
     const nodes = await open({ isSpread: true });
     const keys = ["", "f\u00ff", "a{m}", "g", "m", "m{a}", "szz", "t", "z", "zz"];
@@ -61,7 +61,7 @@ describe("a spread table", () => {
     await expectEqualReplicas(nodes);
   });
 
-  test("takes any keys of one range in a transaction or a script, and no others, whatever their hash tags", async () => {
+  test("limits a transaction or a script to the keys of one range, and ignores hash tags", async () => {
     const nodes = await open({ isSpread: true });
     const script = "return redis.call('mset', KEYS[1], 1, ARGV[1], 2)";
     for (const client of [0, 1].map((node) => nodes.client(node))) {
@@ -80,7 +80,7 @@ describe("a spread table", () => {
     await expectEqualReplicas(nodes);
   });
 
-  test("lists the keys of a prefix in a transaction or a script of that prefix's range", async () => {
+  test("allows KEYS in a transaction or a script only for a prefix within the same range", async () => {
     const nodes = await open({ isSpread: true });
     const client = nodes.client(0);
     const script = "return redis.call('keys', ARGV[1])";
@@ -91,7 +91,7 @@ describe("a spread table", () => {
     expect((await client.pipeline("MULTI", "GET a", "KEYS h*", "DISCARD"))[2]).toEqual(CROSS_SLOT);
   });
 
-  test("sorts by patterns whose prefix lies within the key's range", async () => {
+  test("allows BY and GET patterns in SORT only if their prefix lies within the range of the sorted key", async () => {
     const nodes = await open({ isSpread: true });
     const client = nodes.client(1);
     await client.pipeline("SADD tids 1 2", "MSET w1 9 w2 3 v1 one v2 two");
@@ -102,7 +102,7 @@ describe("a spread table", () => {
     await expectEqualReplicas(nodes);
   });
 
-  test("has its functions for every range", async () => {
+  test("makes a loaded function available in every range", async () => {
     const nodes = await open({ isSpread: true });
     const client = nodes.client(2);
     expect(await client.call(["FUNCTION", "LOAD", LIBRARY])).toBe("lib");
@@ -112,7 +112,7 @@ describe("a spread table", () => {
     await expectEqualReplicas(nodes);
   });
 
-  test("wakes a blocked client, a tracking one and subscribers from any range", async () => {
+  test("notifies blocked clients, tracking clients and subscribers of writes in any range", async () => {
     const nodes = await open({ isSpread: true });
     const [blocked, tracking, listening, writer] = [nodes.client(0), nodes.client(0), nodes.client(0), nodes.client(2)];
     await tracking.pipeline("HELLO 3", "CLIENT TRACKING ON", "GET h");
@@ -126,7 +126,7 @@ describe("a spread table", () => {
     expect(listening.pushes[0]).toEqual(["message", "__keyevent@0__:set", "h"]);
   });
 
-  test("holds a user to its keys, and shows it no split keys", async () => {
+  test("enforces a user's key patterns, and hides the split keys from a user who cannot read all keys", async () => {
     const nodes = await open({ isSpread: true });
     const passwordHashes = [hash("sha256", "pw")];
     const userOf = (name: string, rules: string) => ({ name, rules: declaredRules(rules), passwordHashes });
@@ -146,7 +146,7 @@ describe.each([
   ["a Together table", {}],
   ["a consistent table", { isConsistent: true }],
 ])("%s", (_, options) => {
-  test("runs commands, transactions, scripts and functions over all ranges, and its followers agree", async () => {
+  test("runs commands, transactions, scripts and functions across ranges, with the same result on its followers", async () => {
     const nodes = await open(options);
     const client = nodes.client(2);
     const steps = [
@@ -170,9 +170,9 @@ describe.each([
 });
 
 test.each([
-  ["alone", true, (line: string) => [line]],
+  ["outside a transaction", true, (line: string) => [line]],
   ["in a transaction", false, (line: string) => ["MULTI", line, "EXEC"]],
-])("RANDOMKEY %s favours no key for being in a small range", async (_, isSpread, wrap) => {
+])("RANDOMKEY does not favour the keys of small ranges: %s", async (_, isSpread, wrap) => {
   const nodes = await open({ isSpread });
   const client = nodes.client(2);
   const draw = async () => [(await client.pipeline(...wrap("RANDOMKEY"))).at(-1)].flat()[0];
@@ -188,10 +188,10 @@ test.each([
   expect(loneCount).toBeLessThan(15);
 });
 
-describe("a quota", () => {
+describe("the quota of a Range table", () => {
   const maxBytes = 200_000;
 
-  test("may be used up by one range, and then holds for all", async () => {
+  test("can be used up by one range, after which all ranges refuse writes", async () => {
     const nodes = await open({ isSpread: true }, { maxBytes });
     const client = nodes.client(0);
     const replies = await sendMany(client, 250, (i) => `SET h${i} ${VALUE}`);
@@ -201,7 +201,7 @@ describe("a quota", () => {
     expect(await client.call("SET a 1")).toEqual(errorWith("OOM"));
   });
 
-  test("evicts from the range that has the keys, to make room in an empty one on another node", async () => {
+  test("evicts keys from a full range to make room for writes to an empty range on another node", async () => {
     const nodes = await open({ isSpread: true }, { maxBytes, evictionPolicy: "volatile-lru" });
     const client = nodes.client(0);
     const replies = await sendMany(client, 300, (i) => `SET h${i} ${VALUE} EX 1000`);

@@ -33,7 +33,7 @@ function slotsOf(questions: readonly WaitQuestion[] | undefined): readonly numbe
   return (questions ?? []).flatMap(({ slots }) => [...(slots ?? [])]).sort();
 }
 
-test("each leader is asked about the slots that the connection wrote to, and the smallest number is the answer", async () => {
+test("WAIT asks each leader about the slots that the connection wrote to, and returns the smallest follower count", async () => {
   const { asked, client } = await start([2, 1]);
   const writes = KEYS.map((key) => command("SET", key, 1)).join("");
   await client.send(writes + command("WAIT", 0, 0)).expect(`${"+OK\r\n".repeat(4)}:1\r\n`);
@@ -43,7 +43,7 @@ test("each leader is asked about the slots that the connection wrote to, and the
   ]);
 });
 
-test("a connection that wrote nothing waits for the whole table, and one that leaves for nothing", async () => {
+test("WAIT without an earlier write covers all slots, and is cancelled when the client disconnects", async () => {
   const { asked, client } = await start([2, 1]);
   await client.send(command("WAIT", 1, 0)).expect(":1\r\n");
   expect(asked.map((questions) => questions.map(({ slots }) => slots))).toEqual([[new Set([0, 2])], [new Set([1, 3])]]);
@@ -55,7 +55,7 @@ test("a connection that wrote nothing waits for the whole table, and one that le
   await waitFor(() => waiting.every(({ signal }) => signal.aborted));
 });
 
-test("a write to several slots has no follower while one of them has no leader", async () => {
+test("WAIT returns 0 after a multi-slot write while one of those slots has no leader", async () => {
   const { client } = await start([2, 1]);
   await client.send(command("MSET", "b", 1, "c", 1) + command("WAIT", 1, 20)).expect("+OK\r\n:1\r\n");
   const { topology } = harness as Harness;
@@ -66,7 +66,7 @@ test("a write to several slots has no follower while one of them has no leader",
   await client.send(command("WAIT", 1, 20)).expect(":0\r\n");
 });
 
-test("others go on while one waits; a client that sends no more is answered", async () => {
+test("WAIT blocks only its own client, and returns when that client half-closes its connection", async () => {
   const { client } = await start([0, 0]);
   client.send(command("SET", "a", 1) + command("WAIT", 1, 0));
   const other = await (harness as Harness).client(0);
@@ -76,7 +76,7 @@ test("others go on while one waits; a client that sends no more is answered", as
   await client.closed();
 });
 
-test("in a transaction it does not wait, and bad arguments are refused", async () => {
+test("WAIT returns at once inside MULTI or with invalid arguments", async () => {
   const { asked, client } = await start([0, 0]);
   const batch = ["MULTI", "SET a 1", "WAIT 5 0", "EXEC"].map((line) => command(...line.split(" "))).join("");
   await client.send(batch).expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:0\r\n");
@@ -85,7 +85,7 @@ test("in a transaction it does not wait, and bad arguments are refused", async (
   await client.send(command("WAIT", 1, -1)).expect("-ERR timeout is negative\r\n");
 });
 
-test("WAITAOF asks each leader for its own sync and for that of its followers", async () => {
+test("WAITAOF asks each leader whether it and its followers have synced the writes", async () => {
   const asked: unknown[] = [];
   const answers = [
     [1, 2],

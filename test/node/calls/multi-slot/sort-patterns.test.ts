@@ -22,18 +22,18 @@ test.each([
   "{a}k BY w_* BY {a}*",
   "{a}k BY w_* BY nosort",
   "{a}k BY w_* LIMIT x y",
-])("SORT %s stays in its slot", (line) => {
+])("the command needs only the slot of its key: SORT %s", (line) => {
   expect(slotOfLine(line, 64)).toBe(slotOfKey("a"));
 });
 
 test.each(["BY w_*", "GET {b}*", "GET *{a}", "BY {a*}", "GET {}{a}*", "GET # GET a*", "STORE {b}to"])(
-  "SORT {a}k %s may leave its slot, unless the table has only one",
+  "the command counts as cross-slot unless the table has only one slot: SORT {a}k %s",
   (options) => {
     expect([slotOfLine(`{a}k ${options}`, 64), slotOfLine(`{a}k ${options}`, 1)]).toEqual([SEVERAL_SLOTS, 0]);
   },
 );
 
-test("no element can lead a pattern that was accepted into another slot", () => {
+test("a SORT pattern that counts as single-slot never expands to a key of another slot", () => {
   const random = new RandomSource(1);
   const text = () => random.picks(["{", "}", "a", "{a}", "b"], 0, 4).join("");
   const accepted = Array.from({ length: 2000 }, () => `${text()}*${text()}`).filter(
@@ -45,7 +45,7 @@ test("no element can lead a pattern that was accepted into another slot", () => 
   ).toEqual([]);
 });
 
-test("the refusal says the way out, in a transaction too, and that way works at every node", async () => {
+test("every node refuses a cross-slot SORT pattern with CROSSSLOT, and accepts a pattern with the key's hash tag", async () => {
   const harness = await openHarness({ nodeCount: 2 });
   for (const node of [0, 1]) {
     const client = await harness.client(node);
@@ -58,7 +58,7 @@ test("the refusal says the way out, in a transaction too, and that way works at 
   }
 });
 
-test("a SORT_RO whose link broke is not asked again behind a later write to a key of its pattern", async () => {
+test("SORT_RO is not retried after a broken link if it could see a write that was pipelined after it", async () => {
   const harness = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
   const { links } = harness;
   const client = await harness.client(1);

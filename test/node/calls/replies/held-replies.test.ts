@@ -28,33 +28,39 @@ const WRITES = [
   ["a pipeline", "INCR b\r\nSTRLEN b\r\nINCR a\r\nPING\r\n", ":1\r\n:1\r\n:1\r\n+PONG\r\n"],
   ["EXEC", "MULTI\r\nINCR b\r\nEXEC\r\n", "*1\r\n:1\r\n"],
   ["EXEC with PING", "MULTI\r\nINCR b\r\nPING\r\nEXEC\r\n", "*2\r\n:1\r\n+PONG\r\n"],
-  ["a split write", "MSET a 1 b 1\r\n", "+OK\r\n"],
+  ["a multi-slot MSET", "MSET a 1 b 1\r\n", "+OK\r\n"],
   ["FLUSHDB", "SET b 1\r\nFLUSHDB\r\n", "+OK\r\n+OK\r\n"],
-  ["a long write", command("RPUSH", "b", ...new Array(20_000).fill("x")), ":20000\r\n"],
+  ["an RPUSH of 20,000 elements", command("RPUSH", "b", ...new Array(20_000).fill("x")), ":20000\r\n"],
 ];
 const withoutQueued = (text: string) => text.replace(/^\+OK\r\n(\+QUEUED\r\n)+/, "");
 
-describe.each([0, 1])("at node %i", (node) => {
-  test.each(WRITES)("%s is answered when the lease is back", async (_name, asked, replies) => {
-    const client = (await start(node)).send(asked);
-    await cluster.lapse();
-    await cluster.settle();
-    expect(withoutQueued(client.received)).toBe("");
-    cluster.regain();
-    await waitFor(() => withoutQueued(client.received) === replies);
-  });
+describe.each([0, 1])("for a client of node %i", (node) => {
+  test.each(WRITES)(
+    "a reply is delayed until the leader regains its expired lease: %s",
+    async (_name, asked, replies) => {
+      const client = (await start(node)).send(asked);
+      await cluster.lapse();
+      await cluster.settle();
+      expect(withoutQueued(client.received)).toBe("");
+      cluster.regain();
+      await waitFor(() => withoutQueued(client.received) === replies);
+    },
+  );
 
-  test.each(WRITES)("%s is answered when a follower has it", async (_name, asked, replies) => {
-    const client = (await start(node, 1)).send(asked);
-    cluster.acknowledge(0);
-    await waitFor(() => cluster.indexOf(0) > 0);
-    await cluster.settle();
-    expect(withoutQueued(client.received)).toBe("");
-    cluster.acknowledge(9);
-    await waitFor(() => withoutQueued(client.received) === replies);
-  });
+  test.each(WRITES)(
+    "with minInSyncReplicas, a reply is delayed until a follower has acknowledged the write: %s",
+    async (_name, asked, replies) => {
+      const client = (await start(node, 1)).send(asked);
+      cluster.acknowledge(0);
+      await waitFor(() => cluster.indexOf(0) > 0);
+      await cluster.settle();
+      expect(withoutQueued(client.received)).toBe("");
+      cluster.acknowledge(9);
+      await waitFor(() => withoutQueued(client.received) === replies);
+    },
+  );
 
-  test("a failover during a lapse spoils the replies of its slot alone", async () => {
+  test("a failover while the lease is expired fails only the pending replies of the slot that failed over", async () => {
     const client = (await start(node)).send("PING\r\nINCR b\r\nINCR a\r\nEXISTS c\r\nEXISTS {b}1\r\n");
     await cluster.lapse();
     cluster.harness.topology.lag(1);
@@ -67,14 +73,14 @@ describe.each([0, 1])("at node %i", (node) => {
     await client.expect(node === 0 ? `-${STALE_READ}\r\n` : ":0\r\n");
   });
 
-  test("a lease that does not come back leaves a write in doubt", async () => {
+  test("a write gets `outcome unknown` if the leader does not regain its lease in time", async () => {
     const client = (await start(node)).send("INCR b\r\n");
     await cluster.lapse();
     await cluster.clock.advanceAsync(9200);
     await client.expect(`-${UNCONFIRMED_WRITE}\r\n`);
   });
 
-  test("a stall of the leader does not use up the wait for the lease", async () => {
+  test("the time for which the leader's process stalls does not count against the timeout for regaining the lease", async () => {
     const client = (await start(node)).send("INCR b\r\n");
     await cluster.lapse();
     const waiting = (await cluster.harness.client(0)).send("INCR b\r\n");
@@ -86,7 +92,7 @@ describe.each([0, 1])("at node %i", (node) => {
     await waiting.expect(":2\r\n");
   });
 
-  test("a write waits for a follower as long as that is busy", async () => {
+  test("a write waits beyond its timeout as long as the follower is known to be busy", async () => {
     const client = (await start(node, 1)).send("INCR b\r\nINCR b\r\n");
     cluster.acknowledge(0);
     await waitFor(() => cluster.indexOf(0) === 2);
@@ -100,7 +106,7 @@ describe.each([0, 1])("at node %i", (node) => {
     await client.expect(`-${UNREPLICATED_WRITE}\r\n`);
   });
 
-  test("a pipeline runs ahead of the followers, and what they never get is in doubt", async () => {
+  test("pipelined writes run without waiting for the followers, and those that are never replicated get `outcome unknown`", async () => {
     const client = (await start(node, 1)).send("INCR b\r\n".repeat(10));
     cluster.acknowledge(0);
     await waitFor(() => cluster.indexOf(0) === 10);
@@ -110,7 +116,7 @@ describe.each([0, 1])("at node %i", (node) => {
     await client.expect(`-${UNREPLICATED_WRITE}\r\n`.repeat(8));
   });
 
-  test("a served pop waits for a follower and for the lease", async () => {
+  test("the reply of a woken BLPOP waits for both a follower's acknowledgement and a valid lease", async () => {
     const client = (await start(node, 1)).send("BLPOP b 0\r\n");
     await cluster.settle();
     cluster.acknowledge(1);
@@ -125,17 +131,20 @@ describe.each([0, 1])("at node %i", (node) => {
     await client.expect("*2\r\n$1\r\nb\r\n$1\r\nx\r\n");
   });
 
-  test.each([true, false])("writes wait briefly, and together, for a follower that comes: %s", async (comes) => {
-    const client = (await start(node, 1)).send("INCR b\r\nINCR a\r\nEXISTS b\r\n");
-    cluster.acknowledge(-1);
-    await waitFor(() => cluster.listenerCount === 1);
-    if (comes) cluster.acknowledge(9);
-    else await cluster.clock.advanceAsync(2200);
-    await client.expect(comes ? ":1\r\n".repeat(3) : `${`-${NO_REPLICAS}\r\n`.repeat(2)}:0\r\n`);
-  });
+  test.each([true, false])(
+    "without an in-sync follower, pipelined writes share one short wait before NOREPLICAS (a follower appears: %s)",
+    async (comes) => {
+      const client = (await start(node, 1)).send("INCR b\r\nINCR a\r\nEXISTS b\r\n");
+      cluster.acknowledge(-1);
+      await waitFor(() => cluster.listenerCount === 1);
+      if (comes) cluster.acknowledge(9);
+      else await cluster.clock.advanceAsync(2200);
+      await client.expect(comes ? ":1\r\n".repeat(3) : `${`-${NO_REPLICAS}\r\n`.repeat(2)}:0\r\n`);
+    },
+  );
 });
 
-test("what a turn's append gives to the links is written before any reply", async () => {
+test("new log entries are written to the peer links before any reply is sent", async () => {
   await start(0);
   const { executors, calls } = cluster.node(0);
   const links = [...(cluster.harness.links.peers[0]?.links ?? [])].filter(({ role }) => role === "acceptor");

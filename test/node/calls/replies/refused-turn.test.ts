@@ -35,7 +35,7 @@ async function write(slot: number): Promise<{ isAcknowledged: boolean; isLogged:
   return { isAcknowledged: error === undefined, isLogged: shard.log.index >= index };
 }
 
-test("a refused write is not acknowledged when the turn before it was refused too", async () => {
+test("a write is not acknowledged if its binlog write fails right after another failed binlog write", async () => {
   const { executors } = leader.plane;
   executors.onWritten(shardOf(0), () => executors.requestEnd());
   leader.files.failWriteWith = "EIO";
@@ -45,7 +45,7 @@ test("a refused write is not acknowledged when the turn before it was refused to
   expect(await write(1)).toEqual({ isAcknowledged: false, isLogged: false });
 });
 
-test("a logged write gets no error because of an entry that was refused before it", async () => {
+test("a write that reaches the binlog is acknowledged even if the previous binlog write failed", async () => {
   leader.files.failWriteWith = "EIO";
   shardOf(0).advanceTime();
   leader.plane.executors.requestEnd();

@@ -57,7 +57,7 @@ async function executed(send: () => unknown): Promise<void> {
   for (const node of [leader, ...followers]) await (await connect(node, "select other")).call("incr passed");
 }
 
-it("holds writes, reads and errors at every node until one follower has synced, and no other table", async () => {
+it("every node delays replies that depend on an uncommitted write until one follower has synced it", async () => {
   const [writer, local] = [await connect(leader), await connect(leader)];
   const [forwarded, wrong] = [await connect(followers[0]), await connect(followers[1])];
   const all = [writer, local, forwarded, wrong];
@@ -77,7 +77,7 @@ it("holds writes, reads and errors at every node until one follower has synced, 
   ]);
 });
 
-it("sends publications of scripts, keyspace events and invalidations only after the commit", async () => {
+it("a script's PUBLISH, keyspace events and invalidations are sent only after the commit", async () => {
   const writer = await connect(leader, "set k old", "config set notify-keyspace-events K$");
   const listeners = [];
   for (const node of [leader, followers[0]]) {
@@ -98,7 +98,7 @@ it("sends publications of scripts, keyspace events and invalidations only after 
   expect((await Promise.all(listeners.map((client) => client.takePushes(1)))).flat()).toEqual([...pushes, ...pushes]);
 });
 
-it("holds the timeout of a pop behind the write that emptied its list", async () => {
+it("a BLPOP that times out returns nil only after the write that emptied its list is committed", async () => {
   const [taker, waiter] = [await connect(leader, "rpush list x"), await connect(leader)];
   holdSyncs();
   await executed(() => taker.call("lpop list"));
@@ -112,7 +112,7 @@ it("holds the timeout of a pop behind the write that emptied its list", async ()
   expect(waiter.history).toEqual([null]);
 });
 
-it("shows a READONLY client only what is committed, and keeps the rest out of the database", async () => {
+it("an uncommitted write is neither shown to a READONLY client nor flushed to the database", async () => {
   const [writer, reader] = [await connect(leader, "set k old"), await connect(followers[0], "readonly")];
   await waitFor(async () => (await reader.call("get k")) === "old", { what: "the follower to execute it" });
   holdSyncs();
@@ -139,7 +139,7 @@ function hasCommittedTime(expiresMs: number): boolean {
   return shardsOf(leader).some(({ state, commitIndex }) => state.nowMs >= expiresMs && commitIndex >= state.index);
 }
 
-it("commits the time before it says that a key has expired, also when its disk is low", async () => {
+it("the leader commits its current time before it reports a key as expired, even when disk space is low", async () => {
   const client = await connect(leader);
   const expiresMs = await expire(client);
   leader.plane.room.watermarkBytes = Number.MAX_SAFE_INTEGER;
@@ -149,7 +149,7 @@ it("commits the time before it says that a key has expired, also when its disk i
   expect(hasCommittedTime(expiresMs)).toBe(true);
 });
 
-it("logs the time for a read of an expired key before a long script takes the table", async () => {
+it("after a read of an expired key, the leader logs its current time before a long script locks the table", async () => {
   const expiresMs = await expire(await connect(leader));
   const { executors } = leader.plane;
   for (const shard of shardsOf(leader))
@@ -160,7 +160,7 @@ it("logs the time for a read of an expired key before a long script takes the ta
   hold.release();
 });
 
-it("says whether a command may have been executed when no commit comes", { timeout: 60_000 }, async () => {
+it("if a commit times out, a write gets `outcome unknown` and a read gets TRYAGAIN", { timeout: 60_000 }, async () => {
   const [writer, reader] = [await connect(leader), await connect(leader)];
   holdSyncs();
   await executed(() => writer.call("set k v"));

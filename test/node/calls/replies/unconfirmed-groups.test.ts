@@ -15,7 +15,7 @@ const TABLE = tableId(1);
 const [B, A] = [0, 3];
 const DOWN = -1;
 
-describe("at a leader", () => {
+describe("with minInSyncReplicas: 1", () => {
   const listeners = new Set<() => void>();
   let clock: VirtualClock;
   let harness: Harness;
@@ -62,20 +62,23 @@ describe("at a leader", () => {
     await (await harness.client()).send("PING\r\n").expect("+PONG\r\n");
   }
 
-  it.each([false, true])("a write waits for all parts of a transaction before it (given up: %s)", async (isLate) => {
-    const [first, second] = await start();
-    first.send("MSET a 1 b 1\r\n");
-    await untilWritten(B, 1);
-    await settle();
-    if (isLate) await clock.advanceAsync(20_000);
-    second.send("INCR b\r\n");
-    await untilWritten(B, 2);
-    acknowledge(B, 2);
-    await settle();
-    expect(second.received).toBe("");
-    acknowledge(A, 1);
-    await second.expect(":2\r\n");
-  });
+  it.each([false, true])(
+    "a write waits until an earlier transaction is replicated in all its slots (the transaction timed out: %s)",
+    async (isLate) => {
+      const [first, second] = await start();
+      first.send("MSET a 1 b 1\r\n");
+      await untilWritten(B, 1);
+      await settle();
+      if (isLate) await clock.advanceAsync(20_000);
+      second.send("INCR b\r\n");
+      await untilWritten(B, 2);
+      acknowledge(B, 2);
+      await settle();
+      expect(second.received).toBe("");
+      acknowledge(A, 1);
+      await second.expect(":2\r\n");
+    },
+  );
 
   it("a write does not wait for a later transaction", async () => {
     const [first, second] = await start();
@@ -89,7 +92,7 @@ describe("at a leader", () => {
     await first.expect(":1\r\n");
   });
 
-  it("a transaction is refused while any slot lacks its followers, and other writes go on", async () => {
+  it("a transaction is refused while one of its slots lacks followers, but writes to its other slots succeed", async () => {
     const [first, second] = await start();
     acknowledge(A, DOWN);
     acknowledge(B, 9);
@@ -100,7 +103,7 @@ describe("at a leader", () => {
     await second.send("INCR b\r\n").expect(":1\r\n");
   });
 
-  it("an EXEC that is refused does not wait for the slots of the one before it", async () => {
+  it("a refused EXEC does not wait for the followers of the previous transaction's slots", async () => {
     const [first, second] = await start();
     for (const slot of [A, B]) acknowledge(slot, 9);
     await first.send("MSET a 1 b 1\r\n").expect("+OK\r\n");
@@ -111,7 +114,7 @@ describe("at a leader", () => {
   });
 });
 
-it("keeps a bounded number of turns apart, and forgets no end", () => {
+it("unconfirmed transactions beyond MAX_BATCHES are merged into the last batch, and still delay later writes", () => {
   const [groups, table] = [new UnconfirmedGroups(), new TableView(TABLE, "default", hashLayout(2))];
   const lastTurn = MAX_BATCHES + 5;
   for (let turn = 1; turn <= lastTurn; turn++) groups.add(table, turn, [{ slot: 0, index: turn }]);

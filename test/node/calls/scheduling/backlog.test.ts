@@ -32,24 +32,27 @@ test.each([
   { name: "rpush", node: 1, rest: ELEMENTS, reply: ":2000\r\n" },
   { name: "sinter", node: 0, rest: [], reply: "*0\r\n" },
   { name: "sinter", node: 1, rest: [], reply: "*0\r\n" },
-])("a GET passes forty slow $name at node $node", async ({ name, node, rest, reply }) => {
-  const { own, executed, longestTurnMs } = await start(10);
-  const clients = await Promise.all(Array.from({ length: 41 }, () => own.client(node)));
-  for (const client of clients) await client.send(command("PING")).expect("+PONG\r\n");
-  for (const [i, client] of clients.entries()) client.send(i < 40 ? command(name, i, ...rest) : command("GET", "a"));
-  for (const [i, client] of clients.entries()) await client.expect(i < 40 ? reply : "$-1\r\n");
-  expect(executed.indexOf("get")).toBeLessThan(20);
-  expect(longestTurnMs()).toBeLessThanOrEqual(20);
-});
+])(
+  "a GET overtakes most of forty slow $name commands of other clients, at node $node",
+  async ({ name, node, rest, reply }) => {
+    const { own, executed, longestTurnMs } = await start(10);
+    const clients = await Promise.all(Array.from({ length: 41 }, () => own.client(node)));
+    for (const client of clients) await client.send(command("PING")).expect("+PONG\r\n");
+    for (const [i, client] of clients.entries()) client.send(i < 40 ? command(name, i, ...rest) : command("GET", "a"));
+    for (const [i, client] of clients.entries()) await client.expect(i < 40 ? reply : "$-1\r\n");
+    expect(executed.indexOf("get")).toBeLessThan(20);
+    expect(longestTurnMs()).toBeLessThanOrEqual(20);
+  },
+);
 
-test("a long pipeline of quick commands has its share of each turn", async () => {
+test("a long pipeline of quick commands does not block the event loop", async () => {
   const { own, longestTurnMs } = await start(0.01);
   const client = await own.client();
   await client.send(command("SET", "a", 1).repeat(20_000)).expect("+OK\r\n".repeat(20_000));
   expect(longestTurnMs()).toBeLessThan(20);
 });
 
-test("clients that all send large values are read a few megabytes a turn", async () => {
+test("the node reads only a few megabytes per event-loop iteration when many clients send large values", async () => {
   const { own } = await start(0);
   const { server, executors } = own.node(0);
   const clients = await Promise.all(Array.from({ length: 12 }, () => own.client()));

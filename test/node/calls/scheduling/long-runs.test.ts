@@ -46,16 +46,19 @@ async function start() {
   return { own, other, executor, runs, until };
 }
 
-test.each([0, 1])("a pipeline at node %i has long replies, short ones and writes in their order", async (node) => {
-  const { own, until } = await start();
-  const client = await own.client(node);
-  client.send((command("GET", "b") + command("STRLEN", "b")).repeat(5) + command("DEL", "b") + command("GET", "b"));
-  client.socket.end();
-  await until(() => client.isClosed);
-  await client.expect(`${`${REPLY}:${VALUE.length}\r\n`.repeat(5)}:1\r\n$-1\r\n`);
-});
+test.each([0, 1])(
+  "a pipeline that mixes large replies, small replies and writes keeps its order, at node %i",
+  async (node) => {
+    const { own, until } = await start();
+    const client = await own.client(node);
+    client.send((command("GET", "b") + command("STRLEN", "b")).repeat(5) + command("DEL", "b") + command("GET", "b"));
+    client.socket.end();
+    await until(() => client.isClosed);
+    await client.expect(`${`${REPLY}:${VALUE.length}\r\n`.repeat(5)}:1\r\n$-1\r\n`);
+  },
+);
 
-test("four run at once; without memory they wait, and small commands do not", async () => {
+test("large GETs wait for memory and run at most four at a time, without delaying small commands", async () => {
   const { own, other, runs, until } = await start();
   const clients = await Promise.all(Array.from({ length: 8 }, () => own.client()));
   await waitFor(() => own.nodes[0]?.server.clients.count === 9);
@@ -69,7 +72,7 @@ test("four run at once; without memory they wait, and small commands do not", as
   expect(runs).toEqual({ count: 0, most: 4 });
 });
 
-test("one that finds no memory for seconds gets an error", async () => {
+test("a large GET that finds no memory for several seconds fails with OOM", async () => {
   const { other, runs, until } = await start();
   testMemory.tryMakeRoom = () => false;
   other.send(command("GET", "b"));
@@ -77,7 +80,7 @@ test("one that finds no memory for seconds gets an error", async () => {
   expect([other.received.slice(0, 5), runs.count]).toEqual(["-OOM ", 0]);
 });
 
-test("a node that has no memory for a peer's reply asks again", async () => {
+test("a node forwards a read again if it had no memory for the first reply", async () => {
   const { own, runs, until } = await start();
   testMemory.tryMakeRoom = () => runs.count > 0 || own.links.arrived.length > 1;
   const client = (await own.client(1)).send(command("GET", "b"));
@@ -86,22 +89,25 @@ test("a node that has no memory for a peer's reply asks again", async () => {
   expect(own.links.arrived).toEqual(["GET", "GET"]);
 });
 
-test.each(["its client leaves", "its slot stops serving"])("a run lets go of its key when %s", async (what) => {
-  const { own, other, executor, runs, until } = await start();
-  let askedCount = 0;
-  testMemory.tryMakeRoom = () => ++askedCount === 1;
-  const client = (await own.client()).send(command("GET", "b"));
-  await waitFor(() => askedCount > 1);
-  testMemory.tryMakeRoom = () => true;
-  if (what === "its client leaves") client.socket.resetAndDestroy();
-  else executor.isServing = false;
-  await until(() => runs.count === 0, executor.isServing ? 0 : 10);
-  executor.isServing = true;
-  await other.send(command("SET", "b", "new")).expect("+OK\r\n");
-  await until(() => client.isClosed || client.received === "$3\r\nnew\r\n");
-});
+test.each(["its client leaves", "its slot stops serving"])(
+  "a GET of a large value releases its key when %s",
+  async (what) => {
+    const { own, other, executor, runs, until } = await start();
+    let askedCount = 0;
+    testMemory.tryMakeRoom = () => ++askedCount === 1;
+    const client = (await own.client()).send(command("GET", "b"));
+    await waitFor(() => askedCount > 1);
+    testMemory.tryMakeRoom = () => true;
+    if (what === "its client leaves") client.socket.resetAndDestroy();
+    else executor.isServing = false;
+    await until(() => runs.count === 0, executor.isServing ? 0 : 10);
+    executor.isServing = true;
+    await other.send(command("SET", "b", "new")).expect("+OK\r\n");
+    await until(() => client.isClosed || client.received === "$3\r\nnew\r\n");
+  },
+);
 
-test("a reply has its limit while it grows, and the parts of an MGET have it together", async () => {
+test("the reply size limit applies to a large GET, and to the total reply of a multi-slot MGET", async () => {
   const { other } = await start();
   testMemory.maxReplyBytes = 300_000;
   const half = "v".repeat(200_000);
@@ -110,7 +116,7 @@ test("a reply has its limit while it grows, and the parts of an MGET have it tog
   expect(other.received).toMatch(/^-ERR the reply is too large.*\r\n\+OK\r\n-ERR the reply is too large.*\r\n\+PONG/);
 });
 
-test("a peer's reply is kept without memory where the client's next command has deleted the value", async () => {
+test("a forwarded reply is kept despite low memory if the client's next command has deleted the value", async () => {
   const { own, runs } = await start();
   testMemory.tryMakeRoom = () => runs.count > 0;
   await (await own.client(1)).send(command("GET", "b") + command("DEL", "b")).expect(`${REPLY}:1\r\n`);

@@ -47,28 +47,34 @@ test.each([
   ["a union of many keys", 0, command("SUNIONSTORE", "{b}u", ...MANY_KEYS), ":0\r\n:1\r\n"],
   ["a script", 0, SCRIPT, ":20000000\r\n:2\r\n"],
   ["a transaction", 0, EXEC, `${QUEUED}*2\r\n:1\r\n:5000000\r\n:2\r\n`],
-])("%s waits for memory and runs once, before the next command", async (_, node, sent, expected) => {
-  const { client, refused, until } = await start(node);
-  client.send(sent + command("INCR", "{b}n"));
-  await until(() => refused.count >= 2);
-  testMemory.tryMakeRoom = () => true;
-  await until(() => client.received.length >= expected.length);
-  await client.expect(expected);
-});
+])(
+  "a command that lacks memory waits, and then runs once before the client's next command: %s",
+  async (_, node, sent, expected) => {
+    const { client, refused, until } = await start(node);
+    client.send(sent + command("INCR", "{b}n"));
+    await until(() => refused.count >= 2);
+    testMemory.tryMakeRoom = () => true;
+    await until(() => client.received.length >= expected.length);
+    await client.expect(expected);
+  },
+);
 
-test.each([0, 1])("a large transaction at node %i waits until its leader has room for the commit", async (node) => {
-  const { client, refused, until } = await start(node);
-  const sets = Array.from({ length: 50 }, (_, i) => command("SET", `{b}${i}`, "v".repeat(100_000)));
-  await client.send(command("MULTI") + sets.join("")).expect(`+OK\r\n${"+QUEUED\r\n".repeat(50)}`);
-  client.send(command("EXEC"));
-  await until(() => refused.count >= 2);
-  expect(client.received).toBe("");
-  testMemory.tryMakeRoom = () => true;
-  await until(() => client.received !== "");
-  await client.expect(`*50\r\n${"+OK\r\n".repeat(50)}`);
-});
+test.each([0, 1])(
+  "a large transaction waits until its leader has the memory to commit it, for a client of node %i",
+  async (node) => {
+    const { client, refused, until } = await start(node);
+    const sets = Array.from({ length: 50 }, (_, i) => command("SET", `{b}${i}`, "v".repeat(100_000)));
+    await client.send(command("MULTI") + sets.join("")).expect(`+OK\r\n${"+QUEUED\r\n".repeat(50)}`);
+    client.send(command("EXEC"));
+    await until(() => refused.count >= 2);
+    expect(client.received).toBe("");
+    testMemory.tryMakeRoom = () => true;
+    await until(() => client.received !== "");
+    await client.expect(`*50\r\n${"+OK\r\n".repeat(50)}`);
+  },
+);
 
-test("one that finds no memory for seconds is refused, and has changed nothing", async () => {
+test("a transaction that finds no memory for several seconds fails with OOM and changes nothing", async () => {
   const { client, refused, until } = await start();
   client.send(EXEC + command("EXISTS", "{b}n"));
   await until(() => client.received.endsWith(":0\r\n"), 500);
@@ -76,7 +82,7 @@ test("one that finds no memory for seconds is refused, and has changed nothing",
   expect(refused.count).toBeLessThan(15);
 });
 
-test("one that can never fit is refused at once, with the limit", async () => {
+test("a command that needs more memory than the node has fails at once, with the limit in its error", async () => {
   const { client, refused, until } = await start();
   testMemory.capacityBytes = 9 * MIB;
   client.send(BITOP);

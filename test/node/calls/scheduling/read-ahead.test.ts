@@ -46,13 +46,13 @@ test.each<[string, (redis: Redis) => Promise<unknown>]>([
   ["a pipeline", (redis) => valuesOf(redis.pipeline(KEYS.map((key) => ["getset", key, "new"])).exec())],
   ["an MGET", (redis) => redis.mget(KEYS)],
   ["a transaction", (redis) => valuesOf(redis.multi(KEYS.map((key) => ["get", key])).exec())],
-])("%s waits once for all its keys", async (_, read) => {
+])("uncached keys are loaded from disk in one round for %s", async (_, read) => {
   const { redis, rounds } = await startCold(4);
   expect(await read(redis)).toEqual(KEYS);
   expect(rounds.count).toBe(1);
 });
 
-test("a key that a pipeline writes is not overwritten by what was read ahead", async () => {
+test("a value that was prefetched from disk does not overwrite a write of the same pipeline", async () => {
   const { redis } = await startCold(4);
   const commands = KEYS.flatMap((key) => [
     ["append", key, "!"],
@@ -65,7 +65,7 @@ test("a key that a pipeline writes is not overwritten by what was read ahead", a
   );
 });
 
-test("a pipeline is not decoded twice for a command that was slow without reading the disk", async () => {
+test("slow commands that do not read the disk do not trigger prefetching for their pipeline", async () => {
   const node = await LiveNode.start({ slots: 1 });
   const redis = new Redis({ host: "127.0.0.1", port: node.port });
   const peek = vi.spyOn(Dispatcher.prototype, "peek");

@@ -38,7 +38,7 @@ function holdRuns(own: Harness, stepNumber: number) {
   return held;
 }
 
-test("a command that queues for a key is not compared with all that wait before it", async () => {
+test("a command that queues for a key lock is not checked for conflicts against every earlier waiter", async () => {
   const own = await start();
   const client = await own.client(0);
   const writers = await Promise.all(Array.from({ length: 30 }, () => own.client(0)));
@@ -55,8 +55,8 @@ test("a command that queues for a key is not compared with all that wait before 
   expect(comparisons.mock.calls.length).toBeLessThan(2 * writers.length);
 });
 
-describe.each([0, 1])("at node %i", (node) => {
-  test("only the writes to its keys wait for a command in steps", async () => {
+describe.each([0, 1])("for a client of node %i", (node) => {
+  test("a long-running SUNIONSTORE delays only the writes to its own keys", async () => {
     const own = await start();
     const [client, writer, script, other] = await Promise.all([
       own.client(node),
@@ -81,7 +81,7 @@ describe.each([0, 1])("at node %i", (node) => {
     expect(held.runCount).toBe(1);
   });
 
-  test("commands over other keys pass a command in steps and all that wait for it, however many keys they have", async () => {
+  test("commands on other keys, however many, overtake a long-running command and the commands that wait for it", async () => {
     const own = await start();
     const [client, other] = [await own.client(node), await own.client(node)];
     const members = elements(COUNT, (i) => [i]).map(String);
@@ -114,7 +114,7 @@ describe.each([0, 1])("at node %i", (node) => {
     for (const reader of readers) await reader.expect(`:${COUNT + 1}\r\n`);
   });
 
-  test("a RENAME in steps over two slots wakes a blocked pop and breaks a watch", async () => {
+  test("RENAME of a large list across slots wakes a blocked pop and invalidates a WATCH", async () => {
     const harness = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 4, leaders: "Together" }] });
     const own = harness;
     const [client, popper, watcher] = await Promise.all([own.client(node), own.client(node), own.client(node)]);
@@ -141,7 +141,7 @@ describe.each([0, 1])("at node %i", (node) => {
     ["HMGET", command("HMGET", "{b}hash", ...repeated("f"))],
     ["SORT", command("SORT", "{b}list", ...repeated("GET", "{b}*"))],
     ["EXEC", `MULTI\r\nSET b changed\r\n${command("SRANDMEMBER", "{b}set", "-6000")}EXEC\r\n`],
-  ])("a reply of %s stops growing at the output limit of the client's node", async (_name, asked) => {
+  ])("a reply is not built beyond the output buffer limit of the client's node: %s", async (_name, asked) => {
     const own = await start();
     const [client, admin] = [await own.client(node), await own.client(node)];
     admin.send(

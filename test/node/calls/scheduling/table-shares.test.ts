@@ -122,14 +122,14 @@ class World {
 }
 
 describe.each([
-  { path: "its own clients", node: 0 },
+  { path: "clients at the leader", node: 0 },
   { path: "forwarded commands", node: 1 },
 ])("with $path", ({ node }) => {
   test.each([
     { what: "fifty times the connections", costMs: 0.05, count: 50, depth: 20, text: INCR },
     { what: "commands that cost twenty times as much", costMs: 1, count: 10, depth: 1, text: INCR },
     { what: "heavy commands", costMs: 10, count: 10, depth: 1, text: SINTER },
-  ])("a table gets half of the time beside $what", async ({ costMs, ...shape }) => {
+  ])("a table gets half of the thread's time when a competing table has $what", async ({ costMs, ...shape }) => {
     const own = await World.start({ nodeCount: node + 1 });
     const loads = [
       await own.load("default", { ...shape, node }),
@@ -140,7 +140,7 @@ describe.each([
     expect(Math.abs((await own.shareOfOther(400)) - 0.5)).toBeLessThan(0.06);
   });
 
-  test("a quiet table does not wait for the pipelines of another, which keeps the rest of the time", async () => {
+  test("a quiet table keeps a low latency while a busy table uses the rest of the thread's time", async () => {
     const own = await World.start({ nodeCount: node + 1 });
     const quiet = await own.connect("other", node);
     const begin = await own.load("default", { count: 50, depth: 20, node });
@@ -159,7 +159,7 @@ describe.each([
 test.each([
   { priority: "High", share: 16 / 20 },
   { priority: "Low", share: 1 / 5 },
-] as const)("a table of priority $priority gets its weight's share", async ({ priority, share }) => {
+] as const)("a table's share of the thread's time follows its priority: $priority", async ({ priority, share }) => {
   const own = await World.start();
   own.setPriority("other", priority);
   const loads = await Promise.all(NAMES.map((name) => own.load(name, { count: 20, depth: 20 })));
@@ -168,7 +168,7 @@ test.each([
   expect(Math.abs((await own.shareOfOther(300)) - share)).toBeLessThan(0.03);
 });
 
-test("I/O threads change nothing about the shares", async () => {
+test("tables get the same shares of the command thread's time with I/O threads", async () => {
   const own = await World.start({ server: { ioThreads: 1 } });
   const many = await Promise.all(Array.from({ length: 20 }, () => own.connect("default")));
   const one = await own.connect("other");
@@ -189,28 +189,31 @@ test("I/O threads change nothing about the shares", async () => {
 test.each([
   { what: "a data command", text: SINTER },
   { what: "a command outside the data path", text: command("CONFIG", "SET", "timeout", "0") },
-])("$what that keeps blocking the thread leaves half of the time to a quiet table", async ({ text }) => {
-  const own = await World.start();
-  const quiet = await own.connect("other");
-  const begin = await own.load("default", { count: 3, depth: 5, text });
-  own.costMs.default = 100;
-  const { config } = own.leader.server;
-  const set = config.set.bind(config);
-  vi.spyOn(config, "set").mockImplementation((...args) => {
-    own.clock.stall(100);
-    own.usedMs.default += 100;
-    return set(...args);
-  });
-  await own.latencyMs(quiet, INCR);
-  begin();
-  while (own.clock.monotonicMs() < 2000) {
+])(
+  "beside a quiet table, a table that keeps blocking the thread gets only half of its time: $what",
+  async ({ text }) => {
+    const own = await World.start();
+    const quiet = await own.connect("other");
+    const begin = await own.load("default", { count: 3, depth: 5, text });
+    own.costMs.default = 100;
+    const { config } = own.leader.server;
+    const set = config.set.bind(config);
+    vi.spyOn(config, "set").mockImplementation((...args) => {
+      own.clock.stall(100);
+      own.usedMs.default += 100;
+      return set(...args);
+    });
     await own.latencyMs(quiet, INCR);
-    own.clock.advance(2);
-  }
-  expect(Math.abs(own.usedMs.default / own.clock.monotonicMs() - 0.5)).toBeLessThan(0.1);
-});
+    begin();
+    while (own.clock.monotonicMs() < 2000) {
+      await own.latencyMs(quiet, INCR);
+      own.clock.advance(2);
+    }
+    expect(Math.abs(own.usedMs.default / own.clock.monotonicMs() - 0.5)).toBeLessThan(0.1);
+  },
+);
 
-test("the administrator and a new login do not wait behind the table default", async () => {
+test("the administrator and a new login are not delayed by heavy load on the table `default`", async () => {
   const own = await World.start({ adminPassword: "secret" });
   const admin = await own.harness.client();
   await own.latencyMs(admin, command("AUTH", "admin", "secret"));
@@ -223,7 +226,7 @@ test("the administrator and a new login do not wait behind the table default", a
   expect(await own.latencyMs(newcomer, command("SELECT", "other"))).toBeLessThan(10);
 });
 
-test("a table that is alone never waits for its share, and its time is counted", async () => {
+test("the only active table is never throttled, but its thread time is still counted", async () => {
   const own = await World.start();
   const { backlog, account } = own.leader.calls;
   const addSmall = vi.spyOn(backlog, "addSmall");
@@ -236,7 +239,7 @@ test("a table that is alone never waits for its share, and its time is counted",
   expect(account.tableMsOf(1)).toBe(0);
 });
 
-test("a connection that waits for its share keeps the order of its replies, and is not closed as idle", async () => {
+test("a connection that is throttled for its table's share gets its replies in order, and is not closed as idle", async () => {
   const own = await World.start({ server: { idleSeconds: 1 } });
   own.setPriority("other", "High");
   const [waiting, quiet] = [await own.connect("default"), await own.connect("other")];
@@ -258,7 +261,7 @@ test("a connection that waits for its share keeps the order of its replies, and 
   expect(waiting.received).toBe(expected);
 });
 
-test("a small command passes the heavy ones of its own table while tables compete", async () => {
+test("a small command overtakes the heavy commands of its own table while tables compete", async () => {
   const own = await World.start();
   const small = await own.connect("default");
   const loads = [
@@ -271,7 +274,7 @@ test("a small command passes the heavy ones of its own table while tables compet
   for (let i = 0; i < 10; i++) expect(await own.latencyMs(small, command("PING"))).toBeLessThan(50);
 });
 
-test("the first pipelines of new connections count for their table", async () => {
+test("the first pipelines of new connections count against their table's share of the thread", async () => {
   const own = await World.start();
   const quiet = await own.connect("other");
   await own.latencyMs(await own.connect("default"), INCR);

@@ -3,7 +3,7 @@ import { Turn } from "../../../../node/calls/scheduling/turn.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-it("appends once for all participants, and tells each before what comes at the end", async () => {
+it("an event-loop iteration writes the binlog once, then notifies its participants, then runs its atEnd callbacks", async () => {
   const events: string[] = [];
   const turn = new Turn(
     () => {
@@ -30,7 +30,7 @@ it("appends once for all participants, and tells each before what comes at the e
   expect(turn.reply.length).toBe(0);
 });
 
-it("gives everybody the error of a failed append", async () => {
+it("the error of a failed binlog write reaches both the participants and the callers of ended()", async () => {
   const turn = new Turn(
     () => "MISCONF full",
     () => {},
@@ -42,7 +42,7 @@ it("gives everybody the error of a failed append", async () => {
   expect(errors).toEqual(["MISCONF full"]);
 });
 
-it("reports what is thrown, and goes on", async () => {
+it("an exception from a participant is reported, and later event-loop iterations still end normally", async () => {
   const thrown: unknown[] = [];
   const turn = new Turn(
     () => undefined,
@@ -59,7 +59,7 @@ it("reports what is thrown, and goes on", async () => {
   expect(await turn.ended()).toBeUndefined();
 });
 
-it("puts off what would write between a participant's replies", async () => {
+it("whenIdle defers its callback while a participant is writing its replies", async () => {
   const turn = new Turn(
     () => undefined,
     () => {},
@@ -75,7 +75,7 @@ it("puts off what would write between a participant's replies", async () => {
   expect(events).toEqual(["now", "at once", "later"]);
 });
 
-it("places replies that were copied ahead without another copy, and all others at its end", () => {
+it("place reuses the bytes that copyAhead has copied into the reply buffer, and appends any other reply", () => {
   const turn = new Turn(
     () => undefined,
     () => {},
@@ -98,7 +98,7 @@ it("places replies that were copied ahead without another copy, and all others a
   turn.copyAhead({ buf: run, start: 2, end: 10 }, () => expect(turn.reply.length).toBe(5 + 8 + 4 + 4));
 });
 
-it("takes fewer writes once a link has fallen behind them", async () => {
+it("an event-loop iteration accepts fewer writes after a peer link has fallen behind", async () => {
   const turn = new Turn(
     () => undefined,
     (error) => expect.unreachable(String(error)),

@@ -33,7 +33,7 @@ async function start(readingMs = 0.2) {
   return { node, send, ask, compete, holds: vi.spyOn(node.calls.scripting.holds, "take") };
 }
 
-test("a script of 15 ms runs in one piece alone, and in slices of the backlog beside another table", async () => {
+test("a 15 ms script is split into time slices only if another table competes for the thread", async () => {
   const { node, ask, compete, holds } = await start();
   const slices = vi.spyOn(node.calls.backlog, "nextSlice");
   expect([await ask("eval", SLOW_SCRIPT, "0", SLOW_ROUNDS), holds.mock.calls.length]).toEqual(["1", 0]);
@@ -42,7 +42,7 @@ test("a script of 15 ms runs in one piece alone, and in slices of the backlog be
   expect(slices.mock.calls.length).toBeGreaterThan(5);
 });
 
-test("a script that was slow starts in slices, until it is quick again", async () => {
+test("a script that was slow last time is time-sliced from its start, until it runs quickly again", async () => {
   const { node, ask, compete, holds } = await start();
   await ask("ping");
   compete();
@@ -54,7 +54,7 @@ test("a script that was slow starts in slices, until it is quick again", async (
   expect([await ask("eval", SLOW_SCRIPT, "0", "1"), holds.mock.calls.length]).toEqual(["4", 0]);
 });
 
-test("an EXEC of 15 ms runs in one piece alone, and in slices beside another table", async () => {
+test("a 15 ms EXEC is split into time slices only if another table competes for the thread", async () => {
   const { send, compete, holds } = await start();
   const commands = [["multi"], ...Array.from({ length: 75 }, () => ["sinter", "none"]), ["exec"]];
   const replies = await send(...commands);
@@ -63,7 +63,7 @@ test("an EXEC of 15 ms runs in one piece alone, and in slices beside another tab
   expect([await send(...commands), holds.mock.calls.length]).toEqual([replies, 1]);
 });
 
-test("a pipeline of sliced scripts lets the other clients of its table run in between", async () => {
+test("a pipeline of time-sliced scripts lets the other clients of its table run between the scripts", async () => {
   const { node, send, ask, compete, holds } = await start(0.1);
   const other = await RespClient.connect(node.port);
   cleanups.push(() => other.close());
@@ -93,27 +93,30 @@ test.each([
     ],
   },
   { what: "transactions", commands: [["multi"], ["get", "n"], ["exec"]] },
-])("a pipeline of $what does not wait for a sliced script before each command", async ({ commands }) => {
-  const { node, send, compete, holds } = await start(0.002);
-  node.calls.scripting.runner.stepLimitMs = () => 0;
-  await send(["ping"]);
-  compete();
-  let isOver = false;
-  const scripts = Array.from({ length: 3 }, async () => {
-    const socket = await RespClient.connect(node.port);
-    while (!isOver) await socket.exchange([["eval", SLOW_SCRIPT, "0", "100000"]]);
-    socket.close();
-  });
-  await waitFor(() => holds.mock.calls.length > scripts.length, { what: "the scripts to run in slices" });
-  const replies = await send(...Array.from({ length: 60 }, () => commands).flat());
-  isOver = true;
-  await Promise.all(scripts);
-  const counts = new Set(replies.flat().filter((reply) => Number(reply) > 0));
-  expect(counts.size).toBeGreaterThan(0);
-  expect(counts.size).toBeLessThan(20);
-});
+])(
+  "a pipeline does not wait for another client's long script before each of its commands: $what",
+  async ({ commands }) => {
+    const { node, send, compete, holds } = await start(0.002);
+    node.calls.scripting.runner.stepLimitMs = () => 0;
+    await send(["ping"]);
+    compete();
+    let isOver = false;
+    const scripts = Array.from({ length: 3 }, async () => {
+      const socket = await RespClient.connect(node.port);
+      while (!isOver) await socket.exchange([["eval", SLOW_SCRIPT, "0", "100000"]]);
+      socket.close();
+    });
+    await waitFor(() => holds.mock.calls.length > scripts.length, { what: "the scripts to run in slices" });
+    const replies = await send(...Array.from({ length: 60 }, () => commands).flat());
+    isOver = true;
+    await Promise.all(scripts);
+    const counts = new Set(replies.flat().filter((reply) => Number(reply) > 0));
+    expect(counts.size).toBeGreaterThan(0);
+    expect(counts.size).toBeLessThan(20);
+  },
+);
 
-test("a watched key that changes before a sliced EXEC takes the table aborts it", async () => {
+test("a time-sliced EXEC is aborted if a watched key changes just before it locks the table", async () => {
   const { node, send, ask, compete, holds } = await start();
   await ask("watch", "n");
   compete();
@@ -137,7 +140,7 @@ test("a watched key that changes before a sliced EXEC takes the table aborts it"
 const libraryOf = (name: string, code = "") =>
   `#!lua name=${name}\n${code}\nredis.register_function('${name}', function() return '${name}' end)`;
 
-test("a library that never ends is paused for other tables, and still times out", async () => {
+test("FUNCTION LOAD of a library with an endless loop yields to other tables, and still times out", async () => {
   const { node, ask, compete } = await start(1);
   await ask("function", "load", libraryOf("kept"));
   compete();
@@ -149,7 +152,7 @@ test("a library that never ends is paused for other tables, and still times out"
   expect(await ask("fcall", "kept", "0")).toBe("kept");
 });
 
-test("libraries that are loaded in slices give the replies of those that are loaded in one piece", async () => {
+test("FUNCTION commands give the same replies whether or not loading a library is time-sliced", async () => {
   const replies = [];
   for (const isCompeting of [false, true]) {
     const { node, send, ask, compete } = await start();

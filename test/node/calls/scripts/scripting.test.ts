@@ -53,7 +53,7 @@ async function untilRunning(): Promise<void> {
 }
 
 describe("scripts in a cluster", () => {
-  it("are known at every node once they are answered, also where a node has lost them, and only in their table", async () => {
+  it("are available to their own table at every node, even at a node whose cache has lost them", async () => {
     await start();
     const ask = await connect(2, "spread");
     const loaded = (await ask("script", "load", "return 1")) as string;
@@ -70,7 +70,7 @@ describe("scripts in a cluster", () => {
     for (const key of KEYS) expect(await ask("evalsha", loaded, "1", key)).toEqual(failure("NOSCRIPT"));
   });
 
-  it("are found at another node although another table flushes its own meanwhile", async () => {
+  it("are fetched from another node even if a different table flushes its scripts meanwhile", async () => {
     await start();
     const ask = await connect(0);
     const sha = (await ask("script", "load", "return 1")) as string;
@@ -84,7 +84,7 @@ describe("scripts in a cluster", () => {
     }
   });
 
-  it("reach any key where slots lead together, and their own slot elsewhere", async () => {
+  it("can access any key in a Together table, but only their own slot in a Spread table", async () => {
     await start();
     const script = "redis.call('set', KEYS[1], 1) return redis.call('mset', '{b}', 2, '{k3}', 3)";
     expect(await (await connect(1))("eval", script, "1", "{06S}")).toBe("OK");
@@ -94,7 +94,7 @@ describe("scripts in a cluster", () => {
     expect(await spread("eval", "#!lua flags=no-cluster\nreturn 1", "0")).toEqual(failure("no-cluster"));
   });
 
-  it("see a changed function in every slot of a spread table, also right behind the change", async () => {
+  it("see a replaced function in every slot of a Spread table, even in the same pipeline as FUNCTION LOAD", async () => {
     await start();
     const client = await harness.client(1);
     await client.send(command("select", "spread")).expect("+OK\r\n");
@@ -113,7 +113,7 @@ describe("scripts in a cluster", () => {
     ]);
   });
 
-  it("may ask about subscribers and slots, of their own table alone", async () => {
+  it("can call PUBSUB and CLUSTER, which show only their own table", async () => {
     await start();
     const [ask, stranger] = [await connect(1), await connect(1, "spread")];
     await (await connect(2))("subscribe", "news");
@@ -126,7 +126,7 @@ describe("scripts in a cluster", () => {
     expect(await ask("eval", listing, "0")).toEqual([["{b}1"], 1]);
   });
 
-  it("pass CLIENT PAUSE WRITE if they say no-writes", async () => {
+  it("run during CLIENT PAUSE WRITE if they have the flag no-writes", async () => {
     await start();
     const [ask, other] = [await connect(1), await connect(1)];
     await ask(
@@ -142,7 +142,7 @@ describe("scripts in a cluster", () => {
     expect(await writing).toBe("later");
   });
 
-  it("are refused below their feature level, where the two FLUSHes still answer OK", async () => {
+  it("are refused at feature level 1, but SCRIPT FLUSH and FUNCTION FLUSH still answer OK", async () => {
     await start();
     harness.topology.replace({ featureLevel: 1 });
     const ask = await connect(1);
@@ -157,7 +157,7 @@ describe("scripts in a cluster", () => {
   });
 });
 
-describe("while a node answers nothing", () => {
+describe("while one node is unresponsive", () => {
   /** The node takes no message about scripts. Nothing notices that in this harness, so whoever waits for it waits for ever. */
   function silence(node: number): void {
     const { self } = nodeAt(node).calls.routes;
@@ -168,7 +168,7 @@ describe("while a node answers nothing", () => {
     cleanups.push(() => spy.mockRestore());
   }
 
-  it("a new script, a long one and one that must be searched for are answered", async () => {
+  it("a long EVAL, SCRIPT LOAD and an EVALSHA that must fetch its script are still answered", async () => {
     await start();
     const ask = await connect(1);
     silence(2);
@@ -180,7 +180,7 @@ describe("while a node answers nothing", () => {
 });
 
 describe("a long script", () => {
-  it("makes nobody BUSY while it gets no CPU time, however long that lasts", async () => {
+  it("causes no BUSY errors while it gets no CPU time, however long that lasts", async () => {
     await start();
     const [runner, other] = [await connect(1), await connect(2)];
     await other("config", "set", "lua-time-limit", "20");
@@ -194,7 +194,7 @@ describe("a long script", () => {
     expect([await other("script", "kill"), await ended, await read]).toEqual(["OK", failure("killed"), null]);
   });
 
-  it("makes its table BUSY at every node, lets other tables go on, and is killed from any node", async () => {
+  it("makes only its own table answer BUSY, until SCRIPT KILL at any node ends it", async () => {
     await start();
     const [runner, other, stranger] = [await connect(1), await connect(2), await connect(0, "spread")];
     await other("config", "set", "lua-time-limit", "1");
@@ -207,7 +207,7 @@ describe("a long script", () => {
     expect([await other("ping"), await runner("eval", "return 1", "0")]).toEqual(["PONG", 1]);
   });
 
-  it("that has written is not killed, but ended by the limit without a trace, while others wait", async () => {
+  it("cannot be killed after it has written, but is rolled back at script-time-limit", async () => {
     await start();
     const [runner, other, admin] = [await connect(1), await connect(2), await connect(0)];
     await admin("config", "set", "busy-reply-threshold", "0");
@@ -221,7 +221,7 @@ describe("a long script", () => {
     expect([await ended, await read]).toEqual([failure("rolled back"), [null, null]]);
   });
 
-  it("is shown by FUNCTION STATS, and begins again where its slot has gone meanwhile", async () => {
+  it("is listed by FUNCTION STATS, and restarts if its slot stops serving meanwhile", async () => {
     await start();
     const [runner, other] = [await connect(1), await connect(2)];
     await runner(
@@ -245,7 +245,7 @@ describe("a long script", () => {
     expect(await ended).toBe(1);
   });
 
-  it("commits once, with one time, and publishes once, also amid a transaction", async () => {
+  it("applies its writes and PUBLISH calls exactly once, with a frozen clock, even inside a transaction", async () => {
     await start();
     const ask = await connect(1);
     const listener = await harness.client(2);
@@ -277,7 +277,7 @@ describe("on a node with a small cache", () => {
   }
 
   it.each(["", DAWDLE])(
-    "a script that reads from disk has its effects once, and the log repeats them (%#)",
+    "a script that waits for disk reads applies its writes once, and replaying the binlog gives the same data (%#)",
     async (wait) => {
       const { node, ask } = await startNode();
       for (let i = 0; i < 300; i++) await ask("set", `k${i}`, String(i).padEnd(2000));
@@ -291,7 +291,7 @@ describe("on a node with a small cache", () => {
     },
   );
 
-  it("a script that takes too much, or breaks the interpreter, costs only itself", async () => {
+  it("a script that runs out of memory or crashes the interpreter is rolled back, and later scripts still run", async () => {
     const { ask } = await startNode();
     const { maxReplyBytes } = testMemory;
     testMemory.maxReplyBytes = 8 * 1024 * 1024;

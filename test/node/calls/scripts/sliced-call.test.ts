@@ -89,7 +89,7 @@ describe.each([64, 1])("in a table of %i slots", (slots) => {
   });
 });
 
-it("a long EXEC lets the node go on, makes nobody BUSY, and is seen whole or not at all", async () => {
+it("a long EXEC stays atomic without blocking the node or causing BUSY errors", async () => {
   const { node, ask, exec } = await start(4);
   const other = await connect(node);
   await ask("config", "set", "busy-reply-threshold", "1", "script-time-limit", "1");
@@ -116,7 +116,7 @@ it("a long EXEC lets the node go on, makes nobody BUSY, and is seen whole or not
   expect(await executed).toEqual([1, ...heavy.map(() => 2999), 2]);
 });
 
-it("a follower replays the entry of a long script in slices, and shows none of it before the end", async () => {
+it("a follower applies a long script's writes in time slices, and shows none of them before the end", async () => {
   const nodes = await new LinkedNodes({ slots: 1, cacheBytes: 1024 * 1024 }).start();
   cleanups.push(() => nodes.stop());
   const { ask } = await connect(nodes.node(0).server);
@@ -136,7 +136,7 @@ it("a follower replays the entry of a long script in slices, and shows none of i
   expect([digests[1], nodes.complaints]).toEqual([digests[0], []]);
 });
 
-it("a script ends without a trace when its client leaves", async () => {
+it("a running script is rolled back when its client is killed", async () => {
   const { node, socket } = await start(4);
   const other = await connect(node);
   const { holds } = node.calls.scripting;
@@ -149,7 +149,7 @@ it("a script ends without a trace when its client leaves", async () => {
   expect(await other.ask("get", "k")).toBeNull();
 });
 
-it("a script killed in the middle of KEYS leaves the next command of its EXEC alone", async () => {
+it("killing a script in the middle of KEYS does not affect the next command of its transaction", async () => {
   const { node, ask, exec } = await start(4);
   const other = await connect(node);
   await ask("eval", "for i = 1, 20000 do redis.call('set', i, i) end", "0");
@@ -170,7 +170,7 @@ describe("the time limit of a script", () => {
     return { node, ended, runner, running, sinceMs: running.own[0]?.sinceMs };
   }
 
-  it("counts from its first start when it begins again", async () => {
+  it("counts from the first start if the script is restarted", async () => {
     const { node, ended, runner, running, sinceMs } = await startEndless();
     for (const shard of node.plane.executors.all()) shard.interruptionCount++;
     await waitFor(() => runner.longCount === 2 && running.isAny, { what: "its second start" });
@@ -179,7 +179,7 @@ describe("the time limit of a script", () => {
     expect(await ended).toEqual(failure("script-time-limit"));
   });
 
-  it("ends it also while the node has no lease, and it does not begin again for that", async () => {
+  it("ends the script, without a restart, even while the node has no lease", async () => {
     const { node, ended, runner } = await startEndless();
     node.plane.executors.lease.untilMs = 0;
     node.calls.scripting.limitMs = 300;
@@ -201,19 +201,22 @@ describe("on a slow machine", () => {
     { clock: "cpuMs", isAlone: true, reply: 400_003 },
     { clock: "monotonicMs", isAlone: false, reply: 400_003 },
     { clock: "cpuMs", isAlone: false, reply: failure("because other tables waited") },
-  ] as const)("a long conversion by $clock, alone: $isAlone", async ({ clock, isAlone, reply }) => {
-    const { node, ask } = await start(1);
-    const { scripting, account } = node.calls;
-    scripting.limitMs = Number.POSITIVE_INFINITY;
-    const sha = (await ask("script", "load", DECODE)) as string;
-    if (!isAlone) account.shares.of(2).activeMs = Number.POSITIVE_INFINITY;
-    if (clock === "cpuMs") slowDown("monotonicMs", 5);
-    else slowDown("cpuMs", 0);
-    slowDown(clock, 400);
-    expect(await ask("evalsha", sha, "0")).toEqual(reply);
-  });
+  ] as const)(
+    "a long cjson call is aborted only for CPU time that other tables wait for (slow clock: $clock, only table: $isAlone)",
+    async ({ clock, isAlone, reply }) => {
+      const { node, ask } = await start(1);
+      const { scripting, account } = node.calls;
+      scripting.limitMs = Number.POSITIVE_INFINITY;
+      const sha = (await ask("script", "load", DECODE)) as string;
+      if (!isAlone) account.shares.of(2).activeMs = Number.POSITIVE_INFINITY;
+      if (clock === "cpuMs") slowDown("monotonicMs", 5);
+      else slowDown("cpuMs", 0);
+      slowDown(clock, 400);
+      expect(await ask("evalsha", sha, "0")).toEqual(reply);
+    },
+  );
 
-  it("a library loads, however long it waits for a core", async () => {
+  it("FUNCTION LOAD does not time out while the process only waits for a CPU core", async () => {
     const { ask } = await start(1);
     slowDown("monotonicMs", 400);
     const code = "#!lua name=l\nfor i = 1, 500000 do end redis.register_function('f', function() return 1 end)";

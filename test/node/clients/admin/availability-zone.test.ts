@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
 
-test("INFO, HELLO and CONFIG GET show the zone once the node knows it, and nothing new before", async () => {
+test("INFO, HELLO and CONFIG GET show the availability zone only once the node knows it", async () => {
   let zone = "";
   const harness = await openHarness({ zone: () => zone });
   const client = await harness.client();

@@ -15,7 +15,7 @@ async function seenBy(client: RespClient): Promise<readonly string[]> {
   return [...list.matchAll(/\bid=(\d+)/g)].map(([, id]) => id as string).sort();
 }
 
-it("who has not begun to work is nobody's: users of the default table neither see, hold nor close them", async () => {
+it("clients of the table `default` cannot list, pause or kill a connection that has sent only handshake commands", async () => {
   const own = await openHarness({ tables: [OPEN, ORDERS], adminPassword: "root" });
   const [killer, orders, admin, worker] = [
     await own.client(),
@@ -37,7 +37,7 @@ it("who has not begun to work is nobody's: users of the default table neither se
   await admin.send(NAMING + command("AUTH", "admin", "root") + command("PING")).expect("+OK\r\n+OK\r\n+OK\r\n+PONG");
 });
 
-it("from its first command on, a connection belongs to the default table; the administrator sees all", async () => {
+it("a connection without a login belongs to the table `default` from its first command after the handshake", async () => {
   const own = await openHarness({ tables: [OPEN, ORDERS, SESSIONS], adminPassword: "root" });
   const [first, second, silent, sessions, admin] = [
     await own.client(),
@@ -57,7 +57,7 @@ it("from its first command on, a connection belongs to the default table; the ad
   expect(await seenBy(first)).toEqual(["1", "4"]);
 });
 
-it("without an administrator's password the default table's users govern what wants no password, and nothing else", async () => {
+it("without an admin password, clients of the table `default` can list, kill and pause only clients of passwordless tables", async () => {
   const own = await openHarness({ tables: [OPEN, ORDERS, SESSIONS] });
   const [governor, orders, sessions, login] = [
     await own.client(),
@@ -83,7 +83,7 @@ it("without an administrator's password the default table's users govern what wa
   await login.send(command("AUTH", "orders", "secret")).expect("+OK\r\n");
 });
 
-it("where nobody has a password, or the default table alone, its users see and close all, as in Redis", async () => {
+it("if no other table has a password, clients of the table `default` can list and kill all connections, as in Redis", async () => {
   for (const password of [undefined, "own"]) {
     const own = await openHarness({ tables: [password === undefined ? OPEN : { ...OPEN, password }, SESSIONS] });
     const [client, silent] = [await own.client(), await own.client()];

@@ -7,7 +7,7 @@ import { Harness } from "../../../support/nodes/server-harness.ts";
 /** The Redis slot of the key `foo`. The first node leads the even slots. */
 const SLOT = 12182;
 
-test("COUNTKEYSINSLOT counts no replica that the node does not lead, in a table of 16,384 slots too", async () => {
+test("COUNTKEYSINSLOT returns 0 for a slot that the node does not lead, even in a table of 16,384 slots", async () => {
   const harness = await new Harness({ nodeCount: 2, tables: [{ name: "default", slots: 16_384 }] }).start();
   const redis = new Redis({ port: harness.port, host: "127.0.0.1", retryStrategy: () => null });
   onTestFinished(async () => {

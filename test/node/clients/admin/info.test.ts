@@ -20,10 +20,10 @@ function kindOf(value: string): string {
   return value.endsWith("%") ? "part" : "word";
 }
 
-describe.runIf(hasRedis)("INFO beside redis-server", () => {
+describe.runIf(hasRedis)("INFO, compared with redis-server", () => {
   const ask = startBesideRedis();
 
-  it("has every section and field of it, with values of the same kind", async () => {
+  it("has all the sections and fields that Redis has, with values of the same kind", async () => {
     for (const command of [
       ["SET", "a", "1"],
       ["GET", "a"],
@@ -53,7 +53,7 @@ describe.runIf(hasRedis)("INFO beside redis-server", () => {
   });
 
   it.each([[], ["stats", "memory"], ["default", "commandstats"], ["nosuch"], ["all"]])(
-    "has its sections for INFO %s %s",
+    "returns the same sections for INFO %s %s",
     async (...sections) => {
       const { ours, theirs } = await ask("INFO", ...sections);
       expect([...parse(String(ours)).keys()]).toEqual([...parse(String(theirs)).keys()]);
@@ -62,7 +62,7 @@ describe.runIf(hasRedis)("INFO beside redis-server", () => {
 
   const reads = "GET a|GET none|MGET a b none|EXISTS a none|TYPE a|TTL a|HGET h f|HGET h g|HGET none f|SINTER s none";
   const others = "GETEX a|GETDEL a|GETSET a 2|INCR a|SCAN 0|KEYS *|ZRANGE none 0 -1|MEMORY USAGE a|BLPOP l 1|LPOP none";
-  it.each(`${reads}|${others}`.split("|"))("counts hits and misses as it does: %s", async (line) => {
+  it.each(`${reads}|${others}`.split("|"))("counts the same keyspace hits and misses: %s", async (line) => {
     const seed = ["FLUSHALL", "SET a 1", "SET b 1", "HSET h f 1", "SADD s x", "RPUSH l 1", "CONFIG RESETSTAT"];
     for (const one of [...seed, line]) await ask(...one.split(" "));
     const { ours, theirs } = await ask("INFO", "stats");

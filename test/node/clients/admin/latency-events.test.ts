@@ -5,7 +5,7 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-it("keeps the worst of each second from the threshold on, and the worst of all", async () => {
+it("the latency monitor keeps each second's worst sample that reaches the threshold, and the all-time maximum", async () => {
   const clock = new VirtualClock();
   const events = new LatencyEvents(clock);
   const series = () =>
@@ -27,7 +27,7 @@ it("keeps the worst of each second from the threshold on, and the worst of all",
   expect(series()?.worstMs).toBe(30);
 });
 
-it("LATENCY tells of a command that waited for its leader, while the slow log is off", async () => {
+it("LATENCY reports a command that waited for its leader, even when the slow log is off", async () => {
   const clock = new VirtualClock();
   const cluster = await startThreeNodes({ clock, server: { slowLogMicros: -1 } });
   try {

@@ -8,7 +8,7 @@ function histogramOf(micros: readonly number[]): LatencyHistogram {
   return histogram;
 }
 
-test("counts calls by doublings, as LATENCY HISTOGRAM tells them", () => {
+test("the histogram returns cumulative counts in buckets that double in size, as LATENCY HISTOGRAM needs", () => {
   expect(histogramOf([]).cumulative()).toEqual([]);
   expect(histogramOf([0, 1, 3, 3, 12, 70, 3_000_000]).cumulative()).toEqual([
     [1, 2],
@@ -19,7 +19,7 @@ test("counts calls by doublings, as LATENCY HISTOGRAM tells them", () => {
   ]);
 });
 
-test("a percentile is never below the truth, and at most a quarter above it", () => {
+test("a reported percentile is never below the exact value, and at most about 25% above it", () => {
   fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 2, max: 100_000_000 }), { minLength: 1 }),
@@ -34,7 +34,7 @@ test("a percentile is never below the truth, and at most a quarter above it", ()
   );
 });
 
-test("what takes longer than can be told counts as the longest, and nothing is left after a reset", () => {
+test("a latency beyond the largest bucket is still counted, until a reset", () => {
   const histogram = histogramOf([1e12]);
   expect(histogram.cumulative()).toHaveLength(1);
   histogram.reset();

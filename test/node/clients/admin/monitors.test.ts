@@ -18,7 +18,7 @@ async function linesOf(monitor: RespClient, count: number): Promise<string[]> {
   return (await monitor.takePushes(count)).map((line) => String(line).replace(/127\.0\.0\.1:\d+/, "@"));
 }
 
-it("shows what the clients of all nodes ask, once each, with the database and without passwords", async () => {
+it("MONITOR shows each command of every node's clients once, with its database and with passwords redacted", async () => {
   cluster = await startThreeNodes();
   const monitor = await cluster.client(0, "MONITOR");
   const client = await cluster.client(2, "SELECT 3", "MSET c 1 d 2", "SLOWLOG LEN", "AUTH default secret");
@@ -33,7 +33,7 @@ it("shows what the clients of all nodes ask, once each, with the database and wi
   ]);
 });
 
-it.each(["b", "c"])("shows the commands of a transaction on %s only if they ran", async (key) => {
+it.each(["b", "c"])("MONITOR shows the commands of a transaction only if they ran (key %s)", async (key) => {
   cluster = await startThreeNodes();
   const monitor = await cluster.client(0, "MONITOR");
   const watched = [`WATCH ${key}`, "MULTI", `GET ${key}`, "EXEC"];
@@ -42,7 +42,7 @@ it.each(["b", "c"])("shows the commands of a transaction on %s only if they ran"
   expect(names.join(" ")).toBe("MULTI GET EXEC WATCH MULTI GET EXEC WATCH SET MULTI EXEC");
 });
 
-it.each(["b", "c"])("shows the commands of a script on %s once, although it begins again", async (key) => {
+it.each(["b", "c"])("MONITOR shows a script's commands once even if the script is restarted (key %s)", async (key) => {
   cluster = await startThreeNodes({ clock: new SteppingClock() });
   const monitor = await cluster.client(0, "MONITOR");
   const client = await cluster.client(0);
@@ -54,7 +54,7 @@ it.each(["b", "c"])("shows the commands of a script on %s once, although it begi
   expect(called).toEqual([`[0 lua] "incr" "${key}"`, '[0 lua] "ping"']);
 });
 
-it("shows a connection the tables that it could enter, and all to the administrator", async () => {
+it("MONITOR shows only the tables that the connection may access, and all tables to the administrator", async () => {
   cluster = await startThreeNodes();
   const plain = await cluster.client(0, "MONITOR");
   const ofOrders = await cluster.client(0, "AUTH orders pw", "MONITOR");
@@ -65,7 +65,7 @@ it("shows a connection the tables that it could enter, and all to the administra
   expect(await linesOf(admin, 5)).toContain('[0 orders:@] "GET" "secret"');
 });
 
-it("shows SLOWLOG and CLIENT LIST of the same tables", async () => {
+it("SLOWLOG and CLIENT LIST show only the tables that the connection may access", async () => {
   cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
   await cluster.client(0, "AUTH orders pw", "CLIENT SETNAME of-orders");
   await cluster.client(0, "SELECT open", "CLIENT SETNAME of-open");
@@ -81,7 +81,7 @@ it("shows SLOWLOG and CLIENT LIST of the same tables", async () => {
   }
 });
 
-it("keeps in SLOWLOG, too, what the administrator and a connection before its login say from the tables", async () => {
+it("SLOWLOG shows only the administrator its own non-data commands and the commands sent before a login", async () => {
   cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
   await cluster.client(0, "CLIENT SETNAME of-orders", "AUTH orders pw");
   const admin = await cluster.client(0, "AUTH admin root", "ECHO of-admin", "GET of-default");
@@ -91,7 +91,7 @@ it("keeps in SLOWLOG, too, what the administrator and a connection before its lo
   expect(await namesFor(admin)).toEqual(new Set(["of-default", "of-admin", "of-orders"]));
 });
 
-it("works for the administrator of a cluster that has no table default", async () => {
+it("MONITOR works for the administrator of a cluster without a table `default`", async () => {
   cluster = await startThreeNodes({ tables: [{ name: "orders", slots: 4, password: "pw" }] });
   const monitor = await cluster.client(0, "AUTH admin root", "MONITOR");
   const admin = await cluster.client(1, "AUTH admin root");
@@ -102,13 +102,13 @@ it("works for the administrator of a cluster that has no table default", async (
   }
 });
 
-it("waits for its feature level", async () => {
+it("MONITOR is refused at feature level 1", async () => {
   cluster = await startThreeNodes();
   cluster.topology.replace({ featureLevel: 1 });
   await expect(cluster.client(0, "MONITOR")).rejects.toThrow("wait until all nodes run 0.2.0");
 });
 
-it("has no keys, goes on over a new link, and costs nothing once it has ended", async () => {
+it("other nodes feed a MONITOR again after their links reconnect, and stop after its RESET", async () => {
   cluster = await startThreeNodes();
   const { nodes, links } = cluster;
   const activeCount = () => nodes.filter(({ server }) => server.observers.isActive).length;
@@ -123,7 +123,7 @@ it("has no keys, goes on over a new link, and costs nothing once it has ended", 
   await waitFor(() => activeCount() === 0);
 });
 
-it("closes a monitor that does not read, and tells one how many commands a slow link has left out", async () => {
+it("a monitor gets the number of commands that a slow link dropped, and is closed if it stops reading", async () => {
   const memory = { clientBytes: 32 * 1024 * 1024, limitBytes: Number.POSITIVE_INFINITY };
   cluster = await startThreeNodes({ server: { memory } });
   const monitor = await cluster.client(0, "MONITOR");
@@ -140,12 +140,12 @@ it("closes a monitor that does not read, and tells one how many commands a slow 
   while (clients.count > 0) await client.call(long);
 });
 
-it("cuts a long command, and says by how much", () => {
+it("MONITOR truncates a long command, and shows how many bytes and arguments are missing", () => {
   const quoted = quoteCommand(Argv.of("RPUSH", "x".repeat(MAX_SHOWN_BYTES), "a", "b"));
   expect(quoted.replace(/x+/, "x")).toBe('"RPUSH" "x... (8 more bytes)" "... (2 more arguments)"');
 });
 
-it("neither MONITOR nor SLOWLOG shows a combined password", async () => {
+it("neither MONITOR nor SLOWLOG shows a password of the form `pika~<login>~<password>`", async () => {
   cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
   const monitor = await cluster.client(0, "AUTH admin root", "MONITOR");
   const client = await cluster.client(2, "PING");

@@ -26,18 +26,18 @@ async function setUp() {
   return { plane, run, endTurn, log, check, set, get };
 }
 
-test("the period of the background check changes at once", async () => {
+test("CONFIG SET data-check-seconds takes effect at once", async () => {
   const { set, check } = await setUp();
   expect([set("data-check-seconds", "60"), check.periodMs]).toEqual([undefined, 60_000]);
 });
 
-test("CONFIG shows what the node was started with", async () => {
+test("CONFIG GET returns the options that the node was started with", async () => {
   const { get } = await setUp();
   const names = ["appendfsync", "loglevel", "follower-log-bytes", "segment-bytes", "disk-watermark-bytes"];
   expect(names.map(get)).toEqual(["no", "notice", `${2 * 2 ** 30}`, `${64 * 2 ** 20}`, "0"]);
 });
 
-test("a stricter fsync policy also syncs what was written before", async () => {
+test("switching appendfsync to `always` also syncs earlier writes", async () => {
   const { plane, run, endTurn, set } = await setUp();
   await run(0, "SET", "a", 1);
   await endTurn();
@@ -51,7 +51,7 @@ test("a stricter fsync policy also syncs what was written before", async () => {
   expect(syncer.durable).toEqual(syncer.written);
 });
 
-test("the log's limits, the watermark and the level of log lines change at once", async () => {
+test("CONFIG SET changes the binlog limits, the disk watermark and the log level at once", async () => {
   const { plane, log, set } = await setUp();
   expect(set("follower-log-bytes", "3mb")).toBeUndefined();
   expect(set("copy-log-bytes", "4mb")).toBeUndefined();
@@ -76,20 +76,23 @@ test.each([
   ["appendfsync", "sometimes", "must be one of the following: everysec, always, no"],
   ["loglevel", "loud", "must be one of the following: debug, verbose"],
   ["segment-bytes", "1", "must be between 1048576 and"],
-])("CONFIG SET %s %s is refused with what is allowed", async (name, value, text) => {
-  const { set, get } = await setUp();
-  const before = get(name);
-  expect(set(name, value)).toContain(text);
-  expect(get(name)).toBe(before);
-});
+])(
+  "an invalid value is refused with an error that names the allowed values: CONFIG SET %s %s",
+  async (name, value, text) => {
+    const { set, get } = await setUp();
+    const before = get(name);
+    expect(set(name, value)).toContain(text);
+    expect(get(name)).toBe(before);
+  },
+);
 
-test("CONFIG shows an option as it was given, not converted to another unit and back", async () => {
+test("CONFIG GET returns an option exactly as it was given, without rounding from a unit conversion", async () => {
   const harness = await openHarness({ server: { slowLogMicros: 1001 } });
   const client = await harness.client();
   await client.send(command("CONFIG", "GET", "slowlog-log-*")).expect(command("slowlog-log-slower-than", 1001));
 });
 
-test("maxclients is never more than the open files allow, at the start and when it is set", async () => {
+test("maxclients is capped by the open-file limit, both at startup and in CONFIG SET", async () => {
   const harness = await openHarness({ server: { maxClients: 100, openFiles: { limit: 64, clients: 20 } } });
   const client = await harness.client();
   const get = command("CONFIG", "GET", "maxclients");
@@ -98,7 +101,7 @@ test("maxclients is never more than the open files allow, at the start and when 
   await client.send(command("CONFIG", "SET", "maxclients", 21) + get).expect(`+OK\r\n${command("maxclients", 20)}`);
 });
 
-test("CLIENT NO-TOUCH does not exempt a connection from maxmemory-clients, as NO-EVICT does", async () => {
+test("only CLIENT NO-EVICT, and not NO-TOUCH, exempts a connection from maxmemory-clients", async () => {
   const harness = await new Harness().start();
   const redis = new Redis({ port: harness.port, host: "127.0.0.1", retryStrategy: () => null });
   onTestFinished(async () => {

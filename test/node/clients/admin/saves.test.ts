@@ -10,7 +10,7 @@ function make() {
   return { clock, target, saves: new Saves(clock, target) };
 }
 
-it("LASTSAVE is the last durable flush and not the wall clock", () => {
+it("LASTSAVE returns the time of the last durable flush, not the current time", () => {
   const { clock, target, saves } = make();
   clock.advance(60_000);
   expect(saves.lastSeconds()).toBe(START_SECONDS);
@@ -18,14 +18,14 @@ it("LASTSAVE is the last durable flush and not the wall clock", () => {
   expect(saves.lastSeconds()).toBe(START_SECONDS + 5);
 });
 
-it("after SAVE it is the time of that", async () => {
+it("after SAVE, LASTSAVE returns the time of that SAVE", async () => {
   const { clock, saves } = make();
   clock.advance(60_000);
   expect(await saves.save()).toBeUndefined();
   expect(saves.lastSeconds()).toBe(START_SECONDS + 60);
 });
 
-it("stands still while a save goes on in the background, and is a later second once that is done", async () => {
+it("LASTSAVE stays unchanged during a BGSAVE, and advances to a later second when it finishes", async () => {
   const { clock, target, saves } = make();
   clock.advance(2_100);
   target.lastSaveMs = clock.wallMs();
@@ -46,7 +46,7 @@ it("stands still while a save goes on in the background, and is a later second o
   expect([saves.state.isRunning, saves.lastSeconds()]).toEqual([false, before + 1]);
 });
 
-it("a save that fails says so, and moves nothing", async () => {
+it("a failed save reports its error and leaves LASTSAVE unchanged", async () => {
   const { clock, target, saves } = make();
   clock.advance(5_000);
   target.save = () => Promise.reject(new Error("the disk is full"));

@@ -19,24 +19,27 @@ async function listSlow(own: Harness, node: number, user?: string): Promise<unkn
     .filter((args) => !["AUTH", "SLOWLOG", "ECHO"].includes((args as string[])[0] ?? ""));
 }
 
-it.each([1, 2])("has what clients asked of the node, wherever it was executed (%i nodes)", async (nodeCount) => {
-  const harness = await openHarness({ nodeCount, server: { slowLogMicros: 0 } });
-  const client = await harness.client();
-  for (const key of ["a", "b", "c", "d"]) await client.send(command("SET", key, 1)).expect("+OK\r\n");
-  await client.send(command("MGET", "a", "b")).expect("*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
-  client.send(command("MULTI") + command("GET", "a") + command("INCR", "a") + command("EXEC"));
-  await client.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n$1\r\n1\r\n:2\r\n");
-  const asked = [
-    ["EXEC", "GET a", "INCR a"],
-    ["MULTI"],
-    ["MGET", "a", "b"],
-    ...["d", "c", "b", "a"].map((key) => ["SET", key, "1"]),
-  ];
-  expect(await listSlow(harness, 0)).toEqual(asked);
-  if (nodeCount > 1) expect(await listSlow(harness, 1)).toEqual([]);
-});
+it.each([1, 2])(
+  "SLOWLOG records a command at the client's node, whichever node executed it (%i nodes)",
+  async (nodeCount) => {
+    const harness = await openHarness({ nodeCount, server: { slowLogMicros: 0 } });
+    const client = await harness.client();
+    for (const key of ["a", "b", "c", "d"]) await client.send(command("SET", key, 1)).expect("+OK\r\n");
+    await client.send(command("MGET", "a", "b")).expect("*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
+    client.send(command("MULTI") + command("GET", "a") + command("INCR", "a") + command("EXEC"));
+    await client.expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n$1\r\n1\r\n:2\r\n");
+    const asked = [
+      ["EXEC", "GET a", "INCR a"],
+      ["MULTI"],
+      ["MGET", "a", "b"],
+      ...["d", "c", "b", "a"].map((key) => ["SET", key, "1"]),
+    ];
+    expect(await listSlow(harness, 0)).toEqual(asked);
+    if (nodeCount > 1) expect(await listSlow(harness, 1)).toEqual([]);
+  },
+);
 
-it("one table's commands do not push out another's, and are not seen there", async () => {
+it("one table's slow log entries neither evict another table's entries nor appear among them", async () => {
   const tables = [
     { name: "default", slots: 4 },
     { name: "orders", slots: 4, password: "pw" },
@@ -52,7 +55,7 @@ it("one table's commands do not push out another's, and are not seen there", asy
   expect(await listSlow(harness, 0, "orders")).toEqual([["SET", "secret", "1"]]);
 });
 
-it("a reset leaves the entries of an open table to that table, and they go when it is deleted", async () => {
+it("the slow log of a passwordless table survives another table's SLOWLOG RESET, but not its own table's deletion", async () => {
   const tables = [
     { name: "default", slots: 4 },
     { name: "orders", slots: 4, password: "pw" },
@@ -71,7 +74,7 @@ it("a reset leaves the entries of an open table to that table, and they go when 
   expect(await listSlow(harness, 0, "orders")).toEqual([]);
 });
 
-it("takes a bounded memory, however many tables there are: the largest gives way", () => {
+it("the slow logs of all tables share a memory limit, and the largest log loses entries first", () => {
   const log = new SlowLog(new VirtualClock());
   log.maxLength = 100_000;
   const client = { address: "a:1", session: { identity: { name: "" } } } as Client;
@@ -86,7 +89,7 @@ it("takes a bounded memory, however many tables there are: the largest gives way
   expect(sizeBytes).toBeLessThan(16 * 1024 * 1024);
 });
 
-it("keeps an argument without the slab of Node's buffer pool around it", () => {
+it("a slow log entry copies its arguments, so that it retains no slab of Node's buffer pool", () => {
   const log = new SlowLog(new VirtualClock());
   const client = { address: "a:1", session: { identity: { name: "" } } } as Client;
   log.add(client, { table: tableId(1), argv: Argv.of("GET", "small") }, 1);

@@ -16,10 +16,10 @@ async function info(own: Harness, node: number, section: string): Promise<Record
 
 const calls = (line: string | undefined) => /^calls=(\d+)/.exec(line ?? "")?.[1];
 
-describe("commands that a client sent count once, at the node that it asked", () => {
+describe("statistics count each command once, at the client's node", () => {
   const names = Array.from({ length: 90 }, (_, i) => `key${i}`);
 
-  it.each([1, 3])("of %i nodes", async (nodeCount) => {
+  it.each([1, 3])("for single-key, multi-key and table-wide commands (%i nodes)", async (nodeCount) => {
     const own = await openHarness({ nodeCount });
     const client = await own.client();
     client.send(names.map((name) => command("SET", name, 1) + command("GET", name)).join(""));
@@ -41,7 +41,7 @@ describe("commands that a client sent count once, at the node that it asked", ()
     expect(Object.keys(await info(own, nodeCount - 1, "commandstats")).includes("cmdstat_get")).toBe(nodeCount === 1);
   });
 
-  it.each([0, 1])("and their errors, transactions and blocked commands (node %i)", async (node) => {
+  it.each([0, 1])("for failed commands, transactions and blocked commands (node %i)", async (node) => {
     const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
     const client = await own.client(node);
     await client.send(command("SET", "text", "a")).expect("+OK\r\n");

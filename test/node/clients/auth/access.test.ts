@@ -22,7 +22,7 @@ afterEach(async () => {
 const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
 const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 
-it("a table's connection sees its own keys, and the clients and slow commands of the tables that it could enter", async () => {
+it("a connection sees only its own table's keys, and only the clients and slow log of tables that it may access", async () => {
   const own = await start({ adminPassword: "root" });
   const plain = await own.client();
   const orders = await own.client();
@@ -59,7 +59,7 @@ it("wrong passwords and unknown users get the same error", async () => {
   await client.send(command("HELLO", 3, "AUTH", "orders", "wrong")).expect(WRONG);
 });
 
-it("without a password given, a table that wants one refuses all but AUTH, HELLO, QUIT and RESET", async () => {
+it("a table with a password answers NOAUTH until the client logs in, and again after RESET", async () => {
   const own = await start({ tables: [{ name: "default", slots: 1, password: "pw" }] });
   const client = await own.client();
   const noAuth = "-NOAUTH Authentication required.\r\n";
@@ -69,7 +69,7 @@ it("without a password given, a table that wants one refuses all but AUTH, HELLO
   await client.send(command("RESET") + command("GET", "a")).expect(`+RESET\r\n${noAuth}`);
 });
 
-it("with an admin password, rights and other tables want it", async () => {
+it("if an admin password is set, CONFIG SET and SELECT of another protected table require it", async () => {
   const own = await start({ adminPassword: "root" });
   const client = await own.client();
   const refused = "-NOPERM this user has no permissions to run the 'config|set' command\r\n";
@@ -84,7 +84,7 @@ it("with an admin password, rights and other tables want it", async () => {
   await client.send(command("SELECT", "nowhere")).expect("-ERR no such table 'nowhere'\r\n");
 });
 
-it("without one, users of the default table may change the node's options, and enter no table that has a password", async () => {
+it("without an admin password, clients of the table `default` may run CONFIG SET, but not SELECT a protected table", async () => {
   const client = await (await start()).client();
   await client.send(command("CONFIG", "SET", "timeout", 0)).expect("+OK\r\n");
   const refused = "-NOPERM this connection may not enter table 'orders': AUTH orders <password>\r\n";
@@ -96,7 +96,7 @@ it("without one, users of the default table may change the node's options, and e
     .expect("-NOPERM this user has no permissions to run the 'debug|sleep' command\r\n");
 });
 
-it("SELECT 0 enters the table that was authenticated for; the administrator's is the default table", async () => {
+it("SELECT 0 returns to the table of the login, which for the administrator is `default`", async () => {
   const tables = [
     { name: "default", slots: 1 },
     { name: "orders", slots: 1, password: "secret" },
@@ -137,7 +137,7 @@ it("SELECT 0 enters the table that was authenticated for; the administrator's is
   await plain.send(command("SELECT", 16)).expect("-ERR DB index is out of range\r\n");
 });
 
-it("a password without a name gets the errors of Redis, whatever password and tables there are", async () => {
+it("AUTH without a user name fails with Redis's usual errors, even with another table's password", async () => {
   const open = await (await start()).client();
   const notConfigured =
     "-ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?\r\n";
@@ -168,7 +168,7 @@ function setPasswords(own: Harness, passwords: Readonly<Record<string, string | 
   own.topology.replace({ tables: new Map(changed.map((table) => [table.id, table])) });
 }
 
-it("open connections go on when passwords are set, changed and removed, those that have not said anything yet too", async () => {
+it("existing connections, even unused ones, keep working when passwords are set, changed or removed", async () => {
   const tables = [
     { name: "default", slots: 1 },
     { name: "orders", slots: 1, password: "first" },
@@ -208,7 +208,7 @@ it("open connections go on when passwords are set, changed and removed, those th
   await goOn();
 });
 
-it("two passwords are taken during a rotation, and a deleted table is gone", async () => {
+it("a client of a deleted table gets the error that the table does not exist", async () => {
   const own = await start();
   const client = await own.client();
   await client.send(command("AUTH", "orders", "secret") + command("SET", "a", 1)).expect("+OK\r\n+OK\r\n");
@@ -221,7 +221,7 @@ it("two passwords are taken during a rotation, and a deleted table is gone", asy
   await client.send(command("GET", "a")).expect("-ERR table 'orders' does not exist\r\n");
 });
 
-it("without a table default a connection has no rights, and waits for the table", async () => {
+it("a connection without a login gets NOAUTH while there is no table `default`", async () => {
   const own = await start({ tables: [{ name: "orders", slots: 2, password: "secret" }] });
   const client = await own.client();
   await client.send(command("SELECT", "orders")).expect("-NOPERM this connection may not enter table 'orders': AUTH");
@@ -243,7 +243,7 @@ it("without a table default a connection has no rights, and waits for the table"
   await later.send(command("AUTH", "secret") + command("PING")).expect("+OK\r\n+PONG\r\n");
 });
 
-it("who never gave a password has no rights by a table default that wants one, wherever it is", async () => {
+it("a connection that never logged in gains no rights when a table `default` with a password is created", async () => {
   const own = await start({ tables: [{ name: "open", slots: 1 }] });
   const client = await own.client();
   await client.send(command("SELECT", "open")).expect("+OK\r\n");
@@ -256,7 +256,7 @@ it("who never gave a password has no rights by a table default that wants one, w
   await client.send(command("SELECT", 0)).expect("-NOPERM this connection may not enter table 'default'");
 });
 
-it("a table that was deleted and made again is another one: its password is wanted anew", async () => {
+it("clients must log in again after their table is deleted and recreated", async () => {
   const own = await start();
   const client = await own.client();
   await client.send(command("AUTH", "orders", "secret") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
@@ -271,7 +271,7 @@ it("a table that was deleted and made again is another one: its password is want
   await (await own.client()).send(command("AUTH", "orders", "secret") + command("PING")).expect("+OK\r\n+PONG\r\n");
 });
 
-it("whoever pauses clients of the table default keeps nobody from another table, nor the administrator", async () => {
+it("CLIENT PAUSE in the table `default` delays neither logins to other tables nor the administrator", async () => {
   const own = await start({ adminPassword: "root" });
   const [pauser, held, orders, admin] = [
     await own.client(),
@@ -291,7 +291,7 @@ it("whoever pauses clients of the table default keeps nobody from another table,
   await admin.send(command("PING") + command("CLIENT", "UNPAUSE")).expect("+PONG\r\n+OK\r\n");
 });
 
-it("passwords are in no slow log", async () => {
+it("SLOWLOG does not show the password of an AUTH", async () => {
   const own = await start({ adminPassword: "root", server: { slowLogMicros: 0 } });
   const client = await own.client();
   await client.send(command("AUTH", "admin", "root") + command("SET", "a", "seen")).expect("+OK\r\n+OK\r\n");
@@ -302,7 +302,7 @@ it("passwords are in no slow log", async () => {
   expect(reader.received).not.toContain("root");
 });
 
-it("CLIENT PAUSE of a table's connection holds that table's clients alone, the administrator's holds all", async () => {
+it("CLIENT PAUSE pauses only the caller's table, or all tables if the caller is the administrator", async () => {
   const own = await start({ adminPassword: "root" });
   const [orders, colleague, other, admin] = [
     await own.client(),
@@ -330,7 +330,7 @@ it("CLIENT PAUSE of a table's connection holds that table's clients alone, the a
   await other.expect("+OK\r\n");
 });
 
-it("what was begun in a table that was deleted can be ended", async () => {
+it("DISCARD ends a transaction whose table has been deleted", async () => {
   const own = await start({ tables: [{ name: "default", slots: 1 }] });
   const client = await own.client();
   await client
@@ -341,7 +341,7 @@ it("what was begun in a table that was deleted can be ended", async () => {
   await (await own.client()).send(command("PING")).expect("-NOAUTH");
 });
 
-it("a table default that comes later takes commands of any size at once", async () => {
+it("once a table `default` is created, an existing connection can send large commands at once", async () => {
   const own = await start();
   const { tables } = own.topology.value;
   own.topology.replace({ tables: new Map([...tables].filter(([, { name }]) => name !== "default")) });
@@ -355,16 +355,19 @@ const NO_AUTH = "-NOAUTH Authentication required.\r\n";
 const WHOAMI = command("ACL", "WHOAMI");
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
 
-it.each([[[]], [["default"]], [[""]]])("a combined password logs in with the user name %j", async (user) => {
-  const client = await (await start()).client();
-  await client.send(command("AUTH", ...user, "pika~orders~secret") + WHOAMI).expect(`+OK\r\n${bulk("orders")}`);
-  await client.send(command("AUTH", ...user, "pika~orders~wrong") + WHOAMI).expect(WRONG + bulk("orders"));
-  await client.send(command("AUTH", ...user, "pika~default~any") + WHOAMI).expect(`+OK\r\n${bulk("default")}`);
-  await client.send(command("AUTH", ...user, "pika~orders~wrong") + WHOAMI).expect(WRONG + bulk("default"));
-  await client
-    .send(command("RESET") + command("AUTH", ...user, "pika~") + WHOAMI)
-    .expect(`+RESET\r\n${WRONG}${NO_AUTH}`);
-});
+it.each([[[]], [["default"]], [[""]]])(
+  "a password of the form `pika~<login>~<password>` logs in with the user name %j",
+  async (user) => {
+    const client = await (await start()).client();
+    await client.send(command("AUTH", ...user, "pika~orders~secret") + WHOAMI).expect(`+OK\r\n${bulk("orders")}`);
+    await client.send(command("AUTH", ...user, "pika~orders~wrong") + WHOAMI).expect(WRONG + bulk("orders"));
+    await client.send(command("AUTH", ...user, "pika~default~any") + WHOAMI).expect(`+OK\r\n${bulk("default")}`);
+    await client.send(command("AUTH", ...user, "pika~orders~wrong") + WHOAMI).expect(WRONG + bulk("default"));
+    await client
+      .send(command("RESET") + command("AUTH", ...user, "pika~") + WHOAMI)
+      .expect(`+RESET\r\n${WRONG}${NO_AUTH}`);
+  },
+);
 
 it.each([
   ["AUTH pika~orders~hunter2", "orders"],
@@ -374,25 +377,28 @@ it.each([
   ["AUTH pika~~hunter2", "(a combined password without a valid login)"],
   ["AUTH pika~admin~hunter2", "(a combined password without a valid login)"],
   ["AUTH pika~orders~hunter2 x", "(the password in place of the name)"],
-])("%s locks a connection out of the open default until it logs in, and ACL LOG names %s", async (line, logged) => {
-  const client = await (await start({ adminPassword: "hunter2" })).client();
-  await client.send(command("PING") + command(...line.split(" "))).expect(`+PONG\r\n${WRONG}`);
-  await client.send(command("SET", "a", 1) + command("SELECT", "default")).expect(NO_AUTH.repeat(2));
-  await client.send(command("RESET") + command("SET", "a", 1)).expect(`+RESET\r\n${NO_AUTH}`);
-  await client.send(command("AUTH", "admin", "hunter2") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
-  client.send(command("ACL", "LOG") + command("PING"));
-  await client.until(() => client.received.endsWith("+PONG\r\n"));
-  expect(client.received).toContain(bulk("username") + bulk(logged));
-  expect(client.received).not.toContain("hunter2");
-});
+])(
+  "after a failed `%s`, even the passwordless table `default` answers NOAUTH, and ACL LOG names %s",
+  async (line, logged) => {
+    const client = await (await start({ adminPassword: "hunter2" })).client();
+    await client.send(command("PING") + command(...line.split(" "))).expect(`+PONG\r\n${WRONG}`);
+    await client.send(command("SET", "a", 1) + command("SELECT", "default")).expect(NO_AUTH.repeat(2));
+    await client.send(command("RESET") + command("SET", "a", 1)).expect(`+RESET\r\n${NO_AUTH}`);
+    await client.send(command("AUTH", "admin", "hunter2") + command("GET", "a")).expect("+OK\r\n$-1\r\n");
+    client.send(command("ACL", "LOG") + command("PING"));
+    await client.until(() => client.received.endsWith("+PONG\r\n"));
+    expect(client.received).toContain(bulk("username") + bulk(logged));
+    expect(client.received).not.toContain("hunter2");
+  },
+);
 
-it("without a table default, a wrong combined password also bars SELECT of an open table", async () => {
+it("without a table `default`, a wrong `pika~<login>~<password>` also blocks SELECT of a passwordless table", async () => {
   const client = await (await start({ tables: [{ name: "open", slots: 1 }] })).client();
   await client.send(command("AUTH", "pika~opne~any") + command("SELECT", "open")).expect(WRONG + NO_AUTH);
   await client.send(command("AUTH", "pika~open~any") + WHOAMI).expect(`+OK\r\n${bulk("open")}`);
 });
 
-it("a real password that looks like a combined one is taken literally", async () => {
+it("a table's real password is taken literally even if it has the form `pika~<login>~<password>`", async () => {
   const tables = [
     { name: "default", slots: 1, password: "pika~open~a" },
     { name: "orders", slots: 1, password: "pika~open~b" },

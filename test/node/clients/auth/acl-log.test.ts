@@ -18,7 +18,7 @@ function watched() {
   return { clock, lines, logins, refuse };
 }
 
-it("one table's refused logins push out nobody else's, and users that do not exist share their room", () => {
+it("ACL LOG limits failed logins separately for each table, with one shared limit for unknown users", () => {
   const { clock, logins, refuse } = watched();
   refuse(SESSIONS, "sessions");
   clock.advance(1);
@@ -38,7 +38,7 @@ it("one table's refused logins push out nobody else's, and users that do not exi
   expect(logins.counts.auth).toBe(2002);
 });
 
-it("what repeats within a minute is one entry that tells of the last", () => {
+it("failed logins that repeat within a minute share one ACL LOG entry, which describes the latest attempt", () => {
   const { clock, logins, refuse } = watched();
   refuse(ORDERS, "orders", "10.0.0.1:5");
   clock.advance(59_000);
@@ -52,7 +52,7 @@ it("what repeats within a minute is one entry that tells of the last", () => {
   expect(logins.list(() => true, 10).map(({ count }) => count)).toEqual([1, 2]);
 });
 
-it("the log has ten lines a minute about each user, and counts what it left out", () => {
+it("the node logs at most ten failed logins per user and minute, and reports how many it omitted", () => {
   const { clock, lines, refuse } = watched();
   for (let i = 0; i < 25; i++) refuse(ORDERS, "orders");
   refuse(SESSIONS, "sessions", "10.0.0.9:1");
@@ -65,7 +65,7 @@ it("the log has ten lines a minute about each user, and counts what it left out"
   expect(lines.at(-1)).toEqual({ address: "10.0.0.1:5", user: "x".repeat(64) });
 });
 
-it("denied commands push out no refused login, and a reset of the statistics spares the metric", () => {
+it("denied commands evict no failed login from ACL LOG, and resetting the statistics does not reset the metric", () => {
   const { logins, refuse } = watched();
   refuse(ORDERS, "orders");
   for (let i = 0; i < 2 * MAX_DENIALS; i++) {

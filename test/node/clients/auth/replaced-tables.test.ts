@@ -34,9 +34,9 @@ async function connect(...lines: string[]): Promise<RespClient> {
 }
 
 describe.each([
-  ["in one topology", false],
-  ["in two", true],
-])("%s", (_, hasGap) => {
+  ["in one topology update", false],
+  ["in two topology updates", true],
+])("a table that is deleted and recreated %s", (_, hasGap) => {
   function replace(change: Partial<TopologyTable> = {}): void {
     const { topology, executors } = harness;
     const [tables, assignments] = [new Map(topology.value.tables), new Map(topology.value.assignments)];
@@ -52,7 +52,7 @@ describe.each([
     });
   }
 
-  it.each(["orders", "default"])("closes all who logged in to %s, and nobody else", async (name) => {
+  it.each(["orders", "default"])("closes only the connections that had logged in to it: %s", async (name) => {
     await start({ name, password: "pw" });
     const login = `AUTH ${name} pw`;
     const states = ["PING", "SUBSCRIBE c", "CLIENT TRACKING on", "MONITOR", "WATCH k", "MULTI", "SELECT other"];
@@ -71,7 +71,7 @@ describe.each([
     await neighbour.send("GET k\r\n").expect("$-1\r\n");
   });
 
-  it("without a password, closes those who only listen, and the others go on", async () => {
+  it("closes only its subscribers, tracking clients and monitors if it has no password", async () => {
     await start({ name: "default" });
     const states = ["SUBSCRIBE c", "CLIENT TRACKING on BCAST", "MONITOR"];
     const closed = await Promise.all(states.map((line) => connect(line)));
@@ -86,7 +86,7 @@ describe.each([
     await waitFor(() => monitor.received.includes('"GET" "k"'));
   });
 
-  it("closes the connections of an open table that comes back with a password", async () => {
+  it("closes its connections if it had no password before and has one now", async () => {
     await start({ name: "default" });
     const [inside, elsewhere] = [await connect("GET k"), await connect("SELECT other")];
     replace({ passwordHashes: HASHES });

@@ -12,7 +12,7 @@ afterEach(() => cluster.stop());
 
 const error = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
 
-it("the table's login creates a user, who logs in at any node with AUTH or HELLO", async () => {
+it("a user that is created with ACL SETUSER can log in at any node with AUTH or HELLO", async () => {
   await start();
   const owner = await cluster.owner(0, "ACL SETUSER orders_app on >one >two %R~app:* +get (+set ~x)");
   const user = await cluster.client(2, "AUTH orders_app one", "HELLO 2 AUTH orders_app two");
@@ -35,7 +35,7 @@ it("the table's login creates a user, who logs in at any node with AUTH or HELLO
   expect(await (await cluster.owner(2)).call("CLIENT KILL USER orders_app")).toBe(1);
 });
 
-it("only who gave the table's password, and the administrator, change its users", async () => {
+it("only the administrator and clients that gave the table's password can change its users", async () => {
   await start();
   cluster.setRules("app", "+get");
   const early = await cluster.client(0, "AUTH open x");
@@ -65,7 +65,7 @@ it("only who gave the table's password, and the administrator, change its users"
   ]);
 });
 
-it("declared users cannot be changed, and only the administrator sees their hashes", async () => {
+it("ACL cannot change declared users, and shows their password hashes only to the administrator", async () => {
   await start();
   cluster.declare("orders", "reader", "+@read +acl ~*");
   cluster.setRules("app", "+get");
@@ -80,7 +80,7 @@ it("declared users cannot be changed, and only the administrator sees their hash
   expect(await hashes("admin root")).toEqual([sha256("pw")]);
 });
 
-it("a user sees itself and its own denials only", async () => {
+it("ACL commands show a user only its own account and its own denied commands", async () => {
   await start();
   cluster.setRules("other", "+get");
   await (await cluster.client(0, "AUTH orders_other pw")).call("GET secret");
@@ -96,7 +96,7 @@ it("a user sees itself and its own denials only", async () => {
   expect(await (await cluster.owner()).call("ACL LOG")).toMatchObject([expect.arrayContaining(["secret"])]);
 });
 
-it("a table hides the user whose login is its name, and its own users follow the last `_`", async () => {
+it("the login `orders_eu` means the table of that name, not the user `eu` of the table `orders`", async () => {
   const names = ["orders", "orders_eu"];
   await start({ tables: names.map((name) => ({ name, slots: 1, password: name })) });
   cluster.declare("orders", "eu", "+@all");
@@ -134,7 +134,7 @@ it("no password reaches the store, the log, SLOWLOG, MONITOR or an error", async
   expect(JSON.stringify([replies, inSelector, monitor.history, lines, cluster.changes])).not.toContain("hunter");
 });
 
-it("wrong input is refused, and changes nothing", async () => {
+it("ACL SETUSER refuses invalid rules and names without changing anything", async () => {
   await start();
   const owner = await cluster.owner(0, "ACL SETUSER orders_app on ~\xc3\xa9*");
   const before = await owner.call("ACL LIST");

@@ -25,8 +25,8 @@ async function logOf(client: RespClient): Promise<string[]> {
   return entries.map((entry) => [1, 3, 5, 7, 9].map((at) => entry[at]).join(" "));
 }
 
-describe("commands", () => {
-  it("need their command and keys, wherever the keys are led and in every database", async () => {
+describe("a user's commands", () => {
+  it("need permission for the command and its keys, at every leader and in every database", async () => {
     await start();
     const user = await cluster.user("+@read +set +mset +select +watch ~a ~c %R~d");
     expect(await user.pipeline("SET a 1", "SET c 2", "SET d 3", "GET d", "GET b", "DEL a", "MGET a c d")).toEqual([
@@ -53,7 +53,7 @@ describe("commands", () => {
     ]);
   });
 
-  it("are denied in the words of Redis 7.4 where the table says so, and counted in INFO", async () => {
+  it("are denied with Redis 7.4's error texts in a table of that version, and INFO counts the denials", async () => {
     await start();
     cluster.changeTable("orders", { redisVersion: "7.4" });
     const user = await cluster.user("+get +publish +eval +info");
@@ -66,7 +66,7 @@ describe("commands", () => {
     expect(await user.call("INFO stats")).toMatch(/_auth:0\r\n.*_cmd:1\r\n.*_key:2\r\n.*_channel:1\r\n/);
   });
 
-  it("return values of keys that they do not name only to a user who may read all keys", async () => {
+  it("may read values by pattern or range, as SORT BY does, only if the user may read all keys", async () => {
     await start({ tables: [{ name: "orders", slots: 4, password: "pw", leaders: "Together" }] });
     await cluster.owner(0, "RPUSH list 1", "SET w1 secret");
     const user = await cluster.user("+@all ~list ~w* %W~*");
@@ -88,8 +88,8 @@ describe("commands", () => {
   });
 });
 
-describe("no rule reaches beyond the table", () => {
-  it("to other tables, even open ones, to the node, or to users", async () => {
+describe("ACL rules grant nothing outside the user's table", () => {
+  it("a user with +@all cannot select other tables, administer the node or change users", async () => {
     await start();
     const user = await cluster.user("+@all ~* &*");
     const denied = ["SELECT open", "SELECT default", "SELECT nowhere", "CONFIG SET timeout 1", "SHUTDOWN"];
@@ -105,7 +105,7 @@ describe("no rule reaches beyond the table", () => {
     expect(await user.call("CLIENT INFO")).toMatch(/ user=orders_app .* table=orders/);
   });
 
-  it("a user of `default` does not administer a cluster that has no administrator", async () => {
+  it("a user of the table `default` gets no admin rights in a cluster without an admin password", async () => {
     cluster = await startThreeNodes({ adminPassword: undefined as never });
     cluster.declare("default", "app", "+@all ~* &*");
     await cluster.client(0, "CONFIG SET timeout 0");
@@ -116,7 +116,7 @@ describe("no rule reaches beyond the table", () => {
     ]);
   });
 
-  it("to the clients, slow commands, monitor lines and events of an open table", async () => {
+  it("a user with +@all cannot see the clients, slow log, MONITOR output or events of a passwordless table", async () => {
     await start({ server: { slowLogMicros: 0 } });
     const stranger = await cluster.client(0, "AUTH open x", "CONFIG SET notify-keyspace-events KEA", "SET hidden 1");
     const user = await cluster.user("+@all ~* &*");
@@ -135,7 +135,7 @@ describe("no rule reaches beyond the table", () => {
     expect(JSON.stringify([monitor.history, listener.history])).not.toContain("hidden");
   });
 
-  it("RESET and AUTH end the login, and scripts no longer carry its rules", async () => {
+  it("after RESET or a successful AUTH, the previous user's rules no longer apply, even in scripts", async () => {
     await start();
     const script = "EVAL return(redis.pcall('incr','c')) 1 c";
     const user = await cluster.user("+eval ~*");
@@ -154,8 +154,8 @@ describe("no rule reaches beyond the table", () => {
   });
 });
 
-describe("transactions", () => {
-  it("are checked when a command is queued, and again at EXEC", async () => {
+describe("a user's transactions", () => {
+  it("are checked against the ACL rules when a command is queued, and again at EXEC", async () => {
     await start();
     const user = await cluster.user("+@all ~*c}*");
     expect(await user.pipeline("MULTI", "SET {c}1 1", "SET c 1", "EXEC")).toEqual([
@@ -175,14 +175,17 @@ describe("transactions", () => {
     expect(await (await cluster.owner()).call("GET {c}2")).toBeNull();
   });
 
-  it.each(["-exec", "-select"])("are discarded whole after %s", async (rule) => {
-    await start();
-    const user = await cluster.user("+@all ~*", "MULTI", "SELECT 1", "SET a 1");
-    cluster.setRules("app", `+@all ~* ${rule}`);
-    expect(await user.call("EXEC")).toEqual(error(/^EXECABORT Transaction discarded because of: NOPERM/));
-    expect(await user.call("GET a")).toBeNull();
-    expect(await (await cluster.owner(0, "SELECT 1")).call("GET a")).toBeNull();
-  });
+  it.each(["-exec", "-select"])(
+    "are aborted at EXEC if the user has meanwhile been given the rule %s",
+    async (rule) => {
+      await start();
+      const user = await cluster.user("+@all ~*", "MULTI", "SELECT 1", "SET a 1");
+      cluster.setRules("app", `+@all ~* ${rule}`);
+      expect(await user.call("EXEC")).toEqual(error(/^EXECABORT Transaction discarded because of: NOPERM/));
+      expect(await user.call("GET a")).toBeNull();
+      expect(await (await cluster.owner(0, "SELECT 1")).call("GET a")).toBeNull();
+    },
+  );
 });
 
 describe("scripts", () => {
@@ -190,11 +193,11 @@ describe("scripts", () => {
   const CALL = "return(redis.pcall(unpack(ARGV)))";
 
   it.each([
-    ["here", "a", ""],
-    ["forwarded in a run", "c", ""],
-    ["forwarded alone", "c", "x".repeat(40_000)],
-    ["forwarded in pieces", "c", "x".repeat(300_000)],
-  ])("obey the rules of their user %s", async (_, tag, padding) => {
+    ["run at the client's node", "a", ""],
+    ["forwarded in a batch", "c", ""],
+    ["forwarded in a message of their own", "c", "x".repeat(40_000)],
+    ["forwarded in several chunks", "c", "x".repeat(300_000)],
+  ])("obey their user's ACL rules when %s", async (_, tag, padding) => {
     await start();
     const owner = await cluster.owner();
     await owner.call(["FUNCTION", "LOAD", LIBRARY]);
@@ -217,7 +220,7 @@ describe("scripts", () => {
       .toEqual(["2 channel lua other orders_app", "2 command lua del orders_app", `2 key lua {${tag}}no orders_app`]);
   });
 
-  it("obey them when they run in slices, and log a denial once", async () => {
+  it("obey their user's ACL rules when they are restarted in time slices, and log each denial once", async () => {
     await start({ clock: new SteppingClock() });
     const user = await cluster.user("+eval ~c");
     const script = "redis.pcall('get','c') for i = 1, 3e6 do end return redis.pcall('set','c',1)";
@@ -227,7 +230,7 @@ describe("scripts", () => {
     await expect.poll(() => logOf(owner)).toEqual(["1 command lua set orders_app", "1 command lua get orders_app"]);
   });
 
-  it("get no more from a leader that still has the old rules", async () => {
+  it("obey their user's new ACL rules even at a leader that still has the old rules", async () => {
     await start();
     const user = await cluster.user("+@all ~*");
     cluster.topology.lag(1);
@@ -235,7 +238,7 @@ describe("scripts", () => {
     expect(await user.call(`EVAL ${CALL} 1 c set c 1`)).toEqual(error(/can't run this command/));
   });
 
-  it("can ask what their user may run", async () => {
+  it("can check their user's permissions with redis.acl_check_cmd", async () => {
     await start();
     const user = await cluster.user("+eval +get ~c");
     const asks = ["get c", "get d", "set c 1"].map(
@@ -245,9 +248,9 @@ describe("scripts", () => {
   });
 });
 
-describe("a change of rules", () => {
+describe("a change of a user's ACL rules", () => {
   it.each(["BLPOP a 0", "BLPOP c 0", "BLPOP c d 0", "XREAD BLOCK 0 STREAMS c $"])(
-    "ends %s if it is denied now, and takes nothing",
+    "ends a blocked command that is no longer allowed, without consuming data: %s",
     async (line) => {
       await start();
       const user = await cluster.user("+@all ~*");
@@ -262,7 +265,7 @@ describe("a change of rules", () => {
     },
   );
 
-  it("leaves a blocked command that is still allowed", async () => {
+  it("does not interrupt a blocked command that is still allowed", async () => {
     await start();
     const reply = (await cluster.user("+@all ~*")).call("BLPOP c 0");
     await blocked(1);
@@ -271,7 +274,7 @@ describe("a change of rules", () => {
     expect(await reply).toEqual(["c", "1"]);
   });
 
-  it("closes the subscribers that lost a channel and the monitors that lost MONITOR, and no others", async () => {
+  it("closes only the subscribers and monitors that have lost their permission", async () => {
     await start();
     const user = await cluster.user("+@all &news:* &old:*");
     expect(await user.pipeline("SUBSCRIBE news:1 other", "PSUBSCRIBE news:1*", "SPUBLISH other x")).toEqual(
@@ -286,7 +289,7 @@ describe("a change of rules", () => {
     for (const client of kept) expect(await client.takePushes(1)).toHaveLength(1);
   });
 
-  it("to the password, or to `off`, spares open connections", async () => {
+  it("keeps existing connections open if it only changes the password or sets `off`", async () => {
     await start();
     const user = await cluster.user("+ping");
     const other = await cluster.owner(0, "ACL SETUSER orders_app resetpass >new");
@@ -297,7 +300,7 @@ describe("a change of rules", () => {
 });
 
 describe("a connection is closed", () => {
-  it("with its user, even where the node sees only the next user of that name", async () => {
+  it("when its user is deleted, even if the user is recreated before the node learns of the deletion", async () => {
     await start();
     const user = await cluster.user("+@all ~*");
     const far = await cluster.client(1, "AUTH orders_app pw");
@@ -309,7 +312,7 @@ describe("a connection is closed", () => {
     await closed(far);
   });
 
-  it("with its user's table", async () => {
+  it("when its user's table is deleted", async () => {
     await start();
     const user = await cluster.user("+@all ~*");
     const tables = new Map(cluster.topology.value.tables);
@@ -319,13 +322,13 @@ describe("a connection is closed", () => {
   });
 });
 
-describe("tracking", () => {
+describe("a user's CLIENT TRACKING", () => {
   const keysOf = (client: RespClient) => client.pushes.flatMap((push) => (push as [string, string[]])[1]);
 
   it.each([
     ["", ""],
     [" PREFIX __table@*__:", "__table@orders__:"],
-  ])("with BCAST%s names only keys that the user may read", async (option, prefix) => {
+  ])("invalidates only keys that the user may read, with BCAST%s", async (option, prefix) => {
     await start();
     const user = await cluster.user("+@all %R~{c}read* %W~{c}write", "HELLO 3", `CLIENT TRACKING ON BCAST${option}`);
     await cluster.owner(2, "SET {c}write 1", "SET {c}secret 1", "SET {c}read 1");
@@ -333,7 +336,7 @@ describe("tracking", () => {
     expect(keysOf(user)).toEqual([`${prefix}{c}read`]);
   });
 
-  it("tells nothing of a key whose read was denied, and makes the client forget all when the rules change", async () => {
+  it("ignores a key whose read was denied, and invalidates all keys when the ACL rules change", async () => {
     await start();
     const user = await cluster.user("+@all ~{c}read", "HELLO 3", "CLIENT TRACKING ON", "GET {c}read");
     expect(await user.call("GET {c}secret")).toEqual(NO_KEY);

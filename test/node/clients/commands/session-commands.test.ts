@@ -16,7 +16,7 @@ afterEach(async () => {
 
 const call = (...args: (string | number)[]): Promise<unknown> => redis.call(args[0] as string, ...args.slice(1));
 
-it("CLUSTER tells the truth: contiguous ranges that cover all Redis slots", async () => {
+it("CLUSTER SLOTS and CLUSTER NODES report the real leaders, in contiguous ranges that cover all hash slots", async () => {
   const slots = (await call("CLUSTER", "SLOTS")) as [number, number, [string, number, string]][];
   expect(slots.map(([first, last, [host, port]]) => [first, last, host, port])).toEqual([
     [0, 4095, "127.0.0.1", 7000],
@@ -46,7 +46,7 @@ it("CLUSTER tells the truth: contiguous ranges that cover all Redis slots", asyn
   await expect(call("CLUSTER", "COUNTKEYSINSLOT", 16384)).rejects.toThrow("ERR Invalid slot");
 });
 
-it("CONFIG SET takes what was chosen at the start only as it is, and a keep-alive for the connections to come", async () => {
+it("CONFIG SET can change tcp-keepalive, but accepts only the current value for a startup option such as port", async () => {
   const port = harness.port;
   expect(await call("CONFIG", "SET", "port", port, "bind", "127.0.0.1", "tcp-keepalive", 0)).toBe("OK");
   await expect(call("CONFIG", "SET", "tcp-keepalive", 5, "port", port + 1)).rejects.toThrow(/Unable to listen on this/);
@@ -54,7 +54,7 @@ it("CONFIG SET takes what was chosen at the start only as it is, and a keep-aliv
   expect(await call("CONFIG", "GET", "port")).toEqual(["port", String(port)]);
 });
 
-it("CONFIG GET tells hidden parameters to who names them, and both names of one that has two", async () => {
+it("CONFIG GET with a wildcard includes aliases but not hidden parameters, which need their exact name", async () => {
   const all = (await call("CONFIG", "GET", "*")) as string[];
   expect(all).not.toContain("key-load-delay");
   expect(all).toEqual(expect.arrayContaining(["replicaof", "slaveof"]));
@@ -62,14 +62,14 @@ it("CONFIG GET tells hidden parameters to who names them, and both names of one 
   expect(await call("CONFIG", "GET", "key-load-dela?")).toEqual([]);
 });
 
-it("CLIENT LIST names the command that runs and counts its bytes; CLIENT KILL USER knows its users", async () => {
+it("CLIENT LIST shows the running command and its size, and CLIENT KILL USER rejects an unknown user", async () => {
   expect(await call("CLIENT", "LIST")).toMatch(/ qbuf=26 .* cmd=client\|list user=default /);
   expect(await call("CLIENT", "INFO")).toMatch(/ cmd=client\|info /);
   await expect(call("CLIENT", "KILL", "USER", "nobody")).rejects.toThrow("ERR No such user 'nobody'");
   expect(await call("CLIENT", "KILL", "USER", "admin")).toBe(0);
 });
 
-it("CONFIG takes live and tuning parameters, all or none", async () => {
+it("CONFIG SET applies all its parameters, or none if one is invalid", async () => {
   expect(await call("CONFIG", "SET", "hash-max-ziplist-entries", 7, "maxmemory", "1kb")).toBe("OK");
   expect(await call("CONFIG", "GET", "hash-max-listpack-entries")).toEqual(["hash-max-listpack-entries", "7"]);
   expect(await call("CONFIG", "GET", "MAXMEMORY")).toEqual(["maxmemory", "1024"]);
@@ -87,7 +87,7 @@ it("CONFIG takes live and tuning parameters, all or none", async () => {
   expect(await call("CONFIG", "SET", "client-output-buffer-limit", "normal 1mb 0 0")).toBe("OK");
 });
 
-it("SLOWLOG keeps what is slower than its limit, for the table", async () => {
+it("SLOWLOG records commands according to slowlog-log-slower-than", async () => {
   await call("CONFIG", "SET", "slowlog-log-slower-than", 0);
   await call("SLOWLOG", "RESET");
   await call("ECHO", "x".repeat(200));
@@ -99,7 +99,7 @@ it("SLOWLOG keeps what is slower than its limit, for the table", async () => {
   expect(await call("SLOWLOG", "LEN")).toBe(0);
 });
 
-it("INFO has Redis's sections, with the keys of the whole table", async () => {
+it("INFO has Redis's sections, and its keyspace section counts the keys of the whole table", async () => {
   await redis.mset({ a: 1, b: 2, c: 3 });
   await redis.expire("b", 100);
   const text = String(await call("INFO", "everything"));
@@ -112,7 +112,7 @@ it("INFO has Redis's sections, with the keys of the whole table", async () => {
   expect(await call("INFO", "replication")).not.toContain("# Server");
 });
 
-it("COMMAND describes the table of commands", async () => {
+it("COMMAND COUNT, LIST, INFO and GETKEYS describe the supported commands", async () => {
   const count = await call("COMMAND", "COUNT");
   const names = (await call("COMMAND", "LIST")) as string[];
   expect(names.filter((name) => !name.includes("|"))).toHaveLength(Number(count));
@@ -132,7 +132,7 @@ it("COMMAND DOCS says when EXEC accepts keys of several slots", async () => {
   expect(String(await call("COMMAND", "DOCS", "exec"))).toContain("unless the table has leaders: Together");
 });
 
-it("what is asked out of habit is answered, what cannot be is refused with a reason", async () => {
+it("routine commands such as ROLE and TIME are answered, and unsupported ones such as REPLICAOF give a reason", async () => {
   expect(await call("FUNCTION", "FLUSH")).toBe("OK");
   expect(await call("SCRIPT", "FLUSH", "SYNC")).toBe("OK");
   expect(await call("LATENCY", "RESET")).toBe(0);
@@ -147,7 +147,7 @@ it("what is asked out of habit is answered, what cannot be is refused with a rea
   expect(await call("CLIENT", "HELP")).toEqual(expect.arrayContaining(["HELP"]));
 });
 
-it("what is kept for clients that set it is taken, and told again where it can be", async () => {
+it("CLIENT accepts a connection's name, library info and flags, and reports the name and library back", async () => {
   expect(await call("CLIENT", "GETNAME")).toBeNull();
   expect(await call("CLIENT", "SETNAME", "worker-1")).toBe("OK");
   expect(await call("CLIENT", "GETNAME")).toBe("worker-1");
@@ -165,7 +165,7 @@ it("what is kept for clients that set it is taken, and told again where it can b
   expect(await call("ASKING")).toBe("OK");
 });
 
-it("what clients ask for out of habit is answered", async () => {
+it("SAVE, BGSAVE, LASTSAVE and LATENCY are answered for compatibility with Redis clients", async () => {
   expect(await call("SAVE")).toBe("OK");
   expect(await call("BGSAVE", "SCHEDULE")).toBe("Background saving started");
   expect(await call("BGREWRITEAOF")).toMatch(/no append only file/);
@@ -177,7 +177,7 @@ it("what clients ask for out of habit is answered", async () => {
   expect(await call("LATENCY", "DOCTOR")).toMatch(/HISTOGRAM/);
 });
 
-it("CONFIG RESETSTAT sets the counters back", async () => {
+it("CONFIG RESETSTAT resets the command statistics", async () => {
   await call("ECHO", "x");
   expect(await call("INFO", "commandstats")).toContain("cmdstat_echo:");
   expect(await call("CONFIG", "RESETSTAT")).toBe("OK");
@@ -188,9 +188,12 @@ it.each(
   "ADDSLOTS 1|ADDSLOTSRANGE 1 2|BUMPEPOCH|DELSLOTS 1|DELSLOTSRANGE 1 2|FLUSHSLOTS|SAVECONFIG|SET-CONFIG-EPOCH 1|SETSLOT 1 STABLE".split(
     "|",
   ),
-)("CLUSTER %s is refused: manifests and the manager do this", async (line) => {
-  await expect(call("CLUSTER", ...line.split(" "))).rejects.toThrow(/edit its manifest/);
-});
+)(
+  "a command that would reconfigure the cluster is refused with a hint to edit the manifest: CLUSTER %s",
+  async (line) => {
+    await expect(call("CLUSTER", ...line.split(" "))).rejects.toThrow(/edit its manifest/);
+  },
+);
 
 it("SLAVEOF is refused, and SHUTDOWN closes the connection without a reply", async () => {
   await expect(call("SLAVEOF", "NO", "ONE")).rejects.toThrow(/not allowed in cluster mode/);
@@ -200,7 +203,10 @@ it("SLAVEOF is refused, and SHUTDOWN closes the connection without a reply", asy
   await expect(call("SHUTDOWN", "NOSAVE")).rejects.toThrow(/closed/i);
 });
 
-it.each(["ACL", "CLIENT", "CLUSTER", "COMMAND", "DEBUG"])("%s HELP lists itself once", async (container) => {
-  const lines = (await call(container, "HELP")) as string[];
-  expect(lines.filter((line) => line === "HELP")).toHaveLength(1);
-});
+it.each(["ACL", "CLIENT", "CLUSTER", "COMMAND", "DEBUG"])(
+  "%s HELP lists the HELP subcommand exactly once",
+  async (container) => {
+    const lines = (await call(container, "HELP")) as string[];
+    expect(lines.filter((line) => line === "HELP")).toHaveLength(1);
+  },
+);

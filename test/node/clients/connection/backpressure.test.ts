@@ -48,17 +48,20 @@ async function expectPairs(client: RespClient): Promise<void> {
   await client.expect(PAIR_REPLY.repeat(PAIR_COUNT));
 }
 
-it.each([1, 2])("a pipeline of large commands and large replies ends (%i nodes)", async (nodeCount) => {
-  await start({ nodeCount });
-  await expectPairs(await harness.client(nodeCount - 1));
-});
+it.each([1, 2])(
+  "a pipeline of large commands with large replies completes without a deadlock (%i nodes)",
+  async (nodeCount) => {
+    await start({ nodeCount });
+    await expectPairs(await harness.client(nodeCount - 1));
+  },
+);
 
-it("pipelines that are each larger than the memory of clients end one after the other", async () => {
+it("two concurrent pipelines both complete, although each is larger than the memory for client buffers", async () => {
   await start({ server: SMALL_NODE });
   await Promise.all([expectPairs(await harness.client()), expectPairs(await harness.client())]);
 });
 
-it("commands that are much smaller than their replies are kept unexecuted", async () => {
+it("for a client that does not read, the node buffers small commands instead of their large replies", async () => {
   const server = await start();
   const client = await harness.client();
   const key = "k".repeat(1000);
@@ -69,7 +72,7 @@ it("commands that are much smaller than their replies are kept unexecuted", asyn
   expect(server.memory.usedBytes).toBeLessThan(32 * MIB);
 });
 
-it("a client that has read most of its output, and then only sends, is read on", async () => {
+it("the node keeps reading from a client that reads most of a large reply and then only sends", async () => {
   const server = await start();
   const client = await harness.client();
   await client.send(command("SET", "large", "x".repeat(20 * MIB))).expect("+OK\r\n");
@@ -86,7 +89,7 @@ it("a client that has read most of its output, and then only sends, is read on",
   expect(server.clients.count).toBe(1);
 });
 
-it("a pipeline that outgrows the node's memory gets an error for each further command, and is closed", async () => {
+it("once a pipeline outgrows the node's memory, its remaining commands get errors and the connection is closed", async () => {
   const lines: string[] = [];
   const log: Logger = { ...silentLogger, warn: (_fields, message) => lines.push(message) };
   const clock = new VirtualClock();
@@ -114,7 +117,7 @@ it("a pipeline that outgrows the node's memory gets an error for each further co
   await (await harness.client()).send(command("INCR", "n")).expect(`:${count + 1}\r\n`);
 });
 
-it("a client that sends on and never reads is closed", async () => {
+it("a client that keeps sending and never reads is closed when memory runs out", async () => {
   const clock = new VirtualClock();
   const server = await start({ clock, server: SMALL_NODE });
   testMemory.tryMakeRoom = (sizeBytes) => sizeBytes < 2 * MIB;

@@ -54,13 +54,13 @@ afterEach(() => {
   testMemory.tryMakeRoom = tryMakeRoom;
 });
 
-describe("the memory of clients", () => {
+describe("the memory for client buffers", () => {
   const setUp = (count: number) => {
     const memory = createMemory(false);
     return { memory, holders: Array.from({ length: count }, () => new Holder(memory)) };
   };
 
-  it("lets one of those that are beyond the limit go on, then the next", () => {
+  it("lets only one connection at a time keep sending while it is full", () => {
     const { memory, holders } = setUp(3);
     const [a, b, c] = holders as [Holder, Holder, Holder];
     for (const holder of holders) holder.hold(400);
@@ -72,7 +72,7 @@ describe("the memory of clients", () => {
     expect(memory.mustWait(b)).toBe(false);
   });
 
-  it("reads on a waiting connection that no longer holds anything", () => {
+  it("resumes a paused connection as soon as that connection's buffers are empty", () => {
     const { memory, holders } = setUp(2);
     const [a, b] = holders as [Holder, Holder];
     for (const holder of holders) holder.hold(1100);
@@ -81,7 +81,7 @@ describe("the memory of clients", () => {
     expect([memory.isFull, b.roomCount]).toEqual([true, 1]);
   });
 
-  it("does not wait for one that sends nothing", () => {
+  it("lets the next connection send if the one that is allowed to send stays silent", () => {
     const { memory, holders } = setUp(2);
     const [a, b] = holders as [Holder, Holder];
     for (const holder of holders) holder.hold(600);
@@ -90,7 +90,7 @@ describe("the memory of clients", () => {
     expect([memory.mustWait(b), memory.mustWait(a)]).toEqual([false, true]);
   });
 
-  it("closes the largest where the user set a limit, and never one that asked not to be", () => {
+  it("closes the largest clients above maxmemory-clients, but never one with NO-EVICT", () => {
     const { memory, holders } = setUp(4);
     const [a, b, c, d] = holders as [Holder, Holder, Holder, Holder];
     d.isNoEvict = true;
@@ -107,7 +107,7 @@ describe("the memory of clients", () => {
   });
 });
 
-describe("the shares of tables", () => {
+describe("when tables share the memory for client buffers", () => {
   /** Each row is a table, with what its connections hold. */
   const setUp = (rows: readonly (readonly number[])[], memory = createMemory()) => {
     const holders = rows.flatMap((row, table) =>
@@ -123,7 +123,7 @@ describe("the shares of tables", () => {
     return { memory, holders, tick, closed: () => holders.flatMap(({ isClosed }, i) => (isClosed ? [i] : [])) };
   };
 
-  it("throttles only the table above its share", () => {
+  it("only the table that is above its share is throttled", () => {
     const { memory, holders } = setUp([
       [600, 600],
       [100, 100],
@@ -132,7 +132,7 @@ describe("the shares of tables", () => {
     expect(holders.map(({ share }) => memory.headroomFor(share))).toEqual([500, 500, 0, 0]);
   });
 
-  it("lets throttled tables take turns, however many connections wait", () => {
+  it("throttled tables are read alternately, however many of their connections wait", () => {
     const { memory, holders, tick } = setUp([new Array(40).fill(50), [400]]);
     const [first, other] = [holders[0], holders[40]] as [Holder, Holder];
     expect(holders.filter((holder) => !memory.mustWait(holder))).toEqual([first]);
@@ -142,7 +142,7 @@ describe("the shares of tables", () => {
     expect([first.roomCount, memory.mustWait(first)]).toEqual([1, false]);
   });
 
-  it("lets a table that keeps sending have a longer turn, but not for ever", () => {
+  it("a throttled table that keeps sending is read for longer, but eventually yields to the next table", () => {
     const { memory, holders, tick } = setUp([[600], [600]]);
     const [sender, other] = holders as [Holder, Holder];
     expect(holders.map((holder) => memory.mustWait(holder))).toEqual([false, true]);
@@ -155,7 +155,7 @@ describe("the shares of tables", () => {
     expect(roomCounts).toEqual([0, 0, 0, 1]);
   });
 
-  it("reads a table again when it is back within its share", () => {
+  it("a table is no longer throttled once it is back within its share", () => {
     const { memory, holders } = setUp([[2000], [200, 200]]);
     const [, a, b] = holders as [Holder, Holder, Holder];
     expect(holders.map((holder) => memory.mustWait(holder))).toEqual([false, true, true]);
@@ -163,20 +163,20 @@ describe("the shares of tables", () => {
     expect(b.roomCount).toBe(1);
   });
 
-  it("maxmemory-clients closes clients of the table that holds the most, not the largest client", () => {
+  it("maxmemory-clients closes a client of the table that uses the most memory, rather than the largest client", () => {
     const { memory, closed } = setUp([[200, 210, 200, 200], [300]]);
     memory.setEviction(1000);
     expect(closed()).toEqual([1]);
   });
 
-  it("CLIENT NO-EVICT does not turn maxmemory-clients against another table", () => {
+  it("one table's CLIENT NO-EVICT does not make maxmemory-clients close another table's clients", () => {
     const { memory, holders, closed } = setUp([[2000], [300]]);
     (holders[0] as Holder).isNoEvict = true;
     memory.setEviction(1000);
     expect(closed()).toEqual([]);
   });
 
-  it("closes stalled clients only when the process is short of memory", () => {
+  it("stalled clients are closed only when the process is short of memory", () => {
     const { holders, tick, closed } = setUp([[MIB, MIB], [100]]);
     const moving = holders[1] as Holder;
     const move = () => {
@@ -189,14 +189,14 @@ describe("the shares of tables", () => {
     expect(closed()).toEqual([0]);
   });
 
-  it("closes no stalled client of the only table", () => {
+  it("stalled clients are not closed if there is only one table", () => {
     const { tick, closed } = setUp([[MIB, MIB]], createMemory(false));
     testMemory.tryMakeRoom = () => false;
     tick(10);
     expect(closed()).toEqual([]);
   });
 
-  it("closes no client of the only table for the administrator's command", () => {
+  it("clients of the only table are not closed to free memory for the administrator", () => {
     const { memory, tick, closed } = setUp([[MIB, MIB]], createMemory(false));
     testMemory.tryMakeRoom = () => false;
     memory.noteStarving(memory.shareOf("admin"));
@@ -204,7 +204,7 @@ describe("the shares of tables", () => {
     expect(closed()).toEqual([]);
   });
 
-  it("closes neither a moving client nor one that waits for the node, even for a table that finds no memory", () => {
+  it("a client that makes progress or waits for the node is not closed, even if another table lacks memory", () => {
     const { memory, holders, tick, closed } = setUp([[3 * MIB, 2 * MIB, MIB], [100]]);
     const [moving, waiting, , other] = holders as [Holder, Holder, Holder, Holder];
     waiting.awaits = "node";
@@ -216,7 +216,7 @@ describe("the shares of tables", () => {
     expect(closed()).toEqual([2]);
   });
 
-  it("closes a blocked client only for a table within its share that finds no memory", () => {
+  it("a blocked client is closed only if a table that is within its share lacks memory", () => {
     const { memory, holders, tick, closed } = setUp([[MIB], [100]]);
     const [blocked, other] = holders as [Holder, Holder];
     blocked.awaits = "data";
@@ -231,7 +231,7 @@ describe("the shares of tables", () => {
   });
 });
 
-describe("over sockets", () => {
+describe("client memory with real connections", () => {
   const command = (...words: readonly (string | number)[]) =>
     `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(String(word))}\r\n${word}\r\n`).join("")}`;
   let harness: Harness | undefined;
@@ -245,7 +245,7 @@ describe("over sockets", () => {
     return harness;
   };
 
-  it("large commands that are half there together fill the memory, and all are executed in the end", async () => {
+  it("partly received large commands that fill the memory are all executed eventually", async () => {
     const own = await start({ memory: { clientBytes: 2 * MIB, limitBytes: 100 * MIB } });
     const value = "x".repeat(MIB);
     const clients = await Promise.all(Array.from({ length: 6 }, () => own.client()));
@@ -259,7 +259,7 @@ describe("over sockets", () => {
     for (const client of clients) await client.expect("+OK\r\n");
   });
 
-  describe("beside a table that fills the memory", () => {
+  describe("when one table fills the memory", () => {
     const value = "x".repeat(MIB);
     const kinds: Record<string, (client: RespClient) => void> = {
       "stalled uploads": (client) => client.send(command("SET", "k", value).slice(0, 700_000)),
@@ -289,15 +289,18 @@ describe("over sockets", () => {
     };
     const cases = Object.keys(kinds).flatMap((kind) => [1, 2].map((nodeCount) => [kind, nodeCount] as const));
 
-    it.each(cases)("with %s, another table is served without room (%i nodes)", async (kind, nodeCount) => {
-      const { quiet } = await fill(kind, nodeCount);
-      testMemory.tryMakeRoom = () => false;
-      const small = "y".repeat(100_000);
-      quiet.send(command("SET", "a", small) + command("STRLEN", "a"));
-      await quiet.expect("+OK\r\n:100000\r\n");
-    });
+    it.each(cases)(
+      "another table is still served although the memory is full of %s (%i nodes)",
+      async (kind, nodeCount) => {
+        const { quiet } = await fill(kind, nodeCount);
+        testMemory.tryMakeRoom = () => false;
+        const small = "y".repeat(100_000);
+        quiet.send(command("SET", "a", small) + command("STRLEN", "a"));
+        await quiet.expect("+OK\r\n:100000\r\n");
+      },
+    );
 
-    it("a connection takes its memory along into another table", async () => {
+    it("a connection's buffers count against its new table after AUTH", async () => {
       const tables = ["a", "b"].map((name) => ({ name, slots: 1, password: name }));
       harness = await new Harness({ tables }).start();
       const { memory } = (harness.nodes[0] as Harness["nodes"][number]).server;
@@ -332,7 +335,7 @@ describe("over sockets", () => {
       await client.expect("+OK\r\n");
     });
 
-    it("clients that have not logged in are closed as stalled although the node has stopped reading them", async () => {
+    it("stalled clients without a login are closed even if it is the node that has stopped reading from them", async () => {
       const tables = ["a", "b"].map((name) => ({ name, slots: 1, password: name }));
       const memory = { clientBytes: 10_000, limitBytes: 100 * MIB };
       harness = await new Harness({ tables, clock: new VirtualClock(), server: { memory } }).start();
@@ -345,7 +348,7 @@ describe("over sockets", () => {
       expect(server.memory.evictedCount).toBe(8);
     });
 
-    it("another table's large command gets its memory back", async () => {
+    it("its clients are evicted to make room for another table's large command", async () => {
       const { server, quiet } = await fill("queued commands", 1);
       testMemory.tryMakeRoom = () => server.memory.evictedCount > 0;
       await quiet.send(command("SET", "a", value + value)).expect("+OK\r\n");
@@ -354,14 +357,14 @@ describe("over sockets", () => {
     });
   });
 
-  describe("room is looked for", () => {
+  describe("the check for free memory", () => {
     let lookCount = 0;
     beforeEach(() => {
       lookCount = 0;
       testMemory.tryMakeRoom = () => ++lookCount > 0;
     });
 
-    it("not for small commands, however much they are answered together", async () => {
+    it("is skipped for small commands, however large their replies are in total", async () => {
       const client = await (await start({})).client();
       const value = "x".repeat(3000);
       await client.send(command("SET", "a", value)).expect("+OK\r\n");
@@ -372,7 +375,7 @@ describe("over sockets", () => {
       expect(lookCount).toBe(0);
     });
 
-    it("not for small commands that waited together", async () => {
+    it("is skipped for small commands that piled up during CLIENT PAUSE", async () => {
       const own = await start({});
       const [client, other] = [await own.client(), await own.client()];
       await other.send(command("CLIENT", "PAUSE", 60_000, "WRITE")).expect("+OK\r\n");
@@ -384,7 +387,7 @@ describe("over sockets", () => {
       expect(lookCount).toBe(0);
     });
 
-    it("for large ones, and behind a large reply", async () => {
+    it("runs for a large command, and after a large reply", async () => {
       const client = await (await start({})).client();
       const value = "x".repeat(2 * MIB);
       await client.send(command("SET", "a", value)).expect("+OK\r\n");
@@ -397,7 +400,7 @@ describe("over sockets", () => {
     });
   });
 
-  it("many large commands that arrive together do not all get their room at once, and all are executed", async () => {
+  it("large commands that arrive together get their buffers a few at a time, and all are executed", async () => {
     const own = await start({ memory: { clientBytes: 4 * MIB, limitBytes: 100 * MIB } });
     const clients = await Promise.all(Array.from({ length: 8 }, () => own.client()));
     const text = command("LPUSHX", "none", "x".repeat(3 * MIB));
@@ -412,7 +415,7 @@ describe("over sockets", () => {
     for (const client of clients) await client.expect(":0\r\n");
   });
 
-  it("large commands that fit only one by one wait unread, and none is refused", async () => {
+  it("large commands that fit in memory only one at a time wait instead of being refused", async () => {
     const own = await start({});
     const { memory } = (own.nodes[0] as Harness["nodes"][number]).server;
     // Room for one command with its three copies, but not beside another one.
@@ -422,7 +425,7 @@ describe("over sockets", () => {
     for (const client of clients) await client.expect(":0\r\n");
   });
 
-  it("a large command that finds no room for long is dropped and answered, and its connection goes on", async () => {
+  it("a large command that finds no memory in time fails with OOM, and its connection stays usable", async () => {
     const clock = new VirtualClock();
     harness = await new Harness({ clock }).start();
     const client = await harness.client();
@@ -435,7 +438,7 @@ describe("over sockets", () => {
     await client.expect("-OOM command not allowed when used memory > 'maxmemory'.\r\n:0\r\n");
   });
 
-  it("maxmemory-clients closes who does not read, by a share of the memory too", async () => {
+  it("maxmemory-clients, given as a percentage, closes a client that does not read its replies", async () => {
     const own = await start({ memory: { clientBytes: 50 * MIB, limitBytes: 100 * MIB } });
     const [greedy, kept, admin] = [await own.client(), await own.client(), await own.client()];
     await admin.send(command("SET", "a", "x".repeat(6 * MIB))).expect("+OK\r\n");

@@ -68,7 +68,7 @@ async function connectTo(host: SocketHost, isEncrypted = false, localPort?: numb
   return { client, atClient, socket, atServer };
 }
 
-test("two handshakes from one port to different ports do not displace each other", async () => {
+test("two concurrent TLS handshakes from the same source port to different ports both succeed", async () => {
   const host = createHost(0);
   onTestFinished(() => host.stop());
   const spare = createServer();
@@ -101,7 +101,7 @@ describe.each([
     await waitFor(() => atClient.sizeBytes === 4);
   }
 
-  test("knows its addresses, and can still be written after the client's end", async () => {
+  test("keeps its addresses and stays writable after the client half-closes", async () => {
     const { client, atClient, socket, atServer } = await open();
     client.end("question");
     await waitFor(() => atServer.events.includes("end"));
@@ -113,7 +113,7 @@ describe.each([
     expect([atClient.bytes().toString("latin1"), atServer.events]).toEqual(["answer \xff", ["end", "close"]]);
   });
 
-  test("holds back a client while it is paused, and then delivers everything before the end", async () => {
+  test("applies backpressure while it is paused, and delivers all data before `end` once it is resumed", async () => {
     const { client, socket, atServer } = await open();
     socket.pause();
     client.end(MUCH);
@@ -128,7 +128,7 @@ describe.each([
     expect(atServer.bytes()).toEqual(Buffer.concat([Buffer.from("first"), MUCH]));
   });
 
-  test("counts what a slow reader has not taken, serves others meanwhile, and ends behind the last byte", async () => {
+  test("buffers output for a slow reader without blocking other sockets, and ends only after the last byte", async () => {
     const { client, atClient, socket } = await open();
     client.pause();
     const events: string[] = [];
@@ -145,7 +145,7 @@ describe.each([
     expect(atClient.bytes()).toEqual(Buffer.concat([Buffer.from("first"), MUCH, Buffer.from("last")]));
   });
 
-  test("counts short writes that the kernel does not take, and emits drain when they are gone", async () => {
+  test("buffers small writes that the kernel does not accept, and emits `drain` once they are sent", async () => {
     const { client, atClient, socket } = await open();
     client.pause();
     const reused = Buffer.alloc(5002);
@@ -163,7 +163,7 @@ describe.each([
     expect(atClient.bytes()).toEqual(MUCH.subarray(0, sentBytes));
   });
 
-  test("keeps each connection's bytes in order when together they exceed the rings", async () => {
+  test("keeps its bytes in order when the traffic of all connections exceeds the threads' ring buffers", async () => {
     const pairs = await Promise.all(Array.from({ length: 24 }, open));
     const bytesOf = (index: number) => MUCH.subarray(1001 * index, 1001 * index + RING_BYTES / 2);
     for (const [index, { client, socket }] of pairs.entries()) {
@@ -176,7 +176,7 @@ describe.each([
     }
   });
 
-  test("sends a short write that precedes destroy, and emits close once, later", async () => {
+  test("still sends a small write that precedes destroy(), and then emits `close` exactly once", async () => {
     const { atClient, socket, atServer } = await open();
     await echo();
     socket.write("bye", "latin1");
@@ -187,7 +187,7 @@ describe.each([
     expect([String(atClient.bytes()), atServer.events]).toEqual(["bye", ["close"]]);
   });
 
-  test("drops a short write after destroy, when another connection may have its descriptor", async () => {
+  test("drops a write after destroy(), since another connection may have reused the file descriptor", async () => {
     const { socket, atServer } = await open();
     socket.destroy();
     await waitFor(() => atServer.events.includes("close"));
@@ -198,7 +198,7 @@ describe.each([
     expect([next.atClient.sizeBytes, next.atServer.sizeBytes]).toEqual([0, 0]);
   });
 
-  test("closes when its client leaves without reading", async () => {
+  test("closes when its client disconnects without reading", async () => {
     const { client, socket, atServer } = await open();
     client.pause();
     socket.write(MUCH);
@@ -210,7 +210,7 @@ describe.each([
 });
 
 describe("I/O threads", () => {
-  test("send what was written before they stop", async () => {
+  test("send pending output before they stop", async () => {
     const host = createHost(2);
     await host.start();
     const pairs = await Promise.all([connectTo(host), connectTo(host, true)]);
@@ -220,7 +220,7 @@ describe("I/O threads", () => {
     expect(pairs.map(({ atClient }) => String(atClient.bytes()))).toEqual(["last", "last"]);
   });
 
-  test("count the input that they hold, until the moment that it is delivered", async () => {
+  test("count buffered input in heldInputBytes until it is delivered", async () => {
     const host = createHost(1);
     await host.start();
     onTestFinished(() => host.stop());
@@ -236,7 +236,7 @@ describe("I/O threads", () => {
     expect(held.at(-1)).toBe(0);
   });
 
-  test("count a socket against the open files until they have closed it", async () => {
+  test("count a destroyed socket against the open-file limit until they have closed it", async () => {
     const host = new ThreadSockets({ threadCount: 1, maxSockets: 1 }, { tls, onHandshakeFailed() {}, fatal() {} });
     await host.start();
     onTestFinished(() => host.stop());
@@ -245,7 +245,7 @@ describe("I/O threads", () => {
     await waitFor(() => !host.isFull);
   });
 
-  test("report their own end as fatal, and their sockets close", async () => {
+  test("cause a fatal error and close their sockets if they exit unexpectedly", async () => {
     const failure = Promise.withResolvers<unknown>();
     const host = createHost(1, failure.resolve);
     const spawned = new Promise<Worker>((resolve) => process.once("worker", resolve));

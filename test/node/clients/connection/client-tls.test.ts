@@ -55,7 +55,7 @@ async function start(tlsMode: ClientTlsOptions["tlsMode"], maxClients = 100, cli
 
 const ping = (client: RespClient) => client.send("PING\r\n").expect("+PONG\r\n");
 
-test("preferred serves both kinds at one port, TLS 1.2 too, with pipelines and large values", async () => {
+test("tls-mode `preferred` serves plaintext and TLS clients on one port, including TLS 1.2", async () => {
   const { harness, server, secure } = await start("preferred");
   const value = "v".repeat(3_000_000);
   for (const client of [await harness.client(), await secure(), await secure({ maxVersion: "TLSv1.2" })]) {
@@ -65,7 +65,7 @@ test("preferred serves both kinds at one port, TLS 1.2 too, with pipelines and l
   expect([server.clients.count, server.tlsCounts.plainClients]).toEqual([3, 1]);
 });
 
-test("a client that has sent all and closed its side is still answered", async () => {
+test("a client that half-closes after sending still gets its reply, with or without TLS", async () => {
   const { harness, secure } = await start("preferred");
   for (const client of [await harness.client(), await secure()]) {
     client.socket.end("PING\r\n");
@@ -74,7 +74,7 @@ test("a client that has sent all and closed its side is still answered", async (
   }
 });
 
-test("from disabled over preferred to required, only plain connections end, and they are told why from then on", async () => {
+test("switching tls-mode to `required` closes only plaintext connections, and refuses new ones with an explanation", async () => {
   const { harness, server, clock, secure } = await start("disabled");
   const plain = await harness.client();
   await ping(plain);
@@ -91,7 +91,7 @@ test("from disabled over preferred to required, only plain connections end, and 
   await moved.send("EXISTS late\r\n").expect(":0\r\n");
 });
 
-test("a renewal is shown to new connections, and a bad one is not", async () => {
+test("new connections get a renewed certificate, but an invalid renewal is ignored", async () => {
   const { server, clock, directory, secure } = await start("required");
   const old = await secure();
   const [second, expired] = [
@@ -127,7 +127,7 @@ test("TLS is not turned on without a certificate", async () => {
   await expect(started(directory.path)).rejects.toThrow("--tls-dir must hold tls.crt and tls.key");
 });
 
-test("handshakes that hang count against maxclients until their time is over, and keep no administrator out", async () => {
+test("hanging TLS handshakes count against maxclients until they time out, but do not lock out the administrator", async () => {
   const { harness, server, clock, secure, accepted } = await start("required", 2);
   const hanging: RespClient[] = [];
   for (let count = 1; count <= 2 + MAX_SURPLUS; count++) {
@@ -144,7 +144,7 @@ test("handshakes that hang count against maxclients until their time is over, an
   await ping(await secure());
 });
 
-test("a place is free at once when a handshake fails or its client leaves", async () => {
+test("a failed or abandoned TLS handshake stops counting against maxclients at once", async () => {
   const { harness, server, secure, accepted } = await start("required", 1);
   await (await harness.client()).send(`\x16${"garbage".repeat(9)}`).closed();
   await expect(secure({ ca: (await TestCa.create("other")).ca })).rejects.toThrow();
@@ -162,7 +162,7 @@ test("a place is free at once when a handshake fails or its client leaves", asyn
 test.each([
   ["preferred", "+PONG\r\n"],
   ["required", REQUIRED],
-] as const)("where TLS is %s, a connection that stays silent is taken for plain", async (mode, answer) => {
+] as const)("a connection that stays silent is treated as plaintext, with tls-mode %s", async (mode, answer) => {
   const { harness, server, clock, accepted } = await start(mode);
   const silent = await harness.client();
   await accepted(1);
@@ -175,7 +175,7 @@ const NO_CERTIFICATE = "-ERR this port requires a client certificate: pass one, 
 const UNTRUSTED = "-ERR the client certificate is refused: its CA is not trusted here\r\n";
 
 test.each(["TLSv1.2", "TLSv1.3"] as const)(
-  "with client CAs, only their valid certificates are served over %s",
+  "with client CAs, only clients with a valid certificate from those CAs are served, over %s",
   async (maxVersion) => {
     const clients = await TestCa.create("clients");
     const { harness, server, secure } = await start("preferred", 100, clients.ca);
@@ -201,7 +201,7 @@ test.each(["TLSv1.2", "TLSv1.3"] as const)(
   },
 );
 
-test("client CAs are reloaded, a bad file leaves them in use, and no session outlives its CA", async () => {
+test("client CAs are reloaded if their file is valid, and TLS session resumption cannot bypass them", async () => {
   const [old, next] = [await TestCa.create("old"), await TestCa.create("next")];
   const [ofOld, ofNext] = [await old.issue("a"), await next.issue("b")];
   const { server, clock, directory, secure } = await start("required", 100, old.ca);

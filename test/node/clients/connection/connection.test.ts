@@ -7,7 +7,7 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-it("answers garbage with a protocol error behind the replies before it, and closes", async () => {
+it("invalid RESP gets a protocol error after the earlier replies, and the connection is closed", async () => {
   const client = await (await openHarness()).client();
   client.send(`${command("SET", "a", 1)}*1\r\n:1\r\n${command("GET", "a")}`);
   await client.expect("+OK\r\n-ERR Protocol error: expected '$', got ':'\r\n");
@@ -15,7 +15,7 @@ it("answers garbage with a protocol error behind the replies before it, and clos
   expect(client.received).toBe("");
 });
 
-it("closes on garbage although the client goes on sending and never closes", async () => {
+it("the node closes a connection after invalid RESP, even if the client keeps sending", async () => {
   const own = await openHarness();
   const client = new RespClient(own.port, { allowHalfOpen: true });
   const { socket } = client;
@@ -29,7 +29,7 @@ it("closes on garbage although the client goes on sending and never closes", asy
   await (await own.client()).send(command("PING")).expect("+PONG\r\n");
 });
 
-it("refuses long input of a stranger", async () => {
+it("an unauthenticated client that announces a long argument gets a protocol error", async () => {
   const own = await openHarness({ tables: [{ name: "default", slots: 1, password: "pw" }] });
   const client = await own.client();
   await client
@@ -48,7 +48,7 @@ it("a client that sends and half-closes gets its replies", async () => {
 });
 
 it.each([0, 1])(
-  "a client that half-closes behind a command that blocks gets what it asked for before (node %i)",
+  "a client that half-closes after sending a blocking command gets the replies to its earlier commands (node %i)",
   async (n) => {
     const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
     const client = await own.client(n);
@@ -62,7 +62,7 @@ it.each([0, 1])(
   },
 );
 
-it.each([0, 1])("a client that half-closes while it is blocked is let go (node %i)", async (n) => {
+it.each([0, 1])("a blocked client that half-closes is disconnected and pops nothing (node %i)", async (n) => {
   const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
   const client = await own.client(n);
   await client.send(command("SET", "a", 1) + command("BLPOP", "list", 0)).expect("+OK\r\n");
@@ -74,24 +74,27 @@ it.each([0, 1])("a client that half-closes while it is blocked is let go (node %
   await other.send(command("RPUSH", "list", "v") + command("LLEN", "list")).expect(":1\r\n:1\r\n");
 });
 
-it.each([0, 1])("what follows a blocking pop that finds an element runs after a half-close (node %i)", async (n) => {
-  const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
-  const other = await own.client();
-  for (const [i, missNext] of [0, 1].entries()) {
-    await other.send(command("RPUSH", "list", "v")).expect(":1\r\n");
-    // After a miss, the leader is still reading the list when it hears that the client has ended.
-    const disk = Promise.withResolvers<void>();
-    Object.assign(own.executors.find(1 as never, 0) ?? {}, { missNext, loaded: () => disk.promise });
-    const client = await own.client(n);
-    client.socket.end(command("BLPOP", "list", 0) + command("INCR", "done"));
-    for (let round = 0; round < 20; round++) await other.send(command("PING")).expect("+PONG\r\n");
-    disk.resolve();
-    await client.expect(`*2\r\n$4\r\nlist\r\n$1\r\nv\r\n:${i + 1}\r\n`);
-    await client.closed();
-  }
-});
+it.each([0, 1])(
+  "after a half-close, commands that follow a BLPOP still run if the BLPOP finds an element (node %i)",
+  async (n) => {
+    const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
+    const other = await own.client();
+    for (const [i, missNext] of [0, 1].entries()) {
+      await other.send(command("RPUSH", "list", "v")).expect(":1\r\n");
+      // After a miss, the leader is still reading the list when it hears that the client has ended.
+      const disk = Promise.withResolvers<void>();
+      Object.assign(own.executors.find(1 as never, 0) ?? {}, { missNext, loaded: () => disk.promise });
+      const client = await own.client(n);
+      client.socket.end(command("BLPOP", "list", 0) + command("INCR", "done"));
+      for (let round = 0; round < 20; round++) await other.send(command("PING")).expect("+PONG\r\n");
+      disk.resolve();
+      await client.expect(`*2\r\n$4\r\nlist\r\n$1\r\nv\r\n:${i + 1}\r\n`);
+      await client.closed();
+    }
+  },
+);
 
-it("a command that is too large is answered with its size, fails its transaction, and the connection goes on", async () => {
+it("an oversized command gets an error that states its size and aborts its transaction, but the connection stays open", async () => {
   const before = commandLimit.bytes;
   onTestFinished(() => {
     commandLimit.bytes = before;
@@ -106,7 +109,7 @@ it("a command that is too large is answered with its size, fails its transaction
   );
 });
 
-it("a client that reads only after it has sent everything gets to see a protocol error", async () => {
+it("a protocol error reaches a client that reads only after it has sent everything", async () => {
   const client = await (await openHarness({ tables: [{ name: "default", slots: 1, password: "pw" }] })).client();
   client.socket.pause();
   const sent = new Promise((resolve) => client.socket.write(command("SET", "a", "x".repeat(12_000_000)), resolve));
@@ -125,7 +128,7 @@ it("more than 1,048,576 arguments need feature level 5", async () => {
   await client.send(many).expect("-ERR 'ping with more than 1048576 arguments' needs feature level 5");
 });
 
-it("a write that waits for long is executed although its client has reset the connection", async () => {
+it("a write that waits a long time for the disk is executed even after its client has reset the connection", async () => {
   const clock = new VirtualClock();
   const own = await openHarness({ clock, tables: [{ name: "default", slots: 1 }] });
   const [client, other] = [await own.client(), await own.client()];
@@ -142,14 +145,14 @@ it("a write that waits for long is executed although its client has reset the co
   await other.send(command("GET", "n")).expect("$1\r\n1\r\n");
 });
 
-it("QUIT closes after its reply and runs nothing behind it", async () => {
+it("QUIT closes the connection after its reply, and later pipelined commands do not run", async () => {
   const client = await (await openHarness()).client();
   await client.send(command("QUIT") + command("PING")).expect("+OK\r\n");
   await client.closed();
   expect(client.received).toBe("");
 });
 
-it("turns clients away beyond maxclients", async () => {
+it("connections beyond maxclients are refused until the limit is raised", async () => {
   const own = await openHarness({ server: { maxClients: 1 } });
   const first = await own.client();
   await first.send(command("PING")).expect("+PONG\r\n");
@@ -160,7 +163,7 @@ it("turns clients away beyond maxclients", async () => {
   await (await own.client()).send(command("PING")).expect("+PONG\r\n");
 });
 
-it("a slow reader with too much output is closed, with a line in the log", async () => {
+it("a slow reader that exceeds the hard output limit is closed, and the node logs it", async () => {
   const lines: string[] = [];
   const log: Logger = { ...silentLogger, warn: (_fields, message) => lines.push(message) };
   const limits = { hardBytes: 3_000_000, softBytes: 0, softSeconds: 0 };
@@ -174,7 +177,7 @@ it("a slow reader with too much output is closed, with a line in the log", async
   expect(lines).toEqual(["closed client"]);
 });
 
-it("a slow reader that pipelines waits, and gets everything once it reads", async () => {
+it("a pipelining client that pauses reading gets all its replies once it resumes", async () => {
   const own = await openHarness();
   const client = await own.client();
   await client.send(command("SET", "a", "x".repeat(300_000))).expect("+OK\r\n");
@@ -187,7 +190,7 @@ it("a slow reader that pipelines waits, and gets everything once it reads", asyn
 });
 
 describe("CLIENT", () => {
-  it("REPLY OFF, ON and SKIP", async () => {
+  it("REPLY OFF suppresses replies until REPLY ON, and REPLY SKIP suppresses the next reply", async () => {
     const client = await (await openHarness()).client();
     client.send(
       command("CLIENT", "REPLY", "OFF") +
@@ -200,7 +203,7 @@ describe("CLIENT", () => {
     await client.expect("$1\r\nx\r\n");
   });
 
-  it("KILL closes others and oneself", async () => {
+  it("KILL closes another connection, or the caller's own with SKIPME no", async () => {
     const own = await openHarness();
     const first = await own.client();
     const second = await own.client();
@@ -211,7 +214,7 @@ describe("CLIENT", () => {
     await second.closed();
   });
 
-  it("PAUSE WRITE holds writes until UNPAUSE", async () => {
+  it("PAUSE WRITE delays writes until UNPAUSE", async () => {
     const own = await openHarness();
     const client = await own.client();
     const other = await own.client();
@@ -221,7 +224,7 @@ describe("CLIENT", () => {
     await client.expect("+OK\r\n");
   });
 
-  it("PAUSE WRITE holds an EXEC that writes, not one that reads, and what is held counts as blocked", async () => {
+  it("PAUSE WRITE delays an EXEC only if it writes, and counts its client as blocked", async () => {
     const own = await openHarness({ tables: [{ name: "default", slots: 1 }] });
     const [admin, reader, writer, leaver] = [
       await own.client(),
@@ -254,7 +257,7 @@ describe("CLIENT", () => {
     expect(await countBlocked()).toBe(0);
   });
 
-  it("REPLY SKIP and OFF right behind REPLY SKIP hold for the next commands", async () => {
+  it("REPLY SKIP and REPLY OFF take effect even directly after a REPLY SKIP", async () => {
     const client = await (await openHarness()).client();
     const [skip, off, on] = ["SKIP", "OFF", "ON"].map((mode) => command("CLIENT", "REPLY", mode)) as [
       string,
@@ -267,7 +270,7 @@ describe("CLIENT", () => {
     await client.expect("+OK\r\n");
   });
 
-  it("REPLY ON right behind REPLY SKIP is answered", async () => {
+  it("REPLY ON is answered even directly after a REPLY SKIP", async () => {
     const client = await (await openHarness()).client();
     client.send(command("CLIENT", "REPLY", "SKIP") + command("CLIENT", "REPLY", "ON") + command("PING"));
     await client.expect("+OK\r\n+PONG\r\n");
@@ -276,7 +279,7 @@ describe("CLIENT", () => {
   });
 });
 
-it("works with ioredis in both protocols", async () => {
+it("ioredis can run commands, a pipeline and HELLO 3", async () => {
   const own = await openHarness();
   const redis = new Redis({ port: own.port, host: "127.0.0.1", lazyConnect: true });
   try {
@@ -290,7 +293,7 @@ it("works with ioredis in both protocols", async () => {
   }
 });
 
-it("a client that sends no more is forgotten where a later command of it would block", async () => {
+it("a half-closed client is disconnected when its pipeline reaches a command that would block", async () => {
   const own = await openHarness();
   const client = await own.client();
   client.socket.write(command("KEYS", "*") + command("PING") + command("BLPOP", "nothing", "0"));
@@ -299,7 +302,7 @@ it("a client that sends no more is forgotten where a later command of it would b
   expect(own.nodes[0]?.server.clients.blockedCount).toBe(0);
 });
 
-it("what a client did not ask for goes out by itself, or behind the replies that are due", async () => {
+it("a push message is sent at once to an idle client, and otherwise after the pending replies", async () => {
   const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
   const client = await own.client(1);
   await client.send(command("PING")).expect("+PONG\r\n");

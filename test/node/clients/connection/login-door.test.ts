@@ -26,27 +26,24 @@ async function startFull(adminPassword?: string): Promise<{ own: Harness; first:
 it.each([
   ["AUTH", [command("AUTH", "admin", "root")], "+OK\r\n"],
   ["HELLO", [command("HELLO", 3, "AUTH", "admin", "root", "SETNAME", "ops")], "%7\r\n"],
-  ["a login in pieces", ["*3\r\n$4\r\nAUTH\r\n$5\r\nad", "min\r\n$4\r\nroot\r\n"], "+OK\r\n"],
-  ["a line typed by hand", ["auth admin root\r\n"], "+OK\r\n"],
-])(
-  "beyond maxclients the administrator gets in by %s, and what was sent behind it is run",
-  async (_how, pieces, reply) => {
-    const { own, first } = await startFull("root");
-    const admin = await own.client();
-    for (const piece of pieces.slice(0, -1)) {
-      admin.send(piece);
-      // Another client's answer shows that the piece was read.
-      await first.send(command("PING")).expect("+PONG\r\n");
-    }
-    admin.send(pieces.at(-1) + command("CLIENT", "KILL", "TYPE", "normal") + command("PING"));
-    await admin.expect(reply);
-    await waitFor(() => admin.received.endsWith(":2\r\n+PONG\r\n"));
-    await first.closed();
-    await (await own.client()).send(command("PING")).expect("+PONG\r\n");
-  },
-);
+  ["a login that arrives in fragments", ["*3\r\n$4\r\nAUTH\r\n$5\r\nad", "min\r\n$4\r\nroot\r\n"], "+OK\r\n"],
+  ["an inline command", ["auth admin root\r\n"], "+OK\r\n"],
+])("the administrator can log in and pipeline commands beyond maxclients, using %s", async (_how, pieces, reply) => {
+  const { own, first } = await startFull("root");
+  const admin = await own.client();
+  for (const piece of pieces.slice(0, -1)) {
+    admin.send(piece);
+    // Another client's answer shows that the piece was read.
+    await first.send(command("PING")).expect("+PONG\r\n");
+  }
+  admin.send(pieces.at(-1) + command("CLIENT", "KILL", "TYPE", "normal") + command("PING"));
+  await admin.expect(reply);
+  await waitFor(() => admin.received.endsWith(":2\r\n+PONG\r\n"));
+  await first.closed();
+  await (await own.client()).send(command("PING")).expect("+PONG\r\n");
+});
 
-it("who is not the administrator is refused as in Redis, with the first command or after a moment", async () => {
+it("beyond maxclients, any client but the administrator is refused at its first command or after a short wait", async () => {
   const { own, lines } = await startFull("root");
   for (const sent of [
     command("PING"),
@@ -73,7 +70,7 @@ it("who is not the administrator is refused as in Redis, with the first command 
   expect(own.nodes[0]?.server.statistics.rejectedConnections).toBe(10);
 });
 
-it("connections that stay silent do not keep the administrator out", async () => {
+it("silent connections beyond maxclients do not lock out the administrator", async () => {
   const { own } = await startFull("root");
   const silent: RespClient[] = [];
   for (let i = 0; i < MAX_WAITING; i++) silent.push(await own.client());
@@ -82,7 +79,7 @@ it("connections that stay silent do not keep the administrator out", async () =>
   await silent[0]?.expect(REFUSED);
 });
 
-it("administrators beyond the limit have a limit, too", async () => {
+it("only a limited number of admin connections is accepted beyond maxclients", async () => {
   const { own } = await startFull("root");
   for (let i = 0; i < ADMIN_CONNECTIONS; i++) {
     await (await own.client()).send(command("AUTH", "admin", "root")).expect("+OK\r\n");
@@ -90,7 +87,7 @@ it("administrators beyond the limit have a limit, too", async () => {
   await (await own.client()).expect(REFUSED);
 });
 
-it("without an administrator's password everybody is refused at once", async () => {
+it("without an admin password, a connection beyond maxclients is refused at once", async () => {
   const { own } = await startFull();
   await (await own.client()).expect(REFUSED);
 });

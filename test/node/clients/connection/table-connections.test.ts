@@ -75,25 +75,30 @@ describe("quota.maxConnections", () => {
     ["a command without a login", "default", command("GET", "k"), ""],
     ["SELECT 0", "default", command("SELECT", 0), ""],
     ["RESET", "default", `${command("AUTH", "b", "b")}RESET\r\nGET k\r\n`, `${OK}+RESET\r\n`],
-    ["the administrator's next login", "a", command("AUTH", "admin", "admin") + command("AUTH", "a", "a"), OK],
-  ])("refuses one more connection by %s, and runs nothing behind it", async (_how, table, sent, before) => {
-    const { server, clock, change, limit, ask, logIn } = await start();
-    const passwordHashes = [createHash("sha256").update("secret").digest("hex")];
-    change("a", { users: [{ name: "app", passwordHashes, rules: "on ~* +@all" }] });
-    limit(table, 1);
-    const first = await logIn(table);
-    const refused = await ask(sent + command("SET", "k", 1), before + overQuota(table, 1).repeat(2));
-    await refused.send(command("AUTH", "b", "b")).expect(overQuota(table, 1));
-    clock.advance(REFUSED_MS);
-    await refused.closed();
-    expect(refused.received).toBe("");
-    expect([server.tables.named(table)?.counts.rejectedConnections, server.clients.refusedLoginCount]).toEqual([1, 0]);
-    first.socket.destroy();
-    await waitFor(() => server.clients.count === 0);
-    await logIn(table);
-  });
+    ["AUTH after an admin login", "a", command("AUTH", "admin", "admin") + command("AUTH", "a", "a"), OK],
+  ])(
+    "refuses a connection above the limit, and all its pipelined commands, when it enters the table by %s",
+    async (_how, table, sent, before) => {
+      const { server, clock, change, limit, ask, logIn } = await start();
+      const passwordHashes = [createHash("sha256").update("secret").digest("hex")];
+      change("a", { users: [{ name: "app", passwordHashes, rules: "on ~* +@all" }] });
+      limit(table, 1);
+      const first = await logIn(table);
+      const refused = await ask(sent + command("SET", "k", 1), before + overQuota(table, 1).repeat(2));
+      await refused.send(command("AUTH", "b", "b")).expect(overQuota(table, 1));
+      clock.advance(REFUSED_MS);
+      await refused.closed();
+      expect(refused.received).toBe("");
+      expect([server.tables.named(table)?.counts.rejectedConnections, server.clients.refusedLoginCount]).toEqual([
+        1, 0,
+      ]);
+      first.socket.destroy();
+      await waitFor(() => server.clients.count === 0);
+      await logIn(table);
+    },
+  );
 
-  it.each([2, 3] as const)("ioredis reports the error with RESP%i", async (protocol) => {
+  it.each([2, 3] as const)("gives an error that ioredis reports to the application, in RESP%i", async (protocol) => {
     const { harness, limit, logIn } = await start();
     limit("a", 1);
     await logIn("a");
@@ -104,7 +109,7 @@ describe("quota.maxConnections", () => {
     await expect(redis.get("k")).rejects.toThrow("quota.maxConnections allows 1");
   });
 
-  it("does not count connections that pass through `default`, or the administrator", async () => {
+  it("counts neither the administrator nor connections that use `default` only for their handshake", async () => {
     const { limit, ask, logIn } = await start();
     limit("default", 1);
     await logIn("default");
@@ -114,14 +119,14 @@ describe("quota.maxConnections", () => {
     await ping(await ask(command("AUTH", "admin", "admin") + command("SELECT", "default"), OK + OK));
   });
 
-  it("frees the place of a connection that goes to another table, or becomes the administrator's", async () => {
+  it("stops counting a connection that logs in to another table or as the administrator", async () => {
     const { limit, logIn } = await start();
     limit("a", 1);
     for (const next of ["b", "admin"]) await (await logIn("a")).send(command("AUTH", next, next)).expect(OK);
     await logIn("a");
   });
 
-  it("keeps connections above a lowered limit, also through RESET, and shows them in INFO", async () => {
+  it("keeps existing connections when it is lowered, even after their RESET, and INFO shows the counts", async () => {
     const { limit, logIn, logInMany } = await start();
     const [first] = (await logInMany("a", 3)) as [RespClient];
     limit("a", 2);
@@ -134,7 +139,7 @@ describe("quota.maxConnections", () => {
     await logIn("a");
   });
 
-  it("tells a wrong password nothing about the limit", async () => {
+  it("is not revealed to a client with a wrong password", async () => {
     const { limit, ask, logIn } = await start();
     limit("a", 1);
     await logIn("a");
@@ -142,12 +147,12 @@ describe("quota.maxConnections", () => {
   });
 });
 
-describe("on a full node", () => {
+describe("on a node that has reached maxclients", () => {
   const MAX_CLIENTS = 20;
   const startFull = (options: HarnessOptions = {}) =>
     start({ ...options, server: { maxClients: MAX_CLIENTS, ...options.server } });
 
-  it("a table that is alone has all connections, and another gets its guarantee from the most idle", async () => {
+  it("a second table gets its guaranteed connections by displacing the first table's longest-idle clients", async () => {
     const { server, logIn, logInMany } = await startFull();
     const [subscriber, ...others] = (await logInMany("a", MAX_CLIENTS)) as [RespClient, ...RespClient[]];
     await subscriber.send(command("SUBSCRIBE", "news")).expect("*3");
@@ -165,16 +170,16 @@ describe("on a full node", () => {
     ["SELECT", command("SELECT", "open"), OK],
     ["a command for `default`", command("GET", "k"), "$-1\r\n"],
     ["a long command for `default`", command("SET", "k", "x".repeat(100_000)), OK],
-  ])("another table gets in by %s", async (_how, sent, reply) => {
+  ])("a client of another table is admitted when it sends %s", async (_how, sent, reply) => {
     const { ask, logInMany } = await startFull();
     await logInMany("a", MAX_CLIENTS);
     await ask(sent, reply);
   });
 
   it.each([
-    ["guarantee", 100, 8],
+    ["guaranteed minimum", 100, 8],
     ["quota", 2, 2],
-  ])("logins that arrive together close no more connections than the table's %s", async (_, quota, count) => {
+  ])("concurrent logins displace no more connections than their table's %s", async (_, quota, count) => {
     const { harness, server, limit, logInMany } = await startFull();
     limit("b", quota);
     await logInMany("a", MAX_CLIENTS);
@@ -186,7 +191,7 @@ describe("on a full node", () => {
     expect(server.tableConnections.displacedCount).toBe(count);
   });
 
-  it("no connection is closed for a wrong password, or for a table at its quota", async () => {
+  it("a login displaces no connection if its password is wrong or its table is at its quota", async () => {
     const { server, limit, ask, logIn, logInMany } = await startFull();
     limit("b", 1);
     await logIn("b");
@@ -197,34 +202,37 @@ describe("on a full node", () => {
     expect([server.tableConnections.displacedCount, server.clients.refusedLoginCount]).toEqual([0, 1]);
   });
 
-  it("tables with about as many connections take none from each other", async () => {
+  it("tables with similar connection counts do not displace each other's connections", async () => {
     const { logIn, logInMany } = await startFull({ server: { maxClients: 5 } });
     await logInMany("a", 3);
     await logInMany("b", 2);
     await logIn("b", FULL);
   });
 
-  it.each(["disabled", "preferred"] as const)("silent connections keep no table out (TLS %s)", async (tlsMode) => {
-    const authority = await TestCa.create("authority");
-    const directory = new CertificateDirectory({ ca: "", ...(await authority.issue("node")) });
-    cleanups.push(() => directory.remove());
-    const tls = { tlsMode, tlsDir: directory.path };
-    const { harness, server, clock } = await startFull({ tables: TABLES.slice(2, 3), server: { tls } });
-    const logIn = async (reply: string) => {
-      if (tlsMode === "disabled") return (await harness.client()).send(command("AUTH", "a", "a")).expect(reply);
-      const client = await RespClient.connect(harness.port, { tls: { ca: authority.ca } });
-      cleanups.push(() => client.close());
-      return client.send(command("AUTH", "a", "a")).expect(reply);
-    };
-    const silent: RespClient[] = [];
-    for (let i = 0; i < MAX_CLIENTS; i++) silent.push(await harness.client());
-    await waitFor(() => server.statistics.connectionCount === MAX_CLIENTS);
-    for (let i = 0; i < 8; i++) await logIn(OK);
-    // Beyond the guarantee, the others first get their time to log in.
-    await logIn(FULL);
-    clock.advance(LOGIN_MS + 1);
-    for (let i = 8; i < MAX_CLIENTS; i++) await logIn(OK);
-    await Promise.all(silent.map((client) => client.closed()));
-    await logIn(FULL);
-  });
+  it.each(["disabled", "preferred"] as const)(
+    "silent connections do not lock out a table's clients (TLS %s)",
+    async (tlsMode) => {
+      const authority = await TestCa.create("authority");
+      const directory = new CertificateDirectory({ ca: "", ...(await authority.issue("node")) });
+      cleanups.push(() => directory.remove());
+      const tls = { tlsMode, tlsDir: directory.path };
+      const { harness, server, clock } = await startFull({ tables: TABLES.slice(2, 3), server: { tls } });
+      const logIn = async (reply: string) => {
+        if (tlsMode === "disabled") return (await harness.client()).send(command("AUTH", "a", "a")).expect(reply);
+        const client = await RespClient.connect(harness.port, { tls: { ca: authority.ca } });
+        cleanups.push(() => client.close());
+        return client.send(command("AUTH", "a", "a")).expect(reply);
+      };
+      const silent: RespClient[] = [];
+      for (let i = 0; i < MAX_CLIENTS; i++) silent.push(await harness.client());
+      await waitFor(() => server.statistics.connectionCount === MAX_CLIENTS);
+      for (let i = 0; i < 8; i++) await logIn(OK);
+      // Beyond the guarantee, the others first get their time to log in.
+      await logIn(FULL);
+      clock.advance(LOGIN_MS + 1);
+      for (let i = 8; i < MAX_CLIENTS; i++) await logIn(OK);
+      await Promise.all(silent.map((client) => client.closed()));
+      await logIn(FULL);
+    },
+  );
 });

@@ -17,7 +17,7 @@ describe("order of replies", () => {
     fc.record({ kind: fc.constant("dbsize" as const), key }),
   );
 
-  it("is that of the commands, with misses, peers and commands over many slots, however the bytes are cut", async () => {
+  it("follows the order of the commands, despite cache misses, forwarding, multi-slot commands and fragmented input", async () => {
     const { nodes, raw } = await openHarness({ nodeCount: 3 }).then((own) => ({
       nodes: own.nodes,
       raw: () => own.client(1),
@@ -89,13 +89,13 @@ describe("refusals", () => {
     [command("SELECT", 16), "-ERR DB index is out of range\r\n"],
     [command("EXEC"), "-ERR EXEC without MULTI\r\n"],
     [command("DISCARD"), "-ERR DISCARD without MULTI\r\n"],
-  ])("answers %j", async (bytes, reply) => {
+  ])("an invalid command gets its error, and the connection stays usable: %j", async (bytes, reply) => {
     const client = await (await openHarness()).client();
     await client.send(bytes).expect(reply);
     await client.send(command("PING")).expect("+PONG\r\n");
   });
 
-  it("a turn that cannot be logged makes errors of the replies that rest on its data", async () => {
+  it("a failed binlog write turns the replies that depend on it into errors", async () => {
     const { raw, executors } = await openHarness().then((own) => ({
       raw: () => own.client(),
       executors: own.executors,
@@ -108,7 +108,7 @@ describe("refusals", () => {
     await client.send(command("PING")).expect("+PONG\r\n");
   });
 
-  it("a command that has changed only its connection keeps its reply in such a turn", async () => {
+  it("a failed binlog write does not affect the replies of connection commands such as SELECT", async () => {
     const own = await openHarness();
     const client = await own.client();
     const refused = "-MISCONF no log\r\n";
@@ -130,7 +130,7 @@ describe("refusals", () => {
   });
 });
 
-it("what fails while a command waits ends the command, not the node", async () => {
+it("an internal error during WAIT fails only that command", async () => {
   const own = await openHarness({ waitFollowers: () => () => Promise.reject(new Error("nobody answers")) });
   const client = await own.client();
   client.send(command("SET", "a", 1) + command("WAIT", 1, 0) + command("PING"));
@@ -138,7 +138,7 @@ it("what fails while a command waits ends the command, not the node", async () =
 });
 
 describe("commands over many slots", () => {
-  it("are split and joined on one node", async () => {
+  it("are split by slot, and their replies are merged", async () => {
     const client = await (await openHarness()).client();
     await client.send(command("MSET", "a", 1, "b", 2, "c", 3)).expect("+OK\r\n");
     await client.send(command("MGET", "c", "x", "a")).expect("*3\r\n$1\r\n3\r\n$-1\r\n$1\r\n1\r\n");
@@ -171,7 +171,7 @@ describe("commands over many slots", () => {
 });
 
 describe("forwarding", () => {
-  it("what waits behind a forwarded reply stays small, however much the client asks for", async () => {
+  it("the local replies that queue behind a pending forwarded reply use bounded memory", async () => {
     const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 2 }] });
     const release = own.links.hold("requests");
     const client = await own.client();
@@ -189,7 +189,7 @@ describe("forwarding", () => {
     await client.expect(`$-1\r\n${`$100000\r\n${value}\r\n`.repeat(200)}`);
   });
 
-  it("MOVED where the table redirects", async () => {
+  it("a table with clientRouting Redirect answers MOVED instead", async () => {
     const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }] });
     const [table] = own.topology.value.tables.values();
     if (table === undefined) throw new Error("no table");
@@ -199,7 +199,7 @@ describe("forwarding", () => {
   });
 });
 
-it("commands over all slots wait for one that is led here and does not serve yet, also behind a peer", async () => {
+it("a table-wide command waits for a slot that is not being served yet, whether its leader is local or a peer", async () => {
   const own = await openHarness({ nodeCount: 2 });
   const client = await own.client(1);
   await client.send(command("MSET", ...Array.from({ length: 40 }, (_, i) => i))).expect("+OK\r\n");
@@ -219,7 +219,7 @@ it("commands over all slots wait for one that is led here and does not serve yet
   await client.send(command("FLUSHALL") + command("DBSIZE")).expect("+OK\r\n:0\r\n");
 });
 
-it("EXEC goes on for as long as records have to be read", async () => {
+it("EXEC completes however many disk reads it needs", async () => {
   const own = await openHarness({ tables: [{ name: "default", slots: 1 }] });
   const client = await own.client();
   const executor = own.executors.find(1 as never, 0);
@@ -229,7 +229,7 @@ it("EXEC goes on for as long as records have to be read", async () => {
   await client.send(command("MULTI") + command("GET", "a") + command("EXEC")).expect("+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n");
 });
 
-it("commands over all slots ask a peer that goes by another topology slot by slot", async () => {
+it("a table-wide command falls back to one request per slot if the peer has a different topology epoch", async () => {
   const own = await openHarness({ nodeCount: 2 });
   const client = await own.client(0);
   await client.send(command("MSET", ...Array.from({ length: 40 }, (_, i) => i))).expect("+OK\r\n");

@@ -22,7 +22,7 @@ async function connect(options: HarnessOptions) {
   return await harness.client();
 }
 
-it.runIf(hasRedis)("refusals equal those of Redis 7.0 to the byte", async () => {
+it.runIf(hasRedis)("error replies are byte for byte those of Redis 7.0", async () => {
   const open = { tables: [{ name: "default", slots: 4 }] };
   const cases: [HarnessOptions, string[], string[]][] = [
     [
@@ -51,7 +51,7 @@ it.runIf(hasRedis)("refusals equal those of Redis 7.0 to the byte", async () => 
   }
 });
 
-it("the log names the table, the command and the remedy of a CROSSSLOT", async () => {
+it("a CROSSSLOT error is logged with its table, its command and a remedy", async () => {
   const { lines, log } = keepingLogger();
   const client = await connect({ tables: [{ name: "default", slots: 4 }], log });
   await client.send(command("RENAME", "a", "b")).expect(`-${ERRORS.crossSlot}\r\n`);
@@ -59,7 +59,7 @@ it("the log names the table, the command and the remedy of a CROSSSLOT", async (
   expect(lines.at(-1)).toMatchObject({ table: "default", command: "rename", reply: "CROSSSLOT", message });
 });
 
-it("the remedy of a CROSSSLOT in a Range table is no hash tag", () => {
+it("in a Range table, the logged remedy for CROSSSLOT suggests a key prefix instead of a hash tag", () => {
   const { lines, log } = keepingLogger();
   const table = { name: "t", exists: true, wantsTogether: false, ranges: new KeyRanges([Buffer.alloc(0)]) };
   const client = { address: "127.0.0.1:1", session: { access: { table } } };

@@ -25,24 +25,27 @@ test.each([
   ["Spread", { isSpread: true }],
   ["consistent", { isConsistent: true }],
   ["Range", { firstKeys: ["", "m"] }],
-])("the leaders of a %s table refuse every write, although no other part knows of it", async (_, options) => {
-  const nodes = await openNodes(options);
-  const client = nodes.client(2);
-  await client.call("SET 1 before");
-  for (const index of [0, 1, 2]) nodes.node(index).plane.executors.setReadOnly(tableId(1), true);
-  const before = countEntries(nodes);
-  const writes = dataCommands.filter(isPlainWrite).map(({ name, arity }) => {
-    const words = name.split("|");
-    return [...words, ...Array<string>(Math.abs(arity) - words.length).fill("1")].join(" ");
-  });
-  const lines = [...writes, "MSET a 1 z 2", "DEL a z 1", "SORT 1 STORE 1", "XREADGROUP GROUP g c STREAMS 1 >"];
-  const replies = await client.pipeline(...lines);
-  expect(writes.length).toBeGreaterThan(100);
-  expect(lines.filter((_, index) => !isRefused(replies[index]))).toEqual([]);
-  expect([await client.call("GET 1"), countEntries(nodes)]).toEqual(["before", before]);
-});
+])(
+  "the leaders of a read-only table refuse every write, even if the client's node lets it through: %s table",
+  async (_, options) => {
+    const nodes = await openNodes(options);
+    const client = nodes.client(2);
+    await client.call("SET 1 before");
+    for (const index of [0, 1, 2]) nodes.node(index).plane.executors.setReadOnly(tableId(1), true);
+    const before = countEntries(nodes);
+    const writes = dataCommands.filter(isPlainWrite).map(({ name, arity }) => {
+      const words = name.split("|");
+      return [...words, ...Array<string>(Math.abs(arity) - words.length).fill("1")].join(" ");
+    });
+    const lines = [...writes, "MSET a 1 z 2", "DEL a z 1", "SORT 1 STORE 1", "XREADGROUP GROUP g c STREAMS 1 >"];
+    const replies = await client.pipeline(...lines);
+    expect(writes.length).toBeGreaterThan(100);
+    expect(lines.filter((_, index) => !isRefused(replies[index]))).toEqual([]);
+    expect([await client.call("GET 1"), countEntries(nodes)]).toEqual(["before", before]);
+  },
+);
 
-test("reads, read-only scripts and PUBLISH work, and writes work again afterwards", async () => {
+test("a read-only table allows reads, read-only scripts and PUBLISH, and allows writes again once the setting is removed", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
   await client.pipeline("SET k v", "PFADD h a b");
@@ -63,7 +66,7 @@ test("reads, read-only scripts and PUBLISH work, and writes work again afterward
   expect(await client.call("INFO server")).not.toContain("table_read_only");
 });
 
-test("a transaction fails, whether its write was queued before the change or after it", async () => {
+test("a transaction fails whether its write was queued before or after the table became read-only", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
   await client.pipeline("MULTI", "GET a", "SET a 1", "FLUSHALL");
@@ -77,26 +80,31 @@ test("a transaction fails, whether its write was queued before the change or aft
   ]);
 });
 
-test.each([false, true])("blocked writes end, and blocked reads wait on (Spread: %s)", async (isSpread) => {
-  const nodes = await openNodes({ isSpread });
-  const admin = nodes.client(2);
-  await admin.call("XGROUP CREATE x g $ MKSTREAM");
-  const lines = ["BLPOP a 0", "BLPOP a b c 0", "XREADGROUP GROUP g c BLOCK 0 STREAMS x >"];
-  const writes = lines.map((line) => nodes.client(2).call(line));
-  const read = nodes.client(2).call("XREAD BLOCK 0 STREAMS x 0");
-  await waitFor(async () => String(await admin.call("INFO clients")).includes("blocked_clients:4"), { what: "waits" });
-  nodes.publish(READ_ONLY);
-  expect((await Promise.all(writes)).map(isRefused)).toEqual([true, true, true]);
-  expect((await admin.pipeline(...lines)).map(isRefused)).toEqual([true, true, true]);
-  nodes.publish({});
-  await admin.call("XADD x 1-1 f v");
-  expect(await read).toEqual([["x", [["1-1", ["f", "v"]]]]]);
-});
+test.each([false, true])(
+  "when a table becomes read-only, blocked writes fail and blocked reads keep waiting (Spread: %s)",
+  async (isSpread) => {
+    const nodes = await openNodes({ isSpread });
+    const admin = nodes.client(2);
+    await admin.call("XGROUP CREATE x g $ MKSTREAM");
+    const lines = ["BLPOP a 0", "BLPOP a b c 0", "XREADGROUP GROUP g c BLOCK 0 STREAMS x >"];
+    const writes = lines.map((line) => nodes.client(2).call(line));
+    const read = nodes.client(2).call("XREAD BLOCK 0 STREAMS x 0");
+    await waitFor(async () => String(await admin.call("INFO clients")).includes("blocked_clients:4"), {
+      what: "waits",
+    });
+    nodes.publish(READ_ONLY);
+    expect((await Promise.all(writes)).map(isRefused)).toEqual([true, true, true]);
+    expect((await admin.pipeline(...lines)).map(isRefused)).toEqual([true, true, true]);
+    nodes.publish({});
+    await admin.call("XADD x 1-1 f v");
+    expect(await read).toEqual([["x", [["1-1", ["f", "v"]]]]]);
+  },
+);
 
 test.each([
-  ["a long write", ["SADD", "new", ...Array.from({ length: 40_000 }, (_, index) => `${index}`)]],
-  ["a command in steps", ["SUNIONSTORE", "new", "set", "none"]],
-])("%s that has begun leaves no trace", async (_, words) => {
+  ["a large SADD", ["SADD", "new", ...Array.from({ length: 40_000 }, (_, index) => `${index}`)]],
+  ["a large SUNIONSTORE", ["SUNIONSTORE", "new", "set", "none"]],
+])("a write in progress is rolled back when the table becomes read-only: %s", async (_, words) => {
   const nodes = await openNodes({ slots: 1 });
   const client = nodes.client(2);
   await client.call(["SADD", "set", ...Array.from({ length: 40_000 }, (_, index) => `m${index}`)]);
@@ -115,7 +123,7 @@ test.each([
   expect(await client.call("EXISTS new")).toBe(0);
 });
 
-test("a script in slices that has written already leaves no trace", async () => {
+test("a running script that has already written is rolled back when the table becomes read-only", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
   const { runner } = nodes.node(0).calls.scripting;
@@ -127,7 +135,7 @@ test("a script in slices that has written already leaves no trace", async () => 
   expect(await client.call("GET k")).toBe(null);
 });
 
-test("keys and fields expire, and nothing is evicted", async () => {
+test("a read-only table expires keys and hash fields, but evicts nothing", async () => {
   const nodes = await openNodes();
   const client = nodes.client(0);
   await sendMany(client, 50, (index) => `SET k${index} ${"v".repeat(1000)}`);

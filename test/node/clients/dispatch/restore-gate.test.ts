@@ -59,7 +59,7 @@ async function connect(node = 0): Promise<(line: string, ...rest: string[]) => P
   return async (line, ...rest) => String(await client.exchange([[...line.split(" "), ...rest]]));
 }
 
-test("every data command is refused on every node, also after READONLY", async () => {
+test("during a restore, every node answers LOADING to every data command, even after READONLY", async () => {
   mark("default", true);
   const commands = dataCommands.map(({ name, arity }) => {
     const words = name.split("|");
@@ -75,7 +75,7 @@ test("every data command is refused on every node, also after READONLY", async (
   }
 });
 
-test("commands that use no data work, and so do other tables", async () => {
+test("a restore affects neither commands that use no data nor other tables", async () => {
   mark("default", true);
   const call = await connect();
   const lines = ["PING", "HELLO 2", "AUTH default x", "CLUSTER SLOTS", "CLIENT ID", "CONFIG GET port", "SELECT 3"];
@@ -86,7 +86,7 @@ test("commands that use no data work, and so do other tables", async () => {
   expect(await call("SET k v")).toBe(OK);
 });
 
-test("a transaction is discarded, whether it was queued before or after the table was closed", async () => {
+test("a transaction is aborted whether it was queued before or after a restore began", async () => {
   const call = await connect();
   await call("MULTI");
   await call("SET k v");
@@ -99,7 +99,7 @@ test("a transaction is discarded, whether it was queued before or after the tabl
   expect(await call("GET k")).toBe("$-1\r\n");
 });
 
-test("blocked clients are released at the leader and where they are forwarded, and take nothing", async () => {
+test("PKRESTORE BEGIN ends the table's blocked pops with LOADING on all nodes, so that they pop no restored data", async () => {
   useManager();
   const [here, there, elsewhere, restore] = [await connect(), await connect(1), await connect(), await connect()];
   await elsewhere("SELECT other");
@@ -115,7 +115,7 @@ test("blocked clients are released at the leader and where they are forwarded, a
   expect(await untouched).toContain("c");
 });
 
-test("BEGIN lets one connection into one table, in all slots and databases, until END or RESET", async () => {
+test("PKRESTORE BEGIN gives its connection access to the table that is being restored, until END or RESET", async () => {
   useManager();
   const [first, second] = [await connect(), await connect(1)];
   expect(await first("PKRESTORE BEGIN")).toBe(OK);
@@ -143,7 +143,7 @@ test("BEGIN lets one connection into one table, in all slots and databases, unti
   expect(await first("PKRESTORE ABORT")).toBe(OK);
 });
 
-test("BEGIN is not answered with OK before all nodes have closed the table, also when it is sent again", async () => {
+test("PKRESTORE BEGIN answers TRYAGAIN until all nodes have closed the table to other clients", async () => {
   let isApplied = false;
   useManager(async (step) => ({ ...(await manager(step)), isApplied }));
   const call = await connect();
@@ -153,7 +153,7 @@ test("BEGIN is not answered with OK before all nodes have closed the table, also
   expect(await call("PKRESTORE BEGIN")).toBe(OK);
 });
 
-test("errors tell a refusal from an absent manager and from a cluster that has no gate", async () => {
+test("PKRESTORE has distinct errors for a refused restore, an unreachable manager and an unsupported cluster", async () => {
   const call = await connect();
   expect(await call("PKRESTORE BEGIN")).toMatch(/^-NOTSUPPORTED .*not supported by a node without managers/);
   useManager(() => Promise.reject(new OperatingError("HttpFailed", "ECONNREFUSED")));

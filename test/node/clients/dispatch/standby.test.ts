@@ -23,7 +23,7 @@ async function openWith(...lines: readonly (string | readonly string[])[]): Prom
   return nodes;
 }
 
-test("every write is refused with the way to promote, and works after the promotion", async () => {
+test("until it is promoted, a standby refuses every write with an error that says how to promote it", async () => {
   const nodes = await openWith("SET 1 before", "PFADD h a b");
   const client = nodes.client(2);
   const { index } = nodes.leader.log;
@@ -46,7 +46,7 @@ test("every write is refused with the way to promote, and works after the promot
   expect(nodes.complaints).toEqual([]);
 });
 
-test("while it is filled, commands on data get LOADING, and others work", async () => {
+test("during a standby's initial copy, only data commands get LOADING", async () => {
   const nodes = await StandbyNodes.open();
   const client = nodes.client(1);
   await client.pipeline("READONLY", "MULTI", "GET a");
@@ -59,14 +59,14 @@ test("while it is filled, commands on data get LOADING, and others work", async 
   expect(await client.call("GET a")).toBe(null);
 });
 
-test("the first entry of an empty slot leaves its time alone", async () => {
+test("the first log entry of a standby's empty slot does not advance the slot's time", async () => {
   const nodes = await StandbyNodes.open();
   await nodes.caughtUp();
   const [first] = nodes.node(0).plane.replicas.find(nodes.leader.table, 0)?.entriesFrom(1, 1) ?? [];
   expect([first?.length, nodes.leader.state.nowMs]).toEqual([ENTRY_HEADER_BYTES, 0]);
 });
 
-test("expiry hides keys by the wall clock, makes no entry, and catches up after the promotion", async () => {
+test("a standby hides expired keys by the wall clock, but deletes them only after its promotion", async () => {
   const nodes = await openWith("SET extended v PX 1000", "SET brief v PX 1000", "HSET h f v g w");
   const client = nodes.client(2);
   const { leader } = nodes;
@@ -89,7 +89,7 @@ test("expiry hides keys by the wall clock, makes no entry, and catches up after 
   expect(nodes.complaints).toEqual([]);
 });
 
-test("a source whose clock is ahead is not reported as a slot that is ahead", async () => {
+test("a slot whose time is ahead because of the source's clock is reported only after the promotion", async () => {
   const nodes = await StandbyNodes.open(3_600_000);
   await nodes.write("SET a 1");
   await nodes.copy();
@@ -98,7 +98,7 @@ test("a source whose clock is ahead is not reported as a slot that is ahead", as
   expect(nodes.node(0).plane.findSlotsAhead()).toHaveLength(1);
 });
 
-test("tracking invalidates the keys that a replay changes, and all keys after a copy", async () => {
+test("CLIENT TRACKING on a standby invalidates the keys of replicated writes, and all keys after a full copy", async () => {
   const nodes = await openWith("MSET a 1 b 1");
   const client = nodes.client(2);
   await client.pipeline("HELLO 3", "CLIENT TRACKING ON", "GET a", "GET b", "EXISTS large");
@@ -110,7 +110,7 @@ test("tracking invalidates the keys that a replay changes, and all keys after a 
   expect(await client.takePushes(1)).toEqual([["invalidate", null]]);
 });
 
-test("WATCH notices a replay of its key, and no other", async () => {
+test("WATCH on a standby aborts a transaction only if a replicated write changes the watched key", async () => {
   const nodes = await openWith("MSET a 1 b 1");
   const [watching, other] = [nodes.client(2), nodes.client(0)];
   await Promise.all([watching.call("WATCH a"), other.call("WATCH b")]);
@@ -119,7 +119,7 @@ test("WATCH notices a replay of its key, and no other", async () => {
   expect((await other.pipeline("MULTI", "GET a", "EXEC"))[2]).toEqual(["2"]);
 });
 
-test("a blocked XREAD gets a replayed entry, and a follower reads it", async () => {
+test("a replicated XADD wakes a blocked XREAD on the standby, and reaches its followers", async () => {
   const nodes = await openWith("XADD x 1-1 f v");
   const read = nodes.client(2).call("XREAD BLOCK 0 STREAMS x $");
   const admin = nodes.client(2);
@@ -135,32 +135,35 @@ test("a blocked XREAD gets a replayed entry, and a follower reads it", async () 
 test.each([
   ["SMEMBERS set", 1],
   ["SUNION set none", 2],
-])("%s in steps shows one state, although a replay changes its key meanwhile", async (line, runCount) => {
-  const all = members(20_000);
-  const nodes = await openWith(["SADD", "set", ...all]);
-  await nodes.write(["SREM", "set", ...all.slice(0, 10_000)], "SADD set new");
-  const cut = await nodes.stage();
-  const { leader } = nodes;
-  const beginLong = leader.beginLong.bind(leader);
-  const begun = vi.spyOn(leader, "beginLong").mockImplementationOnce((...parts) => {
-    const run = beginLong(...parts);
-    const step = run.step.bind(run);
-    vi.spyOn(run, "step").mockImplementationOnce((reply) => {
-      // The first step takes the snapshot or the lock. The second one waits for the replay.
-      expect(step(reply)).not.toBe("done");
-      const applied = nodes.slot.apply(CLAIM, cut).then(() => undefined);
-      vi.spyOn(run, "loaded").mockReturnValueOnce(applied);
-      return "miss";
+])(
+  "a long read on a standby returns a consistent result while replicated writes change its key: %s",
+  async (line, runCount) => {
+    const all = members(20_000);
+    const nodes = await openWith(["SADD", "set", ...all]);
+    await nodes.write(["SREM", "set", ...all.slice(0, 10_000)], "SADD set new");
+    const cut = await nodes.stage();
+    const { leader } = nodes;
+    const beginLong = leader.beginLong.bind(leader);
+    const begun = vi.spyOn(leader, "beginLong").mockImplementationOnce((...parts) => {
+      const run = beginLong(...parts);
+      const step = run.step.bind(run);
+      vi.spyOn(run, "step").mockImplementationOnce((reply) => {
+        // The first step takes the snapshot or the lock. The second one waits for the replay.
+        expect(step(reply)).not.toBe("done");
+        const applied = nodes.slot.apply(CLAIM, cut).then(() => undefined);
+        vi.spyOn(run, "loaded").mockReturnValueOnce(applied);
+        return "miss";
+      });
+      return run;
     });
-    return run;
-  });
-  const reply = (await nodes.client(0).call(line)) as string[];
-  const expected = runCount === 1 ? all : [...all.slice(10_000), "new"];
-  expect(reply.toSorted().join()).toBe(expected.toSorted().join());
-  expect([begun.mock.calls.length, nodes.complaints]).toEqual([runCount, []]);
-});
+    const reply = (await nodes.client(0).call(line)) as string[];
+    const expected = runCount === 1 ? all : [...all.slice(10_000), "new"];
+    expect(reply.toSorted().join()).toBe(expected.toSorted().join());
+    expect([begun.mock.calls.length, nodes.complaints]).toEqual([runCount, []]);
+  },
+);
 
-test("a leader that is promoted in the middle of a replay takes writes once it has executed its log", async () => {
+test("a standby's leader that is promoted while applying entries accepts writes only after it has applied them all", async () => {
   const nodes = await openWith("SET a 1");
   await nodes.write("INCR a", "INCR a");
   const cut = await nodes.stage();
@@ -176,7 +179,7 @@ test("a leader that is promoted in the middle of a replay takes writes once it h
   expect([states, await nodes.client(2).call("INCR a"), nodes.complaints]).toEqual([[false], 4, []]);
 });
 
-test("a node drops its copy of the function libraries at the promotion, and not before", async () => {
+test("a node drops its cached function libraries of a standby only at the promotion", async () => {
   const nodes = await openWith("SET a 1");
   const { copies } = nodes.node(2).calls.scripting;
   await copies.refresh(nodes.leader.table);

@@ -6,7 +6,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 
 const item = fc.oneof(fc.string({ maxLength: 100, size: "max" }), fc.nat());
 
-test("records and messages keep their order through a ring that is far too small, in both directions at once", async () => {
+test("a channel between threads keeps its items in order in both directions, even with a tiny ring buffer", async () => {
   const items = fc.array(item, { minLength: 1, maxLength: 60, size: "max" });
   await fc.assert(
     fc.asyncProperty(items, async (sent) => {
@@ -37,7 +37,7 @@ test("records and messages keep their order through a ring that is far too small
   );
 });
 
-test("channels that share a bell all receive, also one that opens late or outlives another", async () => {
+test("channels that share a wake-up signal all receive their records, even if one opens late or another closes", async () => {
   const bell = new Bell();
   const got: number[] = [];
   const createPair = (id: number) => {

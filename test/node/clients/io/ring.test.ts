@@ -19,7 +19,7 @@ const step = fc.oneof(
 /** Positions shortly before the sign of a 32-bit number changes, and before it wraps around. */
 const startPosition = fc.constantFrom(0, 2 ** 31 - 512, -512);
 
-test("a ring delivers exactly the published records, in order, and wakes a writer that found no room", () => {
+test("a ring buffer delivers exactly the published records, in order, and wakes a writer that found it full", () => {
   fc.assert(
     fc.property(startPosition, fc.array(step, { maxLength: 200, size: "max" }), (position, steps) => {
       const memory = createRingMemory(CAPACITY_BYTES);

@@ -29,7 +29,7 @@ async function exchange(client: RespClient, commands: readonly (readonly string[
   return await client.takeThrough(`${END}\r\n`);
 }
 
-describe.runIf(hasRedis)("beside redis-server", () => {
+describe.runIf(hasRedis)("compared with redis-server", () => {
   let redis: RedisServer;
   let harness: Harness;
   beforeAll(async () => {
@@ -37,29 +37,32 @@ describe.runIf(hasRedis)("beside redis-server", () => {
   });
   afterAll(() => Promise.all([redis.stop(), harness.stop()]));
 
-  it.each(seeds({ first: 1, count: 2 }))("a connection gets the same bytes, seed %i", async (seed) => {
-    const random = new RandomSource(seed);
-    const theirs = () => new RespClient(redis.socketPath);
-    const subscribers = [await harness.client(0), theirs()];
-    const publishers = [await harness.client(0), theirs()];
-    const requesters = [await harness.client(1), theirs()];
-    const both = async (clients: RespClient[], ...commands: string[][]) => {
-      const [own, its] = await Promise.all(clients.map((client) => exchange(client, commands)));
-      expect(own, JSON.stringify(commands)).toBe(its);
-    };
-    for (let round = 0; round < 150; round++) {
-      const commands = Array.from({ length: random.integer(1, 3) }, () => generate(random));
-      if (random.chance(0.1)) await Promise.all(subscribers.map((client) => exchange(client, [["hello", "3"]])));
-      await both(subscribers, ...(random.chance(0.2) ? [["multi"], ...commands, ["exec"]] : commands));
-      await both(publishers, [random.pick(["publish", "spublish"]), random.pick(CHANNELS), String(round)]);
-      await both(
-        requesters,
-        ["pubsub", "numpat"],
-        ["pubsub", "shardnumsub", ...CHANNELS],
-        ["pubsub", "channels", "?b"],
-      );
-    }
-    await both(subscribers, ["reset"], ["unsubscribe"], ["punsubscribe"], ["sunsubscribe"]);
-    for (const client of [...subscribers, ...publishers, ...requesters]) client.socket.destroy();
-  });
+  it.each(seeds({ first: 1, count: 2 }))(
+    "random pub/sub commands give identical replies and messages, seed %i",
+    async (seed) => {
+      const random = new RandomSource(seed);
+      const theirs = () => new RespClient(redis.socketPath);
+      const subscribers = [await harness.client(0), theirs()];
+      const publishers = [await harness.client(0), theirs()];
+      const requesters = [await harness.client(1), theirs()];
+      const both = async (clients: RespClient[], ...commands: string[][]) => {
+        const [own, its] = await Promise.all(clients.map((client) => exchange(client, commands)));
+        expect(own, JSON.stringify(commands)).toBe(its);
+      };
+      for (let round = 0; round < 150; round++) {
+        const commands = Array.from({ length: random.integer(1, 3) }, () => generate(random));
+        if (random.chance(0.1)) await Promise.all(subscribers.map((client) => exchange(client, [["hello", "3"]])));
+        await both(subscribers, ...(random.chance(0.2) ? [["multi"], ...commands, ["exec"]] : commands));
+        await both(publishers, [random.pick(["publish", "spublish"]), random.pick(CHANNELS), String(round)]);
+        await both(
+          requesters,
+          ["pubsub", "numpat"],
+          ["pubsub", "shardnumsub", ...CHANNELS],
+          ["pubsub", "channels", "?b"],
+        );
+      }
+      await both(subscribers, ["reset"], ["unsubscribe"], ["punsubscribe"], ["sunsubscribe"]);
+      for (const client of [...subscribers, ...publishers, ...requesters]) client.socket.destroy();
+    },
+  );
 });

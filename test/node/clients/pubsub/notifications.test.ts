@@ -22,7 +22,7 @@ function connectTo(node: LiveNode): RespClient {
   return client;
 }
 
-describe("the setting", () => {
+describe("notify-keyspace-events", () => {
   async function start(): Promise<Harness> {
     const tables = [
       { name: "default", slots: 1 },
@@ -32,7 +32,7 @@ describe("the setting", () => {
     return harness;
   }
 
-  it("is a table's own, which its clients change at all nodes without the administrator's password", async () => {
+  it("is set per table, for all nodes at once, without the admin password", async () => {
     const harness = await start();
     const client = await harness.client(0);
     await set(client, "KEAn");
@@ -45,7 +45,7 @@ describe("the setting", () => {
     await expectSetting(await harness.client(0), "AnKE");
   });
 
-  it("becomes the same at all nodes when those that were apart meet again", async () => {
+  it("converges on all nodes after a network partition heals", async () => {
     const harness = await start();
     harness.links.disconnect();
     const client = await harness.client(2);
@@ -57,7 +57,7 @@ describe("the setting", () => {
     await waitFor(() => shown().every((value) => value === "xE"), { what: "the last setting to win" });
   });
 
-  it("outlasts a restart, and a damaged file keeps no node from starting", async () => {
+  it("survives a restart, and is reset if its file is damaged", async () => {
     const dataDirectory = mkdtempSync(join(tmpdir(), "pika-events-"));
     onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
     const run = async (work: (client: RespClient) => Promise<void>) => {
@@ -76,7 +76,7 @@ describe("the setting", () => {
   });
 });
 
-describe("events", () => {
+describe("keyspace events", () => {
   async function start(classes: string, options: LiveNodeOptions = {}) {
     const node = await openNode({ slots: 1, ...options });
     const [client, subscriber] = [connectTo(node), connectTo(node)];
@@ -86,7 +86,7 @@ describe("events", () => {
     return { node, client, subscriber, expectNoMore };
   }
 
-  it("tell once of an expired key, whether a write or the expirer removes it", async () => {
+  it("report an expired key exactly once, whether a write or active expiry removes it", async () => {
     const { node, client, subscriber, expectNoMore } = await start("Ex");
     node.plane.setActiveExpiry(false);
     await client.send(command("psetex", "a", 1, "v") + command("psetex", "b", 1, "v")).expect("+OK\r\n+OK\r\n");
@@ -105,7 +105,7 @@ describe("events", () => {
     await expectNoMore();
   });
 
-  it("and the counts of hits and misses leave out the keys in which libraries are stored", async () => {
+  it("ignore the internal keys of function libraries, as the hit and miss counters do", async () => {
     const { node, client, expectNoMore } = await start("KEAmn");
     await client.send(command("fcall", "f", 0)).expect("-ERR Function not found\r\n");
     const library = "#!lua name=l\nredis.register_function('f', function() return 1 end)";
@@ -128,7 +128,7 @@ describe("events", () => {
     await expectNoMore();
   });
 
-  it("come before what the same pipeline publishes later, and from a blocked pop behind the push", async () => {
+  it("are sent in execution order: a push, then the pop that it wakes, then a pipelined PUBLISH", async () => {
     const { node, client, subscriber } = await start("Elg");
     connectTo(node).send(command("blpop", "l", 0));
     await waitFor(() => node.server.clients.blockedCount === 1, { what: "the pop to block" });
@@ -137,7 +137,7 @@ describe("events", () => {
     await subscriber.expect(event("rpush", "l") + event("lpop", "l") + event("del", "l") + published);
   });
 
-  it("of a turn that the log does not take are not published", async () => {
+  it("are not published for a command whose binlog write fails", async () => {
     const { node, client, subscriber } = await start("E$");
     const { executors } = node.plane;
     const endTurn = executors.endTurn.bind(executors);

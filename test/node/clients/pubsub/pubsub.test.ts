@@ -36,7 +36,7 @@ async function ask(client: RespClient, ...parts: string[]): Promise<string> {
 const expectNoMore = (client: RespClient) => client.send(command("ping")).expect(command("pong", ""));
 
 describe("in a cluster", () => {
-  it("a message reaches channels, patterns and shard channels at all nodes, and is counted over all", async () => {
+  it("a message reaches channel, pattern and shard subscribers on all nodes, and the reply counts them all", async () => {
     await start();
     const near = await listen(0, "subscribe", "news");
     const far = await listen(1, "subscribe", "news");
@@ -58,7 +58,7 @@ describe("in a cluster", () => {
     await waitFor(async () => (await ask(publisher, "publish", "news", "d")) === ":2\r\n", { what: "the lower count" });
   });
 
-  it("SUBSCRIBE waits for a hung node until it is missed, and no message passes its confirmation", async () => {
+  it("SUBSCRIBE waits until a hung node misses its heartbeats, and no message overtakes the confirmation", async () => {
     await start();
     const release = harness.links.hold("requests");
     const [subscriber, publisher] = [await harness.client(0), await harness.client(0)];
@@ -71,7 +71,7 @@ describe("in a cluster", () => {
     release();
   });
 
-  it("a pipeline keeps its order, and goes in few frames to the nodes that listen and to no other", async () => {
+  it("pipelined messages are sent in order, in a few batches, and only to nodes with subscribers", async () => {
     await start();
     const subscriber = await listen(1, "subscribe", "a");
     await subscriber.send(command("psubscribe", "b*")).expect(confirmed("psubscribe", "b*", 2));
@@ -91,7 +91,7 @@ describe("in a cluster", () => {
     expect(sentTo.length).toBeLessThan(10);
   });
 
-  it("a node that gets its links back learns all interest, and forgets what has ended", async () => {
+  it("a node that reconnects learns the subscriptions that began or ended while it was disconnected", async () => {
     await start();
     const leaving = await listen(1, "subscribe", "old");
     const staying = await listen(1, "subscribe", "kept");
@@ -107,7 +107,7 @@ describe("in a cluster", () => {
     await staying.expect(command("message", "kept", "m"));
   });
 
-  it("a publisher waits for a node that is behind, and loses nothing", async () => {
+  it("a publisher is slowed down by a lagging node, so that no message is lost", async () => {
     await start({ nodeCount: 2 });
     const subscriber = await listen(1, "subscribe", "c");
     const release = harness.links.hold("requests");
@@ -122,7 +122,7 @@ describe("in a cluster", () => {
     await subscriber.expect(command("message", "c", message).repeat(6));
   });
 
-  it("many publishers together lose nothing to a node that is behind", async () => {
+  it("a lagging node loses no message even with many concurrent publishers", async () => {
     await start({ nodeCount: 2 });
     await ask(await harness.client(1), "config", "set", "client-output-buffer-limit", "pubsub 0 0 0");
     (await listen(1, "subscribe", "c")).socket.pause();
@@ -139,7 +139,7 @@ describe("in a cluster", () => {
     for (const client of nodeAt(1).server.clients.all()) client.close();
   });
 
-  it("a message in MULTI arrives when the writes before it can be read", async () => {
+  it("a message that is published in MULTI arrives only once the transaction's writes are readable", async () => {
     await start();
     const subscriber = await listen(0, "subscribe", "c");
     const publisher = await harness.client(0);
@@ -152,13 +152,13 @@ describe("in a cluster", () => {
   });
 });
 
-describe("tables", () => {
+describe("pub/sub with several tables", () => {
   const tables = [
     { name: "default", slots: 1 },
     { name: "shop", slots: 1, password: "secret" },
   ];
 
-  it("hear nothing of each other", async () => {
+  it("one table's messages and subscriptions are invisible to another table", async () => {
     await start({ tables });
     const subscriber = await listen(1, "psubscribe", "*");
     const shop = await harness.client(0);
@@ -167,7 +167,7 @@ describe("tables", () => {
     await expectNoMore(subscriber);
   });
 
-  it("end the subscriptions of a connection that logs in to another one", async () => {
+  it("a connection loses its subscriptions when it logs in to another table", async () => {
     await start({ tables, nodeCount: 1 });
     const client = await harness.client();
     await ask(client, "hello", "3", "auth", "shop", "secret");
@@ -178,7 +178,7 @@ describe("tables", () => {
     expect(nodeAt(0).server.pubsub.active.size).toBe(0);
   });
 
-  it("close their subscribers when they are deleted", async () => {
+  it("deleting a table closes its subscribers", async () => {
     await start({ tables });
     const subscriber = await listen(1, "subscribe", "c");
     harness.topology.replace({ tables: new Map([...harness.topology.value.tables].slice(1)) });
@@ -188,7 +188,7 @@ describe("tables", () => {
 });
 
 describe("a subscriber", () => {
-  it("of RESP3 gets pushes behind its replies, and while it is blocked", async () => {
+  it("in RESP3 gets messages after its pending replies, and also during a blocking command", async () => {
     await start({ nodeCount: 1 });
     const client = await harness.client();
     await ask(client, "hello", "3");
@@ -201,7 +201,7 @@ describe("a subscriber", () => {
     await client.expect(message);
   });
 
-  it("is listed and counted as one, and is not closed as idle", async () => {
+  it("appears in CLIENT LIST and INFO, and is exempt from the idle timeout", async () => {
     const clock = new VirtualClock();
     await start({ nodeCount: 1, clock, server: { idleSeconds: 5 } });
     const subscriber = await listen(0, "psubscribe", "p*");
@@ -217,7 +217,7 @@ describe("a subscriber", () => {
     await waitFor(() => nodeAt(0).server.clients.count === 0, { what: "the subscriber to go" });
   });
 
-  it("that never reads is cut off at the limit of its class, and the others hear all", async () => {
+  it("that never reads is closed at the pubsub output limit, while other subscribers get every message", async () => {
     await start({ nodeCount: 1 });
     const publisher = await harness.client();
     await ask(publisher, "config", "set", "client-output-buffer-limit", "pubsub 1mb 0 0");
@@ -232,7 +232,7 @@ describe("a subscriber", () => {
     expect(count).toBe(":1\r\n");
   });
 
-  it("has all the seconds of its soft limit, however long ago it sent its last command", async () => {
+  it("gets the full grace period of the soft output limit, however long ago it sent its last command", async () => {
     const clock = new VirtualClock();
     await start({ nodeCount: 1, clock });
     const publisher = await harness.client();
@@ -250,8 +250,8 @@ describe("a subscriber", () => {
   });
 });
 
-describe("limits", () => {
-  it("refuse a message whose patterns are too dear, and let others run between dear ones", async () => {
+describe("pub/sub limits", () => {
+  it("expensive pattern matching yields to other clients between messages, and is refused above a step limit", async () => {
     await start({ nodeCount: 1 });
     const pattern = `*${"a".repeat(1000)}b`;
     await listen(0, "psubscribe", pattern);
@@ -265,7 +265,7 @@ describe("limits", () => {
     expect([...seen]).toEqual(expect.arrayContaining([1, 2, 3, 4]));
   });
 
-  it("of all nodes and tables share a node's memory, and one table cannot take all of it", async () => {
+  it("the subscriptions of all nodes and tables share a memory budget, which one table cannot use up", async () => {
     const tables = ["default", "second", "third"].map((name) => ({ name, slots: 2 }));
     // Room for 1,000 subscriptions with names of 8 bytes.
     await start({ nodeCount: 2, tables, server: { memory: { clientBytes: 2 * 408_000, limitBytes: 2 ** 30 } } });
@@ -292,7 +292,7 @@ describe("limits", () => {
     await waitFor(() => nodeAt(0).server.pubsub.interests.sizeBytes === 0);
   });
 
-  it("refuse names that are too long, and more subscriptions than a table may have", async () => {
+  it("SUBSCRIBE refuses an overlong channel name, and more subscriptions than a table may have", async () => {
     await start({ nodeCount: 1 });
     const client = await harness.client();
     expect(await ask(client, "subscribe", "c".repeat(16_384))).toMatch(/^-ERR .* at most 16383 bytes/);

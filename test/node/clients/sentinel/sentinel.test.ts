@@ -51,7 +51,7 @@ async function heardBy(client: RespClient): Promise<Decoded[]> {
   return client.pushes.splice(0);
 }
 
-test("every node names the leader as master, its followers, and the other nodes", async () => {
+test("SENTINEL at every node lists the leader as the master, its followers as replicas, and the other nodes as Sentinels", async () => {
   const { cluster } = await start();
   for (const node of [0, 1, 2]) {
     const client = await cluster.owner(node, "HELLO 3");
@@ -77,7 +77,7 @@ test("every node names the leader as master, its followers, and the other nodes"
   }
 });
 
-test("a connection learns only of the tables that it could enter", async () => {
+test("SENTINEL shows only the tables that the connection may access", async () => {
   const { cluster } = await start();
   cluster.declare("orders", "app", "+@all ~* &*");
   const namesFor = async (...login: string[]) => {
@@ -96,7 +96,7 @@ test("a connection learns only of the tables that it could enter", async () => {
   }
 });
 
-test("without a Standalone table in reach, SENTINEL is an unknown command", async () => {
+test("SENTINEL is an unknown command for a connection that may access no Standalone table", async () => {
   const client = await (await start(["orders"])).cluster.client(0);
   const error = "ERR unknown command 'SENTINEL', with args beginning with: 'MASTERS' ";
   expect(await client.call("SENTINEL MASTERS")).toEqual({ error });
@@ -113,7 +113,7 @@ test("a user who is denied INFO by -@dangerous is denied SENTINEL MASTERS, too",
   expect(await allowed.call("SENTINEL GET-MASTER-ADDR-BY-NAME orders")).toEqual(addressOf(0));
 });
 
-test("each subscriber that may know hears of a new master once, from its own node", async () => {
+test("a subscriber with access to the table gets exactly one +switch-master message when the leader changes", async () => {
   const { cluster, place } = await start();
   const exact = await cluster.owner(2, "SUBSCRIBE +switch-master");
   const byPattern = await cluster.owner(1, "HELLO 3", "PSUBSCRIBE *");
@@ -135,7 +135,7 @@ test("each subscriber that may know hears of a new master once, from its own nod
   expect((await hearAll()).flat()).toEqual([]);
 });
 
-test("a time without a leader is one switch, from the old master to the new", async () => {
+test("a leader change with a leaderless period in between sends one +switch-master, from the old master to the new", async () => {
   const { cluster, place } = await start();
   const [listener, requester] = [await cluster.owner(2, "SUBSCRIBE +switch-master"), await cluster.owner(2)];
   place(ORDERS);
@@ -144,7 +144,7 @@ test("a time without a leader is one switch, from the old master to the new", as
   expect(await heardBy(listener)).toEqual([["message", "+switch-master", switchOf("orders", 0, 1)]]);
 });
 
-test("a node that is down is flagged, and a spread table leaves it without a failover", async () => {
+test("SENTINEL flags an unreachable master as s_down, or names another node at once if the table is Spread", async () => {
   const { cluster } = await start();
   const listener = await cluster.client(1, "AUTH open any", "SUBSCRIBE +switch-master");
   const client = await cluster.owner(1, "HELLO 3");
@@ -156,7 +156,7 @@ test("a node that is down is flagged, and a spread table leaves it without a fai
   expect(((await client.call("SENTINEL MASTER orders")) as Fields).get("flags")).toBe("s_down,master,disconnected");
 });
 
-test("no client can send Sentinel clients to an address of its choice", async () => {
+test("clients cannot redirect Sentinel clients by publishing to reserved channels such as +switch-master", async () => {
   const { cluster } = await start();
   const reserved = { error: expect.stringContaining("reserved for Sentinel") };
   // Sentinel connections without a login, and those of the administrator, listen in `default`.
@@ -174,7 +174,7 @@ test("no client can send Sentinel clients to an address of its choice", async ()
   expect(await (await cluster.client(1)).call("PUBLISH +switch-master x")).toBe(0);
 });
 
-describe.runIf(hasRedis)("beside a Sentinel", () => {
+describe.runIf(hasRedis)("compared with a real Redis Sentinel", () => {
   async function startSentinel(masterPort: number): Promise<RespClient> {
     const [port, folder] = [await freePort(), makeFolder()];
     const file = join(folder, "sentinel.conf");
@@ -195,7 +195,7 @@ describe.runIf(hasRedis)("beside a Sentinel", () => {
     return client;
   }
 
-  test("masters, replicas and Sentinels have its fields in its order, with numbers where it has numbers", async () => {
+  test("SENTINEL MASTERS, REPLICAS and SENTINELS return the same fields, in the same order and of the same kinds", async () => {
     const master = await startRedis("--repl-diskless-sync-delay", "0");
     await startRedis("--replicaof", "127.0.0.1", `${master.port}`);
     await waitFor(async () => String(await master.ask("INFO", "replication")).includes("state=online"));

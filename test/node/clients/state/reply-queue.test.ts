@@ -20,7 +20,7 @@ function makeQueue(options: { readonly isBusy?: boolean } = {}) {
   return { queue, sent, owner };
 }
 
-test("replies leave in the order of their places, however they come", () => {
+test("replies are sent in the order of their commands, in whichever order they arrive", () => {
   const { queue, sent } = makeQueue();
   const [first, second, third] = [queue.add(), queue.add(), queue.add()];
   const frame = Buffer.from("..two..one..three");
@@ -35,7 +35,7 @@ test("replies leave in the order of their places, however they come", () => {
   expect(queue.heldBytes).toBe(0);
 });
 
-test("a reply that has to wait is a copy", () => {
+test("a reply that has to wait is copied, so that its source buffer can be reused", () => {
   const { queue, sent } = makeQueue();
   const [first, second] = [queue.add(), queue.add()];
   const frame = Buffer.from("two");
@@ -45,7 +45,7 @@ test("a reply that has to wait is a copy", () => {
   expect(sent).toEqual(["one", "two"]);
 });
 
-test("an owner that cannot take the head gets it as one that is ready", () => {
+test("the first reply is still delivered through the queue if the connection is too busy to take it directly", () => {
   const { queue, sent } = makeQueue({ isBusy: true });
   queue.add().answerRange(Buffer.from("one"), 0, 3);
   expect(sent).toEqual(["one"]);

@@ -53,20 +53,25 @@ describe("keyspace notifications of other tables", () => {
   const of = (...tables: string[]) => tables.map((table) => `__keyevent@${table}:2__:del`);
 
   it.each([
-    ["an application's pattern", [], "PSUBSCRIBE __keyevent@*__:del", [own]],
-    ["an application's *", [], "PSUBSCRIBE *ke*", [own]],
+    ["an ordinary client's standard pattern", [], "PSUBSCRIBE __keyevent@*__:del", [own]],
+    ["an ordinary client's broad wildcard", [], "PSUBSCRIBE *ke*", [own]],
     ["the administrator's pattern", [ADMIN], "PSUBSCRIBE __key*__:*", [own, ...of("orders", "open")]],
     ["a pattern for all tables", [], "PSUBSCRIBE __key*@*:*__:*", of("default", "open")],
-    ["the same after a login", ["AUTH orders pw"], "PSUBSCRIBE __key*@*:*__:*", of(...TABLES)],
+    ["a pattern for all tables, after a login", ["AUTH orders pw"], "PSUBSCRIBE __key*@*:*__:*", of(...TABLES)],
     ["a pattern for some tables", [], "PSUBSCRIBE __keyevent@o*:2__:del", of("open")],
-    ["a channel of an open table", [], "SUBSCRIBE __keyevent@open:2__:del", of("open")],
+    ["a channel of a passwordless table", [], "SUBSCRIBE __keyevent@open:2__:del", of("open")],
     ["a channel of a table with a password", [], "SUBSCRIBE __keyevent@orders:2__:del", []],
-    ["the same of the administrator", [ADMIN], "SUBSCRIBE __keyevent@orders:2__:del", of("orders")],
-  ])("reach %s as far as it could enter them", async (_, logins, subscription, channels) => {
+    [
+      "a channel of a table with a password, as the administrator",
+      [ADMIN],
+      "SUBSCRIBE __keyevent@orders:2__:del",
+      of("orders"),
+    ],
+  ])("reach a subscriber only from tables that it may access: %s", async (_, logins, subscription, channels) => {
     expect(await heard(await listen(...logins, subscription))).toEqual(channels);
   });
 
-  it("follow logins, passwords and tables, and end with their subscription", async () => {
+  it("follow changes of the subscriber's access, and stop when it unsubscribes", async () => {
     const client = await listen("PSUBSCRIBE __keyevent@*:*__:del");
     const unlock = changeOpen({ passwordHashes: ["00"] });
     expect(await heard(client)).toEqual(of("default"));
@@ -81,13 +86,13 @@ describe("keyspace notifications of other tables", () => {
     expect(cluster.node(1).server.pubsub.heardClassesOf(tableId(2))).toBe(0);
   });
 
-  it("bring no message that is published there, whatever its channel", async () => {
+  it("do not include messages sent with PUBLISH in those tables, even on a keyspace channel", async () => {
     await listen(ADMIN, "PSUBSCRIBE *");
     const publisher = await cluster.client(1, "SELECT open");
     expect(await publisher.pipeline("PUBLISH news m", "PUBLISH __keyevent@open:0__:del k")).toEqual([0, 0]);
   });
 
-  it("are bounded for the clients of a table, also when tables come later", async () => {
+  it("have a limit on the size of their subscriptions, which also applies when more tables become accessible", async () => {
     const NAME_BYTES = 30;
     const patterns = (count: number) =>
       Array.from({ length: count }, (_, i) => `__keyspace@*:0__:${i}`.padEnd(NAME_BYTES, "x"));
@@ -105,7 +110,7 @@ describe("keyspace notifications of other tables", () => {
   });
 });
 
-describe("BCAST over other tables", () => {
+describe("CLIENT TRACKING BCAST on other tables", () => {
   const track = (login: string[], options: string) =>
     cluster.client(0, "HELLO 3", ...login, `CLIENT TRACKING on BCAST ${options}`.trim());
 
@@ -121,16 +126,16 @@ describe("BCAST over other tables", () => {
   const of = (table: string, ...keys: string[]) => keys.map((key) => `__table@${table}__:${key}`);
 
   it.each([
-    ["an application without a prefix", [], "", ["b", "c"]],
+    ["an ordinary client without a prefix", [], "", ["b", "c"]],
     ["the administrator", [ADMIN], "", [...of("open", "b", "c"), ...of("orders", "b", "c"), "b", "c"]],
-    ["a prefix of an open table", [], "PREFIX __table@open__:c PREFIX b", [...of("open", "c"), "b"]],
+    ["a prefix of a passwordless table", [], "PREFIX __table@open__:c PREFIX b", [...of("open", "c"), "b"]],
     ["a prefix of a table with a password", [], "PREFIX __table@orders__:", []],
     ["a prefix of all tables", [], "PREFIX __table@*__:c", [...of("default", "c"), ...of("open", "c")]],
-  ])("tells %s of those that it could enter", async (_, login, options, names) => {
+  ])("sends invalidations only for tables that the client may access: %s", async (_, login, options, names) => {
     expect(await reported(await track(login, options))).toEqual(names);
   });
 
-  it("says to forget all when a table can no longer be entered", async () => {
+  it("invalidates all keys when the client loses access to a table", async () => {
     const client = await track([], "PREFIX __table@open__:");
     const unlock = changeOpen({ passwordHashes: ["00"] });
     expect(await client.takePushes(1)).toEqual([["invalidate", null]]);
@@ -140,7 +145,7 @@ describe("BCAST over other tables", () => {
     expect(await reported(client)).toEqual(of("open", "b", "c"));
   });
 
-  it("ends with the administrator's rights, and with tracking", async () => {
+  it("stops when the client gives up its admin login or turns tracking off", async () => {
     const client = await track([ADMIN], "");
     await client.call("AUTH default any");
     expect(await client.takePushes(1)).toContainEqual(["invalidate", null]);

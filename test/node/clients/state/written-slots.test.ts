@@ -4,7 +4,7 @@ import { tableId } from "../../../../node/meta/ids.ts";
 
 const [ONE, TWO] = [tableId(1), tableId(2)];
 
-test("keeps the slots of one table, and the whole table beyond a few", () => {
+test("WrittenSlots remembers a few slots of the last written table, and otherwise stands for all slots", () => {
   const written = new WrittenSlots();
   expect(written.of(ONE)).toBeUndefined();
   for (const slot of [3, 3, 5, 3]) written.note(ONE, slot);
@@ -22,7 +22,7 @@ test("keeps the slots of one table, and the whole table beyond a few", () => {
   expect(written.of(ONE)).toBeUndefined();
 });
 
-test("tells all slots apart, also after a switch of table", () => {
+test("WrittenSlots does not confuse slots that are 32 apart, even after a switch of table", () => {
   const written = new WrittenSlots();
   const slots = [0, 32, 64, 96, 31, 63, 95, 1, 33];
   for (const table of [ONE, TWO]) {

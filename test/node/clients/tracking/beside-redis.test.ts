@@ -21,7 +21,7 @@ function anyOptions(random: RandomSource): string {
   ]);
 }
 
-describe.skipIf(!hasRedis)("beside redis-server", () => {
+describe.skipIf(!hasRedis)("CLIENT TRACKING, compared with redis-server", () => {
   let redis: RedisServer;
   let cluster: Harness;
   beforeAll(async () => {
@@ -49,7 +49,7 @@ describe.skipIf(!hasRedis)("beside redis-server", () => {
     expect(await transcribe(cluster.node(0).port, lines)).toEqual(await transcribe(redis.socketPath, lines));
   }
 
-  it.each(seeds({ first: 1, count: 2 }))("options are taken and refused alike (seed %i)", async (seed) => {
+  it.each(seeds({ first: 1, count: 2 }))("the same options are accepted and refused (seed %i)", async (seed) => {
     const random = new RandomSource(seed);
     await compare(Array.from({ length: 200 }, () => anyOptions(random)));
   });

@@ -121,7 +121,7 @@ class Model {
 }
 
 it.each(seeds({ first: 1, count: 3 }))(
-  "no client keeps a stale value (seed %i)",
+  "no client-side cache keeps a stale value (seed %i)",
   async (seed) => {
     cluster = await startThreeNodes();
     const model = new Model(seed);

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import { LiveNode } from "../../../support/nodes/live-node.ts";
 
-it("a key that expires is invalidated although nobody touches it, also for a writer with NOLOOP", async () => {
+it("a tracked key is invalidated when it expires untouched, even for the NOLOOP client that set its expiry", async () => {
   const node = await LiveNode.start();
   const reader = new RespClient(node.server.port);
   try {

@@ -28,10 +28,10 @@ async function pushed(client: RespClient): Promise<unknown> {
 }
 
 describe.each([
-  ["this node", "b"],
-  ["a peer", "c"],
-])("of a key that %s leads", (_, key) => {
-  it("a reader is told once, of a change at any node", async () => {
+  ["the reader's node", "b"],
+  ["another node", "c"],
+])("tracking a key that %s leads", (_, key) => {
+  it("the reader gets one invalidation, for the first change through any node", async () => {
     const reader = await start();
     await reader.call(`GET ${key}`);
     await cluster.client(2, `SET ${key} 1`, `SET ${key} 2`);
@@ -40,14 +40,14 @@ describe.each([
     expect(await pushed(reader)).toEqual([]);
   });
 
-  it("the invalidation follows the reply of the transaction that read and changed it", async () => {
+  it("a transaction that reads and changes the key gets its reply before the invalidation", async () => {
     const reader = await start();
     await reader.pipeline("MULTI", `GET ${key}`, `SET ${key} 1`, "EXEC");
     await reader.takePushes(1);
     expect(reader.history.slice(-2)).toEqual([[null, "OK"], invalidate(key)]);
   });
 
-  it("a script has what it read tracked, and its declared keys only if it read", async () => {
+  it("the keys that a script reads are tracked, and so are its declared keys if it reads anything", async () => {
     const reader = await start("", { clock: new SteppingClock() });
     const [read, change] = [`redis.call('get', '{${key}}2')`, `MSET ${key} 1 {${key}}2 1`];
     await reader.call(["EVAL", "redis.call('set', KEYS[1], 1)", "1", key]);
@@ -63,7 +63,7 @@ describe.each([
     expect(await pushed(reader)).toEqual([invalidate(key)]);
   });
 
-  it.each(["NOLOOP", "BCAST NOLOOP"])("%s spares the writer's own changes alone", async (options) => {
+  it.each(["NOLOOP", "BCAST NOLOOP"])("only the client's own writes send no invalidation with %s", async (options) => {
     const reader = await start(options);
     await reader.pipeline(`GET ${key}`, `SET ${key} 1`, `MSET ${key} 2 d 2`);
     expect(await pushed(reader)).toEqual([]);
@@ -71,7 +71,7 @@ describe.each([
     expect(await pushed(reader)).toEqual([invalidate(key)]);
   });
 
-  it("a blocked client is told, and behind the reply of a read that names the key", async () => {
+  it("a blocked client gets invalidations at once, but gets that of the key it waits for after the reply", async () => {
     const reader = await start();
     await reader.call("GET a");
     const read = reader.call(`XREAD BLOCK 0 STREAMS ${key} 0`);
@@ -84,7 +84,7 @@ describe.each([
     expect(reader.history.slice(-2)).toEqual([invalidate(key), "PONG"]);
   });
 
-  it("a blocked move does not keep back the invalidation of its destination", async () => {
+  it("a blocked BLMOVE does not delay the invalidation of its destination", async () => {
     const reader = await start();
     await reader.call(`LLEN {${key}}to`);
     void reader.call(`BLMOVE ${key} {${key}}to LEFT LEFT 0`);
@@ -93,14 +93,14 @@ describe.each([
     expect(await reader.takePushes(1)).toEqual([invalidate(`{${key}}to`)]);
   });
 
-  it("all is forgotten when its leader loses the lease, although no node has heard of a successor", async () => {
+  it("all keys are invalidated when the leader loses its lease, even before there is a new leader", async () => {
     const reader = await start();
     await reader.call(`GET ${key}`);
     cluster.node(key === "b" ? 0 : 1).executors.lease.set(Number.NEGATIVE_INFINITY);
     expect(await reader.takePushes(1)).toEqual([ALL]);
   });
 
-  it("all is forgotten when its leader steps down, although the reader's node has not heard of that", async () => {
+  it("all keys are invalidated when the leader steps down, even before the reader's node gets the new topology", async () => {
     const reader = await start();
     await reader.call(`GET ${key}`);
     cluster.topology.lag(0);
@@ -108,7 +108,7 @@ describe.each([
     expect(await reader.takePushes(1)).toEqual([ALL]);
   });
 
-  it("all is forgotten when a leader that hangs is replaced", async () => {
+  it("all keys are invalidated when a hung leader is replaced", async () => {
     const reader = await start();
     await reader.call(`GET ${key}`);
     cluster.move(key === "b" ? 0 : 1, 2, "hangs");
@@ -116,7 +116,7 @@ describe.each([
   });
 });
 
-it("BCAST tells of the keys under each prefix, from all leaders and of its own table alone", async () => {
+it("BCAST invalidates the keys under its prefixes from all leaders, but only in the client's table", async () => {
   const listener = await start("BCAST PREFIX {c} PREFIX d");
   await cluster.client(0, "AUTH orders pw", "SET d 1");
   await writer.pipeline("MSET {c}2 1 {c}1 1", "SET a 1");
@@ -129,7 +129,7 @@ it("BCAST tells of the keys under each prefix, from all leaders and of its own t
 it.each([
   ["OPTIN", "yes", "c"],
   ["OPTOUT", "no", "d"],
-])("%s tracks by CLIENT CACHING %s, which counts for one command or transaction", async (mode, word, tracked) => {
+])("in %s mode, CLIENT CACHING %s applies only to the next command or transaction", async (mode, word, tracked) => {
   const reader = await start(mode);
   for (const lines of [
     [`CLIENT CACHING ${word}`, "GET c", "GET d"],
@@ -142,7 +142,7 @@ it.each([
   }
 });
 
-it("a flush is told once, and so is a change of table", async () => {
+it("FLUSHDB and a switch to another table each send one invalidation of all keys", async () => {
   const reader = await start();
   await writer.call("MSET a 1 b 1 c 1 d 1");
   await reader.call("GET c");
@@ -154,7 +154,7 @@ it("a flush is told once, and so is a change of table", async () => {
   expect(await pushed(reader)).toEqual([invalidate("d")]);
 });
 
-it("keys beyond tracking-table-max-keys are invalidated, the oldest first, and INFO counts the rest", async () => {
+it("the oldest keys are invalidated when there are more than tracking-table-max-keys", async () => {
   const reader = await start();
   expect(await writer.call("CONFIG GET tracking-table-max-keys")).toContain(String(DEFAULT_MAX_KEYS));
   await reader.call("MGET a b c");
@@ -170,7 +170,7 @@ it("keys beyond tracking-table-max-keys are invalidated, the oldest first, and I
   ]);
 });
 
-it("a leader that has no memory for the keys of its peers has the oldest invalidated", async () => {
+it("a leader invalidates the oldest keys that it tracks for other nodes when their memory budget is full", async () => {
   const memory = { clientBytes: 8 * 1024 * 1024, limitBytes: Number.POSITIVE_INFINITY };
   const first = await start("", { server: { memory } });
   const second = await cluster.client(2, "HELLO 3", "CLIENT TRACKING on");
@@ -181,7 +181,7 @@ it("a leader that has no memory for the keys of its peers has the oldest invalid
   expect(await first.takePushes(1)).toEqual([invalidate(keys[0] as string)]);
 });
 
-it("no slot is listened to once the last tracker has gone", async () => {
+it("all nodes stop listening for key changes once no client uses tracking", async () => {
   const reader = await start("BCAST");
   const listening = () => cluster.nodes.filter(({ calls }) => calls.changes.listener !== undefined).length;
   expect(listening()).toBe(3);
@@ -190,7 +190,7 @@ it("no slot is listened to once the last tracker has gone", async () => {
   expect(await reader.call("CLIENT GETREDIR")).toBe(-1);
 });
 
-it("refuses prefixes beyond its limit, and tracking while a node may not know it", async () => {
+it("CLIENT TRACKING ON is refused above the size limit for prefixes, and at feature level 1", async () => {
   const reader = await start("BCAST PREFIX a");
   const refused = await reader.call(`CLIENT TRACKING on BCAST PREFIX ${"b".repeat(MAX_PREFIX_BYTES)}`);
   expect(refused).toEqual({ error: expect.stringContaining("too many prefixes") });
@@ -213,7 +213,7 @@ describe.each([
     return { reader, target, id };
   }
 
-  it("reaches a subscriber in RESP2, and tells the reader when that is gone", async () => {
+  it("delivers invalidations to a RESP2 subscriber, and sends tracking-redir-broken once that subscriber is gone", async () => {
     const { reader, target, id } = await redirect();
     await reader.call("MGET c d");
     await writer.call("SET c 1");
@@ -224,7 +224,7 @@ describe.each([
     expect(await reader.takePushes(1)).toEqual([["tracking-redir-broken", id]]);
   });
 
-  it("waits for the reply of the read", async () => {
+  it("sends an invalidation only after the reader has got the reply to its read", async () => {
     const { reader, target } = await redirect();
     const release = cluster.links.hold("answers");
     const reads = reader.pipeline("GET c", "GET b");
@@ -238,7 +238,7 @@ describe.each([
     expect(await target.takePushes(1)).toEqual([["message", "__redis__:invalidate", ["b"]]]);
   });
 
-  it("finds no connection of another table", async () => {
+  it("refuses the id of a connection of another table", async () => {
     const { id } = await redirect();
     const stranger = await cluster.client(0, "AUTH orders pw");
     expect(await stranger.call(`CLIENT TRACKING on REDIRECT ${id}`)).toEqual({
@@ -247,7 +247,7 @@ describe.each([
   });
 });
 
-it("closes the target of a REDIRECT when the link between its node and the reader's breaks", async () => {
+it("the target of a REDIRECT is closed when its node loses the link to the reader's node", async () => {
   const reader = await start();
   const target = await cluster.client(2, "HELLO 3");
   expect(await reader.call(`CLIENT TRACKING on REDIRECT ${await target.call("CLIENT ID")}`)).toBe("OK");

@@ -26,7 +26,7 @@ function setUp() {
   };
 }
 
-test("invalidations leave with the commit of their turn, behind all its replies", async () => {
+test("invalidations are sent at the commit, after all replies of the same event-loop iteration", async () => {
   const { reply, invalidate, commit } = setUp();
   invalidate("a changed");
   reply("SET a");
@@ -37,7 +37,7 @@ test("invalidations leave with the commit of their turn, behind all its replies"
   expect(commit()).toEqual(["SET a", "GET b", "SET b", "a changed", "b changed"]);
 });
 
-test("a change that is made while a turn ends waits for the replies of the next turn", async () => {
+test("an invalidation that arises at the end of an event-loop iteration is sent after the replies of the next iteration", async () => {
   const { turn, reply, invalidate, commit } = setUp();
   turn.join({
     onTurnEnd() {

@@ -30,7 +30,7 @@ const SCANS = [
   ["BITPOS zeros 1 11 -1 BIT", 8 * ONES + 5],
 ] as const;
 
-test("long scans answer for the moment of their first step, also after a replay of the log", async () => {
+test("BITCOUNT and BITPOS on a large bitmap ignore writes that arrive after they have started", async () => {
   const node = await start(await (await startFilled()).die());
   const { shard } = node.replica(0);
   const runs: TestRun[] = [];
@@ -52,7 +52,7 @@ test("long scans answer for the moment of their first step, also after a replay 
   await node.plane.stop();
 });
 
-test("a search that ends early, and a count over a hole, take one turn", async () => {
+test("BITPOS and BITCOUNT finish in one step if they find a bit early or cover only unallocated space", async () => {
   const node = await startFilled();
   for (const line of ["BITPOS ones 1", "BITPOS zeros 0", `BITCOUNT ones ${ONES} -1`, `BITPOS ones 1 ${ONES}`]) {
     expect(outcomeOf(node.replica(0).shard, line.split(" ")), line).toBe("done");

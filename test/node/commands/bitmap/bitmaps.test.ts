@@ -15,8 +15,8 @@ function start() {
   return { runner, tx: runner.tx, call };
 }
 
-describe("the longest bitmap", () => {
-  test("takes a few pages, and no command reads its hole", () => {
+describe("a sparse bitmap of the maximum length", () => {
+  test("uses only a few pages, and works with GETBIT, BITCOUNT and BITPOS", () => {
     const { tx, call } = start();
     expect(call(`SETBIT k ${LAST_BIT} 1`)).toBe(0);
     expect(call(`SETBIT k ${2 ** 31} 1`)).toBe(0);
@@ -32,7 +32,7 @@ describe("the longest bitmap", () => {
     expect(call(`SETBIT k ${LAST_BIT + 1} 1`)).toEqual({ error: "ERR bit offset is not an integer or out of range" });
   });
 
-  test("may end in a field that begins at its last bit, as in Redis", () => {
+  test("can be extended by a BITFIELD that starts at its last bit, as in Redis", () => {
     const { call } = start();
     expect(call(`BITFIELD k SET i64 ${LAST_BIT} -1 GET u8 ${LAST_BIT - 3}`)).toEqual([0, 31]);
     expect(call("STRLEN k")).toBe(MAX_BYTES + 8);
@@ -57,7 +57,7 @@ describe("the longest bitmap", () => {
   });
 });
 
-test("commands read only the pages that decide their result", () => {
+test("bitmap commands read only the pages that affect their result", () => {
   const { runner, tx, call } = start();
   runner.call("SET", "k", Buffer.alloc(200_000, 0x55));
   call("SETBIT sparse 1599999 1");
@@ -77,7 +77,7 @@ test("commands read only the pages that decide their result", () => {
   expect(call("BITCOUNT c")).toBe(1);
 });
 
-test("a write that changes no bit and no length changes nothing", () => {
+test("SETBIT and BITFIELD write nothing if they change neither a bit nor the length", () => {
   const { tx, call } = start();
   for (const offset of [9, 900_000]) {
     call(`SETBIT k ${offset} 1`);
@@ -88,7 +88,7 @@ test("a write that changes no bit and no length changes nothing", () => {
   }
 });
 
-test("writes begin anew on an expired key, and free its pages", () => {
+test("a bitmap write to an expired key starts from an empty value and frees the old pages", () => {
   for (const line of ["SETBIT k 1 1", "BITFIELD k SET u2 0 1", "BITOP OR k k other"]) {
     const { runner, tx, call } = start();
     call("SET other @");
@@ -108,19 +108,22 @@ test.each([
   ["SET i64 3 9223372036854775807 INCRBY i64 3 1", [0, -(2n ** 63n)]],
   ["OVERFLOW FAIL INCRBY u2 0 3 INCRBY u2 0 1 OVERFLOW WRAP INCRBY u2 0 1", [3, null, 0]],
   ["SET u8 #2305843009213693952 7 GET u8 0", [0, 7]],
-])("BITFIELD k %s answers as Redis does", (operations, replies) => {
+])("an edge case gets the same reply as in Redis: BITFIELD k %s", (operations, replies) => {
   expect(start().call(`BITFIELD k ${operations}`)).toEqual(replies);
 });
 
-test.each(seeds({ first: 1, count: 1 }))("random commands do the same where every read misses, seed %i", (seed) => {
-  const random = new RandomSource(seed);
-  const { runner, tx } = start();
-  for (const [family, count] of [
-    [bitmapFamily, 400],
-    [hyperLogLogFamily, 100],
-  ] as const) {
-    for (let i = 0; i < count; i++) runner.call(...(family.generate(random) as [string, ...string[]]));
-    for (const key of runner.call("KEYS", "*") as string[]) runner.call("DEL", key);
-    expect(tx.pages.size).toBe(0);
-  }
-});
+test.each(seeds({ first: 1, count: 1 }))(
+  "random bitmap and HyperLogLog commands give the same results when every read misses the cache, seed %i",
+  (seed) => {
+    const random = new RandomSource(seed);
+    const { runner, tx } = start();
+    for (const [family, count] of [
+      [bitmapFamily, 400],
+      [hyperLogLogFamily, 100],
+    ] as const) {
+      for (let i = 0; i < count; i++) runner.call(...(family.generate(random) as [string, ...string[]]));
+      for (const key of runner.call("KEYS", "*") as string[]) runner.call("DEL", key);
+      expect(tx.pages.size).toBe(0);
+    }
+  },
+);

@@ -15,7 +15,7 @@ type Line = readonly string[];
 
 const BATCH_COMMANDS = 20;
 
-describe.runIf(hasRedis)("beside redis-server", () => {
+describe.runIf(hasRedis)("compared with redis-server", () => {
   let redis: RedisServer;
   let node: LiveNode;
   let client: RespClient;
@@ -60,7 +60,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     { name: "LCS", family: lcsFamily, count: 400 },
   ];
   test.each(families.flatMap((one) => seeds({ first: 1, count: 2 }).map((seed) => ({ ...one, seed }))))(
-    "random commands of $name and their replay, seed $seed",
+    "random commands give the same replies, and a binlog replay gives the same data: $name, seed $seed",
     async ({ family, count, seed }) => {
       const random = new RandomSource(seed);
       await askBoth([["hello", seed % 2 === 0 ? "3" : "2"]]);
@@ -72,22 +72,28 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     },
   );
 
-  test.each(seeds({ first: 1, count: 1 }))("bitmaps of hundreds of chunks and holes, seed %i", async (seed) => {
-    const random = new RandomSource(seed);
-    const key = () => random.pick(["a", "b", "c"]);
-    const bit = () => String(random.integer(0, 2 ** 24));
-    const lines = Array.from({ length: 600 }, () => ["setbit", key(), bit(), "1"]);
-    for (const operator of ["xor", "and", "not", "or"]) {
-      const target = key();
-      lines.push(["bitop", operator, target, key(), ...(operator === "not" ? [] : [key()])], ["bitcount", target]);
-      for (let i = 0; i < 5; i++) {
-        lines.push(["bitcount", target, bit(), `-${bit()}`, "bit"], ["bitpos", target, `${i % 2}`, bit(), "-1", "bit"]);
+  test.each(seeds({ first: 1, count: 1 }))(
+    "commands on large sparse bitmaps give the same replies, seed %i",
+    async (seed) => {
+      const random = new RandomSource(seed);
+      const key = () => random.pick(["a", "b", "c"]);
+      const bit = () => String(random.integer(0, 2 ** 24));
+      const lines = Array.from({ length: 600 }, () => ["setbit", key(), bit(), "1"]);
+      for (const operator of ["xor", "and", "not", "or"]) {
+        const target = key();
+        lines.push(["bitop", operator, target, key(), ...(operator === "not" ? [] : [key()])], ["bitcount", target]);
+        for (let i = 0; i < 5; i++) {
+          lines.push(
+            ["bitcount", target, bit(), `-${bit()}`, "bit"],
+            ["bitpos", target, `${i % 2}`, bit(), "-1", "bit"],
+          );
+        }
       }
-    }
-    await expectSame([...lines, ["get", "a"], ["get", "b"], ["get", "c"]]);
-  });
+      await expectSame([...lines, ["get", "a"], ["get", "b"], ["get", "c"]]);
+    },
+  );
 
-  test("a HyperLogLog that grows has Redis's bytes up to the element that makes it dense, and behind it", async () => {
+  test("a growing HyperLogLog has the same bytes before and after it switches to the dense encoding", async () => {
     const lines = Array.from({ length: 200 }, (_, i) => [
       ["pfadd", "growing", ...Array.from({ length: i < 20 ? 80 : 1 }, (_, j) => `${i} ${j}`)],
       ["get", "growing"],
@@ -97,7 +103,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     expect(replies.at(-1)).toMatch(/^\$12304\r/);
   });
 
-  test("a value that Redis has counted comes here with its cached count, and goes on alike", async () => {
+  test("a HyperLogLog that is copied from Redis with a cached count behaves the same afterwards", async () => {
     await redis.exchange([
       ["pfadd", "moved", "a", "b", "c"],
       ["pfcount", "moved"],
@@ -108,30 +114,33 @@ describe.runIf(hasRedis)("beside redis-server", () => {
     expect([replies[1], replies.at(-1)]).toEqual([":3\r\n", ":4\r\n"]);
   });
 
-  test.each(seeds({ first: 1, count: 1 }))("damaged HyperLogLogs, seed %i", async (seed) => {
-    const random = new RandomSource(seed);
-    const values: string[] = [];
-    for (const count of [0, 3, 100, 1500, 4000]) {
-      await redis.exchange([["pfadd", `whole${count}`, ...Array.from({ length: count }, (_, i) => `${seed} ${i}`)]]);
-      values.push(await getAtRedis(`whole${count}`));
-    }
-    const kinds = new Set<string | undefined>();
-    for (let round = 0; round < 150; round++) {
-      const value = damage(random, random.pick(values));
-      // Redis reads the byte behind such a value.
-      if (endsInHalfRun(value)) continue;
-      await expectSame([
-        ["set", "k", value],
-        ["pfcount", "k"],
-      ]);
-      const lines = [`pfadd k ${round}`, "get k", "pfcount k none", "pfmerge k", "get k", "pfcount k"];
-      const replies = await expectSame([["set", "k", value], ...lines.map((line) => line.split(" "))]);
-      kinds.add(/^(:|-\w+)/.exec(String(replies.at(-1)))?.[0]);
-    }
-    expect([...kinds].sort()).toEqual(["-INVALIDOBJ", "-WRONGTYPE", ":"]);
-  });
+  test.each(seeds({ first: 1, count: 1 }))(
+    "commands on damaged HyperLogLogs give the same replies, seed %i",
+    async (seed) => {
+      const random = new RandomSource(seed);
+      const values: string[] = [];
+      for (const count of [0, 3, 100, 1500, 4000]) {
+        await redis.exchange([["pfadd", `whole${count}`, ...Array.from({ length: count }, (_, i) => `${seed} ${i}`)]]);
+        values.push(await getAtRedis(`whole${count}`));
+      }
+      const kinds = new Set<string | undefined>();
+      for (let round = 0; round < 150; round++) {
+        const value = damage(random, random.pick(values));
+        // Redis reads the byte behind such a value.
+        if (endsInHalfRun(value)) continue;
+        await expectSame([
+          ["set", "k", value],
+          ["pfcount", "k"],
+        ]);
+        const lines = [`pfadd k ${round}`, "get k", "pfcount k none", "pfmerge k", "get k", "pfcount k"];
+        const replies = await expectSame([["set", "k", value], ...lines.map((line) => line.split(" "))]);
+        kinds.add(/^(:|-\w+)/.exec(String(replies.at(-1)))?.[0]);
+      }
+      expect([...kinds].sort()).toEqual(["-INVALIDOBJ", "-WRONGTYPE", ":"]);
+    },
+  );
 
-  test("registers that no elements would give are counted alike", async () => {
+  test("PFCOUNT gives the same count for register values that PFADD would never produce", async () => {
     const random = new RandomSource(1);
     const header = `HYLL${"\x00".repeat(11)}\x80`;
     for (let round = 0; round < budget(80); round++) {

@@ -3,7 +3,7 @@ import { readyCommand } from "../../../../node/commands/blocking/ready.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
 
-it("counts what a pop or a read would find, and refuses what a peer has malformed", () => {
+it("the internal command READY counts the elements that a blocked pop or stream read would get", () => {
   const runner = new CommandRunner([...dataCommands, readyCommand]);
   const call = (line: string) => runner.callRaw(...(line.split(" ") as [string]));
   for (const line of ["rpush l a b", "xadd s 1 f v", "xadd s 2 f v", "xgroup create s g 1"]) {

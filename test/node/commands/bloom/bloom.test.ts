@@ -14,7 +14,7 @@ function start(): { runner: CommandRunner; call: (line: string) => unknown } {
   return { runner, call: (line) => runner.call(...(line.split(" ") as [string])) };
 }
 
-test("BF.ADD creates the default filter, and an item that is present writes nothing", () => {
+test("BF.ADD creates a filter with default settings, and writes nothing for an item that is already present", () => {
   const { runner, call } = start();
   expect([call("BF.EXISTS k a"), call("BF.MEXISTS k a b"), call("BF.CARD k")]).toEqual([0, [0, 0], 0]);
   expect([call("BF.ADD k a"), call("BF.MADD k a b b"), call("BF.INSERT k ITEMS b items")]).toEqual([
@@ -34,7 +34,7 @@ test("BF.ADD creates the default filter, and an item that is present writes noth
   expect([call("BF.INFO k capacity"), call("TYPE k")]).toEqual([[100], "MBbloom--"]);
 });
 
-test("RESP3 has booleans and maps", () => {
+test("Bloom filter commands reply with booleans and maps in RESP3", () => {
   const { runner } = start();
   runner.protocol = 3;
   runner.call("BF.RESERVE", "k", 0.01, 10, "NONSCALING");
@@ -71,14 +71,14 @@ test.each([
   ["BF.SCANDUMP f -1", "invalid iterator"],
   ["BF.SCANDUMP f 99999999999", "invalid iterator"],
   ["BF.LOADCHUNK f 0 x", "invalid iterator"],
-])("%s is refused and changes nothing", (line, text) => {
+])("an invalid command is refused and changes nothing: %s", (line, text) => {
   const { runner, call } = start();
   call("BF.ADD f a");
   expect(call(line)).toEqual({ error: expect.stringContaining(text) });
   expect(runner.tx.lastChanges.size).toBe(0);
 });
 
-test("a key of another type is an error, except in lookups", () => {
+test("Bloom filter commands return WRONGTYPE for another type, except that BF.EXISTS and BF.MEXISTS return 0", () => {
   const { call } = start();
   call("SET k v");
   for (const line of "RESERVE k 0.1 1,ADD k a,MADD k a,INSERT k ITEMS a,INFO k,CARD k,SCANDUMP k 0,LOADCHUNK k 1 x".split(
@@ -96,14 +96,14 @@ test.each(["NONSCALING", "EXPANSION 0"])("a full filter with %s refuses only new
   expect([call("BF.ADD k d"), call("BF.ADD k b"), call("BF.CARD k")]).toEqual([full, 0, 2]);
 });
 
-test("a filter stops growing at its limits", () => {
+test("a filter refuses a new item if it would have to grow beyond its size limit", () => {
   const runner = new CommandRunner(dataCommands, { compareMisses: false });
   runner.call("BF.RESERVE", "k", 1e-9, 5000, "EXPANSION", 32_768);
   const replies = runner.call("BF.MADD", "k", ...items(5001)) as unknown[];
   expect(replies.slice(-2)).toEqual([1, { error: expect.stringContaining("cannot grow beyond") }]);
 });
 
-test("a filter keeps its expiry as it grows, and an expired one is gone", () => {
+test("a filter keeps its expiry as it grows", () => {
   const { runner, call } = start();
   call("BF.ADD k a");
   call("PEXPIRE k 1000");
@@ -128,7 +128,7 @@ test.each([
   expect(found.length / 10_000).toBeGreaterThan(errorRate / 3);
 });
 
-test("a large filter takes room only for the pages that items reach, and reads them together", async () => {
+test("a large filter stores only the pages that its items touch, and loads them from disk in a batch", async () => {
   const run = (harness: EngineHarness, name: string, ...rest: (string | number)[]) => {
     const argv = Argv.of(name, "k", ...rest);
     return harness.run((tx) =>

@@ -42,7 +42,7 @@ function payloadOf(id: ModuleId, fields: readonly Buffer[]): Buffer {
 }
 
 test.each(Array.from({ length: budget(12) }, (_, seed) => seed))(
-  "no item is lost by scaling or copying, seed %d",
+  "a Bloom filter loses no item when it scales or is copied, seed %d",
   (seed) => {
     const random = new Prng(seed);
     const pick = <Value>(...values: Value[]) => values[random.nextBelow(values.length)] as Value;
@@ -65,7 +65,7 @@ test.each(Array.from({ length: budget(12) }, (_, seed) => seed))(
   },
 );
 
-test("chunks are bounded, skip holes, and replace a filter", () => {
+test("BF.SCANDUMP returns bounded chunks without empty pages, from which BF.LOADCHUNK replaces an existing filter", () => {
   const runner = newRunner();
   runner.call("BF.INSERT", "k", "CAPACITY", 300_000_000, "ITEMS", ...items(100));
   runner.call("BF.INSERT", "copy", "CAPACITY", 10_000, "ITEMS", "old");
@@ -78,7 +78,7 @@ test("chunks are bounded, skip holes, and replace a filter", () => {
   expect((runner.call("DUMP", "copy") as string).length).toBeLessThan(101 * 4096);
 });
 
-test("a dump of a filter that scales meanwhile has the items of its beginning", () => {
+test("BF.SCANDUMP includes all items from before its start, even if the filter scales between its calls", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("BF.MADD", "k", ...items(90));
   const chunks = scan(runner, "k", () => runner.call("BF.MADD", "k", ...items(900, "later")));
@@ -101,7 +101,7 @@ test("the stored bytes of a filter do not change between releases", () => {
   `);
 });
 
-test("another server's filter is refused", () => {
+test("BF.LOADCHUNK and RESTORE refuse a filter in another server's format", () => {
   const runner = newRunner();
   const foreign = Buffer.alloc(73, 1);
   expect(runner.call("BF.LOADCHUNK", "k", 1, foreign)).toEqual({ error: FOREIGN_FILTER });
@@ -110,7 +110,7 @@ test("another server's filter is refused", () => {
   expect(runner.call("EXISTS", "k")).toBe(0);
 });
 
-test("a damaged chunk is refused, and a forged one leaves a filter that works", () => {
+test("BF.LOADCHUNK refuses a damaged chunk, and an altered chunk with a valid checksum still leaves a usable filter", () => {
   const random = new Prng(1);
   const runner = newRunner();
   const sources = [10, 700, 5000].map((capacity) => {

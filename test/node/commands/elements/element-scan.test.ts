@@ -15,7 +15,7 @@ function scan(runner: CommandRunner, cursor: string, ...options: (string | numbe
 
 const MANY = Array.from({ length: 1000 }, (_, i) => `member:${i}`);
 
-it("goes in steps of COUNT, 10 where nothing is said, with cursors below 2^32 that ascend", () => {
+it("SSCAN returns COUNT members per call, 10 by default, with ascending cursors below 2^32", () => {
   const runner = makeRunner(MANY);
   expect(scan(runner, "0")[1].length).toBe(10);
   const seen: string[] = [];
@@ -32,7 +32,7 @@ it("goes in steps of COUNT, 10 where nothing is said, with cursors below 2^32 th
   expect(seen.toSorted()).toEqual(MANY.toSorted());
 });
 
-it("keeps no state: a cursor means the same after others came and went", () => {
+it("an SSCAN cursor stays valid when members are added and removed", () => {
   const runner = makeRunner(MANY);
   const [cursor, before] = scan(runner, "0", "COUNT", 500);
   runner.call("SREM", "s", ...before);
@@ -41,18 +41,18 @@ it("keeps no state: a cursor means the same after others came and went", () => {
   expect([...before, ...after].toSorted()).toEqual(MANY.toSorted());
 });
 
-it("answers with those that match of the elements it looks at", () => {
+it("SSCAN with MATCH returns only the matching members", () => {
   const runner = makeRunner(MANY);
   const [cursor, members] = scan(runner, "0", "COUNT", 1000, "MATCH", "member:99?");
   expect(cursor).toBe("0");
   expect(members.length).toBe(10);
 });
 
-it("ends at once beyond all hashes", () => {
+it("SSCAN ends at once for a cursor above all member hashes", () => {
   expect(scan(makeRunner(MANY), "18446744073709551615")).toEqual(["0", []]);
 });
 
-it("answers members of the same hash together", () => {
+it("SSCAN returns members with the same hash in the same reply", () => {
   const runner = new CommandRunner(setCommands);
   const seen = new Map<number, string>();
   let pair: [string, string] | undefined;

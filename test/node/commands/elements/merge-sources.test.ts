@@ -10,7 +10,7 @@ import { EngineCommands } from "../../../support/commands/engine-commands.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
-test("many long inline sorted sets are put in order in steps, and merge to the right result", async () => {
+test("a union of many small sorted sets sorts its inputs in several steps, and gives the right result", async () => {
   const harness = await EngineHarness.open();
   const commands = new EngineCommands(harness, [...sortedSetCommands, ...sortedSetAlgebraCommands]);
   const keys = Array.from({ length: 40 }, (_, i) => `z${i}`);

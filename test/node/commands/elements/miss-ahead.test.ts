@@ -57,24 +57,27 @@ test.each([
   ["zset", ["zadd", "k", ...range(100, 202).flatMap((i) => [i + 5001, member(i)])] as Command],
   ["zset", naming("zrem", range(100, 202))],
   ["zset", naming("zmscore", range(100, 141))],
-] as const)("the pages of 100 elements of a large %s are read together (%#)", async (type, command) => {
-  const { fill, check } = LARGE[type];
-  const { waits } = await runCold([fill], command, check);
-  // The record, three levels of up to two trees, and neighbours that are merged.
-  expect(waits).toBeLessThanOrEqual(10);
-});
+] as const)(
+  "a command on 100 elements of a large %s loads their pages from disk in a few batches (%#)",
+  async (type, command) => {
+    const { fill, check } = LARGE[type];
+    const { waits } = await runCold([fill], command, check);
+    // The record, three levels of up to two trees, and neighbours that are merged.
+    expect(waits).toBeLessThanOrEqual(10);
+  },
+);
 
-test("a sorted set of a few pages is read at once, also if some of its pages were deleted", async () => {
+test("all pages of a sorted set of a few pages are loaded in one batch, even if some of its pages were deleted", async () => {
   const fill: Command[] = [zadd(range(346)), ["zremrangebyrank", "k", 0, 120]];
   expect(await runCold(fill.slice(0, 1), zadd([1000]), ZRANGE)).toMatchObject({ waits: 2 });
   expect(await runCold(fill, zadd(range(300, 3)), ZRANGE)).toMatchObject({ waits: 2 });
 });
 
-test("a sorted set of 200 members takes one read", async () => {
+test("a sorted set of 200 members is loaded with one disk read", async () => {
   expect(await runCold([zadd(range(200))], zadd([1000]), ZRANGE)).toEqual({ waits: 1, entries: 1 });
 });
 
-test("a range with open ends reads no page to count, and a large sorted set is not read ahead", async () => {
+test("ZCOUNT -inf +inf and ZSCORE load no unneeded pages of a large sorted set", async () => {
   const { fill } = LARGE.zset;
   expect(await runCold([fill], ["zcount", "k", "-inf", "+inf"], ["zcard", "k"])).toEqual({ waits: 1, entries: 1 });
   expect(await runCold([fill], ["zscore", "k", member(2)], ["zcard", "k"])).toEqual({ waits: 4, entries: 4 });

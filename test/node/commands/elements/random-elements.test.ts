@@ -25,7 +25,7 @@ test.each([
     add: ["ZADD", "k", ...MEMBERS.flatMap((member) => ["1", member])],
   },
 ])(
-  "$name draws from a small value without walking to each element",
+  "$name with a negative count does not rescan a small collection for each element that it returns",
   ({ name, inline, commands, add: [add, ...args] }) => {
     const runner = new CommandRunner(commands, { compareMisses: false });
     runner.call(add as string, ...args);

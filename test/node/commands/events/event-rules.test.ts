@@ -106,7 +106,7 @@ const INSTALL_LIMIT_MS = 300_000;
 describe.each([
   ...(hasRedis ? [{ version: "7.0", families: FAMILIES } as const] : []),
   ...(hasRedis8 ? [{ version: "8", families: REDIS_8_FAMILIES } as const] : []),
-])("keyspace events beside Redis $version", ({ version, families }) => {
+])("keyspace events match those of Redis $version", ({ version, families }) => {
   let redis: RedisServer;
   let node: LiveNode;
   let client: RespClient;
@@ -134,22 +134,28 @@ describe.each([
   }
 
   const firstSeed = seedOr(1);
-  it.each(Object.entries(families))(`of %s, seed ${firstSeed}`, { timeout: hangLimitMs() }, async (_name, family) => {
-    const differences: string[] = [];
-    for (let seed = firstSeed; seed < firstSeed + budget(1); seed++) {
-      const random = new RandomSource(seed, version);
-      const lines = Array.from({ length: ROUND_COMMANDS }, () => family.generate(random)).filter(
-        (line) => !isUnsteady(line),
-      );
-      const mayBlock = (line: Line) => /^(b[lrz]|xread)/i.test(line[0] as string);
-      const groups = lines.map((line) => (mayBlock(line) || random.chance(0.2) ? [["multi"], line, ["exec"]] : [line]));
-      differences.push(...(await findDifferences([[["select", String(seed % 3)]], ...groups])));
-    }
-    expect(differences.slice(0, 8)).toEqual([]);
-  });
+  it.each(Object.entries(families))(
+    `for random commands of the family %s, seed ${firstSeed}`,
+    { timeout: hangLimitMs() },
+    async (_name, family) => {
+      const differences: string[] = [];
+      for (let seed = firstSeed; seed < firstSeed + budget(1); seed++) {
+        const random = new RandomSource(seed, version);
+        const lines = Array.from({ length: ROUND_COMMANDS }, () => family.generate(random)).filter(
+          (line) => !isUnsteady(line),
+        );
+        const mayBlock = (line: Line) => /^(b[lrz]|xread)/i.test(line[0] as string);
+        const groups = lines.map((line) =>
+          mayBlock(line) || random.chance(0.2) ? [["multi"], line, ["exec"]] : [line],
+        );
+        differences.push(...(await findDifferences([[["select", String(seed % 3)]], ...groups])));
+      }
+      expect(differences.slice(0, 8)).toEqual([]);
+    },
+  );
 
   if (version === "8") {
-    it("of each newer command on a key that does not exist", async () => {
+    it("for commands newer than Redis 7.0 on a key that does not exist", async () => {
       const lines = [
         "xackdel none g ids 1 1-1",
         "xdelex none ids 1 1-1",
@@ -170,14 +176,14 @@ describe.each([
       expect(await findDifferences(lines.map((line) => [line.split(" ")]))).toEqual([]);
     });
 
-    it("of MSETEX, which publishes expire before set", async () => {
+    it("for MSETEX, which publishes `expire` before `set`", async () => {
       const lines = ["msetex 2 {t}a 1 {t}b 2 ex 1000", "msetex 1 {t}a 3 keepttl", "msetex 1 {t}a 4 exat 99999999999"];
       expect(await findDifferences(lines.map((line) => [line.split(" ")]))).toEqual([]);
     });
     return;
   }
 
-  it("of what the random commands leave out", async () => {
+  it("for cases that the random commands do not cover, such as MOVE, SPOP and scripts", async () => {
     const many = Array.from({ length: 3000 }, (_, i) => `m${i}`).join(" ");
     const lines = [
       "set a 1|move a 3|select 3|copy a b db 5|copy a b db 5 replace|swapdb 3 5|del b|select 0",

@@ -15,7 +15,7 @@ function start() {
   return { runner, call };
 }
 
-test("a point is a score, and comes back as the middle of its cell", () => {
+test("a point is stored as a score, and GEOPOS returns the centre of its geohash cell", () => {
   const { runner, call } = start();
   expect(call("ZSCORE k zero")).toBe(String(2 ** 51 + 2 ** 50));
   expect(call("GEOPOS k zero none")).toEqual([["0.00000268220901489", "0.00000126736058093"], null]);
@@ -25,7 +25,7 @@ test("a point is a score, and comes back as the middle of its cell", () => {
   expect(runner.callRaw("GEODIST", "k", "zero", "zero", "KM")).toBe("$6\r\n0.0000\r\n");
 });
 
-test("GEOADD checks all points before it adds one, and counts as ZADD does", () => {
+test("GEOADD validates all points before it adds any, and counts its changes as ZADD does", () => {
   const { call } = start();
   expect(call("GEOADD k 5 5 new 0.0078125 86 bad")).toEqual({
     error: "ERR invalid longitude,latitude pair 0.007812,86.000000",
@@ -40,7 +40,7 @@ test("GEOADD checks all points before it adds one, and counts as ZADD does", () 
   expect(call("EXISTS other")).toBe(0);
 });
 
-test("searches by circle and box, around a point or a member", () => {
+test("geo searches find the members within a circle or a box, around a point or a member", () => {
   const { call } = start();
   expect(call("GEORADIUS_RO k 0 0 250 km DESC")).toEqual(["north", "east", "zero"]);
   expect(call("GEORADIUSBYMEMBER_RO k east 999 km COUNT 2")).toEqual(["east", "zero"]);
@@ -48,7 +48,7 @@ test("searches by circle and box, around a point or a member", () => {
   expect(call("GEOSEARCH k FROMLONLAT 0 0 BYRADIUS inf m COUNT 9223372036854775807 ANY")).toHaveLength(4);
 });
 
-test("members at one distance keep their order, whatever COUNT and the direction are", () => {
+test("equidistant members are returned in the same order with and without DESC", () => {
   const { call } = start();
   const names = elements(60, (i) => [`m${100 + i}`]);
   call(`GEOADD same ${names.map((name) => `1 1 ${name}`).join(" ")}`);
@@ -56,7 +56,7 @@ test("members at one distance keep their order, whatever COUNT and the direction
   expect(call("GEORADIUS same 0 0 999 km COUNT 3 DESC")).toEqual(names.slice(0, 3));
 });
 
-test("opposite points are half the equator apart", () => {
+test("GEODIST between antipodal points is half the Earth's circumference", () => {
   const { call } = start();
   for (let latitude = 1; latitude < 40; latitude++) {
     call(`GEOADD k 10 ${latitude} here -170 ${-latitude} there`);
@@ -64,7 +64,7 @@ test("opposite points are half the equator apart", () => {
   }
 });
 
-test("STORE replaces any value and its expiry, even the source, and an empty result deletes it", () => {
+test("a geo search with STORE overwrites its destination and the expiry, or deletes it if the result is empty", () => {
   const { call } = start();
   call("SET to text EX 99");
   expect(call("GEOSEARCHSTORE to k FROMMEMBER zero BYRADIUS 150 km STOREDIST")).toBe(2);
@@ -78,12 +78,12 @@ test.each([
   ["GEORADIUS k 0 0 1 m STORE a COUNT 1 storedist b", [1, 11]],
   ["GEORADIUS k 0 0 1 m STORE store ASC", [1, 7]],
   ["GEORADIUSBYMEMBER store store 1 m STORE", [1]],
-])("the keys of %s", (line, positions) => {
+])("the key positions are found correctly in %s", (line, positions) => {
   const { command, argv } = callOf(line.split(" "));
   expect(command.keys.kind === "find" && command.keys.find(argv)).toEqual(positions);
 });
 
-test("a large GEOADD and a wide search run in steps, with the result of one go, also after a crash", async () => {
+test("a large GEOADD and a wide search give the same result in steps as in one go, also after a crash", async () => {
   const open = (disk: TestDisk) => new TestDataPlane(disk, { cacheBytes: 256 * 1024, segmentBytes: 1 << 20 }).lead(1);
   const points = elements(5000, (i) => [(i % 71) / 7, (i % 73) / 7, `member${i}`]);
   const first = await open(new TestDisk());
@@ -105,14 +105,18 @@ test("a large GEOADD and a wide search run in steps, with the result of one go, 
   await node.plane.stop();
 });
 
-describe.runIf(hasRedis)("beside redis-server", () => {
+describe.runIf(hasRedis)("compared with redis-server", () => {
   /** C's sine is not always the nearest double, so a stored distance may differ in its last digits. */
   const normalize = (reply: string, [, key]: readonly string[]) =>
     key === "{g}distances"
       ? reply.replace(/(?:\$\d+\r\n|,)([\d.e-]+)\r\n/g, (_, text) => `${Number(text).toPrecision(10)} `)
       : reply;
 
-  test.each([seedOr(1), seedOr(1) + 1])("random commands, seed %i", { timeout: hangLimitMs() }, async (seed) => {
-    await expectSameAsRedis(geoFamily, { seed, count: budget(600), normalize });
-  });
+  test.each([seedOr(1), seedOr(1) + 1])(
+    "random geo commands give the same replies, seed %i",
+    { timeout: hangLimitMs() },
+    async (seed) => {
+      await expectSameAsRedis(geoFamily, { seed, count: budget(600), normalize });
+    },
+  );
 });

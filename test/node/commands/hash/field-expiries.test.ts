@@ -42,7 +42,7 @@ async function observe(end: TestEnd, commands: readonly string[][]): Promise<unk
   return commands.map((command, i) => [command.join(" ").slice(0, 99), roughly(command, replies[2 * i]), events[i]]);
 }
 
-describe.runIf(hasNewerServers)("beside newer servers", () => {
+describe.runIf(hasNewerServers)("hash field expiry, compared with servers that support it", () => {
   test.each([
     ["7.4", NEWER_SERVERS.redis74],
     ["8", NEWER_SERVERS.redis8],
@@ -65,31 +65,34 @@ describe.runIf(hasNewerServers)("beside newer servers", () => {
     },
   );
 
-  test.each(Object.entries(NEWER_SERVERS))("payloads of %s keep their expiries", async (name, server: NewerServer) => {
-    const [ours, theirs] = await Promise.all([startTable(), startNewer(server)]);
-    for (const count of [4, 1200]) {
-      const read = (end: TestEnd, key: string) =>
-        end.send([
-          ["HPEXPIRETIME", key, "FIELDS", "4", "0", "2", "4", "none"],
-          ["HMGET", key, "0", "2"],
-          ["HLEN", key],
+  test.each(Object.entries(NEWER_SERVERS))(
+    "RESTORE keeps the field expiries in a DUMP payload from %s",
+    async (name, server: NewerServer) => {
+      const [ours, theirs] = await Promise.all([startTable(), startNewer(server)]);
+      for (const count of [4, 1200]) {
+        const read = (end: TestEnd, key: string) =>
+          end.send([
+            ["HPEXPIRETIME", key, "FIELDS", "4", "0", "2", "4", "none"],
+            ["HMGET", key, "0", "2"],
+            ["HLEN", key],
+          ]);
+        await theirs.send([
+          ["HSET", "h", ...numbered(count + 2)],
+          ["HPEXPIREAT", "h", String(FAR_MS), "FIELDS", "1", "0"],
+          ["HPEXPIREAT", "h", String(FAR_MS + 70_000), "FIELDS", "1", "4"],
         ]);
-      await theirs.send([
-        ["HSET", "h", ...numbered(count + 2)],
-        ["HPEXPIREAT", "h", String(FAR_MS), "FIELDS", "1", "0"],
-        ["HPEXPIREAT", "h", String(FAR_MS + 70_000), "FIELDS", "1", "4"],
-      ]);
-      const wanted = await read(theirs, "h");
-      expect(wanted[0]).toEqual([FAR_MS, -1, FAR_MS + 70_000, -2]);
-      await ours.ask("RESTORE", "h", "0", String(await theirs.ask("DUMP", "h")), "REPLACE");
-      // These two keys lie in different slots, so the value is logged as a payload.
-      await ours.ask("RENAME", "h", "other");
-      expect(await read(ours, "other")).toEqual(wanted);
-      const restored = await theirs.ask("RESTORE", "back", "0", String(await ours.ask("DUMP", "other")), "REPLACE");
-      if (name === "valkey9") expect(restored).toHaveProperty("error");
-      else expect(await read(theirs, "back")).toEqual(wanted);
-    }
-  });
+        const wanted = await read(theirs, "h");
+        expect(wanted[0]).toEqual([FAR_MS, -1, FAR_MS + 70_000, -2]);
+        await ours.ask("RESTORE", "h", "0", String(await theirs.ask("DUMP", "h")), "REPLACE");
+        // These two keys lie in different slots, so the value is logged as a payload.
+        await ours.ask("RENAME", "h", "other");
+        expect(await read(ours, "other")).toEqual(wanted);
+        const restored = await theirs.ask("RESTORE", "back", "0", String(await ours.ask("DUMP", "other")), "REPLACE");
+        if (name === "valkey9") expect(restored).toHaveProperty("error");
+        else expect(await read(theirs, "back")).toEqual(wanted);
+      }
+    },
+  );
 });
 
 describe("in a cluster", () => {
@@ -99,7 +102,7 @@ describe("in a cluster", () => {
   });
   afterAll(() => nodes.stop());
 
-  test("fields expire when they were set through another node, in MULTI, a script and another database", async () => {
+  test("hash fields expire when a forwarded transaction or script has set them in a database other than 0", async () => {
     const [client, reader] = [2, 1].map((node) => new RespClient(nodes.node(node).server.port));
     if (client === undefined || reader === undefined) throw new Error("two clients");
     onTestFinished(() => [client, reader].forEach(({ socket }) => void socket.destroy()));

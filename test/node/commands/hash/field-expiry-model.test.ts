@@ -222,21 +222,25 @@ async function collect({ node, model }: World): Promise<Record<string, number>> 
 
 const CASES = seeds({ first: 1, count: 1 }).flatMap((seed) => [4, 60, 500].map((count) => [seed, count] as const));
 
-test.each(CASES)("seed %i, hashes of up to %i fields", { timeout: hangLimitMs() }, async (seed, nameCount) => {
-  const world = new World(await new TestDataPlane(new TestDisk(), OPTIONS).lead(1), seed, nameCount);
-  for (let step = 0; step < STEP_COUNT; step++) {
-    world.key = world.random.pick(KEYS);
-    await world.random.pick(ACTIONS)(world);
-  }
-  await world.node.endTurn();
-  world.node.clock.stall(10_000);
-  world.model.nowMs += 10_000;
-  await world.node.endTurn();
-  const liveCount = KEYS.filter((key) => world.model.fieldsOf(key).size > 0).length;
-  expect(await collect(world)).toMatchObject({ records: liveCount, expiries: 0 });
-  for (world.key of KEYS) await readWhole(world);
-  await world.ask("DEL", ...KEYS);
-  expect(await collect(world)).toEqual({ records: 0, pages: 0, expiries: 0 });
-  expect(world.node.plane.engine.slot(TABLE, 0)).toMatchObject({ keyCount: 0, expiringCount: 0 });
-  expect(world.node.fatals).toEqual([]);
-});
+test.each(CASES)(
+  "random field expiry commands agree with a reference model (seed %i, hashes of up to %i fields)",
+  { timeout: hangLimitMs() },
+  async (seed, nameCount) => {
+    const world = new World(await new TestDataPlane(new TestDisk(), OPTIONS).lead(1), seed, nameCount);
+    for (let step = 0; step < STEP_COUNT; step++) {
+      world.key = world.random.pick(KEYS);
+      await world.random.pick(ACTIONS)(world);
+    }
+    await world.node.endTurn();
+    world.node.clock.stall(10_000);
+    world.model.nowMs += 10_000;
+    await world.node.endTurn();
+    const liveCount = KEYS.filter((key) => world.model.fieldsOf(key).size > 0).length;
+    expect(await collect(world)).toMatchObject({ records: liveCount, expiries: 0 });
+    for (world.key of KEYS) await readWhole(world);
+    await world.ask("DEL", ...KEYS);
+    expect(await collect(world)).toEqual({ records: 0, pages: 0, expiries: 0 });
+    expect(world.node.plane.engine.slot(TABLE, 0)).toMatchObject({ keyCount: 0, expiringCount: 0 });
+    expect(world.node.fatals).toEqual([]);
+  },
+);

@@ -12,7 +12,7 @@ const NAMES = { from: "HSCANX", forward: "PKHSCANRANGE", reverse: "PKHRSCANRANGE
 const NOT_INTEGER = "ERR value is not an integer or out of range";
 const BAD_RANGE = "ERR Invalid argument: error in given range";
 
-test.each([0, 30, 900])("a hash of %i fields gives the pages of its sorted fields", (count) => {
+test.each([0, 30, 900])("hash range scans return the fields in sorted pages (%i fields)", (count) => {
   const random = new RandomSource(seedOr(1) + count);
   const runner = new CommandRunner(dataCommands);
   const fields = new Map(Array.from({ length: count }, (_, i) => [randomName(random), `value ${i}`]));
@@ -37,19 +37,19 @@ test.each([
   expect(runner.call(...(line.split(" ") as [string]))).toEqual({ error });
 });
 
-test("PKHRSCANRANGE with its bounds the wrong way round gives an empty page", () => {
+test("PKHRSCANRANGE with swapped bounds returns an empty page", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("HSET", "k", "a", 1, "b", 2);
   expect(runner.call("PKHRSCANRANGE", "k", "a", "b")).toEqual(["", []]);
 });
 
-test("HSCANX with COUNT 0 only tells the next field", () => {
+test("HSCANX with COUNT 0 returns only the name of the next field", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("HSET", "k", "c", 1, "a", 2);
   expect(runner.call("HSCANX", "k", "b", "COUNT", 0)).toEqual(["c", []]);
 });
 
-test("a large hash is read from the disk in steps, as it was at the first one", async () => {
+test("PKHSCANRANGE reads a large hash in steps, and ignores writes that arrive after its start", async () => {
   const open = (disk: TestDisk) => new TestDataPlane(disk, { cacheBytes: 128 * 1024, segmentBytes: 1 << 20 }).lead(1);
   const pairs = elements(5000, (i) => [`f${10_000 + i}`, `${i}`.padEnd(50, "v")]);
   const first = await open(new TestDisk());

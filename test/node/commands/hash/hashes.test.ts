@@ -19,7 +19,7 @@ function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply:
   }
 }
 
-it("answers as Redis 7.0 does in RESP2", () => {
+it("basic hash commands reply as Redis 7.0 does in RESP2", () => {
   expectReplies(2, [
     ["HSET h a 1 b 2", ":2\r\n"],
     ["HSET h a 1 c 3", ":1\r\n"],
@@ -48,7 +48,7 @@ it("answers as Redis 7.0 does in RESP2", () => {
   ]);
 });
 
-it("counts as Redis 7.0 does", () => {
+it("HINCRBY and HINCRBYFLOAT reply as Redis 7.0 does", () => {
   expectReplies(2, [
     ["HINCRBY h n 5", ":5\r\n"],
     ["HINCRBY h n -7", ":-2\r\n"],
@@ -66,7 +66,7 @@ it("counts as Redis 7.0 does", () => {
   ]);
 });
 
-it("picks and scans as Redis 7.0 does", () => {
+it("HRANDFIELD and HSCAN reply as Redis 7.0 does", () => {
   const far = "-ERR value is out of range\r\n";
   expectReplies(2, [
     ["HSET h a 1", ":1\r\n"],
@@ -95,7 +95,7 @@ it("picks and scans as Redis 7.0 does", () => {
   ]);
 });
 
-it("has RESP3's own forms", () => {
+it("hash commands use RESP3's reply types", () => {
   expectReplies(3, [
     ["HSET h a 1", ":1\r\n"],
     ["HGETALL h", "%1\r\n$1\r\na\r\n$1\r\n1\r\n"],
@@ -113,7 +113,7 @@ it.each([
   ...["HSET k a 1", "HMSET k a 1", "HSETNX k a 1", "HGET k a", "HMGET k a", "HDEL k a", "HLEN k", "HEXISTS k a"],
   ...["HSTRLEN k a", "HINCRBY k a 1", "HINCRBYFLOAT k a 1", "HGETALL k", "HKEYS k", "HVALS k", "HRANDFIELD k"],
   ...["HRANDFIELD k 1", "HSCAN k 0"],
-])("refuses another type: %s", (line) => {
+])("a hash command on a string returns WRONGTYPE: %s", (line) => {
   expectReplies(2, [
     ["SET k v", "+OK\r\n"],
     [line, WRONG_TYPE],
@@ -121,7 +121,7 @@ it.each([
   ]);
 });
 
-it("keeps the expiry of a hash that it changes and forgets it with the last field", () => {
+it("HSET on an expired key creates a hash without the old expiry", () => {
   const runner = new CommandRunner([...hashCommands, ...stringCommands]);
   runner.call("SET", "h", "v", "PX", 1000);
   runner.nowMs += 1000;
@@ -130,7 +130,7 @@ it("keeps the expiry of a hash that it changes and forgets it with the last fiel
   expect(runner.call("HGET", "h", "a")).toBe("1");
 });
 
-describe("as a model has it", () => {
+describe("compared with a reference model", () => {
   // Names that make large elements and many small ones, so that some hashes pass the inline limit.
   const field = fc.oneof(
     { weight: 3, arbitrary: fc.integer({ min: 0, max: 40 }).map((n) => `field:${n}`) },
@@ -197,7 +197,7 @@ describe("as a model has it", () => {
     return names;
   }
 
-  it("over random commands, warm and with everything missing", () => {
+  it("random hash commands give the same results, with and without cache misses", () => {
     const run = (sequence: readonly Step[]): void => {
       const runner = new CommandRunner(hashCommands, { check: checkCollections });
       const model = new Map<string, string>();

@@ -5,7 +5,7 @@ import { CommandRunner } from "../../../support/commands/run-command.ts";
 const HEADER = `HYLL\x01${"\x00".repeat(10)}\x80`;
 const CORRUPT = { error: "INVALIDOBJ Corrupted HLL object detected" };
 
-test("a new value has the documented bytes, and PFCOUNT leaves a value as it is", () => {
+test("a new HyperLogLog has the documented bytes, and PFCOUNT does not modify it", () => {
   const runner = new CommandRunner(dataCommands);
   expect([runner.call("PFADD", "k"), runner.call("PFADD", "k")]).toEqual([1, 0]);
   expect(runner.call("GET", "k")).toBe(`${HEADER}\x7f\xff`);
@@ -16,7 +16,7 @@ test("a new value has the documented bytes, and PFCOUNT leaves a value as it is"
   expect(runner.tx.lastChanges.size).toBe(0);
 });
 
-test("a cached count is believed for one key until a register changes", () => {
+test("PFCOUNT of a single key returns the cached count until a register changes", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("PFADD", "k", "a");
   runner.call("SETRANGE", "k", 8, "\x07\x01\0\0\0\0\0\0");
@@ -25,7 +25,7 @@ test("a cached count is believed for one key until a register changes", () => {
   expect(runner.call("PFCOUNT", "k")).toBe(2);
 });
 
-test("PFADD that finds damage keeps none of its elements", () => {
+test("PFADD adds none of its elements if it finds the value corrupt", () => {
   const runner = new CommandRunner(dataCommands);
   const half = `${HEADER}\x5f\xff`;
   runner.call("SET", "k", half);
@@ -37,9 +37,9 @@ test("PFADD that finds damage keeps none of its elements", () => {
 });
 
 test.each([
-  ["no runs", ""],
-  ["half a run", "\x7f"],
-])("a value with %s is corrupt", (_, runs) => {
+  ["no opcodes", ""],
+  ["a truncated opcode", "\x7f"],
+])("a sparse HyperLogLog is reported as corrupt if it has %s", (_, runs) => {
   const runner = new CommandRunner(dataCommands);
   runner.call("SET", "k", HEADER + runs);
   expect([runner.call("PFADD", "k", "a"), runner.call("PFCOUNT", "k"), runner.call("PFMERGE", "d", "k")]).toEqual([
@@ -50,7 +50,7 @@ test.each([
   expect(runner.call("EXISTS", "d")).toBe(0);
 });
 
-test("of a value of 512 MiB only the header is read", () => {
+test("HyperLogLog commands reject a 512 MiB string after reading only its header", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("SET", "k", HEADER + "\x3f".repeat(100_000));
   runner.call("SETBIT", "k", 2 ** 32 - 1, 1);

@@ -30,7 +30,7 @@ describe("JSON.SET", () => {
     [["$", "[1.1,-0.0,257,259]", "FPHA", "BF16", "XX"], "[1.1,-0.0,256.0,260.0]"],
     [["$", "[1.1,0.123456789012]", "FPHA", "FP32"], "[1.1,0.12345679]"],
     [["$", "[1,0.123456789012]", "FPHA", "FP64"], "[1.0,0.123456789012]"],
-  ])("%j writes, and keeps the expiry", (args, wanted) => {
+  ])("updates the document and keeps its expiry: %j", (args, wanted) => {
     const runner = start();
     runner.call("PEXPIRE", "k", 5000);
     expect(runner.call("JSON.SET", "k", ...args)).toBe("OK");
@@ -56,13 +56,13 @@ describe("JSON.SET", () => {
     [["k", "$", "1", "FPHA"], errorWith("wrong number of arguments")],
     [["k", "$", "1", "FPHA", "FP8"], errorWith("invalid FPHA type")],
     [["k", "$", "[65520.0]", "FPHA", "FP16"], { error: "ERR value out of range for FP16" }],
-  ])("%j changes nothing", (args, wanted) => {
+  ])("returns nil or an error, and changes nothing: %j", (args, wanted) => {
     const runner = start();
     expect(runner.call("JSON.SET", ...args)).toEqual(wanted);
     expect(runner.call("JSON.MGET", "k", "none", "string", ".")).toEqual([DOCUMENT, null, null]);
   });
 
-  test("the limits hold for the document after the write", () => {
+  test("applies the depth and size limits to the resulting document", () => {
     const runner = start();
     const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
     for (const path of ["$.in.a", "$.in.new"]) {
@@ -76,7 +76,7 @@ describe("JSON.SET", () => {
     );
   });
 
-  test("an edit of a large document writes only the pages that change", () => {
+  test("writes only the changed pages of a large document", () => {
     const value = { a: 1, long: "x".repeat(100_000), z: "1" };
     const runner = start(JSON.stringify(value));
     const writes = [vi.spyOn(runner.tx, "writePage"), vi.spyOn(runner.tx, "editPage")];
@@ -96,7 +96,7 @@ describe("JSON.SET", () => {
 });
 
 describe("JSON.MSET", () => {
-  test("applies its triples in order", () => {
+  test("applies its key, path and value triples in order", () => {
     const runner = start();
     expect(runner.call("JSON.MSET", "n", "$", "{}", "k", "$.a", "3", "n", "$.a", "4", "k", "$.in", "0")).toBe("OK");
     expect(runner.call("JSON.MGET", "k", "n", "$..a")).toEqual(["[3]", "[4]"]);
@@ -108,7 +108,7 @@ describe("JSON.MSET", () => {
     [["k", "$", "nul"], "expected value"],
     [["n", "$", "{"], "expected a member name"],
     [["k", "$"], "wrong number of arguments"],
-  ])("writes nothing if %j fails", (last, wanted) => {
+  ])("writes nothing if its last triple fails: %j", (last, wanted) => {
     const runner = start();
     expect(runner.call("JSON.MSET", "n", "$", "1", "k", "$.a", "1", ...last)).toEqual(errorWith(wanted));
     expect(runner.call("JSON.MGET", "k", "n", ".")).toEqual([DOCUMENT, null]);
@@ -157,13 +157,13 @@ describe.each([2, 3] as const)("in RESP%i", (protocol) => {
       [2, "true"],
     ],
     [["JSON.RESP", "k", "x"], { error: "ERR Path 'x' does not exist" }],
-  ])("%j", ([name = "", ...args], wanted) => {
+  ])("a JSON read returns the expected reply: %j", ([name = "", ...args], wanted) => {
     const runner = start();
     runner.protocol = protocol;
     expect(runner.call(name, ...args)).toEqual(wanted);
   });
 
-  test("JSON.RESP gives each value its type", () => {
+  test("JSON.RESP maps each JSON value to its RESP type", () => {
     const runner = start('{"a":[-1.5,9223372036854775807,"x\\n",{}],"b":[[false],null]}');
     runner.protocol = protocol;
     const [double, nil] = protocol === 2 ? ["$4 -1.5", "$-1"] : [",-1.5", "_"];
@@ -186,21 +186,21 @@ describe("FORMAT", () => {
     ["JSON.ARRPOP k FORMAT STRINGS $.list 0", "*1 $3 1.0"],
     ["JSON.ARRPOP k FORMAT STRING $.list", "-ERR wrong reply format: FORMAT takes STRINGS, EXPAND1 or EXPAND"],
     ["JSON.ARRPOP k FORMAT EXPAND .list", "-ERR FORMAT needs a path that begins with '$'"],
-  ])("%s in RESP3", (line, wanted) => {
+  ])("shapes the reply in RESP3, or is refused: %s", (line, wanted) => {
     const runner = start();
     runner.protocol = 3;
     const [name = "", ...args] = line.split(" ");
     expect(runner.callRaw(name, ...args).replaceAll("\r\n", " ")).toBe(`${wanted} `);
   });
 
-  test("in RESP2, EXPAND is refused before a path and ignored behind one", () => {
+  test("in RESP2, EXPAND is refused before the path and ignored after it", () => {
     const runner = start();
     expect(runner.call("JSON.GET", "k", "FORMAT", "EXPAND", "$.a")).toEqual(errorWith("not supported on RESP2"));
     expect(runner.call("JSON.GET", "k", "$.a", "FORMAT", "EXPAND")).toBe("[2]");
   });
 });
 
-test("a reply that is too large is refused before it is written", () => {
+test("JSON.GET refuses to build a reply that its INDENT would make larger than 512 MiB", () => {
   const runner = start(`${"[".repeat(128)}${"0,".repeat(17_000)}0${"]".repeat(128)}`);
   expect(runner.call("JSON.GET", "k", "INDENT", " ".repeat(256))).toEqual(errorWith("more than 536870912 bytes"));
 });

@@ -27,7 +27,7 @@ test.each([
   ["a large result", "JSON.ARRAPPEND", FEW, ["$[*]", text(50_000)]],
   ["a large document", "JSON.SET", `[1,${text(2_000_000)}]`, ["$[0]", "22"]],
   ["a large document", "JSON.MSET", `[1,${text(2_000_000)}]`, ["$[0]", "22"]],
-])("without memory for %s, %s changes nothing", (_, name, document, args) => {
+])("an edit fails with OOM and changes nothing if there is no memory for %s: %s", (_, name, document, args) => {
   const runner = new CommandRunner(dataCommands);
   runner.call("JSON.SET", "k", "$", document);
   testMemory.tryMakeRoom = (sizeBytes) => sizeBytes < 4_500_000;

@@ -119,7 +119,7 @@ function visitsFor(value: Cell, index: number): Record<string, readonly [args: (
   };
 }
 
-test.each(seeds({ first: 1, count: 2 }))("edits agree with the model, seed %d", (seed) => {
+test.each(seeds({ first: 1, count: 2 }))("random JSON edits agree with a reference model, seed %d", (seed) => {
   const random = new Prng(seed);
   const pick = <T>(items: readonly T[]): T => items[random.nextBelow(items.length)] as T;
   const several = <T>(make: () => T): T[] => Array.from({ length: random.nextBelow(5) }, make);

@@ -252,7 +252,7 @@ describe.each(Object.entries(CASES))("%s", (name, cases) => {
   });
 });
 
-test("surplus arguments and invalid paths are refused", () => {
+test("JSON edits refuse extra arguments and invalid paths", () => {
   const runner = runnerWith("[1]");
   expect(runner.call("JSON.DEL", "k", "$", "$")).toEqual(error("wrong number of arguments for 'json.del'"));
   expect(runner.call("JSON.ARRPOP", "k", "$", 0, 0)).toEqual(error("wrong number of arguments for 'json.arrpop'"));
@@ -260,13 +260,13 @@ test("surplus arguments and invalid paths are refused", () => {
   expect(runner.call("JSON.GET", "k")).toBe("[1]");
 });
 
-test("RESP3 tells integers from doubles", () => {
+test("JSON.NUMINCRBY distinguishes integers from doubles in RESP3", () => {
   const runner = runnerWith("[1,1.0]");
   runner.protocol = 3;
   expect(runner.callRaw("JSON.NUMINCRBY", "k", "$.*", 1)).toBe("*2\r\n:2\r\n,2.0\r\n");
 });
 
-test("JSON.DEBUG MEMORY gives sizes as compact text, and JSON.DEBUG HELP names it", () => {
+test("JSON.DEBUG MEMORY returns the length of a value's compact JSON text", () => {
   const runner = runnerWith('{ "a": [1, 2], "b": "x" }');
   const memory = (...args: string[]) => runner.call("JSON.DEBUG|MEMORY", "MEMORY", ...args);
   expect([memory("k"), memory("k", "$"), memory("k", "$.*"), memory("k", ".*")]).toEqual([19, [19], [5, 3], 5]);
@@ -276,7 +276,7 @@ test("JSON.DEBUG MEMORY gives sizes as compact text, and JSON.DEBUG HELP names i
   expect(reply.buf.toString("latin1", 0, reply.length)).toContain("+MEMORY <key> [path]");
 });
 
-test.each([3, 200])("JSON.MERGE finds the members of a patch that has %d", (count) => {
+test.each([3, 200])("JSON.MERGE updates existing members and adds new ones, for a patch of %d members", (count) => {
   const object = (first: number, length: number, value: number) =>
     Object.fromEntries(Array.from({ length }, (_, n) => [`m${first + n}`, value]));
   const runner = runnerWith(JSON.stringify(object(0, count, 0)));
@@ -284,13 +284,13 @@ test.each([3, 200])("JSON.MERGE finds the members of a patch that has %d", (coun
   expect(runner.call("JSON.GET", "k")).toBe(JSON.stringify({ ...object(0, 2, 0), ...object(2, count, 1) }));
 });
 
-test("a reply for many matches is complete", () => {
+test("JSON.NUMMULTBY returns all results for a path with hundreds of matches", () => {
   const numbers = Array.from({ length: 640 }, (_, n) => n);
   const runner = runnerWith(JSON.stringify(numbers));
   expect(runner.call("JSON.NUMMULTBY", "k", "$[*]", 2)).toBe(JSON.stringify(numbers.map((n) => 2 * n)));
 });
 
-test("a value that many matches would multiply beyond the size limit changes nothing", () => {
+test("an edit is refused if copying its value to every match would exceed the document size limit", () => {
   const runner = runnerWith(JSON.stringify(Array.from({ length: 600 }, (_, n) => (n % 2 ? "" : []))));
   const long = JSON.stringify("x".repeat(MAX_DOCUMENT_BYTES / 256));
   const values = { "JSON.STRAPPEND": long, "JSON.ARRAPPEND": long, "JSON.MERGE": `{"a":${long}}` };
@@ -300,7 +300,7 @@ test("a value that many matches would multiply beyond the size limit changes not
   }
 });
 
-test("the work on repeated matches and on comparisons is limited", () => {
+test("JSON commands refuse excessive work from repeated path matches or from object comparisons", () => {
   const runner = runnerWith(JSON.stringify(["x".repeat(2 ** 20)]));
   expect(runner.call("JSON.STRLEN", "k", `$[${"0,".repeat(256)}0]`)).toEqual(error("would scan more than"));
   const members = Array.from({ length: 3000 }, (_, n) => `"${n}":0`);

@@ -70,15 +70,18 @@ function start(document: string, level: number): CommandRunner {
   return runner;
 }
 
-describe.each([4, 5])("at level %i", (level) => {
-  test.each(CASES)("case %#", (before, [name, ...args], atLevel4, atLevel5) => {
-    const runner = start(before, level);
-    const [reply, after = before] = level === 4 ? atLevel4 : atLevel5;
-    expect([runner.call(`JSON.${name}`, "k", ...args), runner.call("JSON.GET", "k")]).toEqual([reply, after]);
-  });
+describe.each([4, 5])("at feature level %i", (level) => {
+  test.each(CASES)(
+    "a JSON command gives the reply and the document that this level specifies (case %#)",
+    (before, [name, ...args], atLevel4, atLevel5) => {
+      const runner = start(before, level);
+      const [reply, after = before] = level === 4 ? atLevel4 : atLevel5;
+      expect([runner.call(`JSON.${name}`, "k", ...args), runner.call("JSON.GET", "k")]).toEqual([reply, after]);
+    },
+  );
 });
 
-test("a replay of JSON.ARRPOP with FORMAT pops, although its reply is in RESP2", () => {
+test("a binlog replay executes JSON.ARRPOP with FORMAT EXPAND, although a RESP2 client would be refused", () => {
   const runner = start("[1,2]", 5);
   const argv = Argv.of("JSON.ARRPOP", "k", "FORMAT", "EXPAND", "$");
   const context = {
@@ -92,7 +95,7 @@ test("a replay of JSON.ARRPOP with FORMAT pops, although its reply is in RESP2",
   expect(context.reply.buf.toString("latin1", 0, context.reply.length)).toBe("*1\r\n:2\r\n$3\r\n[1]\r\n");
 });
 
-test("a JSON.ARRPOP that a transaction refused in RESP2 pops nothing in a replay", async () => {
+test("a JSON.ARRPOP that was refused in a RESP2 transaction pops nothing in a binlog replay", async () => {
   const open = (disk: TestDisk) => new TestDataPlane(disk, { level: () => 5 }).lead(1);
   const node = await open(new TestDisk());
   await node.run(0, "JSON.GET", "k");

@@ -17,7 +17,7 @@ test.each([
   ["JSON.GET", ["JSON.GET", "k", ...elements(COUNT, (i) => [`$.n${i}`])]],
   ["JSON.MGET", ["JSON.MGET", ...elements(COUNT, () => ["k"]), "$.n"]],
   ["JSON.MSET", MSET],
-])("the paths of %s share one budget, and a refusal ends the whole transaction", async (_, parts) => {
+])("a command whose paths together exceed the work limit aborts its whole transaction: %s", async (_, parts) => {
   const shards = await leadSlots();
   shards.execute(0, "JSON.SET", "k", "$", DOCUMENT);
   const before = await shards.replica(0).digest();
@@ -27,7 +27,7 @@ test.each([
   expect(shards.execute(0, "JSON.MSET", "k", "$.n", 1, "k", "$.n", 2).reply).toBe("+OK\r\n");
 });
 
-test("a command that an earlier release has logged is replayed whatever its work", async () => {
+test("a binlog replay ignores the work limit for JSON paths, since an earlier release may have logged the command", async () => {
   const start = (disk: TestDisk) => new TestDataPlane(disk, { cacheBytes: 32 * MIB, segmentBytes: MIB }).lead(1);
   const leader = await start(new TestDisk());
   await leader.run(0, "JSON.SET", "k", "$", DOCUMENT);
@@ -39,7 +39,7 @@ test("a command that an earlier release has logged is replayed whatever its work
   await restarted.plane.stop();
 });
 
-test("any number of distinct documents can be scanned, but one cannot be copied without end", () => {
+test("the work limit allows any number of distinct documents, but not endless copies of the same document", () => {
   const budget = new PathBudget(new ReplyWriter(testMemory));
   for (let i = 0; i < 1000; i++) {
     budget.noteDocument(`k${i}`, MIB);

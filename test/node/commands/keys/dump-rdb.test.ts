@@ -37,14 +37,14 @@ afterAll(async () => {
   await Promise.all([redis.stop(), node.stop()]);
 });
 
-test.each(EXAMPLES)("RESTORE takes %s", async (_name, version, body, type, contents) => {
+test.each(EXAMPLES)("RESTORE accepts %s", async (_name, version, body, type, contents) => {
   for (const ask of version <= 10 ? [theirs, ours] : [ours]) {
     expect(await ask("RESTORE", "k", "0", seal(body, version), "REPLACE")).toBe("OK");
     expect(await readValue(ask, "k")).toEqual([type, contents]);
   }
 });
 
-test.each(STREAMS)("RESTORE takes a stream of RDB version %i, and DUMP gives it back", async (version, body) => {
+test.each(STREAMS)("a stream of RDB version %i survives RESTORE and DUMP", async (version, body) => {
   const [known, same] = STREAMS[version === 9 ? 0 : 1] as (typeof STREAMS)[0];
   expect(await theirs("RESTORE", "k", "0", seal(same, known), "REPLACE")).toBe("OK");
   const expected = await readStream(theirs, "k", true);
@@ -54,7 +54,7 @@ test.each(STREAMS)("RESTORE takes a stream of RDB version %i, and DUMP gives it 
   expect(await ours("PTTL", "k")).toBeGreaterThan(0);
 });
 
-test("entries whose size just fills the groups of a back length go to Redis", async () => {
+test("stream entries survive a DUMP to Redis and back at the sizes where a listpack's backlen grows by a byte", async () => {
   await ours("DEL", "k");
   for (const size of [125, 126, 16_377, 16_378, 16_379, 2_097_146]) await ours("XADD", "k", "*", "f", "x".repeat(size));
   expect(await theirs("RESTORE", "k", "0", (await ours("DUMP", "k")) as string, "REPLACE")).toBe("OK");
@@ -62,7 +62,7 @@ test("entries whose size just fills the groups of a back length go to Redis", as
   expect(await ours("XLEN", "k")).toBe(6);
 });
 
-test("the shorter back length that Redis 8.8 gives such an entry is read too", async () => {
+test("RESTORE accepts the shorter listpack backlen that Redis 8.8 writes for a string of 16,378 bytes", async () => {
   expect(
     await ours(
       "RESTORE",
@@ -75,7 +75,7 @@ test("the shorter back length that Redis 8.8 gives such an entry is read too", a
   expect(await ours("SMEMBERS", "k")).toEqual(["x".repeat(16_378)]);
 });
 
-test.each(DAMAGED)("RESTORE refuses %s, and logs nothing", async (_name, body) => {
+test.each(DAMAGED)("RESTORE refuses a damaged payload and writes nothing to the binlog: %s", async (_name, body) => {
   await ours("SET", "k", "old");
   const { entryCount } = node;
   for (const ask of [theirs, ours]) expect(await ask("RESTORE", "k", "0", seal(body), "REPLACE")).toEqual(BAD_DATA);
@@ -102,11 +102,11 @@ test.each([
   [15, "1f 01 02 0161 0162 0178", "a value is missing"],
   [15, "1f 01 02 0161 0161 0178 0179", "a name is there twice"],
   [15, "1d 01 01 0161 0d 0d000000 0300 0501 0101 0201 ff", "a value has no name"],
-])("RESTORE refuses what cannot be held: version %i, %s: %s", async (version, body, _reason) => {
+])("RESTORE refuses an unsupported value (RDB version %i, bytes %s): %s", async (version, body, _reason) => {
   expect(await ours("RESTORE", "none", "0", seal(body, version))).toEqual(BAD_DATA);
 });
 
-test.each([15, 17, 81])("RESTORE takes RDB version %i only in an entry of feature level 5", (version) => {
+test.each([15, 17, 81])("RESTORE needs feature level 5 for RDB version %i", (version) => {
   const runner = new CommandRunner(dataCommands);
   const restore = () => [runner.call("RESTORE", "k", 0, seal("00 02 6869", version)), runner.call("GET", "k")];
   runner.level = 4;
@@ -115,11 +115,11 @@ test.each([15, 17, 81])("RESTORE takes RDB version %i only in an entry of featur
   expect(restore()).toEqual(["OK", "hi"]);
 });
 
-test("a score in a pack that is no number is refused, where Redis keeps it unread", async () => {
+test("RESTORE refuses a listpack with a NaN score, although Redis accepts it unchecked", async () => {
   expect(await ours("RESTORE", "none", "0", seal("11 0f 0f000000 0200 816102 836e616e04 ff"))).toEqual(BAD_DATA);
 });
 
-test("an unknown version, a cut and a changed byte are refused for the footer", async () => {
+test("RESTORE reports a wrong version or checksum for an unknown version, a truncated payload or a changed byte", async () => {
   const payload = seal("00 02 6869");
   const cut = Array.from(payload, (_, at) => payload.slice(0, at));
   const changed = Array.from(payload, (_, at) => `${payload.slice(0, at)}\x7f${payload.slice(at + 1)}`);
@@ -128,28 +128,31 @@ test("an unknown version, a cut and a changed byte are refused for the footer", 
   }
 });
 
-test("DUMP of a short string is Redis's, byte for byte", async () => {
+test("DUMP of a short string returns the same bytes as in Redis", async () => {
   for (const value of ["", "hi", "10", "-129", "32768", "-2147483648", "2147483648", "-0", "01", "-"]) {
     for (const ask of [ours, theirs]) await ask("SET", "k", value);
     expect(await ours("DUMP", "k")).toBe(await theirs("DUMP", "k"));
   }
 });
 
-test.each(seeds({ first: 1, count: 2 }))("random values go from Redis to here and back, seed %i", async (seed) => {
-  const random = new Prng(seed);
-  const read = async (ask: Ask, key: string) =>
-    (await ask("TYPE", key)) === "stream" ? readStream(ask, key, true) : readValue(ask, key);
-  await theirs("CONFIG", "SET", "hash-max-listpack-value", seed % 2 === 0 ? "64" : "100000");
-  for (let round = 0; round < 25; round++) {
-    await theirs("DEL", "k");
-    await redis.exchange(drawValue(random, "k"));
-    const expected = await read(theirs, "k");
-    expect(await ours("RESTORE", "k", "0", (await theirs("DUMP", "k")) as string, "REPLACE")).toBe("OK");
-    expect(await read(ours, "k")).toEqual(expected);
-    expect(await theirs("RESTORE", "k", "0", (await ours("DUMP", "k")) as string, "REPLACE")).toBe("OK");
-    expect(await read(theirs, "k")).toEqual(expected);
-  }
-});
+test.each(seeds({ first: 1, count: 2 }))(
+  "random values survive DUMP and RESTORE from Redis and back, seed %i",
+  async (seed) => {
+    const random = new Prng(seed);
+    const read = async (ask: Ask, key: string) =>
+      (await ask("TYPE", key)) === "stream" ? readStream(ask, key, true) : readValue(ask, key);
+    await theirs("CONFIG", "SET", "hash-max-listpack-value", seed % 2 === 0 ? "64" : "100000");
+    for (let round = 0; round < 25; round++) {
+      await theirs("DEL", "k");
+      await redis.exchange(drawValue(random, "k"));
+      const expected = await read(theirs, "k");
+      expect(await ours("RESTORE", "k", "0", (await theirs("DUMP", "k")) as string, "REPLACE")).toBe("OK");
+      expect(await read(ours, "k")).toEqual(expected);
+      expect(await theirs("RESTORE", "k", "0", (await ours("DUMP", "k")) as string, "REPLACE")).toBe("OK");
+      expect(await read(theirs, "k")).toEqual(expected);
+    }
+  },
+);
 
 function mutate(random: Prng, body: Buffer): Buffer {
   const at = random.nextUint32() % body.length;
@@ -169,7 +172,7 @@ function withoutReadCounters(value: unknown): unknown {
 }
 
 test.each(seeds({ first: 1, count: 1 }))(
-  "a changed payload is refused, or means what it does to Redis, seed %i",
+  "a randomly mutated payload is either refused or restored to the same value as in Redis, seed %i",
   async (seed) => {
     const random = new Prng(seed);
     const bodies = EXAMPLES.map(([, version, body]) => ({ version, payload: seal(body, version) }));
@@ -215,7 +218,7 @@ test.each(seeds({ first: 1, count: 1 }))(
   },
 );
 
-test("all of that replays to the same data", async () => {
+test("replaying the binlog of this file's earlier tests gives the same data", async () => {
   const { live, replayed } = await node.digests();
   expect([replayed, node.complaints]).toEqual([live, []]);
 });

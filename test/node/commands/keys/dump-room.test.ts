@@ -39,7 +39,7 @@ afterEach(async () => {
   expect([replayed, node.complaints]).toEqual([live, []]);
 });
 
-test("level 1 knows the first format alone, also when its entries are replayed at level 2", async () => {
+test("feature level 1 supports only the legacy DUMP format, even when its log entries are replayed at level 2", async () => {
   level = 1;
   expect(await send(["RESTORE", "a", "0", FIRST_FORMAT], ["DUMP", "a"])).toEqual(["OK", FIRST_FORMAT]);
   expect(await send(["RESTORE", "b", "0", REDIS_FORMAT])).toEqual([TOO_LOW]);
@@ -56,7 +56,7 @@ test("level 1 knows the first format alone, also when its entries are replayed a
   expect(await send(["RESTORE", "d", "0", REDIS_FORMAT], ["RESTORE", "e", "0", FIRST_FORMAT])).toEqual(["OK", "OK"]);
 });
 
-test("a RESTORE whose entry is written in steps knows the level too", async () => {
+test("a large RESTORE in Redis's format also needs feature level 2", async () => {
   const body = Buffer.alloc(6 + LARGE_ENTRY_BYTES);
   body.writeUInt32BE(LARGE_ENTRY_BYTES, body.writeUInt16BE(0x80));
   const restore = ["RESTORE", "k", "0", seal(body)];
@@ -66,7 +66,7 @@ test("a RESTORE whose entry is written in steps knows the level too", async () =
   expect(await send(restore, ["STRLEN", "k"])).toEqual(["OK", LARGE_ENTRY_BYTES]);
 });
 
-test("what unpacks to more than there is room for is refused with its whole EXEC, but never in a replay", async () => {
+test("a RESTORE that decompresses beyond the available memory aborts its transaction, but is never refused in a replay", async () => {
   expect(await send(["RESTORE", "a", "0", bomb(1000)], ["STRLEN", "a"])).toEqual(["OK", 264_001]);
   commandLimit.bytes = 100_000;
   expect(await send(["RESTORE", "b", "0", bomb(1000)])).toEqual([NO_ROOM]);
@@ -77,13 +77,13 @@ test("what unpacks to more than there is room for is refused with its whole EXEC
   expect(await send(["EXISTS", "b", "c"], ["RESTORE", "d", "0", bomb(10)])).toEqual([0, "OK"]);
 });
 
-test("many small packed elements count together", async () => {
+test("RESTORE's size limit applies to the sum of all decompressed elements", async () => {
   commandLimit.bytes = 100_000;
   const list = Buffer.concat([Buffer.of(1, 60), ...Array.from({ length: 60 }, () => packedRun(10))]);
   expect(await send(["RESTORE", "k", "0", seal(list)])).toEqual([NO_ROOM]);
 });
 
-test("the names of fields count once for each entry of a stream that shares them", async () => {
+test("RESTORE's size limit counts a stream's shared field names once per entry", async () => {
   await send(...Array.from({ length: 100 }, () => ["XADD", "k", "*", "f".repeat(2000), "v"]));
   const [payload] = (await send(["DUMP", "k"])) as [string];
   expect(payload.length).toBeLessThan(10_000);
@@ -91,7 +91,7 @@ test("the names of fields count once for each entry of a stream that shares them
   expect(await send(["RESTORE", "copy", "0", payload])).toEqual([NO_ROOM]);
 });
 
-test("no node takes a string beyond 512 MiB, or a value beyond 1 GiB", async () => {
+test("RESTORE refuses a string above 512 MiB or a value above 1 GiB, whatever the node's memory", async () => {
   const error = "ERR Bad data format";
   expect(await send(["RESTORE", "k", "0", bomb(2_040_000)])).toEqual([{ error }]);
   const admit = createSizeGuard(100, new ReplyWriter(testMemory, { isLimited: false }));

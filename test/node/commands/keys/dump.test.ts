@@ -30,7 +30,7 @@ function dump(key: string): string {
   return run.call("DUMP", key) as string;
 }
 
-test("strings come back as they were, with the expiry that RESTORE says", () => {
+test("strings survive DUMP and RESTORE, and get the expiry that is passed to RESTORE", () => {
   for (const value of ["", "v", "\0\xff", "x".repeat(16_385), "y".repeat(70_000)]) {
     run.call("SET", "k", value, "EX", 100);
     const payload = dump("k");
@@ -45,7 +45,7 @@ test("strings come back as they were, with the expiry that RESTORE says", () => 
   expect(run.call("DUMP", "none")).toBeNull();
 });
 
-test("collections come back as they were, small and large", () => {
+test("small and large collections survive DUMP and RESTORE", () => {
   for (const count of [1, 20, 250, 1000]) {
     const names = Array.from({ length: count }, (_, i) => `n${i}`);
     run.call("HSET", "hash", ...names.flatMap((name, i) => [name, i]));
@@ -69,7 +69,7 @@ test("collections come back as they were, small and large", () => {
   }
 });
 
-test("a value that is not what its type says is refused and changes nothing", () => {
+test("RESTORE refuses a payload whose body does not match its type, and keeps the old value", () => {
   run.call("SADD", "k", "old");
   const bad = [
     pack(3),
@@ -90,13 +90,13 @@ test("a value that is not what its type says is refused and changes nothing", ()
   }
 });
 
-test("a time that has come leaves no key", () => {
+test("RESTORE with an expiry in the past leaves no key", () => {
   run.call("SET", "k", "v");
   expect(run.call("RESTORE", "k", 1, dump("k"), "REPLACE", "ABSTTL")).toBe("OK");
   expect(run.call("EXISTS", "k")).toBe(0);
 });
 
-test("what RESTORE refuses", () => {
+test("RESTORE refuses an existing key, a bad payload and invalid options", () => {
   run.call("SET", "k", "v");
   const payload = dump("k");
   const refused = (...args: (string | number)[]) => (run.call("RESTORE", ...args) as { error: string }).error;

@@ -26,20 +26,23 @@ test.each([
   [512, 4, "listpack", "skiplist"],
   [513, 4, "hashtable", "skiplist"],
   [1, 65, "hashtable", "skiplist"],
-])("%s elements of %s bytes", (count, width, ofHash, ofZset) => {
-  for (const name of names(count, width)) run.call("HSET", "k", name, "v");
-  expect(encoding()).toBe(ofHash);
-  run.call("HDEL", "k", ...names(count, width));
-  for (const name of names(count, width)) run.call("ZADD", "k", 1, name);
-  expect(encoding()).toBe(ofZset);
-});
+])(
+  "OBJECT ENCODING of hashes and sorted sets follows Redis's thresholds: %s elements of %s bytes",
+  (count, width, ofHash, ofZset) => {
+    for (const name of names(count, width)) run.call("HSET", "k", name, "v");
+    expect(encoding()).toBe(ofHash);
+    run.call("HDEL", "k", ...names(count, width));
+    for (const name of names(count, width)) run.call("ZADD", "k", 1, name);
+    expect(encoding()).toBe(ofZset);
+  },
+);
 
-test("a long value makes a hash large", () => {
+test("OBJECT ENCODING reports hashtable for a hash with a value above 64 bytes", () => {
   run.call("HSET", "k", "f", "v".repeat(65));
   expect(encoding()).toBe("hashtable");
 });
 
-test("sets of integers are intsets up to 512", () => {
+test("OBJECT ENCODING reports intset for a set of at most 512 integers", () => {
   run.call("SADD", "k", ...Array.from({ length: 512 }, (_, i) => i - 5));
   expect(encoding()).toBe("intset");
   run.call("SADD", "k", 1000);

@@ -11,7 +11,7 @@ beforeEach(() => {
   run.call("SET", "k", LONG);
 });
 
-test("an expiry is set in four ways and told in four", () => {
+test("an expiry can be set and read in seconds or milliseconds, as a relative or an absolute time", () => {
   const now = run.nowMs;
   expect(run.call("EXPIRE", "k", 10)).toBe(1);
   expect(run.call("PEXPIRETIME", "k")).toBe(now + 10_000);
@@ -26,7 +26,7 @@ test("an expiry is set in four ways and told in four", () => {
   expect(run.call("TTL", "k")).toBe(-2);
 });
 
-test("no key and no expiry are told apart", () => {
+test("the TTL commands return -1 for a key without an expiry, and -2 for a missing key", () => {
   for (const name of ["TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME"]) {
     expect([run.call(name, "k"), run.call(name, "none")]).toEqual([-1, -2]);
   }
@@ -35,12 +35,12 @@ test("no key and no expiry are told apart", () => {
   expect([run.call("PERSIST", "k"), run.call("TTL", "k")]).toEqual([1, -1]);
 });
 
-test("a time that has come deletes the key with its tree", () => {
+test("EXPIRE with 0 seconds deletes a large value and all its pages", () => {
   expect(run.call("EXPIRE", "k", 0)).toBe(1);
   expect([run.call("EXISTS", "k"), run.tx.pages.size, run.tx.records.size]).toEqual([0, 0, 0]);
 });
 
-test("conditions", () => {
+test("EXPIRE obeys NX, XX, GT and LT", () => {
   const answers = (...calls: [number, string][]) => calls.map(([ttl, option]) => run.call("EXPIRE", "k", ttl, option));
   expect(
     answers([5, "XX"], [5, "GT"], [5, "nx"], [6, "NX"], [4, "gt"], [6, "GT"], [7, "LT"], [5, "LT"], [9, "XX"]),

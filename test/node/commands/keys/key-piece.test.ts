@@ -40,7 +40,7 @@ function filled(...lines: string[]): MapTransaction {
   return tx;
 }
 
-test("a question and a piece arrive as they were sent", () => {
+test("an ordered scan's request and response survive encoding and decoding", () => {
   const search = fc.record({
     low: fc.oneof(fc.constant(""), name),
     high: fc.oneof(fc.constant(END), name),
@@ -64,7 +64,7 @@ test("a question and a piece arrive as they were sent", () => {
   );
 });
 
-test("any arguments get a piece or a syntax error", () => {
+test("the internal command KEYPIECE answers arbitrary arguments with a batch of keys or a syntax error", () => {
   const tx = filled("set a 1", "set b 2");
   const word = fc.oneof(name, fc.constantFrom("", "1", "1", "2", "-1", "0", "9".repeat(18), "REVERSE"));
   fc.assert(
@@ -75,7 +75,7 @@ test("any arguments get a piece or a syntax error", () => {
   );
 });
 
-test("a piece counts the keys that it skips, and notes an expiry that its reply shows", () => {
+test("readPiece counts the keys that it skips, and records the expiry time of an expired key that it omits", () => {
   const tx = filled("set a1 v", "set a2 v px 5", "sadd a3 m", "set ab v", "set a4 v", "set b1 v");
   tx.nowMs += 5;
   lookups.expiredMs = 0;
@@ -86,12 +86,12 @@ test("a piece counts the keys that it skips, and notes an expiry that its reply 
   lookups.expiredMs = 0;
 });
 
-test("long keys end a piece early", () => {
+test("readPiece stops early when long keys reach its byte limit", () => {
   const tx = filled(...["a", "b", "c"].map((letter) => `set ${letter.repeat(SLOT_PIECE.bytes / 2)} v`));
   expect(tx.runToEnd(() => readPiece(tx, { search: ALL, count: 9, maxSkipped: 1 })).keys).toHaveLength(2);
 });
 
-test("a slot without a complete index says so", () => {
+test("KEYPIECE returns an error in a slot whose ordered index is incomplete", () => {
   const argv = pieceQuestion(new Argv(), { search: ALL, count: 1, maxSkipped: 1 });
   expect(run(new MapTransaction(), keyPieceCommand, argv)).toBe(`-${NO_INDEX}\r\n`);
 });

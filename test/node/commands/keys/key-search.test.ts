@@ -55,7 +55,7 @@ const keysNear = (texts: readonly string[], ends: readonly string[]) =>
     .flatMap((text) => [text, text.replace(/[*?\\]/g, ""), text.replace(/\\(.)/gs, "$1"), text.slice(0, -1), ""])
     .flatMap((start) => ["", ...ends].map((end) => start + end));
 
-test("a pattern's search has exactly the keys that match it", () => {
+test("the index search for a KEYS pattern finds exactly the matching keys", () => {
   fc.assert(
     fc.property(patterns, fc.array(names, { minLength: 4, maxLength: 4 }), (pattern, ends) => {
       const search = searchOf("KEYS", pattern);
@@ -65,7 +65,7 @@ test("a pattern's search has exactly the keys that match it", () => {
   );
 });
 
-test("a range's search has exactly the keys within its bounds that match", () => {
+test("the index search for a range scan finds exactly the matching keys within its bounds", () => {
   fc.assert(
     fc.property(
       fc.tuple(names, names, names),
@@ -96,12 +96,12 @@ test.each([
   ["\xff*", "\xff", END, false],
   ["*", "", END, false],
   ["*a", "", END, true],
-])("the pattern %j reads from %j up to %j", (pattern, low, high, isMatched) => {
+])("the pattern %j reads the ordered index from %j up to %j", (pattern, low, high, isMatched) => {
   const search = searchOf("KEYS", pattern);
   expect([search.low, search.high, search.pattern !== undefined]).toEqual([low, high, isMatched]);
 });
 
-test("bounds and prefixes are cut behind the longest key, which they still tell apart", () => {
+test("bounds and prefixes above the maximum key length are truncated without changing the result", () => {
   const longest = "k".repeat(65_535);
   const huge = longest.repeat(3);
   expect(searchOf("KEYS", `${huge}*`).low).toHaveLength(65_536);
@@ -114,7 +114,7 @@ test("bounds and prefixes are cut behind the longest key, which they still tell 
   expect(finds(searchOf("PKSCANRANGE", "set", "", huge), longest)).toBe(true);
 });
 
-test("the index answers no SCAN without a prefix, no other command, and nothing in a table without it", () => {
+test("the ordered index is not used for SCAN without a prefix, for non-scan commands, or without ordered keys", () => {
   for (const line of ["SCAN 0", "SCAN 0 MATCH *", "SCAN 0 MATCH ?a*", "SCAN 0 MATCH a* MATCH *", "DBSIZE", "MGET a"]) {
     expect(read(line.split(" ")), line).toBeUndefined();
   }
@@ -123,7 +123,7 @@ test("the index answers no SCAN without a prefix, no other command, and nothing 
   expect(read("SCAN x MATCH a*".split(" "))).toBe("ERR invalid cursor");
 });
 
-test("ranges are met in the order of the search", () => {
+test("a search visits the slots of a Range table in key order, or in reverse for a reverse scan", () => {
   expect(slotsOfSearch(RANGED, searchOf("KEYS", "a*"))).toEqual([1, 3]);
   expect(slotsOfSearch(RANGED, searchOf("PKRSCANRANGE", "set", "b", ""))).toEqual([0, 3, 1]);
   expect(slotsOfSearch(RANGED, searchOf("SCANX", "set", "", "MATCH", "c*"))).toEqual([0]);
@@ -143,7 +143,10 @@ test.each([
   ["SCANX set b MATCH a*", RANGED, NO_KEYS],
   ["SCAN 0 MATCH b* COUNT 0", RANGED, UNCLEAR_KEYS],
   ["GET c", RANGED, 0],
-])("in a transaction, %s has its slot (case %#)", (line, reach, slot) => {
-  const words = line.split(" ");
-  expect(slotInTransaction(commandOf(words), argvOf(words), reach)).toBe(slot);
-});
+])(
+  "in a transaction, a command needs a single slot only if all keys that it can match lie in it: %s (case %#)",
+  (line, reach, slot) => {
+    const words = line.split(" ");
+    expect(slotInTransaction(commandOf(words), argvOf(words), reach)).toBe(slot);
+  },
+);

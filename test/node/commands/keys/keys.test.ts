@@ -11,7 +11,7 @@ beforeEach(() => {
   for (const key of ["a", "b", "c"]) run.call("SET", key, key);
 });
 
-test("existence and deletion count live keys", () => {
+test("EXISTS, TOUCH, DEL and UNLINK count only keys that exist", () => {
   expect(run.call("EXISTS", "a", "a", "none", "b")).toBe(3);
   expect(run.call("TOUCH", "a", "none")).toBe(1);
   expect(run.call("DEL", "a", "a", "none")).toBe(1);
@@ -19,13 +19,13 @@ test("existence and deletion count live keys", () => {
   expect(run.call("DBSIZE")).toBe(0);
 });
 
-test("types have Redis's names", () => {
+test("TYPE uses Redis's type names", () => {
   expect([run.call("TYPE", "a"), run.call("TYPE", "none")]).toEqual(["string", "none"]);
   for (let type = 1; type <= 6; type++) expect(typeNamed(typeName(type).toUpperCase())).toBe(type);
   expect(typeNamed("nope")).toBe(0);
 });
 
-test("RANDOMKEY gives live keys only, and each of them in time", () => {
+test("RANDOMKEY eventually returns every live key, and never an expired key", () => {
   run.call("PEXPIRE", "a", 1);
   run.nowMs += 1;
   const seen = new Set(Array.from({ length: 60 }, () => run.call("RANDOMKEY")));
@@ -36,7 +36,7 @@ test("RANDOMKEY gives live keys only, and each of them in time", () => {
   expect(run.call("RANDOMKEY")).toBeNull();
 });
 
-test("RANDOMKEY is fair to the keys of a small slot, however their hashes lie", () => {
+test("RANDOMKEY picks uniformly among the keys of a small slot, however their hashes are distributed", () => {
   const drawCount = 3000;
   const counts = new Map<unknown, number>();
   for (let i = 0; i < drawCount; i++) {
@@ -54,7 +54,7 @@ test("RANDOMKEY reaches every key of a larger slot", () => {
   expect(seen.size).toBe(203);
 });
 
-test("flushing leaves nothing", () => {
+test("FLUSHDB removes all keys and their pages, unless its arguments are invalid", () => {
   run.call("SET", "long", "x".repeat(20_000));
   expect(run.call("FLUSHDB", "nope")).toEqual({ error: "ERR syntax error" });
   expect(run.call("FLUSHALL", "SYNC", "ASYNC")).toEqual({ error: "ERR syntax error" });

@@ -8,7 +8,7 @@ import { CommandRunner } from "../../../support/commands/run-command.ts";
 const run = new CommandRunner([...stringCommands, ...hashCommands, ...sortedSetCommands, ...memoryUsageCommands]);
 const usage = (...rest: readonly string[]) => run.call("memory|usage", "USAGE", ...rest);
 
-test("what a key takes grows with its value, in every form", () => {
+test("MEMORY USAGE grows with the size of a string, a hash or a sorted set", () => {
   expect(usage("none")).toBeNull();
   run.call("SET", "short", "x");
   run.call("SET", "long", "x".repeat(1_000_000));
@@ -26,7 +26,7 @@ test("what a key takes grows with its value, in every form", () => {
   expect(usage("zset")).toBeGreaterThan(2 * 2000 * 18);
 });
 
-test("bad arguments are refused", () => {
+test("MEMORY USAGE refuses an invalid SAMPLES option", () => {
   expect(usage("k", "SAMPLES")).toEqual({ error: "ERR syntax error" });
   expect(usage("k", "SAMPLES", "-1")).toEqual({ error: "ERR syntax error" });
   expect(usage("k", "SAMPLES", "x")).toEqual({ error: "ERR value is not an integer or out of range" });

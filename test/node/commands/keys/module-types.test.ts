@@ -18,11 +18,11 @@ const TOO_EARLY = { error: expect.stringContaining("feature level 4") };
 
 /** `KEY` stands for the key. */
 const VALUES = [
-  { what: "an inline document", type: "ReJSON-RL", create: `JSON.SET KEY $ ${SMALL}`, read: "JSON.GET KEY" },
-  { what: "a document in a tree", type: "ReJSON-RL", create: `JSON.SET KEY $ ${LARGE}`, read: "JSON.GET KEY" },
-  { what: "an inline filter", type: "MBbloom--", create: "BF.MADD KEY a b", read: "BF.MEXISTS KEY a b c" },
+  { what: "a small JSON document", type: "ReJSON-RL", create: `JSON.SET KEY $ ${SMALL}`, read: "JSON.GET KEY" },
+  { what: "a large JSON document", type: "ReJSON-RL", create: `JSON.SET KEY $ ${LARGE}`, read: "JSON.GET KEY" },
+  { what: "a small Bloom filter", type: "MBbloom--", create: "BF.MADD KEY a b", read: "BF.MEXISTS KEY a b c" },
   {
-    what: "a filter with holes",
+    what: "a large, sparse Bloom filter",
     type: "MBbloom--",
     create: "BF.INSERT KEY CAPACITY 2000000 ITEMS a b",
     read: "BF.MEXISTS KEY a b c",
@@ -53,7 +53,7 @@ async function scanAll(client: RespClient, type: string): Promise<string[]> {
 }
 
 describe.each(VALUES)("$what", ({ type, create, read }) => {
-  test("goes through slots, databases, scripts and EXEC, and a follower gets the same", async () => {
+  test("can be moved between slots and databases, also in scripts and transactions, with the same result on a follower", async () => {
     const nodes = await openNodes({ quota: { maxBytes: 64 * MIB } });
     const client = nodes.client(2);
     const [a, b, c, d] = [0, 1, 2, 3].map((slot) => `${nodes.tagOf(slot)}k`) as [string, string, string, string];
@@ -88,7 +88,7 @@ describe.each(VALUES)("$what", ({ type, create, read }) => {
     expect(nodes.complaints).toEqual([]);
   });
 
-  test("survives a crash and a snapshot, and the slot's hash covers it", async () => {
+  test("survives a crash and a snapshot transfer, and is included in the slot's digest", async () => {
     const start = (disk: TestDisk) => new TestDataPlane(disk, { level: () => 4 }).lead(1);
     const first = await start(new TestDisk());
     await first.run(0, ...on(create, "k").split(" "));
@@ -111,7 +111,7 @@ describe.each(VALUES)("$what", ({ type, create, read }) => {
   });
 });
 
-test("their commands announce events of class d, invalidate tracked keys, and are in their categories", async () => {
+test("JSON and Bloom filter commands support keyspace events, tracking, SCAN TYPE and ACL categories", async () => {
   const nodes = await openNodes({ firstKeys: ["", "c"] });
   const [client, subscriber, tracker] = [nodes.client(0), nodes.client(0), nodes.client(0)];
   await client.call("CONFIG SET notify-keyspace-events KA");
@@ -134,7 +134,7 @@ test("their commands announce events of class d, invalidate tracked keys, and ar
   }
 });
 
-test("below feature level 4 nothing creates such a key, and a leader that already holds one does not log it", async () => {
+test("below feature level 4, no command creates a JSON document or a Bloom filter, not even RESTORE or a cross-slot RENAME", async () => {
   const nodes = await openNodes();
   const client = nodes.client(0);
   const [a, b] = [0, 1].map((slot) => `${nodes.tagOf(slot)}k`) as [string, string];
@@ -158,10 +158,10 @@ test("below feature level 4 nothing creates such a key, and a leader that alread
   expect(nodes.complaints).toEqual([]);
 });
 
-describe("a module's payload", () => {
+describe("the DUMP payload of a module type", () => {
   const JSON_3 = { name: "ReJSON-RL", version: 3 };
 
-  test("holds a document's text, which RESTORE makes compact", () => {
+  test("holds a JSON document as text, from which RESTORE removes the whitespace", () => {
     expect(payloadOf(JSON_3, "1").subarray(0, -10).toString("hex")).toBe("078145e25238df912c0305c00100");
     const runner = new CommandRunner(dataCommands);
     expect(runner.call("RESTORE", "k", 0, payloadOf(JSON_3, ' { "a" : [ 1, 2 ] } '))).toBe("OK");
@@ -175,7 +175,7 @@ describe("a module's payload", () => {
     [payloadOf({ ...JSON_3, version: 4 }, "1"), /^ERR Bad data format: version 4 of the type 'ReJSON-RL' .*JSON\.GET/],
     [payloadOf({ name: "TSDB-TYPE", version: 1 }), /^ERR Bad data format$/],
     [payloadOf({ name: "MBbloom--", version: 4 }, "1"), /^ERR Bad data format/],
-  ])("is refused, and changes nothing: %#", (payload, error) => {
+  ])("is refused if it is malformed or unsupported, and the old value stays: case %#", (payload, error) => {
     const runner = new CommandRunner(dataCommands);
     runner.call("SET", "k", "v");
     expect(runner.call("RESTORE", "k", 0, payload, "REPLACE")).toEqual({ error: expect.stringMatching(error) });

@@ -22,12 +22,12 @@ test.each([
   ["x".repeat(44), "embstr"],
   ["x".repeat(45), "raw"],
   ["x".repeat(20_000), "raw"],
-])("the encoding of %s", (value, encoding) => {
+])("OBJECT ENCODING reports the same encoding as Redis for the string %s", (value, encoding) => {
   run.call("SET", "k", value);
   expect(run.call("object|encoding", "ENCODING", "k")).toBe(encoding);
 });
 
-test("the other subcommands, on a key and on none", () => {
+test("OBJECT REFCOUNT, IDLETIME and FREQ answer for an existing key, and return nil for a missing key", () => {
   run.call("SET", "k", "v");
   expect(run.call("object|refcount", "REFCOUNT", "k")).toBe(1);
   expect(run.call("object|idletime", "IDLETIME", "k")).toBe(0);
@@ -41,7 +41,7 @@ test("the other subcommands, on a key and on none", () => {
   expect(lines).toContain("ENCODING <key>");
 });
 
-test("DEBUG OBJECT describes a key, and says where there is none", () => {
+test("DEBUG OBJECT describes an existing key, and returns an error for a missing key", () => {
   run.call("SET", "k", "12345");
   expect(run.call("debug|object", "OBJECT", "k")).toMatch(/ encoding:int serializedlength:\d+ /);
   expect(run.call("debug|object", "OBJECT", "none")).toMatchObject({ error: "ERR no such key" });

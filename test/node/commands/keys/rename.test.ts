@@ -17,7 +17,7 @@ beforeEach(() => {
   run.call("SET", "long", LONG, "PX", 900);
 });
 
-test("RENAME moves value and expiry, and what was there goes", () => {
+test("RENAME moves the value and its expiry, and frees the destination's old value", () => {
   run.call("SET", "target", OTHER);
   expect(run.call("RENAME", "long", "target")).toBe("OK");
   expect([run.call("GET", "target"), run.call("PTTL", "target"), run.call("EXISTS", "long")]).toEqual([LONG, 900, 0]);
@@ -27,7 +27,7 @@ test("RENAME moves value and expiry, and what was there goes", () => {
   expect(run.call("RENAME", "none", "target")).toEqual({ error: "ERR no such key" });
 });
 
-test("RENAMENX does nothing where the name is taken, unless that has expired", () => {
+test("RENAMENX does nothing if the destination exists and has not expired", () => {
   expect(run.call("RENAMENX", "long", "short")).toBe(0);
   expect(run.call("RENAMENX", "long", "long")).toBe(0);
   expect(run.call("RENAMENX", "none", "new")).toEqual({ error: "ERR no such key" });
@@ -36,7 +36,7 @@ test("RENAMENX does nothing where the name is taken, unless that has expired", (
   expect([run.call("GET", "short"), run.call("PTTL", "short")]).toEqual([LONG, 400]);
 });
 
-test("COPY makes a value of its own", () => {
+test("COPY creates a value that is independent of its source", () => {
   expect(run.call("COPY", "long", "copy")).toBe(1);
   expect([run.call("PTTL", "copy"), treeCount()]).toEqual([900, 2]);
   run.call("SETRANGE", "copy", 5, "XX");
@@ -48,7 +48,7 @@ test("COPY makes a value of its own", () => {
   expect(treeCount()).toBe(0);
 });
 
-test("collections in tree form are moved and copied with all their trees", () => {
+test("RENAME and COPY of a large collection neither lose nor leak any of its B+trees", () => {
   const names = Array.from({ length: 600 }, (_, i) => `name${i}`);
   run.call("HSET", "hash", ...names.flatMap((name, i) => [name, i]));
   run.call("SADD", "set", ...names);
@@ -71,7 +71,7 @@ test("collections in tree form are moved and copied with all their trees", () =>
   expect(treeCount()).toBe(0);
 });
 
-test("COPY's options", () => {
+test("COPY validates its keys and its DB option", () => {
   expect(run.call("COPY", "short", "short")).toEqual({ error: "ERR source and destination objects are the same" });
   expect(run.call("COPY", "short", "new", "DB", "0")).toBe(1);
   expect(run.call("COPY", "short", "new", "DB", "16")).toEqual({ error: "ERR DB index is out of range" });

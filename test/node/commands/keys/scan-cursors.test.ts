@@ -21,7 +21,7 @@ const at = (position: string): ScanStart => ({ position, restartCount: 0 });
 const LONG = `user:${"k".repeat(60_000)}`;
 const LONG_PLACES = Math.floor(ROOM_BYTES.open / (PLACE_BYTES + LONG.length));
 
-test("a cursor is no hash cursor, has 14 digits, and names its node, its place and its restarts", () => {
+test("an ordered SCAN's cursor has 14 digits, and identifies its node, its saved position and its restart count", () => {
   const node = fc.stringMatching(/^[0-9a-f]{32}$/) as fc.Arbitrary<NodeId>;
   fc.assert(
     fc.property(node, fc.maxSafeNat(), fc.nat(MAX_RESTARTS), (self, random, restartCount) => {
@@ -37,13 +37,13 @@ test("a cursor is no hash cursor, has 14 digits, and names its node, its place a
   );
 });
 
-test("a hash cursor goes on by hash", () => {
+test("a cursor below 2^46 continues a SCAN in hash order", () => {
   for (const cursor of [1, 2 ** 32, 2 ** 46 - 1]) {
     expect([hashCursorOf(cursor), startOfScan(cursor, SCOPE, undefined)]).toEqual([cursor, undefined]);
   }
 });
 
-test("a place is found again and again, but only for its table, database and prefix, and by its own process", () => {
+test("a cursor can be resumed repeatedly, but only by the process that issued it and for the same table, database and prefix", () => {
   const cursors = new ScanCursors(nodeIdOf(1), 5);
   const cursor = cursors.issue(SCOPE, at("user:7"));
   const others = [{ table: 2 }, { database: 0 }, { prefix: "user" }, { prefix: "user:7" }, { prefix: "item:" }];
@@ -55,7 +55,7 @@ test("a place is found again and again, but only for its table, database and pre
   expect(mayHaveIssued(nodeIdOf(2), cursor)).toBe(false);
 });
 
-test("a walk that keeps losing its place begins again, and in the end goes on by hash", () => {
+test("a SCAN that keeps losing its saved position restarts a limited number of times, and then falls back to hash order", () => {
   const cursors = new ScanCursors(nodeIdOf(1), 5);
   const positions: string[] = [];
   for (let start = startOfScan(0, SCOPE, undefined); start !== undefined; ) {
@@ -65,7 +65,7 @@ test("a walk that keeps losing its place begins again, and in the end goes on by
   expect(positions).toEqual(Array(1 + MAX_RESTARTS).fill("user:"));
 });
 
-test("one long walk pushes out no other walk's place, and keeps its own last ones", () => {
+test("a long SCAN evicts its own used cursors rather than the cursor of another SCAN", () => {
   const cursors = new ScanCursors(nodeIdOf(1), 5);
   const waiting = cursors.issue(SCOPE, at("user:1"));
   const walked = Array.from({ length: 2 * LONG_PLACES }, () => {
@@ -80,7 +80,7 @@ test("one long walk pushes out no other walk's place, and keeps its own last one
   ]);
 });
 
-test("abandoned walks push out the oldest places of their own table", () => {
+test("abandoned SCANs evict only the oldest cursors of their own table", () => {
   const cursors = new ScanCursors(nodeIdOf(1), 5);
   const quiet = { ...SCOPE, table: 2 };
   const waiting = cursors.issue(quiet, at(LONG));

@@ -23,7 +23,7 @@ function scanAll(...options: (string | number)[]): string[] {
   return seen.toSorted();
 }
 
-test("every key is seen once whatever the count, and those that expired are not", () => {
+test("SCAN returns each live key exactly once, whatever its COUNT", () => {
   fc.assert(
     fc.property(
       fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 60 }),
@@ -42,7 +42,7 @@ test("every key is seen once whatever the count, and those that expired are not"
   );
 });
 
-test("what is there all the time is seen even while other keys come and go", () => {
+test("SCAN returns every key that exists throughout, even while other keys are added and deleted", () => {
   for (let i = 0; i < 50; i++) run.call("SET", `stays${i}`, "v");
   const seen = new Set<string>();
   let cursor = "0";
@@ -57,7 +57,7 @@ test("what is there all the time is seen even while other keys come and go", () 
   for (let i = 0; i < 50; i++) expect(seen.has(`stays${i}`)).toBe(true);
 });
 
-test("patterns and types choose", () => {
+test("SCAN filters by MATCH and TYPE, and KEYS by its pattern", () => {
   for (const key of ["hello", "hallo", "other"]) run.call("SET", key, "v");
   expect(scanAll("MATCH", "h?llo")).toEqual(["hallo", "hello"]);
   expect(scanAll("TYPE", "STRING")).toEqual(["hallo", "hello", "other"]);

@@ -17,7 +17,7 @@ function start(...lines: string[]) {
   return { runner, call };
 }
 
-test("BY and GET read strings and fields, and give nothing for other keys", () => {
+test("SORT's BY and GET read strings and hash fields, and treat other keys as missing", () => {
   const { call } = start("RPUSH k a b c d", "MSET w_a 3 w_b -1", "HSET h_a f 1", "HSET w_c f 9", "SET w_d 7 PX 1");
   expect(call("SORT k BY w_* GET # GET h_*->f")).toEqual(["b", null, "c", null, "a", "1", "d", null]);
   expect(call("SORT_RO k BY w_*->f DESC LIMIT 0 2 GET w_* GET fixed")).toEqual([null, null, "7", null]);
@@ -25,33 +25,36 @@ test("BY and GET read strings and fields, and give nothing for other keys", () =
   expect(call("SORT w_a")).toEqual({ error: expect.stringMatching(/^WRONGTYPE/) });
 });
 
-test("an element too long for a key names none", () => {
+test("SORT treats a pattern that expands beyond the maximum key length as a missing key", () => {
   const { runner, call } = start();
   runner.call("RPUSH", "k", "e".repeat(65_535));
   expect(call("SORT k BY w_* GET w_*")).toEqual([null]);
 });
 
-test("equal texts keep the order of a list, and are ordered by their elements in sets", () => {
+test("SORT BY with ALPHA breaks ties by position in a list, and by member in a set or a sorted set", () => {
   const { call } = start("RPUSH list c a d b", "SADD set c a d b", "ZADD zset 1 c 2 a 3 d 4 b", "MSET wa x wb x wc x");
   expect(call("SORT list BY w* ALPHA")).toEqual(["d", "c", "a", "b"]);
   expect(call("SORT list BY w* ALPHA DESC LIMIT 1 2")).toEqual(["a", "b"]);
   for (const key of ["set", "zset"]) expect(call(`SORT ${key} BY w* ALPHA`)).toEqual(["d", "a", "b", "c"]);
 });
 
-test("BY nosort keeps the order of a list or a sorted set, and sorts a set by its bytes", () => {
+test("SORT BY nosort keeps the order of a list or a sorted set, and returns a set in byte order", () => {
   const { call } = start("RPUSH list 9 10 8", "SADD set 9 10 8", "ZADD zset 1 9 2 10 3 8", "SET w9 -1");
   for (const key of ["list", "zset"]) expect(call(`SORT ${key} BY nosort DESC LIMIT 1 5`)).toEqual(["10", "9"]);
   expect(call("SORT set BY nosort BY w*")).toEqual(["10", "8", "9"]);
 });
 
-test.each(["1e400", "1e-320", "nan", "1 ", " ", "x"])("'%s' is no weight, even outside of LIMIT", (text) => {
-  const { runner, call } = start("SET to kept");
-  runner.call("RPUSH", "k", "1", text);
-  expect(call("SORT k LIMIT 0 0 STORE to")).toEqual(NOT_DOUBLE);
-  expect(call("GET to")).toBe("kept");
-});
+test.each(["1e400", "1e-320", "nan", "1 ", " ", "x"])(
+  "a numeric SORT fails on an invalid number, even if LIMIT excludes it: '%s'",
+  (text) => {
+    const { runner, call } = start("SET to kept");
+    runner.call("RPUSH", "k", "1", text);
+    expect(call("SORT k LIMIT 0 0 STORE to")).toEqual(NOT_DOUBLE);
+    expect(call("GET to")).toBe("kept");
+  },
+);
 
-test("STORE may overwrite the source or a key of a pattern, in tree form too", () => {
+test("SORT STORE can overwrite its own large source list, or a key that its GET pattern reads", () => {
   const numbers = elements(700, (i) => [(i * 37) % 700]);
   const { call } = start(`RPUSH k ${numbers.join(" ")}`, "SET w1 one EX 99");
   expect(call("SORT k DESC STORE k")).toBe(700);
@@ -60,7 +63,7 @@ test("STORE may overwrite the source or a key of a pattern, in tree form too", (
   expect([call("LRANGE w1 0 -1"), call("TTL w1")]).toEqual([["", "", "one", "one"], -1]);
 });
 
-test("what a sort holds or stores has the limit of a reply, which a replay does not apply", async () => {
+test("the reply size limit also bounds SORT's working data and stored result, except in a binlog replay", async () => {
   const before = testMemory.maxReplyBytes;
   onTestFinished(() => {
     testMemory.maxReplyBytes = before;
@@ -79,8 +82,12 @@ test("what a sort holds or stores has the limit of a reply, which a replay does 
   await next.plane.stop();
 });
 
-describe.runIf(hasRedis)("beside redis-server", () => {
-  test.each([seedOr(1), seedOr(1) + 1])("random commands, seed %i", { timeout: hangLimitMs() }, async (seed) => {
-    await expectSameAsRedis(sortFamily, { seed, count: budget(600) });
-  });
+describe.runIf(hasRedis)("compared with redis-server", () => {
+  test.each([seedOr(1), seedOr(1) + 1])(
+    "random SORT commands give the same replies, seed %i",
+    { timeout: hangLimitMs() },
+    async (seed) => {
+      await expectSameAsRedis(sortFamily, { seed, count: budget(600) });
+    },
+  );
 });

@@ -17,19 +17,19 @@ async function recordAfter(...command: (string | number)[]) {
   return { key: KEY, value: entry?.value as Buffer };
 }
 
-test("a small string is read from its record, and its SET keeps the expiry", async () => {
+test("the stored record of a small string converts to a SET command with the same expiry", async () => {
   const record = await recordAfter("SET", "k", "text", "PXAT", 9e12);
   const command = setCommandOf(record, inlineStringOf(record.value) as Buffer);
   expect(command.map(String)).toEqual(["SET", "k", "text", "PXAT", "9000000000000"]);
 });
 
-test("the size of a large value is known without its pages", async () => {
+test("the size of a large value is known without reading its pages", async () => {
   const record = await recordAfter("SETRANGE", "k", 999_999, "x");
   expect(inlineStringOf(record.value)).toBeUndefined();
   expect(treeBytesOf(openStoredKey(record, NO_PAGES).record)).toBe(1_000_000);
 });
 
-test("the holes of a filter do not count for eviction or as a large key", async () => {
+test("a Bloom filter's unallocated pages do not count towards its size for eviction or large-key reports", async () => {
   const { value } = await recordAfter("BF.RESERVE", "k", "0.01", 10_000_000);
   expect(treeBytesOf(openStoredKey({ key: KEY, value }, NO_PAGES).record)).toBeGreaterThan(10_000_000);
   expect(measureRecord(1, { buf: value, start: 0, end: value.length })).toBeLessThan(20_000);

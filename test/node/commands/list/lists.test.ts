@@ -121,7 +121,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   fc.tuple(key).map(([k]) => ({ call: ["LLEN", k], expected: (m: ListModel) => m.elements(k).length })),
 );
 
-test("random commands answer what a model of arrays answers", () => {
+test("random list commands agree with a reference model", () => {
   fc.assert(
     fc.property(fc.array(anyStep, { minLength: 1, maxLength: 60 }), (steps) => {
       const runner = new CommandRunner(listCommands, { check: checkStored });
@@ -141,7 +141,7 @@ test("random commands answer what a model of arrays answers", () => {
 
 const ALL = [...listCommands, ...stringCommands, ...keyCommands];
 
-describe("a client's mistakes", () => {
+describe("an invalid list command returns an error", () => {
   const cases: readonly [readonly (string | number)[], string][] = [
     [["LPUSH", "str", "x"], "WRONGTYPE Operation against a key holding the wrong kind of value"],
     [["LMOVE", "l", "str", "LEFT", "LEFT"], "WRONGTYPE Operation against a key holding the wrong kind of value"],
@@ -182,7 +182,7 @@ describe("a client's mistakes", () => {
     expect(runner.call("LRANGE", "l", 0, -1)).toEqual(["x", "y"]);
   });
 
-  test("LPOS of rank 0", () => {
+  test("LPOS with RANK 0", () => {
     const runner = new CommandRunner(ALL);
     expect(runner.call("LPOS", "l", "x", "RANK", 0)).toMatchObject({
       error: expect.stringContaining("RANK can't be zero"),
@@ -190,8 +190,8 @@ describe("a client's mistakes", () => {
   });
 });
 
-describe("what would block", () => {
-  test("answers BLOCK while there is nothing, and the first list with elements else", () => {
+describe("blocking list commands", () => {
+  test("block while all their lists are empty, and otherwise pop from the first non-empty list", () => {
     const runner = new CommandRunner(ALL);
     const calls: readonly (readonly [string, ...string[]])[] = [
       ["BLPOP", "a", "b", "0"],
@@ -213,7 +213,7 @@ describe("what would block", () => {
     expect(runner.call("LRANGE", "a", 0, -1)).toEqual(["2"]);
   });
 
-  test("the first key that is there decides, of whatever type it is", () => {
+  test("use the first key that exists, and fail if it is not a list", () => {
     const runner = new CommandRunner(ALL);
     runner.call("SET", "str", "v");
     runner.call("RPUSH", "l", "x");
@@ -221,7 +221,7 @@ describe("what would block", () => {
     expect(runner.call("BLPOP", "none", "l", "str", "0")).toEqual(["l", "x"]);
   });
 
-  test("timeouts are milliseconds, rounded up, checked behind the other arguments", () => {
+  test("round their timeout up to milliseconds, and validate it after the other arguments", () => {
     const runner = new CommandRunner(ALL);
     const timeoutOf = (...parts: string[]) => {
       const argv = Argv.of(...parts);
@@ -235,7 +235,7 @@ describe("what would block", () => {
   });
 });
 
-test("a list that expires is gone with its pages, and a write keeps the expiry of one that is not", () => {
+test("a list keeps its expiry through writes, and leaves no pages once it has expired and been replaced", () => {
   const runner = new CommandRunner(ALL, { check: checkStored });
   const long = "e".repeat(6000);
   runner.call("RPUSH", "l", long, long, long);
@@ -251,7 +251,7 @@ test("a list that expires is gone with its pages, and a write keeps the expiry o
   expect(runner.tx.pages.size).toBe(0);
 });
 
-test("the keys of LMPOP and BLMPOP are found by their number", () => {
+test("the key positions of LMPOP and BLMPOP follow from numkeys", () => {
   const runner = new CommandRunner(ALL);
   const keysOf = (...parts: string[]) => {
     const { keys: spec } = runner.command(parts[0] as string);

@@ -21,7 +21,7 @@ const registry = new CommandRegistry<never>(dataCommands);
 const split = (argv: Argv, slots = 4) => splitCommand(registry.resolve(argv) as DataCommand, argv, hashLayout(slots));
 
 describe("splitCommand", () => {
-  it("puts each key with its values to its slot, in order", () => {
+  it("groups the keys and their values by slot, in their original order", () => {
     const parts = split(Argv.of("MSET", "a", 1, "b", 2, "{a}c", 3, "a", 4));
     expect(parts.map(({ slot, argv: part, places }) => [slot, words(part), places])).toEqual([
       [3, ["MSET", "a", "1", "{a}c", "3", "a", "4"], [0, 2, 3]],
@@ -29,14 +29,14 @@ describe("splitCommand", () => {
     ]);
   });
 
-  it("gives every part the arguments behind the last key", () => {
+  it("appends the arguments after the last key to each slot's command", () => {
     const parts = split(Argv.of("JSON.MGET", "a", "b", "a", "$.x"));
     expect(parts.map((part) => words(part.argv).join(" "))).toEqual(["JSON.MGET a a $.x", "JSON.MGET b $.x"]);
   });
 });
 
 describe("joinParts", () => {
-  it("gives back the order of the keys, whatever the slots", () => {
+  it("returns the values in the order of the requested keys, whatever their slots", () => {
     fc.assert(
       fc.property(fc.array(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 20 }), (keys) => {
         const argv = Argv.of("MGET", ...keys);
@@ -57,7 +57,7 @@ describe("joinParts", () => {
     );
   });
 
-  it("sums, confirms, and passes on the first error", () => {
+  it("adds up integer replies, merges OK replies, and returns the first error", () => {
     const parts = (...texts: string[]) => bytes(...texts).map((reply) => ({ places: [], reply }));
     expect(written((reply) => joinParts("sum", parts(":2\r\n", ":3\r\n"), reply))).toBe(":5\r\n");
     expect(written((reply) => joinParts("ok", parts("+OK\r\n", "+OK\r\n"), reply))).toBe("+OK\r\n");
@@ -69,7 +69,7 @@ describe("joinLeaders", () => {
   const join = (how: "arrays" | "sum" | "ok" | "anyValue", pick: number, ...replies: string[]) =>
     written((reply) => joinLeaders({ join: how, pick }, bytes(...replies), reply));
 
-  it("joins by kind", () => {
+  it("concatenates arrays, adds up integers, merges OK replies, and passes on an error", () => {
     expect(join("arrays", 0, "*1\r\n+a\r\n", "*0\r\n", "*2\r\n+b\r\n+c\r\n")).toBe("*3\r\n+a\r\n+b\r\n+c\r\n");
     expect(join("sum", 0, ":1\r\n", ":0\r\n")).toBe(":1\r\n");
     expect(join("ok", 0, "+OK\r\n")).toBe("+OK\r\n");
@@ -77,7 +77,7 @@ describe("joinLeaders", () => {
     expect(join("arrays", 0, "*1\r\n+a\r\n", "-CLUSTERDOWN x\r\n")).toBe("-CLUSTERDOWN x\r\n");
   });
 
-  it("takes any value there is", () => {
+  it("with anyValue picks one of the non-nil replies, or nil if there is none", () => {
     expect(join("anyValue", 0.99, "$-1\r\n", "$1\r\na\r\n", "_\r\n", "$0\r\n\r\n")).toBe("$0\r\n\r\n");
     expect(join("anyValue", 0, "$-1\r\n", "$1\r\na\r\n", "$1\r\nb\r\n")).toBe("$1\r\na\r\n");
     expect(join("anyValue", 0.5, "$-1\r\n", "_\r\n")).toBe("$-1\r\n");

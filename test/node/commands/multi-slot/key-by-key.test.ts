@@ -12,12 +12,12 @@ function split(line: string) {
 const lineOf = (argv: Argv | undefined) =>
   argv && `${argv.database}: ${Array.from({ length: argv.count }, (_, i) => argv.text(i)).join(" ")}`;
 
-it("puts members back in the command's database, also from a reply of RESP3", () => {
+it("the command that undoes a BZMPOP is built from its RESP3 reply, and uses the same database", () => {
   const reply = Buffer.from("*2\r\n$1\r\nb\r\n*2\r\n*2\r\n$2\r\n\r\n\r\n,inf\r\n*2\r\n$0\r\n\r\n,1.5\r\n");
   expect(lineOf(split("bzmpop 0 2 a b max count 2").putBack?.(reply))).toBe("3: ZADD b NX 1.5  inf \r\n");
 });
 
-it("reads a stream behind the id that `$` stood for, and bounds a woken read", () => {
+it("a woken multi-slot XREAD reads at most 1,000 entries after the id that `$` resolved to", () => {
   const read = split("xread block 0 streams a b 7 $");
   const key = { position: 5, start: "9-1" };
   expect(lineOf(read.ask(key, "WAIT"))).toBe("3: READY WAIT STREAM b 9-1");

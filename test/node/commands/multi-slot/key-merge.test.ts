@@ -82,7 +82,7 @@ function drive(merge: KeyMerge, answer: (questions: readonly PieceQuestion[]) =>
   return { ...step.value, keys: [...keys.batches()].flat() };
 }
 
-test("page after page, a merge of slots or of leaders gives each wanted key once, in order", () => {
+test("a paged merge over slots or leaders returns each matching key once, in order", () => {
   const name = fc.string({ unit: fc.constantFrom("a", "b", "x", "\0", "\xff", "\n"), maxLength: 4 });
   const cases = fc.record({
     keys: fc.uniqueArray(name, { maxLength: 150, size: "max" }),
@@ -124,18 +124,21 @@ test("page after page, a merge of slots or of leaders gives each wanted key once
   );
 });
 
-test.each([false, true])("a key at which another slot has stopped is on one page only (reverse: %s)", (isReverse) => {
-  // Each key is the lowest one above the key before it.
-  const keys = Array.from({ length: 40 }, (_, i) => `a${"\0".repeat(i)}`);
-  const table = Object.assign(new Table(hashLayout(256), keys), { mostSeen: 1 });
-  const found: string[] = [];
-  for (let search: KeySearch | undefined = { ...ALL, isReverse }; search && found.length <= keys.length; ) {
-    const page: KeyPiece = table.overSlots({ search, count: 2 });
-    found.push(...page.keys);
-    search = page.next === undefined ? undefined : searchFrom(search, page.next);
-  }
-  expect(found).toEqual(isReverse ? keys.toReversed() : keys);
-});
+test.each([false, true])(
+  "a key that equals another slot's resume position appears on only one page (reverse: %s)",
+  (isReverse) => {
+    // Each key is the lowest one above the key before it.
+    const keys = Array.from({ length: 40 }, (_, i) => `a${"\0".repeat(i)}`);
+    const table = Object.assign(new Table(hashLayout(256), keys), { mostSeen: 1 });
+    const found: string[] = [];
+    for (let search: KeySearch | undefined = { ...ALL, isReverse }; search && found.length <= keys.length; ) {
+      const page: KeyPiece = table.overSlots({ search, count: 2 });
+      found.push(...page.keys);
+      search = page.next === undefined ? undefined : searchFrom(search, page.next);
+    }
+    expect(found).toEqual(isReverse ? keys.toReversed() : keys);
+  },
+);
 
 test("a page over hundreds of slots reads a few keys of each, and asks each leader once", () => {
   const table = new Table(hashLayout(256), numbered(10_000));
@@ -144,13 +147,13 @@ test("a page over hundreds of slots reads a few keys of each, and asks each lead
   expect(table.seenCount).toBeLessThanOrEqual(256 * 8);
 });
 
-test("a prefix of 100 keys in 64 slots takes one round", () => {
+test("scanning a prefix with 100 keys in 64 slots takes one round of requests", () => {
   const table = new Table(hashLayout(64), numbered(1000));
   expect(table.overSlots({ search: { ...ALL, low: "k1001", high: "k1002" } }).keys).toHaveLength(100);
   expect([table.rounds.length, table.seenCount]).toEqual([1, 100]);
 });
 
-test("keys that all lie in one slot take few rounds, and the other slots are asked once", () => {
+test("if one slot has all the keys, a merge takes few rounds of requests and asks the other slots only once", () => {
   const table = new Table(
     hashLayout(64),
     numbered(1000).map((key) => `{a}${key}`),
@@ -159,7 +162,7 @@ test("keys that all lie in one slot take few rounds, and the other slots are ask
   expect(table.rounds.flat().length).toBeLessThan(64 + 8);
 });
 
-test("a long merge reads each key once, in bounded rounds that serve many slots", () => {
+test("a merge of 40,000 keys reads each key once, in few rounds of requests of bounded size", () => {
   const table = new Table(hashLayout(1024), numbered(40_000));
   assert.deepEqual(table.overSlots({}).keys, numbered(40_000));
   expect(table.seenCount).toBe(40_000);
@@ -178,7 +181,7 @@ test("a filter that rejects everything ends the page after a bounded number of k
   expect(table.seenCount).toBeLessThan(2500);
 });
 
-test("ranges are asked in the order of their keys, and none behind a full page", () => {
+test("a merge reads ranges in key order, and stops once the page is full", () => {
   const layout = rangesOf(["k100030", "", "k100020", "k100010"]);
   const slotsAsked = (isReverse: boolean) => {
     const table = new Table(layout, numbered(40));

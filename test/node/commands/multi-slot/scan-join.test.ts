@@ -42,7 +42,7 @@ function scanAll(
   return { keys: keys.toSorted(), calls };
 }
 
-test("the slots are walked in order, and every key is seen once", () => {
+test("SCAN over several slots returns every key exactly once", () => {
   const slots = makeSlots(8);
   const all = Array.from({ length: 100 }, (_, i) => `key${i}`);
   for (const [i, key] of all.entries()) slots[(i * i) % 8]?.call("SET", key, "v");
@@ -52,20 +52,20 @@ test("the slots are walked in order, and every key is seen once", () => {
   expect(scanAll(slots, "MATCH", "key1?").keys.length).toBe(10);
 });
 
-test("sparse slots are joined until COUNT is reached", () => {
+test("one SCAN call continues through sparse slots until it reaches COUNT", () => {
   const slots = makeSlots(64);
   slots[3]?.call("SET", "a", "v");
   slots[60]?.call("SET", "b", "v");
   expect(scanAll(slots)).toEqual({ keys: ["a", "b"], calls: 1 });
 });
 
-test("a call ends after so many empty slots, with a cursor to go on from", () => {
+test("one SCAN call visits a limited number of empty slots, and returns a cursor for the rest", () => {
   const slots = makeSlots(1);
   const many = Array.from({ length: 2048 }, () => slots[0] as CommandRunner);
   expect(scanAll(many).calls).toBe(4);
 });
 
-test("however many options there are, the slots are asked with the last of each", () => {
+test("SCAN passes only the last value of each repeated option to the slots", () => {
   const argv = new Argv(Buffer.from("SCAN0MATCHa*TYPEstringCOUNT7MATCHb*"));
   argv.push(0, 4);
   argv.push(4, 5);
@@ -87,7 +87,7 @@ test("however many options there are, the slots are asked with the last of each"
   expect(words).toEqual(["SCAN", "0", "MATCH", "b*", "TYPE", "string", "COUNT", "7"]);
 });
 
-test("cursors, errors and an early stop", () => {
+test("a multi-slot SCAN handles invalid cursors, an early stop and a slot's error", () => {
   const slots = makeSlots(2);
   expect(scan(slots, "x")).toEqual({ error: "ERR invalid cursor" });
   expect(scan(slots, "0", "COUNT", "0")).toEqual({ error: "ERR syntax error" });

@@ -24,21 +24,24 @@ test.each([
   ["SADD", "SMOVE a b 7", ["SREM a 7", "SADD b 7"]],
   ["SADD", "DEL a none b", ["DEL a", "DEL b"]],
   ["SADD", "RENAME a b", ["RESTORE b 0 … REPLACE ABSTTL", "DEL a"]],
-])("after %s of large values, %s is logged as %j and its trial changes no slot", (fill, line, expected) => {
-  const slots = [new MapTransaction(), new MapTransaction()] as const;
-  for (const [i, slot] of slots.entries()) {
-    slot.begin();
-    run(slot, `${fill} ${"ab"[i]} ${MANY}`);
-    slot.commit();
-    slot.begin();
-  }
-  const below = {
-    slotOf: (buf: Buffer, start: number) => Number(buf[start] !== 0x61),
-    transactionOf: (slot: number) => slots[slot as 0 | 1],
-  };
-  const tx = new TrialTransaction(below, slots[0]);
-  const shown = (argv: Argv) =>
-    Array.from({ length: argv.count }, (_, i) => (argv.lengthOf(i) > 99 ? "…" : argv.text(i)));
-  expect(findEffects({ ...run(tx, line), tx }).commands.map((argv) => shown(argv).join(" "))).toEqual(expected);
-  expect(slots.map((slot) => slot.hasChanges())).toEqual([false, false]);
-});
+])(
+  "a cross-slot command is turned into per-slot writes without changing data: after a large %s, %s becomes %j",
+  (fill, line, expected) => {
+    const slots = [new MapTransaction(), new MapTransaction()] as const;
+    for (const [i, slot] of slots.entries()) {
+      slot.begin();
+      run(slot, `${fill} ${"ab"[i]} ${MANY}`);
+      slot.commit();
+      slot.begin();
+    }
+    const below = {
+      slotOf: (buf: Buffer, start: number) => Number(buf[start] !== 0x61),
+      transactionOf: (slot: number) => slots[slot as 0 | 1],
+    };
+    const tx = new TrialTransaction(below, slots[0]);
+    const shown = (argv: Argv) =>
+      Array.from({ length: argv.count }, (_, i) => (argv.lengthOf(i) > 99 ? "…" : argv.text(i)));
+    expect(findEffects({ ...run(tx, line), tx }).commands.map((argv) => shown(argv).join(" "))).toEqual(expected);
+    expect(slots.map((slot) => slot.hasChanges())).toEqual([false, false]);
+  },
+);

@@ -9,7 +9,7 @@ import { budget } from "../../../support/random-budget.ts";
 const member = fc.integer({ min: 0, max: 150 }).map((n) => `member:${n}`.padEnd(200, "#"));
 const sets = fc.array(fc.array(member, { maxLength: 200, size: "max" }), { minLength: 1, maxLength: 12, size: "max" });
 
-it("merges many sets, inline and as trees, in the same order of (hash, member) as one", () => {
+it("SUNION, SINTER and SDIFF of small and large sets return the right members, in the order of a stored set", () => {
   fc.assert(
     fc.property(sets, (all) => {
       const runner = new CommandRunner(setCommands, { compareMisses: false });
@@ -34,7 +34,7 @@ it("merges many sets, inline and as trees, in the same order of (hash, member) a
   );
 });
 
-it("counts no further than the limit", () => {
+it("SINTERCARD stops reading at its LIMIT", () => {
   const runner = new CommandRunner(setCommands);
   const members = Array.from({ length: 500 }, (_, i) => `member:${i}`);
   runner.call("SADD", "a", ...members);
@@ -46,7 +46,7 @@ it("counts no further than the limit", () => {
   expect(readsOfSeven).toBeLessThan(runner.tx.readCount);
 });
 
-it("tells where the keys of SINTERCARD are, or nothing where the count is wrong", () => {
+it("the key positions of SINTERCARD follow from numkeys, and are undefined if numkeys is invalid", () => {
   const keys = setAlgebraCommands.find(({ name }) => name === "sintercard")?.keys;
   const find = (...args: string[]) => (keys?.kind === "find" ? keys.find(Argv.of("sintercard", ...args)) : []);
   expect(find("2", "a", "b", "LIMIT", "1")).toEqual([2, 3]);

@@ -19,14 +19,14 @@ function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply:
   }
 }
 
-it("lists a small set of integers in ascending order", () => {
+it("SMEMBERS lists a small set of integers in ascending order", () => {
   const runner = new CommandRunner(setCommands);
   const members = ["-9223372036854775808", "-3", "0", "2", "10", "9007199254740992", "9007199254740993"];
   runner.call("SADD", "s", ...members.toReversed());
   expect(runner.call("SMEMBERS", "s")).toEqual(members);
 });
 
-it("answers as Redis 7.0 does in RESP2", () => {
+it("basic set commands reply as Redis 7.0 does in RESP2", () => {
   expectReplies(2, [
     ["SADD s a a", ":1\r\n"],
     ["SADD s a", ":0\r\n"],
@@ -62,7 +62,7 @@ it("answers as Redis 7.0 does in RESP2", () => {
   ]);
 });
 
-it("combines sets as Redis 7.0 does", () => {
+it("unions, intersections and differences of sets reply as Redis 7.0 does", () => {
   expectReplies(2, [
     ["SADD a x y", ":2\r\n"],
     ["SADD b y z", ":2\r\n"],
@@ -95,7 +95,7 @@ it("combines sets as Redis 7.0 does", () => {
   ]);
 });
 
-it("has RESP3's own forms", () => {
+it("set commands use RESP3's reply types", () => {
   expectReplies(3, [
     ["SADD s a", ":1\r\n"],
     ["SMEMBERS s", "~1\r\n$1\r\na\r\n"],
@@ -122,19 +122,19 @@ it.each([
     "SINTERCARD 1 k",
     "SSCAN k 0",
   ],
-])("refuses another type: %s", (line) => {
+])("a set command on a string returns WRONGTYPE: %s", (line) => {
   expectReplies(2, [
     ["SET k v", "+OK\r\n"],
     [line, WRONG_TYPE],
   ]);
 });
 
-it("tells where the keys of SINTERCARD are", () => {
+it("SINTERCARD computes its key positions from its arguments", () => {
   const { keys } = new CommandRunner(setCommands).command("SINTERCARD");
   expect(keys.kind).toBe("find");
 });
 
-it("takes each member out with the same chance", () => {
+it("SPOP picks each member with the same probability", () => {
   const members = Array.from({ length: 8 }, (_, i) => `m${i}`);
   const counts = new Map(members.map((member) => [member, 0]));
   const runner = new CommandRunner(setCommands, { compareMisses: false });
@@ -147,7 +147,7 @@ it("takes each member out with the same chance", () => {
   for (const count of counts.values()) expect(Math.abs(count - 250)).toBeLessThan(75);
 });
 
-describe("as a model has it", () => {
+describe("compared with a reference model", () => {
   const KEYS = ["a", "b", "c"] as const;
   const key = fc.constantFrom(...KEYS);
   // Long members, so that some sets pass the inline limit and some do not.
@@ -232,7 +232,7 @@ describe("as a model has it", () => {
     return seen;
   }
 
-  it("over random commands, warm and with everything missing", () => {
+  it("random set commands give the same results, with and without cache misses", () => {
     const run = (sequence: readonly Step[]): void => {
       const runner = new CommandRunner(setCommands, { check: checkCollections });
       const model: Model = new Map();

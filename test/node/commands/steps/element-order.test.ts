@@ -29,7 +29,7 @@ async function stateOf({ node }: Machine) {
   return { digest, sizeBytes: engine.slot(TABLE, 0)?.sizeBytes, fatals: node.fatals };
 }
 
-test("elements are ordered by the hashes of their names, and equal names stay in their order", () => {
+test("orderElements sorts by the hash of each name, and keeps duplicates in their original order", () => {
   const argv = Argv.of("ZADD", "k", "CH", ...elements(3000, (i) => [i, i % 100 < 30 ? "often" : `m${i % 1900}`]));
   const slicing = { width: 2, nameOffset: 1, reply: "sum" } as const;
   const hashOf = (at: number) => hash32(KEY, argv.buf, argv.start(at + 1), argv.end(at + 1));
@@ -64,7 +64,7 @@ function writesOf(type: string, random: Prng): readonly Parts[] {
 }
 
 test.each(["set", "hash", "zset"].flatMap((type) => seeds({ first: 1, count: 1 }).map((seed) => ({ type, seed }))))(
-  "a $type gets the same size in slices, in one go and in a replay, and the content of level 4 (seed $seed)",
+  "large writes to a $type give the same data and size in slices, in one go and in a binlog replay (seed $seed)",
   { timeout: hangLimitMs() },
   async ({ type, seed }) => {
     const shouldMiss = vi.spyOn(ReadPath.prototype, "shouldMiss").mockImplementation((isForcedSync) => !isForcedSync);
@@ -97,9 +97,9 @@ test.each(["set", "hash", "zset"].flatMap((type) => seeds({ first: 1, count: 1 }
 const SADD = ["SADD", "k", ...elements(3000, (i) => [`m${i}`])];
 
 test.each([
-  [4, "those of small writes", true],
-  [5, "others", false],
-])("at level %i a large write makes pages that are %s", async (level, _, isSame) => {
+  [4, "the same as those of several small SADDs", true],
+  [5, "different from those of several small SADDs", false],
+])("at feature level %i, the pages of one large SADD are %s", async (level, _, isSame) => {
   const [large, whole, small] = [await start(() => level), await start(() => level), await start(() => level)];
   await large.node.run(0, ...SADD);
   await runWhole(whole.shard, SADD);
@@ -109,7 +109,7 @@ test.each([
   expect(state.sizeBytes === (await stateOf(small)).sizeBytes).toBe(isSame);
 });
 
-test("a write during which the level is raised has the pages of its entry's level", async () => {
+test("if the feature level rises during a large write, the write uses the page layout of the new level", async () => {
   let level = 4;
   const [raised, later] = [await start(() => level), await start(() => 5)];
   const run = new TestRun(raised.shard, SADD);
@@ -120,13 +120,13 @@ test("a write during which the level is raised has the pages of its entry's leve
   expect(await stateOf(raised)).toEqual(await stateOf(later));
 });
 
-test("a hash that stays inline keeps its fields in the order of their arrival", async () => {
+test("a large HSET of only a few distinct fields keeps them in insertion order", async () => {
   const { node } = await start(() => 5);
   await node.run(0, "HSET", "k", ...elements(1100, (i) => [`f${i % 9}`, i]));
   expect((await node.run(0, "HKEYS", "k")).match(/f\d/g)).toEqual(elements(9, (i) => [`f${i}`]));
 });
 
-test("words of options among the scores of ZADD are an error, also where the order puts them first", async () => {
+test("a large ZADD rejects NX in place of a score, even if sorting its elements moves that pair to the front", async () => {
   const { node, shard } = await start(() => 5);
   const hashOf = (text: string) => hash32(KEY, Buffer.from(text), 0, text.length);
   const behind = elements(20_000, (i) => (hashOf(`m${i}`) > hashOf("CH") ? [i, `m${i}`] : [])).slice(0, 2200);

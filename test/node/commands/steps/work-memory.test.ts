@@ -16,7 +16,7 @@ function start(disk = new TestDisk()) {
   return new TestDataPlane(disk, { cacheBytes: 32 * MIB, segmentBytes: MIB }).lead(1);
 }
 
-test("work that the node has no memory for is refused with its whole transaction", async () => {
+test("a command that lacks working memory fails with OOM and aborts its whole transaction", async () => {
   const shards = await leadSlots();
   shards.execute(0, "SETBIT", "k", 2 ** 32 - 1, 1);
   shards.execute(0, "SET", "text", "t".repeat(10_000));
@@ -39,7 +39,7 @@ test("work that the node has no memory for is refused with its whole transaction
   expect(shards.failures).toEqual([]);
 });
 
-test("a replay does what the leader had memory for, and a scan in steps needs none", async () => {
+test("a binlog replay and a BITCOUNT that runs in steps both succeed without free memory", async () => {
   const leader = await start();
   await leader.run(0, "SETBIT", "k", 8 * 5 * MIB - 1, 1);
   await leader.run(0, "BITOP", "NOT", "d", "k");
@@ -63,7 +63,7 @@ function payloadOf(type: number, count: number, nameBytes: number): Buffer {
   return writer.finish(9);
 }
 
-test("a collection that is built in memory is refused if it does not fit, and is replayed in any case", async () => {
+test("a command that builds a collection in memory is refused if it does not fit, except in a binlog replay", async () => {
   const options = { cacheBytes: 32 * MIB, segmentBytes: MIB, level: () => MAX_FEATURE_LEVEL };
   const leader = await new TestDataPlane(new TestDisk(), options).lead(1);
   const run = (...parts: (string | number | Buffer)[]) => runWhole(leader.replica(0).shard, Argv.of(...parts));

@@ -14,7 +14,7 @@ test.each<[string, boolean, Parts]>([
   ["a field without a value", false, ["HSET", "k", ...MANY, "field"]],
   ["ZADD INCR, which takes one element only", false, ["ZADD", "k", "INCR", 1, LARGE, 2, LARGE]],
   ["many keys", false, ["MSET", ...MANY]],
-])("%s: cut into slices is %s", (_, isCut, parts) => {
+])("only a large write of several elements is split into slices: %s (split: %s)", (_, isCut, parts) => {
   const { command, argv } = callOf(parts);
   expect(sliceWrite(command, argv) !== undefined).toBe(isCut);
 });

@@ -10,7 +10,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 const START_MS = 1_800_000_000_000;
 const system = new SystemClock();
 
-describe("in a table", () => {
+describe("a consumer's poll that finds no stream entries", () => {
   let nodes: LinkedNodes;
   let nowMs = 0;
   const clock: Clock = {
@@ -55,7 +55,7 @@ describe("in a table", () => {
     "XREADGROUP GROUP g c STREAMS b a > >",
     "XREADGROUP GROUP g c BLOCK 1 STREAMS a >",
     "XAUTOCLAIM a g c 0 0",
-  ])("%s is logged only now and then, and XINFO shows each", async (poll) => {
+  ])("resets the idle time in XINFO, but is only occasionally written to the binlog: %s", async (poll) => {
     const [leader, follower] = await start();
     const before = entryCount();
     for (let i = 0; i < 20; i++) {
@@ -75,7 +75,7 @@ describe("in a table", () => {
   });
 
   // Large streams are moved in steps.
-  describe.each([0, 6000])("with %i entries", (length) => {
+  describe.each([0, 6000])("with a second stream of %i entries", (length) => {
     it.each([
       "RENAME b a",
       "COPY b a REPLACE",
@@ -85,7 +85,7 @@ describe("in a table", () => {
       "COPY b a DB 1, DEL a, SELECT 1, MOVE a 0, SELECT 0",
       "COPY b a DB 1, SWAPDB 0 1",
       "RESTORE",
-    ])("a poll does not count for another stream that takes its key: %s", async (lines) => {
+    ])("does not reset the idle time in a stream that then replaces the polled stream: %s", async (lines) => {
       const [leader] = await start();
       const fill = "for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], '*', 'f', ARGV[2]) end";
       await leader.eval(fill, 1, "b", length, "v".repeat(400));
@@ -97,7 +97,7 @@ describe("in a table", () => {
     });
   });
 
-  it("a poll still counts after commands that have left its stream in place", async () => {
+  it("still shows in XINFO after a COPY, RENAME or SWAPDB that leaves its stream in place", async () => {
     const [leader] = await start();
     nowMs = 100;
     await run(leader, "XREADGROUP GROUP g c STREAMS a >");
@@ -105,7 +105,7 @@ describe("in a table", () => {
     expect(fieldOf("idle", await run(leader, "XINFO CONSUMERS a g"))).toBe(0);
   });
 
-  it("replicas stay equal when a command has logged and unlogged polls", async () => {
+  it("keeps the replicas identical when it is part of a command or transaction that is logged", async () => {
     const [leader, follower] = await start();
     nowMs = 100;
     await run(leader, "XADD a 1 f v");
@@ -122,19 +122,19 @@ describe("in a table", () => {
   });
 });
 
-it("a poll counts only for the stored time that it was made at", () => {
+it("an empty poll that is kept in memory applies only while the consumer's stored time is unchanged", () => {
   const polls = new EmptyPolls();
   expect(polls.note("c", { table: 1, database: 0, key: "k", storedMs: 5, polledMs: 9 })).toBe(true);
   expect([polls.lastAttemptMs("c", 5), polls.lastAttemptMs("c", 3), polls.lastAttemptMs("d", 5)]).toEqual([9, 3, 5]);
 });
 
-it("a table that has filled the room leaves some for the polls of others", () => {
+it("one table cannot use all the memory that records empty polls", () => {
   const polls = new EmptyPolls();
   for (let i = 0; polls.note(`1 ${i}`, { table: 1, database: 0, key: "k", storedMs: 0, polledMs: 1 }); i++);
   expect(polls.note("2 consumer", { table: 2, database: 0, key: "k", storedMs: 0, polledMs: 1 })).toBe(true);
 });
 
-it("without room a poll is logged, until other consumers have stopped polling", () => {
+it("when the memory for empty polls is full, a new poll must be logged until older polls have aged out", () => {
   const polls = new EmptyPolls();
   const [first, second] = ["a", "b"].map((letter) => letter.repeat(MAX_POLL_BYTES / 2)) as [string, string];
   expect(polls.note(first, { table: 1, database: 0, key: "k", storedMs: 0, polledMs: 1 })).toBe(true);

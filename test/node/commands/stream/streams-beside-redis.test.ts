@@ -33,7 +33,7 @@ function commandsOf(seed: number): (readonly string[])[] {
   return commands;
 }
 
-describe.runIf(hasRedis)("beside redis-server", () => {
+describe.runIf(hasRedis)("compared with redis-server", () => {
   let redis: RedisServer;
   beforeAll(async () => {
     redis = await RedisServer.start();
@@ -41,7 +41,7 @@ describe.runIf(hasRedis)("beside redis-server", () => {
   afterAll(() => redis.stop());
 
   it.each(seeds({ first: 1, count: 4 }))(
-    "random commands get the same replies, seed %i",
+    "random stream commands give the same replies, seed %i",
     async (seed) => {
       const runner = new StreamRunner({});
       const commands = commandsOf(seed);

@@ -36,7 +36,7 @@ async function copyOf(node: TestDataPlane): Promise<TestDataPlane> {
 }
 
 it.each(seeds({ first: 1, count: 1 }))(
-  "random commands give the same over a small cache, after a crash and from a snapshot, seed %i",
+  "random stream commands give the same results with a small cache, after a crash and after a snapshot, seed %i",
   async (seed) => {
     const random = new RandomSource(seed);
     const model = new StreamRunner({ compareMisses: false });
@@ -62,7 +62,7 @@ it.each(seeds({ first: 1, count: 1 }))(
   hangLimitMs(),
 );
 
-it("entries of several times the cache are added, read, delivered and trimmed, also after a restart", async () => {
+it("stream entries larger than the cache can be added, trimmed, and read after a restart", async () => {
   let node = await start(MIB);
   const value = (id: number) => longText(3 * MIB, `${id}`);
   for (const id of [1, 2, 3]) await node.run(0, "XADD", "s", "MAXLEN", "~", 2, id, "f", value(id));
@@ -75,28 +75,31 @@ it("entries of several times the cache are added, read, delivered and trimmed, a
   expect(delivered === `*1\r\n*2\r\n$1\r\ns\r\n*1\r\n${entry(3)}`).toBe(true);
 });
 
-it.each(["XRANGE s (7 +", "XREVRANGE s 4900 - COUNT 4500"])("%s runs in steps, as of its first one", async (line) => {
-  const node = await start(MIB / 4);
-  const { shard } = node.replica(0);
-  for (let i = 1; i <= 5000; i++) await node.run(0, "XADD", "s", i, "f", i);
-  await node.run(0, "XGROUP", "CREATE", "s", "g", 0);
-  await node.endTurn();
-  const parts = line.split(" ");
-  expect(outcomeOf(shard, parts)).toBe("long");
-  const wanted = await runWhole(shard, parts);
-  const run = new TestRun(shard, parts);
-  for (const write of ["XDEL s 2500 2501", "XTRIM s MAXLEN 3000", "DEL s"]) {
-    await run.step();
-    await node.run(0, ...write.split(" "));
+it.each(["XRANGE s (7 +", "XREVRANGE s 4900 - COUNT 4500"])(
+  "a long stream read ignores writes that arrive between its steps: %s",
+  async (line) => {
+    const node = await start(MIB / 4);
+    const { shard } = node.replica(0);
+    for (let i = 1; i <= 5000; i++) await node.run(0, "XADD", "s", i, "f", i);
+    await node.run(0, "XGROUP", "CREATE", "s", "g", 0);
     await node.endTurn();
-    await node.plane.save();
-    await node.plane.engine.garbage.runRound();
-  }
-  expect(run.isOver).toBe(false);
-  expect((await run.finish()) === wanted).toBe(true);
-});
+    const parts = line.split(" ");
+    expect(outcomeOf(shard, parts)).toBe("long");
+    const wanted = await runWhole(shard, parts);
+    const run = new TestRun(shard, parts);
+    for (const write of ["XDEL s 2500 2501", "XTRIM s MAXLEN 3000", "DEL s"]) {
+      await run.step();
+      await node.run(0, ...write.split(" "));
+      await node.endTurn();
+      await node.plane.save();
+      await node.plane.engine.garbage.runRound();
+    }
+    expect(run.isOver).toBe(false);
+    expect((await run.finish()) === wanted).toBe(true);
+  },
+);
 
-it("both trees of a stream that expires are collected", async () => {
+it("garbage collection removes the pages of both the entries and the groups of an expired stream", async () => {
   const node = await start(MIB);
   const { engine } = node.plane;
   const countPages = async () => {

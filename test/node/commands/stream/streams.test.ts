@@ -22,7 +22,7 @@ function factsOf(runner: StreamRunner, line: string): Record<string, unknown> {
   return Object.fromEntries((Array.isArray(facts) ? facts[0] : facts) as Map<string, unknown>);
 }
 
-it("stores the bytes that the format's page shows", () => {
+it("a stream is stored as the bytes that the format documentation shows", () => {
   const runner = new StreamRunner();
   runner.nowMs = 0x0102;
   for (const line of ["XADD s 5-1 a 1", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >"]) runner.run(line);
@@ -41,8 +41,8 @@ it("stores the bytes that the format's page shows", () => {
   }
 });
 
-describe("ids", () => {
-  it("come from the slot's time, and go on from the last one where that is ahead", () => {
+describe("stream ids", () => {
+  it("are generated from the slot's time, or follow the last id if that is later", () => {
     const runner = new StreamRunner();
     runner.nowMs = 1000;
     expect([runner.run("XADD s * a 1"), runner.run("XADD s * a 2")]).toEqual(["1000-0", "1000-1"]);
@@ -54,7 +54,7 @@ describe("ids", () => {
     expect(runner.run("XADD new 0-* a 1")).toBe("0-1");
   });
 
-  it("end at the largest", () => {
+  it("cannot be generated once the stream has the largest possible id", () => {
     const runner = new StreamRunner();
     runner.run(`XADD s ${MAX}-${MAX} a 1`);
     expect(runner.run("XADD s * a 1")).toEqual({ error: expect.stringContaining("exhausted") });
@@ -63,8 +63,8 @@ describe("ids", () => {
   });
 });
 
-describe("trimming", () => {
-  it("with ~ removes whole nodes of 100 entries, 10,000 at most unless LIMIT says otherwise", () => {
+describe("XTRIM", () => {
+  it("with ~ removes whole blocks of 100 entries, and at most 10,000 entries unless LIMIT is given", () => {
     const runner = filled(10_450);
     expect(runner.run("XTRIM s MAXLEN ~ 0 LIMIT 99")).toBe(0);
     expect(runner.run("XTRIM s MAXLEN ~ 0")).toBe(10_000);
@@ -77,12 +77,12 @@ describe("trimming", () => {
     checkStreams(runner.tx);
   });
 
-  it("with ~ keeps few large entries beyond the length", () => {
+  it("with ~ stays close to MAXLEN if the entries are large", () => {
     const runner = filled(20, "x".repeat(1500));
     expect(runner.run("XTRIM s MAXLEN ~ 5")).toBe(14);
   });
 
-  it("gives the tree to the collector where little stays, and reads only that", () => {
+  it("of nearly all entries copies the rest to a new tree, without reading the removed entries", () => {
     const runner = filled(2000, "x".repeat(1000));
     expect(runner.run("XTRIM s MAXLEN 5")).toBe(1995);
     expect(runner.tx.readCount).toBeLessThan(12);
@@ -91,7 +91,7 @@ describe("trimming", () => {
     checkStreams(runner.tx);
   });
 
-  it("goes on for ever: a tree whose page numbers run out takes free ones", () => {
+  it("can keep a stream going forever, because a tree that runs out of page numbers reuses free ones", () => {
     const runner = filled(40, "x".repeat(3000));
     runner.run("XGROUP CREATE s g 0");
     const record = runner.tx.records.get("s") as Buffer;
@@ -114,8 +114,8 @@ describe("trimming", () => {
   });
 });
 
-describe("groups", () => {
-  it("measure idleness by the slot's time", () => {
+describe("consumer groups", () => {
+  it("measure idle time by the slot's clock", () => {
     const runner = new StreamRunner();
     for (const line of ["XADD s 1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g ann STREAMS s >"]) runner.run(line);
     runner.nowMs += 50;
@@ -134,7 +134,7 @@ describe("groups", () => {
     expect(runner.run("XGROUP CREATECONSUMER s g ann")).toBe(1);
   });
 
-  it("read a few pages for an operation, however many entries are pending", () => {
+  it("need only a few page reads per command, however many entries are pending", () => {
     const runner = filled(12_000);
     for (const line of ["XGROUP CREATE s g 0", "XREADGROUP GROUP g ann COUNT 11990 STREAMS s >"]) runner.run(line);
     expect(runner.tx.pages.size).toBeGreaterThan(300);
@@ -178,7 +178,7 @@ describe("groups", () => {
     expect(runner.run("XREADGROUP GROUP g bob BLOCK 0 STREAMS s >")).toBe(BLOCK);
   });
 
-  it("count in 64 bits", () => {
+  it("count entries-read and lag exactly in 64 bits", () => {
     const runner = filled(2);
     runner.run("XSETID s 2 ENTRIESADDED 9223372036854775807");
     runner.run("XGROUP CREATE s g 0 ENTRIESREAD 9223372036854775805");
@@ -187,7 +187,7 @@ describe("groups", () => {
   });
 });
 
-it("the keys of a read are found behind its options, whatever groups and keys are called", () => {
+it("XREADGROUP's keys are found even if a group, a consumer or a key is named like an option", () => {
   const { keys } = new StreamRunner().command("xreadgroup");
   const find = (line: string) => findKeyPositions(keys, Argv.of(...line.split(" ")));
   expect(find("XREADGROUP GROUP streams streams NOACK COUNT 1 STREAMS streams block > >")).toEqual([8, 9]);
@@ -196,7 +196,7 @@ it("the keys of a read are found behind its options, whatever groups and keys ar
   }
 });
 
-describe("commands of all types", () => {
+describe("generic key commands", () => {
   function withGroup(): StreamRunner {
     const runner = new StreamRunner();
     for (let i = 1; i <= 6; i++) runner.call("XADD", "s", i, "f", "x".repeat(2000));
@@ -204,7 +204,7 @@ describe("commands of all types", () => {
     return runner;
   }
 
-  it("know a stream", () => {
+  it("report a stream's type, encoding and memory usage", () => {
     const runner = withGroup();
     runner.run("SET text v");
     expect(runner.run("SCAN 0 TYPE stream")).toEqual(["0", ["s"]]);
@@ -214,7 +214,7 @@ describe("commands of all types", () => {
     expect(runner.run("LLEN s")).toEqual({ error: expect.stringContaining("WRONGTYPE") });
   });
 
-  it("copy and rename it with its groups and its expiry", () => {
+  it("copy and rename a stream with its groups and its expiry", () => {
     const runner = withGroup();
     const full = runner.run("XINFO STREAM s FULL");
     for (const line of ["PEXPIRE s 10", "COPY s copy", "XACK s g 1", "XADD s 7 f v", "RENAME copy new"])
@@ -224,7 +224,7 @@ describe("commands of all types", () => {
   });
 
   it.each(["SET s v", "XADD s 1 f v", "XGROUP CREATE s g $ MKSTREAM"])(
-    "leave no page behind where %s replaces an expired one",
+    "leak no pages when an expired stream is replaced by %s",
     (line) => {
       const runner = withGroup();
       runner.run("PEXPIRE s 10");

@@ -4,7 +4,7 @@ import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const TOO_LONG = { error: "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len" };
 
-test("LCS answers the subsequence, its length, or its parts from the last one on", () => {
+test("LCS returns the subsequence, its length with LEN, or its matches from last to first with IDX", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("MSET", "a", "slots of a table", "b", "lots on tables");
   expect(runner.call("LCS", "a", "b")).toBe("lots o table");
@@ -24,7 +24,7 @@ test("LCS answers the subsequence, its length, or its parts from the last one on
   );
 });
 
-test("LCS takes the lengths that Redis takes, and reads no page of others", () => {
+test("LCS has Redis's length limit, and refuses longer strings without reading their pages", () => {
   const runner = new CommandRunner(dataCommands, { compareMisses: false });
   runner.call("MSET", "a", "ab".repeat(5792), "b", "ba".repeat(5792));
   expect(runner.call("LCS", "a", "b", "LEN")).toBe(11_583);

@@ -20,7 +20,7 @@ function start() {
   return { runner, calls };
 }
 
-test("SET VX stores where the key holds the expected string", () => {
+test("SET VX writes only if the key holds the expected string", () => {
   const { calls } = start();
   expect(calls("SET none new VX old", "SET k new VX olD", "SET k new VX ol", "SET list new VX old")).toEqual([
     0,
@@ -37,7 +37,7 @@ test.each(["VX", "VX old NX", "XX VX old", "VX old GET"])("SET k new %s is a syn
   expect(start().calls(`SET k new ${options}`, "GET k")).toEqual([SYNTAX, "old"]);
 });
 
-test("DELVX deletes where the key holds the expected string, which may be long or have expired", () => {
+test("DELVX deletes only a live key that holds the expected string", () => {
   const { runner, calls } = start();
   expect(calls("DELVX none old", "DELVX k other", "DELVX list old", "DELVX k old", "EXISTS k")).toEqual([
     0,
@@ -55,7 +55,7 @@ test("DELVX deletes where the key holds the expected string, which may be long o
   expect(calls("DELVX k old")).toEqual([0]);
 });
 
-test("PKSETEXAT takes Unix seconds: 0 for never, and a past time deletes", () => {
+test("PKSETEXAT takes a Unix time in seconds, where 0 means no expiry and a past time deletes the key", () => {
   const { calls } = start();
   expect(calls("PKSETEXAT list 1700000100 v", "TTL list", "GET list")).toEqual(["OK", 100, "v"]);
   expect(calls("PKSETEXAT k 0 v", "TTL k", "PKSETEXAT k 5 v", "PKSETEXAT list -1 v", "EXISTS k list")).toEqual([
@@ -69,7 +69,7 @@ test("PKSETEXAT takes Unix seconds: 0 for never, and a past time deletes", () =>
   expect(calls("PKSETEXAT k 2147483647 v", "PKSETEXAT k 1.5 v")).toEqual([error, error]);
 });
 
-test("below its feature level SET VX is refused as a new command is, and other SETs are not", async () => {
+test("SET VX and DELVX need feature level 2, but a SET whose key or value is `vx` does not", async () => {
   const harness = await openHarness();
   const client = await harness.client();
   const refusal = (name: string) =>
@@ -82,7 +82,7 @@ test("below its feature level SET VX is refused as a new command is, and other S
   await client.send("SET vx new VX vx\r\n").expect(":1\r\n");
 });
 
-test("an entry of level 1 executes SET VX as 0.1.0 did, also when it is replayed at level 2", async () => {
+test("SET VX in a log entry of feature level 1 stays a syntax error when it is replayed at level 2", async () => {
   const open = (disk: TestDisk, level: number) =>
     new TestDataPlane(disk, { level: () => level, cacheBytes: 32 << 20, segmentBytes: 4 << 20 }).lead(1);
   const large = longText(600_000);

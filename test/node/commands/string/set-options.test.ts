@@ -16,7 +16,7 @@ function readGetex(...words: string[]): SetOptions | undefined {
   return options.readForGetex(Argv.of("GETEX", "k", ...words)) ? options : undefined;
 }
 
-test("options are found in any order and case", () => {
+test("SET and GETEX accept their options in any order and case", () => {
   expect(readSet()).toMatchObject({ nx: false, xx: false, get: false, keepTtl: false, unit: undefined });
   expect(readSet("get", "Ex", "10", "nx")).toMatchObject({ nx: true, get: true, unit: SECONDS, amountIndex: 5 });
   expect(readSet("EX", "10", "ex", "20")).toMatchObject({ unit: SECONDS, amountIndex: 6 });
@@ -24,7 +24,7 @@ test("options are found in any order and case", () => {
   expect(readGetex("persist")).toMatchObject({ persist: true });
 });
 
-test("what excludes each other, or is another command's, is refused", () => {
+test("SET and GETEX refuse conflicting options, and options that only the other command has", () => {
   for (const words of ["NX XX", "EX 1 PX 1", "EX 1 KEEPTTL", "KEEPTTL PX 1", "PERSIST", "EX", "10"]) {
     expect(readSet(...words.split(" ")), words).toBeUndefined();
   }
@@ -33,7 +33,7 @@ test("what excludes each other, or is another command's, is refused", () => {
   }
 });
 
-test("NX and XX are never both read, nor an expiry with KEEPTTL", () => {
+test("SET never accepts NX with XX, or an expiry with KEEPTTL", () => {
   const words = fc.array(fc.constantFrom("NX", "XX", "GET", "KEEPTTL", "EX", "PX", "EXAT", "PXAT", "1", "x"));
   fc.assert(
     fc.property(words, (chosen) => {
@@ -43,7 +43,7 @@ test("NX and XX are never both read, nor an expiry with KEEPTTL", () => {
   );
 });
 
-test("an expiry must be a positive number of its unit", () => {
+test("SET's expiry must be a positive integer that does not overflow", () => {
   const read = (text: string) => readExpireAt(Argv.of(text), { index: 0, unit: SECONDS, name: "set" }, NOW);
   expect(read("5")).toBe(NOW + 5000);
   expect(read("x")).toBe("ERR value is not an integer or out of range");

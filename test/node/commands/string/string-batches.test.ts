@@ -8,7 +8,7 @@ beforeEach(() => {
   run = new CommandRunner(stringCommands);
 });
 
-test("several keys are set and read at once, the last of one key wins", () => {
+test("MGET returns the values that MSET wrote, and the last value of a repeated key wins", () => {
   expect(run.call("MSET", "a", "1", "b", "2", "a", "3", "long", "x".repeat(20_000), "long", "short")).toBe("OK");
   expect(run.call("MGET", "a", "none", "b", "long", "a")).toEqual(["3", null, "2", "short", "3"]);
   expect(run.tx.pages.size).toBe(0);
@@ -20,7 +20,7 @@ test("MSETNX sets all or nothing", () => {
   expect(run.call("MGET", "a", "b", "c")).toEqual(["3", "2", null]);
 });
 
-test("a key without a value is refused", () => {
+test("MSET and MSETNX refuse a key without a value", () => {
   for (const name of ["mset", "msetnx"]) {
     const error = { error: `ERR wrong number of arguments for '${name}' command` };
     expect(run.call(name, "a", "1", "b")).toEqual(error);

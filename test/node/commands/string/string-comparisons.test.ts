@@ -8,7 +8,7 @@ import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const errorLike = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
 
-it("DELIFEQ deletes only a string that is equal", () => {
+it("DELIFEQ deletes a string only if it equals the given value", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("set", "lock", "mine");
   runner.call("rpush", "list", "mine");
@@ -16,7 +16,7 @@ it("DELIFEQ deletes only a string that is equal", () => {
   expect(runner.call("delifeq", "list", "mine")).toEqual(errorLike(/^WRONGTYPE/));
 });
 
-it("DIGEST and IFDEQ see the holes of a long string as zeros", () => {
+it("DIGEST and IFDEQ treat the unwritten parts of a sparse string as zeros", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("setrange", "sparse", 1_000_000, "x");
   // What Redis 8.8 answers for this value.
@@ -27,14 +27,14 @@ it("DIGEST and IFDEQ see the holes of a long string as zeros", () => {
   expect(runner.call("set", "sparse", "v", "ifdeq", "short", "get")).toEqual(errorLike(/16 hexadecimal/));
 });
 
-it("a condition excludes NX, XX and VX in any order", () => {
+it("SET refuses IFEQ or IFNE together with NX, XX or VX, in any order", () => {
   const runner = new CommandRunner(dataCommands);
   for (const options of ["ifeq a nx", "xx ifne a", "ifeq a vx a", "ifeq"]) {
     expect(runner.call("set", "k", "v", ...options.split(" ")), options).toEqual(errorLike(/syntax/));
   }
 });
 
-it("an entry of level 2 does not know conditions, as 0.2.0 does not", () => {
+it("SET with IFNE is refused at feature level 2", () => {
   const runner = new CommandRunner(dataCommands);
   runner.level = 2;
   expect(runner.call("set", "k", "v", "IFNE", "w")).toEqual(errorLike(/'set ifne' needs feature level 3/));
@@ -48,7 +48,7 @@ it.each([
   ["delex k", false],
   ["delex k ifne a", true],
   ["delifeq k a", true],
-])("%s needs the right to read: %s", (line, needsRead) => {
+])("a write needs ACL read access only if it compares the old value: %s (needs it: %s)", (line, needsRead) => {
   const words = line.split(" ");
   const command = new CommandRunner(dataCommands).command(words[0] as string);
   expect(accessAt(command.keys, Argv.of(...words), 1)).toMatchObject({ needsRead, needsWrite: true });

@@ -10,7 +10,7 @@ beforeEach(() => {
   run = new CommandRunner(stringCommands);
 });
 
-test("counting starts at nothing and goes both ways", () => {
+test("INCR and DECR count up and down from 0 for a missing key", () => {
   expect([
     run.call("INCR", "k"),
     run.call("INCRBY", "k", 10),
@@ -22,7 +22,7 @@ test("counting starts at nothing and goes both ways", () => {
   expect(run.call("GET", "zero")).toBe("0");
 });
 
-test("64 bits are kept exactly, and not left", () => {
+test("counters are exact in 64 bits, and refuse to overflow", () => {
   run.call("SET", "k", "9007199254740991");
   expect(run.call("INCRBY", "k", 2)).toBe(9007199254740993n);
   run.call("SET", "k", "9223372036854775806");
@@ -34,7 +34,7 @@ test("64 bits are kept exactly, and not left", () => {
   expect(run.call("DECR", "k")).toEqual(OVERFLOW);
 });
 
-test("what is no integer stays as it is", () => {
+test("INCR refuses a value that is not an integer, and leaves it unchanged", () => {
   for (const value of ["", "a", "1.0", " 1", "01", "9223372036854775808", "1".repeat(20_000)]) {
     run.call("SET", "k", value);
     expect(run.call("INCR", "k")).toEqual(NOT_INTEGER);
@@ -44,7 +44,7 @@ test("what is no integer stays as it is", () => {
   expect(run.call("DECRBY", "k", "1.5")).toEqual(NOT_INTEGER);
 });
 
-test("INCRBYFLOAT answers and stores what Redis would", () => {
+test("INCRBYFLOAT returns and stores the same values as Redis", () => {
   run.call("SET", "k", "10.50");
   expect(run.call("INCRBYFLOAT", "k", "0.1")).toBe("10.6");
   expect(run.call("INCRBYFLOAT", "k", "-5.6")).toBe("5");

@@ -9,7 +9,7 @@ beforeEach(() => {
   run = new CommandRunner(stringCommands);
 });
 
-test("APPEND grows a string across the forms", () => {
+test("APPEND keeps a string's contents as it grows past the inline size limit", () => {
   let expected = "";
   for (const size of [0, 1, 100, 16_000, 1, 500, 20_000]) {
     expected += "a".repeat(size);
@@ -28,13 +28,13 @@ test.each([
   [0, -100, "T"],
   [100, 200, ""],
   ["-9223372036854775808", "9223372036854775807", "This is a string"],
-])("GETRANGE %s %s", (first, last, expected) => {
+])("GETRANGE and SUBSTR return the substring from %s to %s", (first, last, expected) => {
   run.call("SET", "k", "This is a string");
   expect(run.call("GETRANGE", "k", first, last)).toBe(expected);
   expect(run.call("SUBSTR", "k", first, last)).toBe(expected);
 });
 
-test("GETRANGE of a long string reads its part", () => {
+test("GETRANGE of a long string reads only the pages of the range", () => {
   run.call("SET", "k", Array.from({ length: 10_000 }, (_, i) => String(i).padStart(5, "0")).join(""));
   expect(run.call("GETRANGE", "k", 25_000, 25_009)).toBe("0500005001");
   expect(run.tx.readCount).toBeLessThan(5);
@@ -42,7 +42,7 @@ test("GETRANGE of a long string reads its part", () => {
   expect(run.call("GETRANGE", "k", "x", 1)).toEqual({ error: "ERR value is not an integer or out of range" });
 });
 
-test("SETRANGE far behind a string's end writes a few pages only", () => {
+test("SETRANGE far beyond a string's end writes only a few pages", () => {
   const offset = 512 * 1024 * 1024 - 2;
   run.call("SET", "k", "ab");
   expect(run.call("SETRANGE", "k", offset, "x")).toBe(offset + 1);
@@ -52,7 +52,7 @@ test("SETRANGE far behind a string's end writes a few pages only", () => {
   expect(run.call("APPEND", "k", "y")).toBe(offset + 2);
 });
 
-test("SETRANGE overwrites, fills gaps and knows the limits", () => {
+test("SETRANGE overwrites bytes, pads gaps with zeros, and refuses an offset that is out of range", () => {
   expect(run.call("SETRANGE", "k", 3, "")).toBe(0);
   expect(run.call("GET", "k")).toBeNull();
   expect(run.call("SETRANGE", "k", 3, "ab")).toBe(5);
@@ -70,7 +70,7 @@ test("SETRANGE overwrites, fills gaps and knows the limits", () => {
 test.each([
   ["short", "12345"],
   ["long", "y".repeat(20_000)],
-])("SETRANGE and APPEND over a %s value that has expired start from nothing", (_, old) => {
+])("SETRANGE and APPEND treat an expired %s value as empty", (_, old) => {
   for (const key of ["set", "append"]) run.call("SET", key, old, "PX", 5);
   run.nowMs += 5;
   expect(run.call("SETRANGE", "set", 2, "v")).toBe(3);

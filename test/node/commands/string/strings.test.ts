@@ -28,7 +28,7 @@ beforeEach(() => {
   run.call("makehash", "h");
 });
 
-test("a value is what was set, byte by byte, short or long", () => {
+test("GET returns exactly the bytes that SET stored, for short and long values", () => {
   for (const value of ["", "v", "\0\xff\r\n", "x".repeat(16_384), "x".repeat(16_385), LONG]) {
     expect(run.call("SET", "k", value)).toBe("OK");
     expect(run.call("GET", "k")).toBe(value);
@@ -39,7 +39,7 @@ test("a value is what was set, byte by byte, short or long", () => {
   expect(run.tx.pages.size).toBe(0);
 });
 
-test("SET's conditions and what they answer", () => {
+test("SET obeys NX and XX, and returns the old value with GET", () => {
   expect(run.call("SET", "k", "1", "XX")).toBeNull();
   expect(run.call("SET", "k", "1", "nx")).toBe("OK");
   expect(run.call("SET", "k", "2", "NX")).toBeNull();
@@ -51,7 +51,7 @@ test("SET's conditions and what they answer", () => {
   expect(run.call("SET", "h", "v")).toBe("OK");
 });
 
-test("SET's expiry is set, kept and dropped", () => {
+test("SET replaces or clears the expiry, unless KEEPTTL is given", () => {
   run.call("SET", "k", "v", "EX", 10);
   expect(run.call("PTTL", "k")).toBe(10_000);
   run.call("SET", "k", "w", "KEEPTTL");
@@ -80,7 +80,7 @@ test.each([
   expect(run.call("EXISTS", "k")).toBe(0);
 });
 
-test("SETNX, SETEX, PSETEX, GETSET, GETDEL", () => {
+test("SETNX, SETEX, PSETEX, GETSET and GETDEL behave as in Redis", () => {
   expect([run.call("SETNX", "k", "1"), run.call("SETNX", "k", "2")]).toEqual([1, 0]);
   expect(run.call("SETEX", "k", 5, "3")).toBe("OK");
   expect(run.call("PTTL", "k")).toBe(5000);
@@ -94,7 +94,7 @@ test("SETNX, SETEX, PSETEX, GETSET, GETDEL", () => {
   }
 });
 
-test("GETEX changes the expiry and answers the value", () => {
+test("GETEX changes the expiry and returns the value", () => {
   run.call("SET", "k", LONG);
   expect(run.call("GETEX", "k", "EX", 10)).toBe(LONG);
   expect(run.call("PTTL", "k")).toBe(10_000);
@@ -109,7 +109,7 @@ test("GETEX changes the expiry and answers the value", () => {
   expect(run.call("GETEX", "none", "PX", 0)).toBeNull();
 });
 
-test("a value is gone at its expiry, and its place can be taken", () => {
+test("a string is gone at its expiry time, so SETNX can reuse its key", () => {
   run.call("SET", "k", LONG, "PX", 5);
   run.nowMs += 5;
   expect(run.call("GET", "k")).toBeNull();

@@ -65,27 +65,30 @@ function runChecked(tx: MapTransaction, command: DataCommand, argv: Argv): numbe
   return stories.length;
 }
 
-test.each(Object.entries(FAMILIES))("the commands of %s keep to the keys of their rows", (_name, family) => {
-  const random = new RandomSource(1, "8");
-  const tx = new MapTransaction();
-  tx.nowMs = 1_700_000_000_000;
-  let checkedCount = 0;
-  for (let i = 0; i < budget(1000); i++) {
-    const words = [...family.generate(random)];
-    // A word in another place may be taken for a key by the command, and for an option by the search for keys.
-    if (words.length > 2 && random.chance(0.2)) words[random.integer(1, words.length - 1)] = random.pick(words);
-    const argv = Argv.of(...words.map((word) => Buffer.from(word, "latin1")));
-    const command = registry.resolve(argv);
-    if (typeof command === "string" || command.scope !== "data" || command.keys.kind === "none") continue;
-    checkedCount += runChecked(tx, command, argv);
-  }
-  expect(checkedCount).toBeGreaterThan(200);
-});
+test.each(Object.entries(FAMILIES))(
+  "commands access only the keys that their key specs declare: %s",
+  (_name, family) => {
+    const random = new RandomSource(1, "8");
+    const tx = new MapTransaction();
+    tx.nowMs = 1_700_000_000_000;
+    let checkedCount = 0;
+    for (let i = 0; i < budget(1000); i++) {
+      const words = [...family.generate(random)];
+      // A word in another place may be taken for a key by the command, and for an option by the search for keys.
+      if (words.length > 2 && random.chance(0.2)) words[random.integer(1, words.length - 1)] = random.pick(words);
+      const argv = Argv.of(...words.map((word) => Buffer.from(word, "latin1")));
+      const command = registry.resolve(argv);
+      if (typeof command === "string" || command.scope !== "data" || command.keys.kind === "none") continue;
+      checkedCount += runChecked(tx, command, argv);
+    }
+    expect(checkedCount).toBeGreaterThan(200);
+  },
+);
 
 test.each([
   ["mset a 1 b 2", "touches b"],
   ["set a 1", "writes a"],
-])("the check finds a row that says too little of %s", (line, fault) => {
+])("the key access check detects an incomplete key spec for %s", (line, fault) => {
   const argv = Argv.of(...line.split(" "));
   const command = registry.resolve(argv) as DataCommand;
   const keys = fault === "writes a" ? oneKey(READ) : { ...command.keys, last: 1 };

@@ -17,7 +17,7 @@ function slotOfLine(...parts: string[]): number {
   return slotOfKeys(commandNamed(parts[0] as string).keys, Argv.of(...parts), LAYOUT);
 }
 
-test("the slot of the keys, or why there is none", () => {
+test("slotOfKeys returns the keys' common slot, SEVERAL_SLOTS or NO_KEYS", () => {
   const slotOfA = slotOf(Buffer.from("a"), 0, 1, LAYOUT);
   expect(slotOfLine("get", "a")).toBe(slotOfA);
   expect(slotOfLine("mget", "{a}1", "{a}2")).toBe(slotOfA);
@@ -25,7 +25,7 @@ test("the slot of the keys, or why there is none", () => {
   expect(slotOfLine("dbsize")).toBe(NO_KEYS);
 });
 
-test("a key of MSET without its value makes no sense, whatever an earlier command left in the arguments", () => {
+test("MSET without its last value has no key positions, even if a reused Argv still holds an older argument", () => {
   expect(slotOfLine("mset", "a", "1", "b")).toBe(UNCLEAR_KEYS);
   const argv = Argv.of("mset", "a", "1", "b", "2");
   expect(findKeyPositions(commandNamed("mset").keys, argv)).toEqual([1, 3]);
@@ -33,7 +33,7 @@ test("a key of MSET without its value makes no sense, whatever an earlier comman
   expect(findKeyPositions(commandNamed("mset").keys, argv)).toBeUndefined();
 });
 
-test("a key that no record can have is refused, in any place", () => {
+test("a key above 65,535 bytes is refused in any argument position", () => {
   const longest = "k".repeat(65_535);
   expect(slotOfLine("get", longest)).toBeGreaterThanOrEqual(0);
   expect(slotOfLine("get", `${longest}k`)).toBe(LONG_KEY);

@@ -11,7 +11,7 @@ test.each([
   ["zunionstore to 2 a b", [1, 3, 4]],
   ["mset a 1 b", undefined],
   ["rename a", undefined],
-])("the keys of %s are at %j", (line, positions) => {
+])("the keys of `%s` are at the argument positions %j", (line, positions) => {
   const argv = Argv.of(...line.split(" "));
   const keys = dataCommands.find(({ name }) => name === argv.text(0))?.keys as KeySpec;
   expect(findKeyPositions(keys, argv)).toEqual(positions);

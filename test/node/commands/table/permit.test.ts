@@ -27,7 +27,7 @@ const registry = new CommandRegistry([...dataCommands, ...sessionCommands]);
 const argvOf = (words: readonly string[]) => Argv.join(words.map((word) => Buffer.from(word, "latin1")));
 const callerWith = (rules: string) => ({ login: LOGIN, permissions: new Permissions(rules) });
 
-it("refuses a name that takes too long to match, although it would match", () => {
+it("a key is denied if matching it against an ACL pattern takes too long, even though it would match", () => {
   const caller = callerWith(`on +get ~*${"a".repeat(2000)}b`);
   expect(permit(caller, commandNamed("get"), Argv.of("get", `${"a".repeat(2100)}b`))).toBeUndefined();
   expect(permit(caller, commandNamed("get"), Argv.of("get", `${"a".repeat(60_000)}b`))).toEqual({
@@ -36,12 +36,12 @@ it("refuses a name that takes too long to match, although it would match", () =>
   });
 });
 
-it("keeps only the beginning of a long key for ACL LOG", () => {
+it("ACL LOG gets only the first 512 bytes of a denied key", () => {
   const denied = { login: LOGIN, name: "get", argv: Argv.of("get", "k".repeat(60_000)) };
   expect(objectOf({ ...denied, denial: { reason: "key", position: 1 } })).toBe("k".repeat(512));
 });
 
-it("no rule gives a command that needs the administrator", () => {
+it("no ACL rule grants a command that is reserved for the administrator", () => {
   const everything = callerWith(`on ~* &* +@all ${registry.all.map(({ name }) => `+${name}`).join(" ")}`);
   const denied = registry.all.filter((command) => permit(everything, command, Argv.of("x", "0", "0", "0")));
   const expected = registry.all.filter(
@@ -110,37 +110,45 @@ const has74 = canRun(
 describe.each([
   ["7.0", hasRedis],
   ["7.4", has74],
-] as const)("beside Redis %s", (version, isThere) => {
-  it.runIf(isThere)("random rules give the same replies", { timeout: INSTALL_LIMIT_MS }, async () => {
-    const redis = await RedisServer.start({}, findRedisServer(version));
-    const cluster = await startThreeNodes({ nodeCount: 1 });
-    const ours = await RespClient.connect(cluster.port);
-    const verdicts = new Set<string>();
-    const differences: string[] = [];
-    try {
-      if (version === "7.4") cluster.changeTable("orders", { redisVersion: version });
-      await ours.exchange([["auth", "orders", "pw"]]);
-      const random = new RandomSource(seedOr(1));
-      for (let round = 0; round < budget(150); round++) {
-        const changes = [["reset", ...anyRules(random)], anyRules(random)].map((words) => ["setuser", LOGIN, ...words]);
-        const tries = Array.from({ length: 25 }, () => ["dryrun", LOGIN, ...anyCommand(random)]);
-        const commands = [...changes, ["getuser", LOGIN], ["list"], ...tries].map((words) => ["acl", ...words]);
-        const [mine, theirs] = await Promise.all([ours.exchange(commands), redis.exchange(commands)]);
-        for (const [i, words] of commands.entries()) {
-          const [got, wanted] = [mine, theirs].map((replies) => comparable(words, replies[i] as Buffer, version));
-          // The command, or this form of it, is younger than that Redis.
-          if (/^{"error":"ERR (Command .* not found|wrong number)/.test(wanted as string)) continue;
-          if (got !== wanted) differences.push(JSON.stringify({ words, got, wanted, changes }));
-          if (words[1] === "dryrun") verdicts.add(/\w+(?="$)/.exec(got as string)?.[0] ?? "");
+] as const)("compared with Redis %s", (version, isThere) => {
+  it.runIf(isThere)(
+    "random ACL rules give the same replies to SETUSER, GETUSER, LIST and DRYRUN",
+    { timeout: INSTALL_LIMIT_MS },
+    async () => {
+      const redis = await RedisServer.start({}, findRedisServer(version));
+      const cluster = await startThreeNodes({ nodeCount: 1 });
+      const ours = await RespClient.connect(cluster.port);
+      const verdicts = new Set<string>();
+      const differences: string[] = [];
+      try {
+        if (version === "7.4") cluster.changeTable("orders", { redisVersion: version });
+        await ours.exchange([["auth", "orders", "pw"]]);
+        const random = new RandomSource(seedOr(1));
+        for (let round = 0; round < budget(150); round++) {
+          const changes = [["reset", ...anyRules(random)], anyRules(random)].map((words) => [
+            "setuser",
+            LOGIN,
+            ...words,
+          ]);
+          const tries = Array.from({ length: 25 }, () => ["dryrun", LOGIN, ...anyCommand(random)]);
+          const commands = [...changes, ["getuser", LOGIN], ["list"], ...tries].map((words) => ["acl", ...words]);
+          const [mine, theirs] = await Promise.all([ours.exchange(commands), redis.exchange(commands)]);
+          for (const [i, words] of commands.entries()) {
+            const [got, wanted] = [mine, theirs].map((replies) => comparable(words, replies[i] as Buffer, version));
+            // The command, or this form of it, is younger than that Redis.
+            if (/^{"error":"ERR (Command .* not found|wrong number)/.test(wanted as string)) continue;
+            if (got !== wanted) differences.push(JSON.stringify({ words, got, wanted, changes }));
+            if (words[1] === "dryrun") verdicts.add(/\w+(?="$)/.exec(got as string)?.[0] ?? "");
+          }
         }
+        expect(differences.slice(0, 10)).toEqual([]);
+        expect([...verdicts]).toEqual(expect.arrayContaining(["OK", "command", "key", "channel"]));
+      } finally {
+        ours.close();
+        await Promise.all([cluster.stop(), redis.stop()]);
       }
-      expect(differences.slice(0, 10)).toEqual([]);
-      expect([...verdicts]).toEqual(expect.arrayContaining(["OK", "command", "key", "channel"]));
-    } finally {
-      ours.close();
-      await Promise.all([cluster.stop(), redis.stop()]);
-    }
-  });
+    },
+  );
 });
 
 /** Redis 7.0 describes the commands of a user by a search of its own, where 7.4 and this program repeat the rules. */

@@ -13,7 +13,7 @@ const AGGREGATES: Readonly<Record<string, (a: number, b: number) => number>> = {
   MAX: (a, b) => Math.max(a, b),
 };
 
-it("weighs and aggregates as a model does, over sorted sets and sets", () => {
+it("unions and intersections with WEIGHTS and AGGREGATE agree with a reference model, for sorted sets and sets", () => {
   const member = fc.integer({ min: 0, max: 80 }).map((n) => `member:${n}:${"#".repeat(12 * n)}`);
   const score = fc.integer({ min: -100, max: 100 });
   const source = fc.record({
@@ -56,7 +56,7 @@ it.each([
   ["ZUNION 2 a c WEIGHTS 0 1 WITHSCORES", ["x", "5"]],
   ["ZINTER 2 c a WEIGHTS 1 0 WITHSCORES", ["x", "0"]],
   ["ZINTER 2 c a WEIGHTS 1 0 AGGREGATE MAX WITHSCORES", ["x", "5"]],
-])("makes 0 of what is no number, as Redis does: %s", (line, reply) => {
+])("a NaN that arises from infinite scores is handled as in Redis: %s", (line, reply) => {
   const runner = new CommandRunner(sortedSetCommands);
   runner.call("ZADD", "a", "inf", "x");
   runner.call("ZADD", "b", "-inf", "x");
@@ -65,7 +65,7 @@ it.each([
   expect(runner.call(name, ...args)).toEqual(reply);
 });
 
-it("tells where the keys are, the destination first", () => {
+it("the key positions of ZUNION and the STORE commands follow from numkeys, with the destination first", () => {
   const keysOf = (name: string, ...args: string[]) => {
     const keys = sortedSetAlgebraCommands.find((command) => command.name === name)?.keys;
     return keys?.kind === "find" ? keys.find(Argv.of(name, ...args)) : undefined;

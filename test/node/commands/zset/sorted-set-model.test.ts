@@ -192,7 +192,7 @@ function asShortest(text: string | null): string | null {
   return text === null || text.endsWith("inf") ? text : String(Number(text));
 }
 
-it("is as a model has it over random commands, warm and with everything missing", () => {
+it("random sorted set commands agree with a reference model, with and without cache misses", () => {
   const run = (sequence: readonly Step[]): void => {
     const runner = new CommandRunner(sortedSetCommands, { check: checkCollections });
     const model: Model = new Map();
@@ -202,7 +202,7 @@ it("is as a model has it over random commands, warm and with everything missing"
   fc.assert(fc.property(steps, run), { numRuns: budget(100) });
 });
 
-it("has ranges by name as a model has them", () => {
+it("lexicographic ranges agree with a reference model", () => {
   const bound = fc.oneof(
     fc.constantFrom("-", "+"),
     fc

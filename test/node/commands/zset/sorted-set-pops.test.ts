@@ -12,7 +12,7 @@ function makeRunner(): CommandRunner {
   return new CommandRunner([...sortedSetCommands, ...stringCommands]);
 }
 
-it("blocks only where all keys are empty, and serves the first that is not", () => {
+it("blocking pops of sorted sets block while all keys are empty, and otherwise pop from the first non-empty key", () => {
   const runner = makeRunner();
   expect(runner.call("BZPOPMIN", "a", "b", "0")).toBe(BLOCK);
   expect(runner.call("BZPOPMAX", "a", "0.5")).toBe(BLOCK);
@@ -37,7 +37,7 @@ it.each([
   ["BZMPOP 0 0 a MIN", "ERR numkeys should be greater than 0"],
   ["BZMPOP 0 1 a foo", "ERR syntax error"],
   ["BZPOPMIN a str 0", "WRONGTYPE Operation against a key holding the wrong kind of value"],
-])("answers at once: %s", (line, error) => {
+])("an invalid blocking pop returns its error without blocking: %s", (line, error) => {
   const runner = makeRunner();
   runner.call("SET", "str", "v");
   const [name = "", ...args] = line.split(" ");
@@ -49,12 +49,12 @@ it.each([
   ["bzpopmax", ["a", "0"], 0],
   ["bzmpop", ["0.0001", "1", "a", "MIN"], 1],
   ["bzmpop", ["x", "1", "a", "MIN"], "ERR timeout is not a float or out of range"],
-])("%s %j has the timeout %s", (name, args, timeoutMs) => {
+])("the timeout of %s %j is parsed to milliseconds or an error: %s", (name, args, timeoutMs) => {
   const command = makeRunner().command(name);
   expect(command.timeoutMs?.(Argv.of(name, ...args))).toBe(timeoutMs);
 });
 
-it.each(["bzpopmin", "bzpopmax", "bzmpop"])("%s replies nil at a time-out", (name) => {
+it.each(["bzpopmin", "bzpopmax", "bzmpop"])("%s returns nil when it times out", (name) => {
   for (const [protocol, text] of [
     [2, "*-1\r\n"],
     [3, "_\r\n"],
@@ -66,7 +66,7 @@ it.each(["bzpopmin", "bzpopmax", "bzmpop"])("%s replies nil at a time-out", (nam
   }
 });
 
-it("tells where the keys are", () => {
+it("ZMPOP, BZMPOP and BZPOPMIN report their key positions", () => {
   const keysOf = (name: string, ...args: string[]) => {
     const spec = sortedSetPopCommands.find((command) => command.name === name)?.keys;
     return spec?.kind === "find" ? spec.find(Argv.of(name, ...args)) : spec;

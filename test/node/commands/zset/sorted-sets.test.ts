@@ -16,7 +16,7 @@ function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply:
   }
 }
 
-it("adds as Redis 7.0 does", () => {
+it("ZADD and ZINCRBY reply as Redis 7.0 does", () => {
   expectReplies(2, [
     ["ZADD z 1 a 2 b", ":2\r\n"],
     ["ZADD z 3 a 3 c", ":1\r\n"],
@@ -47,7 +47,7 @@ it("adds as Redis 7.0 does", () => {
   ]);
 });
 
-it("refuses what Redis 7.0 refuses of ZADD", () => {
+it("ZADD refuses the same invalid arguments as Redis 7.0", () => {
   const gtLtNx = "-ERR GT, LT, and/or NX options at the same time are not compatible\r\n";
   expectReplies(2, [
     ["ZADD z 1", "-ERR wrong number of arguments for 'zadd' command\r\n"],
@@ -64,7 +64,7 @@ it("refuses what Redis 7.0 refuses of ZADD", () => {
   ]);
 });
 
-it("reads ranges as Redis 7.0 does", () => {
+it("ZRANGE and its variants reply as Redis 7.0 does", () => {
   const limitOnly = "-ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX\r\n";
   const noScores = "-ERR syntax error, WITHSCORES not supported in combination with BYLEX\r\n";
   const notFloat = "-ERR min or max is not a float\r\n";
@@ -99,7 +99,7 @@ it("reads ranges as Redis 7.0 does", () => {
   ]);
 });
 
-it("reads and removes ranges by name", () => {
+it("lexicographic ranges can be read, counted and removed", () => {
   expectReplies(2, [
     ["ZADD z 0 a 0 b 0 c 0 d", ":4\r\n"],
     ["ZRANGEBYLEX z [b +", "*3\r\n$1\r\nb\r\n$1\r\nc\r\n$1\r\nd\r\n"],
@@ -120,7 +120,7 @@ it("reads and removes ranges by name", () => {
   ]);
 });
 
-it("stores ranges", () => {
+it("ZRANGESTORE replaces its destination with the range, even if that is empty", () => {
   expectReplies(2, [
     ["ZADD z 1 a 2 b 3 c", ":3\r\n"],
     ["ZRANGESTORE d z 1 2", ":2\r\n"],
@@ -133,7 +133,7 @@ it("stores ranges", () => {
   ]);
 });
 
-it("pops as Redis 7.0 does", () => {
+it("ZPOPMIN, ZPOPMAX and ZMPOP reply as Redis 7.0 does", () => {
   expectReplies(2, [
     ["ZADD z 1 a 2 b 3 c 4 d 5 e 6 f", ":6\r\n"],
     ["ZPOPMIN z", "*2\r\n$1\r\na\r\n$1\r\n1\r\n"],
@@ -154,7 +154,7 @@ it("pops as Redis 7.0 does", () => {
   ]);
 });
 
-it("combines sorted sets and sets as Redis 7.0 does", () => {
+it("ZUNION, ZINTER and ZDIFF combine sorted sets and sets as Redis 7.0 does", () => {
   expectReplies(2, [
     ["ZADD a 1 x 2 y", ":2\r\n"],
     ["ZADD b 10 y 20 z", ":2\r\n"],
@@ -185,7 +185,7 @@ it("combines sorted sets and sets as Redis 7.0 does", () => {
   ]);
 });
 
-it("picks and scans as Redis 7.0 does", () => {
+it("ZRANDMEMBER and ZSCAN reply as Redis 7.0 does", () => {
   expectReplies(2, [
     ["ZADD z 0.1 a", ":1\r\n"],
     ["ZRANDMEMBER z", "$1\r\na\r\n"],
@@ -201,7 +201,7 @@ it("picks and scans as Redis 7.0 does", () => {
   ]);
 });
 
-it("has RESP3's own forms", () => {
+it("sorted set commands use RESP3's reply types", () => {
   expectReplies(3, [
     ["ZADD z 1 a 2 b", ":2\r\n"],
     ["ZADD z INCR 0.5 a", ",1.5\r\n"],
@@ -236,7 +236,7 @@ it.each([
     "ZRANDMEMBER k 1",
     "ZSCAN k 0",
   ],
-])("refuses another type: %s", (line) => {
+])("a sorted set command on a string returns WRONGTYPE: %s", (line) => {
   expectReplies(2, [
     ["SET k v", "+OK\r\n"],
     [line, WRONG_TYPE],

@@ -21,7 +21,7 @@ function subFiltersOf(chain: Chain): SubFilter[] {
 }
 
 test.each([0.25, 0.18, 0.05, 0.01, 1e-3, 1e-4, 1e-6, 1e-9, 1e-13, 1e-18])(
-  "the longest chain keeps an error rate of %d, and no block crosses a page",
+  "a fully scaled Bloom filter stays below an error rate of %d, and none of its blocks crosses a page boundary",
   (errorRate) => {
     for (const [capacity, expansion] of [
       [1, 2],
@@ -42,7 +42,7 @@ test.each([0.25, 0.18, 0.05, 0.01, 1e-3, 1e-4, 1e-6, 1e-9, 1e-13, 1e-18])(
   },
 );
 
-test("stored filters depend on these sizes", () => {
+test("the sizes of sub-filters do not change, because stored filters depend on them", () => {
   const shapes = [0.01, 1e-6].flatMap((errorRate) => {
     const chain = new Chain({ errorRate, capacity: 100, expansion: 10 });
     return [0, 2, 5].map((index) => Object.values(chain.at(index) ?? {}).join(" "));

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ItemHash } from "../../../../node/datatypes/bloom/item-hash.ts";
 
-test("a hash depends on every byte of its range, and on no other", () => {
+test("an item's hash depends on every byte of the item, and on no other byte of the buffer", () => {
   const hash = new ItemHash();
   const hashOf = (buf: Buffer, length: number) => {
     hash.take(buf, 1, 1 + length);

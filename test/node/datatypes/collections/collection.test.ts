@@ -40,7 +40,7 @@ const READS = [
   ["zrange", "z", "0", "-1", "withscores"],
 ];
 
-it("is the same over the engine, command by command with a tiny cache and all in one transaction", async () => {
+it("collection commands give the same replies one by one with a tiny cache as they do in a single transaction", async () => {
   const sequences = fc.array(command, { minLength: 1, maxLength: 25, size: "max" });
   const run = async (sequence: readonly (readonly string[])[]): Promise<void> => {
     const single = await EngineHarness.open({ engine: { cacheBytes: TINY_CACHE_BYTES } });

@@ -30,7 +30,7 @@ function findCollision(): [string, string] {
   }
 }
 
-test("two names with one hash are no duplicates, and do not hide one", () => {
+test("a hash collision between two names neither counts as a duplicate nor hides a real duplicate", () => {
   const [one, other] = findCollision();
   const many = Array.from({ length: 100 }, (_, i) => `name ${i}`);
   expect(hasDuplicates([one, ...many, other])).toBe(false);

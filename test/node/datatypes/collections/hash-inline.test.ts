@@ -17,14 +17,14 @@ function payload(hash: InlineHash): string {
   return hash.buf.toString("hex", hash.finish(), hash.end);
 }
 
-it("has the bytes of the format's example", () => {
+it("an inline hash is encoded as in the format documentation's example", () => {
   const hash = new InlineHash();
   append(hash, "a", "1");
   append(hash, "bc", "");
   expect(payload(hash)).toBe("0201610131026263" + "00");
 });
 
-it("changes a copy, never the bytes that it was given", () => {
+it("editing an inline hash never modifies the buffer that it was read from", () => {
   const given = Buffer.from("__020161013102626300__".replaceAll("_", "0"), "hex");
   const before = Buffer.from(given);
   const hash = new InlineHash();
@@ -39,7 +39,7 @@ it("changes a copy, never the bytes that it was given", () => {
   expect(given).toEqual(before);
 });
 
-it("takes what fits the limit to the byte, and refuses one more with nothing changed", () => {
+it("an inline hash can fill its size limit exactly, and refuses one more byte without changing", () => {
   const hash = new InlineHash();
   // 1 byte of count, 1 + 1 of the field, 2 of the value's length.
   expect(append(hash, "f", "x".repeat(SHORT_INLINE_BYTES - 4))).toBe(false);
@@ -51,7 +51,7 @@ it("takes what fits the limit to the byte, and refuses one more with nothing cha
   expect(find(hash, "f")).toMatch(/^x+$/);
 });
 
-it("counts a second byte of the count where it appears", () => {
+it("an inline hash of 128 fields stores its count in two bytes", () => {
   const hash = new InlineHash();
   for (let i = 0; i < 128; i++) append(hash, String(i), "");
   expect(hash.count).toBe(128);

@@ -41,7 +41,7 @@ const step = fc.oneof(
   fc.record({ kind: fc.constant("remove" as const), field }),
 );
 
-it("behaves as a Map, inline and as a tree, and stores what its format says", () => {
+it("a hash behaves like a Map and keeps a valid stored format, both inline and as a tree", () => {
   const run = (
     steps: readonly ({ kind: "put"; field: string; value: string } | { kind: "remove"; field: string })[],
   ) => {
@@ -72,7 +72,7 @@ it("behaves as a Map, inline and as a tree, and stores what its format says", ()
   fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(40) });
 });
 
-it("is not opened where another type is, and changes nothing by being looked at", () => {
+it("looking up a hash field or removing a missing field writes nothing", () => {
   const tx = new MapTransaction();
   withHash(tx, (hash) => hash.put(Buffer.from("f"), 0, 1, Buffer.from("v"), 0, 1));
   withHash(tx, (hash) => expect(hash.find(Buffer.from("xfx"), 1, 2)).toBe(true));

@@ -22,7 +22,7 @@ function nextName(tree: HashedTree): string | undefined {
   return tree.next() ? tree.element.buf.toString("latin1", tree.element.start, tree.element.end) : undefined;
 }
 
-it("is ordered by the hash of its elements, which is where a scan goes on", () => {
+it("a hashed tree iterates in the order of its elements' hashes, and can resume from any hash", () => {
   const { tree, order } = makeTree(Array.from({ length: 500 }, (_, i) => `element:${i}`));
   tree.seek(0);
   for (const { name, hash } of order) {
@@ -39,7 +39,7 @@ it("is ordered by the hash of its elements, which is where a scan goes on", () =
   expect(nextName(tree)).toBeUndefined();
 });
 
-it("removes by position", () => {
+it("removeAt removes the element at the given position of a hashed tree", () => {
   const { tree, order } = makeTree(["a", "b", "c"]);
   tree.removeAt(1);
   expect(tree.count()).toBe(2);

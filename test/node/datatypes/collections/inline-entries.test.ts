@@ -27,7 +27,7 @@ function change({ hash, model }: Modelled, random: Prng): void {
 }
 
 test.each(seeds({ first: 1, count: 3 }))(
-  "two hashes that take turns with the entry table keep their own entries (seed %i)",
+  "two inline hashes that alternately use the shared entry table keep their own entries (seed %i)",
   (seed) => {
     const random = new Prng(seed);
     const buffers = new RecordBuffers();

@@ -101,7 +101,7 @@ function comparable(kind: Kind, reply: string): string {
 describe.each([HASH, SET, ZSET, LIST])("a $type", (kind) => {
   const { add, remove, foldCount } = kind;
 
-  test("becomes a tree above 256 elements, and folds only well below that", () => {
+  test("becomes a tree above 256 elements, and becomes inline again only well below that count", () => {
     const { call, hasTrees } = start();
     const steps = [
       add(namesOf(0, 256)),
@@ -112,7 +112,7 @@ describe.each([HASH, SET, ZSET, LIST])("a $type", (kind) => {
     expect(steps.map((step) => call(step) && hasTrees())).toEqual([false, true, true, false]);
   });
 
-  test("of level 5 is a tree above 2 KiB, and folds at its first write of level 6", () => {
+  test("above 2 KiB is a tree at feature level 5, and becomes inline on its first write at level 6", () => {
     const { runner, call, hasTrees } = start(5);
     call(add(namesOf(0, 100)));
     call(remove(namesOf(0, 1)));
@@ -122,14 +122,14 @@ describe.each([HASH, SET, ZSET, LIST])("a $type", (kind) => {
     expect(hasTrees()).toBe(false);
   });
 
-  test("stays a tree while one large element comes and goes", () => {
+  test("stays a tree after its only large element is removed", () => {
     const { call, hasTrees } = start();
     call(add(["small", ...namesOf(0, 1, 17_000)]));
     call(remove(namesOf(0, 1, 17_000)));
     expect(hasTrees()).toBe(true);
   });
 
-  test("that a command stores whole has the form of that command's level", () => {
+  test("that a command such as RESTORE creates is inline or a tree according to that command's feature level", () => {
     const { runner, call, hasTrees } = start();
     call(add(namesOf(0, 200)));
     call(["COPY", "k", "copy"]);
@@ -148,7 +148,7 @@ describe.each([HASH, SET, ZSET, LIST])("a $type", (kind) => {
   });
 
   test.each(seeds({ first: 1, count: 2 }))(
-    "keeps its elements across the limits, and a replay stores the same bytes (seed %i)",
+    "keeps its elements when it switches between inline and tree, and a binlog replay stores the same bytes (seed %i)",
     { timeout: hangLimitMs() },
     async (seed) => {
       const random = new Prng(seed);
@@ -183,7 +183,7 @@ describe.each([HASH, SET, ZSET, LIST])("a $type", (kind) => {
 });
 
 describe.each([HASH, SET, ZSET])("a $type", ({ add, remove, scan = "" }) => {
-  test("has the same form after a long write, whether that runs in slices or whole", async () => {
+  test("is stored identically whether a large removal runs in slices or in one go", async () => {
     const [sliced, whole] = [await startNode(() => 6), await startNode(() => 6)];
     for (const { node } of [sliced, whole]) await node.run(0, ...add(namesOf(0, 400)));
     const write = remove(namesOf(100, 2300));
@@ -193,23 +193,26 @@ describe.each([HASH, SET, ZSET])("a $type", ({ add, remove, scan = "" }) => {
     expect(sliced.stored()).toEqual(whole.stored());
   });
 
-  test.each([false, true])("is scanned completely if it folds between two calls (and grows again: %s)", (grows) => {
-    const { call, hasTrees } = start();
-    call(add(namesOf(0, 300)));
-    let [cursor, seen] = call([scan, "k", 0, "COUNT", 50]) as [string, string[]];
-    call(remove(namesOf(150, 300)));
-    expect([cursor === "0", hasTrees()]).toEqual([false, false]);
-    if (grows) call(add(namesOf(300, 500)));
-    while (cursor !== "0") {
-      const [next, more] = call([scan, "k", cursor, "COUNT", 100]) as [string, string[]];
-      cursor = next;
-      seen = [...seen, ...more];
-    }
-    expect(seen).toEqual(expect.arrayContaining(namesOf(0, 150)));
-  });
+  test.each([false, true])(
+    "is scanned completely if it shrinks from a tree to inline during the scan (and grows again: %s)",
+    (grows) => {
+      const { call, hasTrees } = start();
+      call(add(namesOf(0, 300)));
+      let [cursor, seen] = call([scan, "k", 0, "COUNT", 50]) as [string, string[]];
+      call(remove(namesOf(150, 300)));
+      expect([cursor === "0", hasTrees()]).toEqual([false, false]);
+      if (grows) call(add(namesOf(300, 500)));
+      while (cursor !== "0") {
+        const [next, more] = call([scan, "k", cursor, "COUNT", 100]) as [string, string[]];
+        cursor = next;
+        seen = [...seen, ...more];
+      }
+      expect(seen).toEqual(expect.arrayContaining(namesOf(0, 150)));
+    },
+  );
 });
 
-test("a payload of 16,384 bytes is inline, and a longer one is not", () => {
+test("a list is inline up to an encoded size of 16,384 bytes, and a tree above that", () => {
   const { call, hasTrees } = start();
   call(["RPUSH", "k", "x".repeat(16_381)]);
   expect([hasTrees(), call(["LINDEX", "k", 0])]).toEqual([false, "x".repeat(16_381)]);
@@ -217,7 +220,7 @@ test("a payload of 16,384 bytes is inline, and a longer one is not", () => {
   expect(hasTrees()).toBe(true);
 });
 
-test("an entry of level 5 changes and removes the field expiries of a long record", () => {
+test("a command at feature level 5 can change and remove field expiries in an inline hash above 2 KiB", () => {
   const { runner, call, hasTrees } = start();
   const fields = ["a", "x".repeat(5000), "b", "y".repeat(125)];
   call(["HSET", "k", ...fields]);
@@ -229,7 +232,7 @@ test("an entry of level 5 changes and removes the field expiries of a long recor
   expect([call(HASH.read), hasTrees()]).toEqual([fields, false]);
 });
 
-test("a hash folds only in a write that finds no field expiry", () => {
+test("a hash shrinks from a tree to inline only if it had no field expiry before the write", () => {
   const { call, hasTrees } = start(6, () => {});
   call(HASH.add(["a", "b", ...namesOf(0, 300)]));
   call(["HEXPIRE", "k", 100, "FIELDS", 1, "a"]);
@@ -238,7 +241,7 @@ test("a hash folds only in a write that finds no field expiry", () => {
 });
 
 test.each([6000, 600])(
-  "a removal in steps from %i members folds a sorted set as the whole command does",
+  "ZREMRANGEBYRANK leaves the same inline sorted set whether it runs in steps or in one go (%i members)",
   async (count) => {
     const [stepped, whole] = [await startNode(() => 6), await startNode(() => 6)];
     for (const { node } of [stepped, whole]) await runWhole(node.shard(0), ZSET.add(namesOf(0, count)));
@@ -249,7 +252,7 @@ test.each([6000, 600])(
   },
 );
 
-test("a tree that has had write buffers leaves no page when it folds", { timeout: hangLimitMs() }, () => {
+test("a tree that has had write buffers leaks no pages when it becomes inline", { timeout: hangLimitMs() }, () => {
   const runner = new CommandRunner(dataCommands, { compareMisses: false });
   runner.level = 5;
   const batches = Array.from({ length: 20 }, (_, i) => namesOf(1000 * i, 1000 * (i + 1), 230));

@@ -73,7 +73,7 @@ function apply(list: List, model: string[], [kind, at, text]: readonly [string, 
   }
 }
 
-it("behaves as an array, inline and as a tree", () => {
+it("a list behaves like an array, both inline and as a tree", () => {
   const run = (steps: readonly (readonly [string, number, string])[]) => {
     const tx = new MapTransaction();
     const model: string[] = [];
@@ -95,7 +95,7 @@ it("behaves as an array, inline and as a tree", () => {
   fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(60) });
 });
 
-it("leaves no pages behind when the last element goes", () => {
+it("removing a list's last element frees all its pages", () => {
   const tx = new MapTransaction();
   const bytes = Buffer.alloc(900, "x");
   withList(tx, (list) => {

@@ -17,7 +17,7 @@ function members(set: InlineSet): string[] {
   return all;
 }
 
-it("keeps members in the order of (hash, member), whatever the order of adding", () => {
+it("an inline set orders its members by hash, whatever the order of insertion", () => {
   const names = Array.from({ length: 200 }, (_, i) => `m${i}`);
   const hashOf = (name: string) => hash32(KEY, Buffer.from(name), 0, name.length);
   const ordered = names.toSorted((a, b) => hashOf(a) - hashOf(b));
@@ -31,7 +31,7 @@ it("keeps members in the order of (hash, member), whatever the order of adding",
   }
 });
 
-it("appends what is known to come last to the same bytes", () => {
+it("appending sorted members to an inline set gives the same bytes as inserting them", () => {
   const inserted = new InlineSet();
   const appended = new InlineSet();
   for (const name of ["a", "b", "c"]) insert(inserted, name);
@@ -41,7 +41,7 @@ it("appends what is known to come last to the same bytes", () => {
   );
 });
 
-it("refuses what does not fit with nothing changed", () => {
+it("an inline set refuses a member that exceeds its size limit, and stays unchanged", () => {
   const set = new InlineSet();
   insert(set, "a");
   expect(insert(set, "x".repeat(2044))).toBe(false);

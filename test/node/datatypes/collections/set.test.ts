@@ -35,7 +35,7 @@ function inOrder(tx: MapTransaction, members: Iterable<string>): string[] {
 const member = fc.integer({ min: 0, max: 40 }).map((n) => `m${n}${"-".repeat(4 * n)}`);
 const step = fc.tuple(fc.constantFrom("add", "add", "remove", "removeAt"), member);
 
-it("behaves as a Set whose order is that of the hashes, inline and as a tree", () => {
+it("a set behaves like a JavaScript Set in hash order, both inline and as a tree", () => {
   const run = (steps: readonly (readonly [string, string])[]) => {
     const tx = new MapTransaction();
     const model = new Set<string>();
@@ -64,7 +64,7 @@ it("behaves as a Set whose order is that of the hashes, inline and as a tree", (
   fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(40) });
 });
 
-it("stores nothing where a member is added that it has", () => {
+it("adding an existing member to a set writes nothing", () => {
   for (const count of [1, 200]) {
     const tx = new MapTransaction();
     const add = (set: RedisSet, n: number) => set.add(Buffer.from(`member ${n}`), 0, `member ${n}`.length);

@@ -8,12 +8,12 @@ function pack(type: number, ...parts: readonly Uint8Array[]): Buffer {
   });
 }
 
-test("the example of the format", () => {
+test("encodeDump produces the bytes of the format documentation's example", () => {
   const dump = encodeDump(1, (writer) => writer.raw(Buffer.from("#hi#"), 1, 3));
   expect(dump.toString("hex")).toBe("016869000135d1c178");
 });
 
-test("a payload is read as it was written, wherever it lies", () => {
+test("a payload is read back unchanged from the middle of a larger buffer", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 300 })), (parts) => {
       const within = Buffer.concat([Buffer.from("##"), pack(3, ...parts), Buffer.from("#")]);
@@ -36,7 +36,7 @@ test("lengths that go beyond the payload are refused", () => {
   expect(DumpReader.open(other, 0, other.length)?.takeCount()).toBe(-1);
 });
 
-test("a payload that was cut or changed in any byte is refused", () => {
+test("a payload that is truncated or has any byte changed is refused", () => {
   const dump = pack(1, Buffer.from("hello"));
   for (let i = 0; i < dump.length; i++) {
     const changed = Buffer.from(dump);

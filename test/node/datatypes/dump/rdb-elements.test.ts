@@ -30,7 +30,7 @@ function walkWithin(body: Buffer, version: number, filler: number): string[] {
   }
 }
 
-test("whatever the bytes, a walk ends or refuses, and looks at nothing outside them", () => {
+test("reading a corrupt RDB value always terminates, and never reads outside the value's bytes", () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 });
   const cut = fc.oneof(fc.constant(0), fc.nat(12));
   fc.assert(

@@ -25,7 +25,7 @@ function writeAndRead(stream: StreamContents): StreamContents {
   return finishSteps(readRdbStream(new RdbReader({ buf, start: 1, end: buf.length }, () => {}), 2));
 }
 
-test("the largest numbers come back as they were written", () => {
+test("a stream with the largest ids and counters survives RDB encoding and decoding", () => {
   const outline = (stream: StreamContents) => ({
     ...stream,
     entries: Array.from(stream.entries, ({ id, fields }) => [id, fields.join()]),
@@ -35,10 +35,10 @@ test("the largest numbers come back as they were written", () => {
 
 test.each<[string, Partial<StreamContents>]>([
   ["the id 0-0", { entries: [entry(0n)], length: 1 }],
-  ["an id twice", { entries: [entry(5n), entry(5n)], length: 2 }],
-  ["an id behind the last one", { entries: [entry(5n)], length: 1, lastId: 4n }],
+  ["a duplicate id", { entries: [entry(5n), entry(5n)], length: 2 }],
+  ["an id above the stream's last id", { entries: [entry(5n)], length: 1, lastId: 4n }],
   ["an entry without fields", { entries: [entry(5n, [])], length: 1 }],
   ["a wrong length", { entries: [entry(5n)], length: 2 }],
-])("what Redis would take is refused for %s", (_name, change) => {
+])("an inconsistent RDB stream is refused, although Redis would accept it: %s", (_name, change) => {
   expect(() => writeAndRead({ ...STREAM, ...change })).toThrow(/^ERR Bad data format$/);
 });

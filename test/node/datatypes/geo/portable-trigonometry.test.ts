@@ -19,18 +19,24 @@ const FUNCTIONS = [
   { name: "arcsine", ours: arcsine, engines: Math.asin, scale: 1 },
 ];
 
-test.each(FUNCTIONS)("$name is within the last digit of the engine's", ({ ours, engines, scale }) => {
-  const inputs = [0, 0.5, 1, ...fractions(seedOr(1), budget(4000))].map((fraction) => fraction * scale);
-  const isFar = (x: number) => !(Math.abs(ours(x) - engines(x)) <= Math.abs(engines(x)) * Number.EPSILON);
-  expect(inputs.filter(isFar)).toEqual([]);
-});
+test.each(FUNCTIONS)(
+  "the portable $name differs from the built-in Math function only in the last digit",
+  ({ ours, engines, scale }) => {
+    const inputs = [0, 0.5, 1, ...fractions(seedOr(1), budget(4000))].map((fraction) => fraction * scale);
+    const isFar = (x: number) => !(Math.abs(ours(x) - engines(x)) <= Math.abs(engines(x)) * Number.EPSILON);
+    expect(inputs.filter(isFar)).toEqual([]);
+  },
+);
 
-test("the results are the bits that logs were written with", () => {
+test("the portable trigonometry's results do not change, because replaying existing binlogs depends on them", () => {
   const results = FUNCTIONS.flatMap(({ ours, scale }) => fractions(7, 1000).map((fraction) => ours(fraction * scale)));
   expect(createHash("sha256").update(results.join()).digest("hex").slice(0, 16)).toBe("a0911501492c75d7");
 });
 
-test.each(["portable-trigonometry", "point", "area"])("%s uses nothing that engines approximate", (name) => {
-  const source = readFileSync(new URL(`../../../../node/datatypes/geo/${name}.ts`, import.meta.url), "utf8");
-  expect(source.match(/Math\.(?!(abs|floor|trunc|min|max|sqrt|PI)\b)\w+\(| \*\* /g)).toBeNull();
-});
+test.each(["portable-trigonometry", "point", "area"])(
+  "%s.ts uses no Math function whose result may differ between JavaScript engines",
+  (name) => {
+    const source = readFileSync(new URL(`../../../../node/datatypes/geo/${name}.ts`, import.meta.url), "utf8");
+    expect(source.match(/Math\.(?!(abs|floor|trunc|min|max|sqrt|PI)\b)\w+\(| \*\* /g)).toBeNull();
+  },
+);

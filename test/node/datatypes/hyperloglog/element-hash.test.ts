@@ -31,7 +31,7 @@ function elementWith(hash: bigint): Buffer {
   return element;
 }
 
-test("the halves give what arithmetic of 64 bits gives", () => {
+test("the HyperLogLog hash on 32-bit halves agrees with 64-bit BigInt arithmetic", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40, size: "max" }), (bytes) => {
       const hash = hashOf(Buffer.from(bytes));
@@ -43,14 +43,14 @@ test("the halves give what arithmetic of 64 bits gives", () => {
   );
 });
 
-test("every rank is found, also those that no test would meet by chance", () => {
+test("placeElement computes every rank from 1 to 51, including those too rare for random tests", () => {
   for (let rank = 1; rank <= 51; rank++) {
     const element = elementWith(BigInt.asUintN(64, (-1n << BigInt(13 + rank)) | 77n));
     expect(placeElement(element, 0, 8)).toBe(77 + rank * 16_384);
   }
 });
 
-test("a rank above 32 makes a value dense", () => {
+test("a register value above 32 switches a HyperLogLog to the dense encoding", () => {
   const value = new HyperLogLog();
   value.open(new MapTransaction(), new LiveRecord());
   expect([value.raise(5, 32), value.isDense, value.raise(16_383, 33), value.isDense]).toEqual([

@@ -22,7 +22,7 @@ test.each([
   expect(power(base, exponent)).toBe(expected);
 });
 
-test("powers are the nearest doubles, like the operations that IEEE 754 defines exactly", () => {
+test("power() returns the correctly rounded double", () => {
   for (let n = 1; n <= 200; n++) {
     const x = n * n * 0.0137;
     expect([power(x, 0.5), power(x, 2), power(x, -1)]).toEqual([Math.sqrt(x), x * x, 1 / x]);

@@ -13,7 +13,7 @@ import {
 const bytes = (text: string) => Buffer.from(text);
 const apply = (text: string, edits: readonly Edit[]) => finishSteps(splice(bytes(text), edits))?.toString();
 
-test("edits count in any order and once, and not inside a replaced value", () => {
+test("splice applies edits in any order, and ignores duplicates and edits inside a replaced value", () => {
   const edits = [
     replaceValue({ start: 7, end: 8 }, bytes("true")),
     replaceValue({ start: 2, end: 3 }, bytes("9")),
@@ -27,12 +27,12 @@ test("edits count in any order and once, and not inside a replaced value", () =>
   expect(apply("[[1,2],3]", edits.toReversed())).toBe("[0,null,true]");
 });
 
-test("a new member gets a comma only behind another member", () => {
+test("an appended JSON member gets a comma only if the object is not empty", () => {
   const add = (start: number, end: number) => appendMember({ start, end }, bytes('"b"'), bytes("1"));
   expect(apply('{"a":{}}', [add(0, 8), add(5, 7)])).toBe('{"a":{"b":1},"b":1}');
 });
 
-test("every choice of removed elements leaves the commas right", () => {
+test("removing any subset of a JSON array's elements leaves correct commas", () => {
   const all = [0, 1, 2, 3, 4];
   const text = JSON.stringify(all);
   for (let chosen = 0; chosen < 32; chosen++) {
@@ -43,7 +43,7 @@ test("every choice of removed elements leaves the commas right", () => {
   }
 });
 
-test("a result of the largest size is copied in steps, and a larger one is refused before it is built", () => {
+test("splice builds a document of the maximum size in steps, and refuses a larger document before building it", () => {
   const value = Buffer.alloc(MAX_DOCUMENT_BYTES - 2, "1");
   expect([...splice(bytes("[0]"), [replaceValue({ start: 1, end: 2 }, value)])].length).toBeGreaterThan(60);
   expect(apply("[0] ", [replaceValue({ start: 1, end: 2 }, value)])).toBeUndefined();

@@ -18,13 +18,13 @@ import { toDocumentPayload } from "../../../../operator/redis/writer/documents.t
 const bytes = (text: string) => Buffer.from(text);
 const wholeOf = ({ length }: Buffer) => ({ start: 0, end: length });
 
-test("integers stay exact up to 64 bits, and a double makes a double", () => {
+test("JSON arithmetic keeps integers exact up to 64 bits, and gives a double if an operand is a double", () => {
   expect([add(2n ** 62n, 2n ** 62n - 1n), multiply(3n, 0.5), raise(-1n, 1001n)]).toEqual([2n ** 63n - 1n, 1.5, -1n]);
   for (const result of [add(2n ** 63n, 2n ** 63n), add(-(2n ** 63n), -1n), raise(2n, 1000n), multiply(1e308, 10n)])
     expect(result).toBeInstanceOf(JsonFault);
 });
 
-test("an element is found by its index or its value, within a range", () => {
+test("a JSON array element is found by its index, or by its value within an index range", () => {
   const text = bytes('[3.0,"3",[3],3,3]');
   const search = (value: string, fromIndex = 0, toIndex = 5) =>
     finishSteps(searchElements(text, wholeOf(text), { value: bytes(value), fromIndex, toIndex, meter: new Meter() }));
@@ -42,13 +42,13 @@ test.each([
   expect(edits instanceof JsonFault ? edits : finishSteps(splice(text, edits))?.toString()).toBe(merged);
 });
 
-test("only arrays of numbers with a float among them are rounded", () => {
+test("roundFloatArrays rounds only all-numeric arrays that contain a float", () => {
   const text = bytes('{"[0.1]":[2049,0.5],"integers":[2049],"mixed":[2049.5,"a"]}');
   const rounded = finishSteps(roundFloatArrays(text, "FP16", 4));
   expect(`${rounded}`).toBe('{"[0.1]":[2048.0,0.5],"integers":[2049],"mixed":[2049.5,"a"]}');
 });
 
-test("a payload is taken only with valid text", () => {
+test("a JSON document's DUMP payload is accepted only if it holds valid JSON", () => {
   const check = (text: string) => {
     const buf = toDocumentPayload(bytes(text));
     // A payload has a type byte in front, and a version and a checksum at its end.

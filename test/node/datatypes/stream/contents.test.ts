@@ -39,23 +39,26 @@ function write(runner: StreamRunner, contents: () => StreamContents): boolean {
   return runner.tx.runToEnd((tx) => finishSteps(writeStreamContents(tx, find(runner, "new"), contents())));
 }
 
-it.each(seeds({ first: 1, count: 2 }))("a stream that is built of another's contents is the same, seed %i", (seed) => {
-  const random = new RandomSource(seed);
-  const runner = new StreamRunner({ compareMisses: false });
-  const full = (key: string) =>
-    runner.runRaw(["xinfo", "stream", key, "full", "count", "0"]).replace(/radix.*last-gen/s, "");
-  for (let i = 1; i <= 600; i++) {
-    runner.nowMs += 3;
-    runner.runRaw(streamFamily.generate(random));
-    if (i % 100 !== 0) continue;
-    runner.run("XGROUP CREATE a g 0 MKSTREAM");
-    expect(write(runner, () => readStreamContents(runner.tx, find(runner, "a")))).toBe(true);
-    expect(full("new")).toBe(full("a"));
-    checkStreams(runner.tx);
-  }
-});
+it.each(seeds({ first: 1, count: 2 }))(
+  "a stream that is rebuilt from another stream's contents equals the original, seed %i",
+  (seed) => {
+    const random = new RandomSource(seed);
+    const runner = new StreamRunner({ compareMisses: false });
+    const full = (key: string) =>
+      runner.runRaw(["xinfo", "stream", key, "full", "count", "0"]).replace(/radix.*last-gen/s, "");
+    for (let i = 1; i <= 600; i++) {
+      runner.nowMs += 3;
+      runner.runRaw(streamFamily.generate(random));
+      if (i % 100 !== 0) continue;
+      runner.run("XGROUP CREATE a g 0 MKSTREAM");
+      expect(write(runner, () => readStreamContents(runner.tx, find(runner, "a")))).toBe(true);
+      expect(full("new")).toBe(full("a"));
+      checkStreams(runner.tx);
+    }
+  },
+);
 
-it("estimates what a group has read where that is left out, and brings times into range", () => {
+it("rebuilding a stream estimates a group's missing entries-read, and clamps out-of-range times", () => {
   const runner = new StreamRunner({ compareMisses: false });
   const latestMs = Number.MAX_SAFE_INTEGER;
   write(runner, () => CONTENTS);
@@ -71,18 +74,18 @@ it("estimates what a group has read where that is left out, and brings times int
 });
 
 it.each<[string, Partial<StreamContents>]>([
-  ["ids that fall", { entries: [entry(2), entry(1)] }],
-  ["an id twice", { entries: [entry(1), entry(1)] }],
+  ["descending ids", { entries: [entry(2), entry(1)] }],
+  ["a duplicate id", { entries: [entry(1), entry(1)] }],
   ["the id 0-0", { entries: [entry(0), entry(1)] }],
-  ["an id behind the last", { entries: [entry(1), entry(4)] }],
+  ["an id above the stream's last id", { entries: [entry(1), entry(4)] }],
   ["a field without a value", { entries: [entry(1), entry(2, ["f"])] }],
   ["no fields", { entries: [entry(1), entry(2, [])] }],
   ["a wrong length", { length: 3 }],
-  ["a group twice", { groups: [GROUP, GROUP] }],
-  ["a consumer twice", { groups: [{ ...GROUP, consumers: [CONSUMER, CONSUMER] }] }],
-  ["a pending id twice", { groups: [{ ...GROUP, pending: [PENDING, { ...PENDING, id: id(2) }, PENDING] }] }],
+  ["a duplicate group", { groups: [GROUP, GROUP] }],
+  ["a duplicate consumer", { groups: [{ ...GROUP, consumers: [CONSUMER, CONSUMER] }] }],
+  ["a duplicate pending id", { groups: [{ ...GROUP, pending: [PENDING, { ...PENDING, id: id(2) }, PENDING] }] }],
   ["a pending entry without its consumer", { groups: [{ ...GROUP, consumers: [] }] }],
-])("refuses %s, and changes nothing", (_, change) => {
+])("rebuilding a stream refuses invalid contents and changes nothing: %s", (_, change) => {
   const runner = new StreamRunner({ compareMisses: false });
   runner.run("XADD new 9 f v");
   expect(write(runner, () => ({ ...CONTENTS, ...change }))).toBe(false);

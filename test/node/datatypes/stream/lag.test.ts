@@ -85,14 +85,14 @@ async function compareHistories(
   }
 }
 
-it("a group that was trimmed past reaches lag 0", () => {
+it("a group whose unread entries were trimmed reaches lag 0 after it reads the rest", () => {
   const runner = new StreamRunner();
   expect(progressAfter(runner, TRIMMED_PAST.slice(0, -1))).toEqual([1, 3]);
   expect(progressAfter(runner, [READ_ALL])).toEqual([11, 0]);
   expect(storedCounter(runner)).toBe(11);
 });
 
-it("a counter that 0.2.0 left too low is reported right at once, and stored right by the next read at level 3", () => {
+it("an entries-read counter that 0.2.0 stored too low is reported correctly, and fixed by the next read at feature level 3", () => {
   const runner = new StreamRunner();
   runner.level = 2;
   expect(progressAfter(runner, TRIMMED_PAST)).toEqual([11, 0]);
@@ -108,7 +108,7 @@ it("ENTRIESREAD is taken as given in a stream that never lost an entry", () => {
   expect(progressAfter(new StreamRunner(), lines)).toEqual([2, 1]);
 });
 
-it("a replica at level 3 replays each read at the level of its log entry", async () => {
+it("a binlog replay executes each XREADGROUP at the feature level of its log entry", async () => {
   let level = 2;
   const node = await openNode({ slots: 1, level: () => level });
   const client = await RespClient.connect(node.port);
@@ -123,16 +123,16 @@ it("a replica at level 3 replays each read at the level of its log entry", async
   expect(replayed).toEqual(live);
 });
 
-it.runIf(hasRedis)("log entries of level 2 store the counter of Redis 7.0, as 0.2.0 does", async () => {
+it.runIf(hasRedis)("at feature level 2, a group stores the same entries-read counter as Redis 7.0", async () => {
   await compareHistories(await RedisServer.start(), 2, (runner, theirs, what) => {
     assert.equal(storedCounter(runner), progressIn(theirs)[0], what);
   });
 });
 
-describe.runIf(hasRedis8)("beside Redis 8", () => {
+describe.runIf(hasRedis8)("compared with Redis 8", () => {
   beforeAll(() => void installCondaProgram(REDIS_8, "redis-server"), INSTALL_LIMIT_MS);
 
-  it("XINFO GROUPS gives the same reply after each command of random histories", async () => {
+  it("XINFO GROUPS gives the same reply after each command of a random sequence", async () => {
     const redis = await RedisServer.start({ PATH: dirname(condaProgramPath(REDIS_8, "redis-server")) });
     await compareHistories(redis, 3, (runner, theirs, what) => {
       assert.equal(runner.runRaw(INFO.split(" ")), theirs, what);

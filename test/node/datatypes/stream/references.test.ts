@@ -32,22 +32,25 @@ function randomStream(random: RandomSource) {
   return { runner, look, readId: Math.min(...readCounts) };
 }
 
-it.each(seeds({ first: 1, count: 12 }))("trimming removes what its policy allows, seed %i", (seed) => {
-  const random = new RandomSource(seed);
-  const { runner, look, readId } = randomStream(random);
-  const { entries, pending } = look();
-  const policy = seed % 3 === 0 ? "DELREF" : "ACKED";
-  const [isByLength, bound, limit] = [seed % 2 === 0, random.integer(0, LENGTH / 2), random.pick([0, 0, 25])];
-  const isFree = (id: number) => policy === "DELREF" || (id <= readId && !pending.some((ids) => ids.includes(id)));
-  const removed = entries
-    .filter((id) => isFree(id) && (isByLength || id < 2 * bound))
-    .slice(0, Math.min(limit || LENGTH, isByLength ? entries.length - bound : LENGTH));
-  const without = (ids: number[]) => ids.filter((id) => !removed.includes(id));
-  const threshold = isByLength ? `MAXLEN ~ ${bound}` : `MINID ~ ${2 * bound}`;
-  expect(runner.run(`XTRIM s ${threshold} LIMIT ${limit} ${policy}`)).toBe(removed.length);
-  expect(look()).toEqual({ entries: without(entries), pending: pending.map(without) });
-  checkStreams(runner.tx);
-});
+it.each(seeds({ first: 1, count: 12 }))(
+  "trimming with ACKED or DELREF removes exactly the entries that the option allows, seed %i",
+  (seed) => {
+    const random = new RandomSource(seed);
+    const { runner, look, readId } = randomStream(random);
+    const { entries, pending } = look();
+    const policy = seed % 3 === 0 ? "DELREF" : "ACKED";
+    const [isByLength, bound, limit] = [seed % 2 === 0, random.integer(0, LENGTH / 2), random.pick([0, 0, 25])];
+    const isFree = (id: number) => policy === "DELREF" || (id <= readId && !pending.some((ids) => ids.includes(id)));
+    const removed = entries
+      .filter((id) => isFree(id) && (isByLength || id < 2 * bound))
+      .slice(0, Math.min(limit || LENGTH, isByLength ? entries.length - bound : LENGTH));
+    const without = (ids: number[]) => ids.filter((id) => !removed.includes(id));
+    const threshold = isByLength ? `MAXLEN ~ ${bound}` : `MINID ~ ${2 * bound}`;
+    expect(runner.run(`XTRIM s ${threshold} LIMIT ${limit} ${policy}`)).toBe(removed.length);
+    expect(look()).toEqual({ entries: without(entries), pending: pending.map(without) });
+    checkStreams(runner.tx);
+  },
+);
 
 it("XACKDEL ACKED deletes an entry when the last group acknowledges it", () => {
   const runner = new StreamRunner();
@@ -61,7 +64,7 @@ it("XACKDEL ACKED deletes an entry when the last group acknowledges it", () => {
   expect(runner.run("XLEN s")).toBe(0);
 });
 
-it("an entry of level 2 does not know the policies, as 0.2.0 does not", () => {
+it("XTRIM and XADD refuse KEEPREF and DELREF at feature level 2", () => {
   const runner = new StreamRunner();
   runner.run("XADD s 1 f v");
   runner.level = 2;

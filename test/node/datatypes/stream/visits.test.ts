@@ -28,7 +28,7 @@ function withTwoConsumers(): StreamRunner {
   return runner;
 }
 
-it("an attempt that gets nothing creates its consumer from level 3 on", () => {
+it("a read or claim that returns no entries creates its consumer only at feature level 3 and above", () => {
   const runner = withGroup();
   for (const [level, expected] of [
     [2, []],
@@ -40,14 +40,14 @@ it("an attempt that gets nothing creates its consumer from level 3 on", () => {
   }
 });
 
-it("idle counts from the last attempt in a table of 7.4, and from the last success in others", () => {
+it("a consumer's idle time counts from its last attempt in a Redis 7.4 table, and otherwise from its last success", () => {
   const runner = withTwoConsumers();
   expect(ages(runner)).toEqual(["a 20 30", "b 10 -1"]);
   runner.isRedis74 = false;
   expect(ages(runner)).toEqual(["a 30", "b 10"]);
 });
 
-it("a consumer that 0.2.0 stored was last active when it was last seen", () => {
+it("a consumer that release 0.2.0 stored uses its seen time as its active time", () => {
   const runner = withGroup();
   runner.level = 2;
   for (const line of ["XADD s 1 f v", "XREADGROUP GROUP g a STREAMS s >"]) runner.run(line);
@@ -57,7 +57,7 @@ it("a consumer that 0.2.0 stored was last active when it was last seen", () => {
   expect(ages(runner)).toEqual(["a 0 5"]);
 });
 
-it("DUMP and RESTORE keep both times, but an entry of level 2 stores only the first", () => {
+it("RESTORE keeps a consumer's seen time and active time, but only the seen time at feature level 2", () => {
   const runner = withTwoConsumers();
   const payload = runner.call("dump", "s") as string;
   runner.call("restore", "new", 0, payload);
@@ -67,7 +67,7 @@ it("DUMP and RESTORE keep both times, but an entry of level 2 stores only the fi
   expect(ages(runner, "old")).toEqual(["a 20 20", "b 10 10"]);
 });
 
-it("XREAD + gives the last entry that is left", () => {
+it("XREAD with the id + returns the last entry that has not been deleted", () => {
   const runner = withGroup();
   expect(runner.run("XREAD STREAMS s +")).toBeNull();
   for (const line of ["XADD s 0-1 f a", "XADD s 2 f b", "XDEL s 2"]) runner.run(line);

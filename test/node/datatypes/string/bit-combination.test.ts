@@ -27,7 +27,7 @@ function read(tx: MapTransaction, key: number, sizeBytes: number): Buffer {
   return bytes;
 }
 
-test("strings whose chunks and holes do not line up combine as their bytes do, into a sound tree", () => {
+test("BITOP on sparse strings with unaligned chunks gives the bytewise result, in a valid tree", () => {
   const patch = fc.tuple(fc.nat(60_000), fc.integer({ min: 1, max: 9000 }), fc.nat(255));
   const strings = fc.array(fc.array(patch, { minLength: 1, maxLength: 4 }), { minLength: 1, maxLength: 3 });
   fc.assert(

@@ -13,8 +13,8 @@ test.each([
   { where: "in an inline string", size: 20, at: 3 },
   { where: "over the end of an inline string", size: 5, at: 3 },
   { where: "over the end of the longest inline string", size: 16_384, at: 16_382 },
-  { where: "over two chunks", size: 17_000, at: CHUNK_MAX_BYTES - 2 },
-])("a field of any width $where changes its own bits only", ({ size, at }) => {
+  { where: "across two chunks", size: 17_000, at: CHUNK_MAX_BYTES - 2 },
+])("writing a bit field of any width changes only its own bits: $where", ({ size, at }) => {
   const tx = new MapTransaction();
   const record = new LiveRecord();
   for (let width = 1; width <= 64; width++) {

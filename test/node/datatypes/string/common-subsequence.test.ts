@@ -14,7 +14,7 @@ function lengthByTable(first: Buffer, second: Buffer): number {
   return row.at(-1) as number;
 }
 
-test("the matches are a common subsequence, as long as the plain table says", () => {
+test("the LCS matches form a common subsequence of the same length as the textbook algorithm finds", () => {
   const text = fc.uint8Array({ max: 3, maxLength: 130, size: "max" }).map((bytes) => Buffer.from(bytes));
   fc.assert(
     fc.property(text, text, (first, second) => {

@@ -19,7 +19,7 @@ function read(tx: MapTransaction, descriptor: Buffer, from: number, to: number):
   });
 }
 
-test("patches give what they give in a buffer", () => {
+test("random overwrites of a long string give the same bytes as in a plain buffer", () => {
   const patch = fc.record({ offset: fc.nat(120_000), size: fc.nat(20_000), fill: fc.integer({ min: 1, max: 255 }) });
   fc.assert(
     fc.property(fc.nat(60_000), fc.array(patch, { maxLength: 6 }), fc.boolean(), (size, patches, missEverything) => {

@@ -36,7 +36,7 @@ function write(tx: MapTransaction, value: Buffer): void {
   });
 }
 
-test("a string is inline up to the limit and a tree beyond it, and stays one while it is changed", () => {
+test("a string is stored inline up to the size limit, and as a tree above it", () => {
   const tx = new MapTransaction();
   write(tx, Buffer.alloc(INLINE_STRING_MAX_BYTES, "a"));
   expect(tx.pages.size).toBe(0);
@@ -50,7 +50,7 @@ test("a string is inline up to the limit and a tree beyond it, and stays one whi
   expect([tx.pages.size, read(tx)?.toString()]).toEqual([0, "short"]);
 });
 
-test("patches of any place and size give what they give in a buffer", () => {
+test("overwrites at any offset and of any size give the same bytes as in a plain buffer", () => {
   const patch = fc.record({
     offset: fc.nat(40_000),
     size: fc.integer({ min: 1, max: 20_000 }),
@@ -84,7 +84,7 @@ test("patches of any place and size give what they give in a buffer", () => {
   );
 });
 
-test("values are moved with their trees and copied with trees of their own", () => {
+test("moveValue reuses a string's pages, and copyValue duplicates them", () => {
   for (const size of [10, 50_000]) {
     const tx = new MapTransaction();
     const value = Buffer.alloc(size, "v");

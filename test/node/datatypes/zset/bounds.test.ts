@@ -14,7 +14,7 @@ it.each([
   ["nan", undefined],
   ["((1", undefined],
   ["x", undefined],
-])("reads %j as a bound of scores", (text, bound) => {
+])("parseScoreBound parses a valid score bound and rejects an invalid one: %j", (text, bound) => {
   expect(parseScoreBound(Buffer.from(text), 0, text.length, parseDouble)).toEqual(bound);
 });
 
@@ -26,7 +26,7 @@ it.each([
   ["--", undefined],
   ["", undefined],
   ["a", undefined],
-])("reads %j as a bound of names: %s", (text, kind) => {
+])("the lexicographic bound %j is parsed as %s", (text, kind) => {
   expect(parseNameBound(Buffer.from(text), 0, text.length)?.kind).toBe(kind);
 });
 
@@ -38,6 +38,6 @@ it.each([
   [5, 9, 5, 5],
   [3, 1, 3, 3],
   [0, -6, 0, 0],
-])("cuts [%d, %d] of five to [%d, %d)", (first, last, from, to) => {
+])("for five elements, the inclusive indexes [%d, %d] become the range [%d, %d)", (first, last, from, to) => {
   expect(findIndexRange(5, first, last)).toEqual({ from, to });
 });

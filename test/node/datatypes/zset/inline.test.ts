@@ -14,12 +14,12 @@ function read(zset: InlineZset): [string, number][] {
   return all;
 }
 
-it("has the bytes of the format's example", () => {
+it("an inline sorted set is encoded as in the format documentation's example", () => {
   const zset = make(["a", 1]);
   expect(zset.buf.toString("hex", zset.finish(), zset.end)).toBe("01bff00000000000000161");
 });
 
-it("keeps the order of (score, member)", () => {
+it("an inline sorted set is ordered by score, then by member", () => {
   const zset = make(["b", 1], ["c", -1], ["a", 1], ["", 1], ["z", Number.NEGATIVE_INFINITY]);
   expect(read(zset)).toEqual([
     ["z", Number.NEGATIVE_INFINITY],
@@ -33,7 +33,7 @@ it("keeps the order of (score, member)", () => {
   expect(read(zset).map(([member]) => member)).toEqual(["z", "a", "b"]);
 });
 
-it("walks back from any position to the beginning", () => {
+it("an inline sorted set can be iterated backwards from a given position", () => {
   const zset = make(["a", 1], ["b", 2], ["c", 3]);
   const walked: [string, number][] = [];
   zset.seekBack(2);
@@ -44,14 +44,14 @@ it("walks back from any position to the beginning", () => {
   ]);
 });
 
-it("finds places among the members of one score", () => {
+it("an inline sorted set finds a name's rank among members with the same score", () => {
   const zset = make(["a", 0], ["b", 0], ["d", 0]);
   const rank = (name: string, isAfterEqual: boolean) =>
     zset.rankOf(0, Buffer.from(name), { start: 0, end: name.length, isAfterEqual });
   expect([rank("b", false), rank("b", true), rank("c", false), rank("z", true)]).toEqual([1, 2, 2, 3]);
 });
 
-it("refuses what does not fit with nothing changed", () => {
+it("an inline sorted set refuses a member that exceeds its size limit, and stays unchanged", () => {
   const zset = make(["a", 0]);
   expect(zset.insert(0, Buffer.alloc(2027), 0, 2027)).toBe(true);
   expect(zset.sizeBytes()).toBe(2048);

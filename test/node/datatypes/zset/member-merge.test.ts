@@ -72,7 +72,7 @@ const scoresOf = (all: readonly Source[], member: string) =>
   all.flatMap(({ members }, i) => (members.has(member) ? [(i + 1) * (members.get(member) as number)] : []));
 const sumOf = (scores: readonly number[]) => scores.reduce((sum, score) => sum + score, 0);
 
-it("a union has each member once, in the order of the hashes, with the scores of all", () => {
+it("a union returns each member once, in hash order, with the sum of its scores", () => {
   fc.assert(
     fc.property(sources, (all) => {
       const names = new Set(all.flatMap(({ members }) => [...members.keys()]));
@@ -85,7 +85,7 @@ it("a union has each member once, in the order of the hashes, with the scores of
   );
 });
 
-it("an intersection has what all have, by the aggregate", () => {
+it("an intersection returns the members that all inputs share, with their aggregated scores", () => {
   fc.assert(
     fc.property(sources, fc.constantFrom("min" as const, "max" as const), (all, aggregate) => {
       const names = [...(all[0] as Source).members.keys()].filter((member) =>
@@ -100,7 +100,7 @@ it("an intersection has what all have, by the aggregate", () => {
   );
 });
 
-it("a difference has what only the first has, with its scores", () => {
+it("a difference returns the members that only the first input has, with their scores", () => {
   fc.assert(
     fc.property(sources, ([first, ...others]) => {
       const own = [...(first as Source).members].filter(([member]) =>
@@ -114,7 +114,7 @@ it("a difference has what only the first has, with its scores", () => {
   );
 });
 
-it("what is not a number counts as zero", () => {
+it("the sum of the scores +inf and -inf is 0 instead of NaN", () => {
   const infinite = (score: number): Source => ({ isSet: false, members: new Map([["m", score]]) });
   const both = [infinite(Number.POSITIVE_INFINITY), infinite(Number.NEGATIVE_INFINITY)];
   expect(merged(both, (streams) => new UnionMerge(weighted(streams), "sum"))).toEqual([["m", 0]]);

@@ -14,7 +14,7 @@ function makeTree(scores: readonly number[]): ScoreTree {
   return tree;
 }
 
-it("tells scores apart that are neighbours", () => {
+it("rankOfScore distinguishes adjacent doubles", () => {
   const tree = makeTree([1, NEXT_AFTER_1, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, 0]);
   expect(tree.rankOfScore(1, false)).toBe(2);
   expect(tree.rankOfScore(1, true)).toBe(3);
@@ -24,7 +24,7 @@ it("tells scores apart that are neighbours", () => {
   expect(tree.rankOfScore(Number.POSITIVE_INFINITY, true)).toBe(5);
 });
 
-it("carries over all bytes of a score to find the one behind it", () => {
+it("rankOfScore finds the rank after a score whose encoding ends in 0xff bytes", () => {
   // 1.9999999999999998 is stored with six bytes of 0xff at its end.
   const below2 = 2 - Number.EPSILON;
   const tree = makeTree([below2, 2]);
@@ -32,7 +32,7 @@ it("carries over all bytes of a score to find the one behind it", () => {
   expect(tree.rankOfScore(2, false)).toBe(1);
 });
 
-it("finds the place of a name among those of a score", () => {
+it("a score tree finds a name's rank among members with the same score", () => {
   const tree = new ScoreTree();
   const tx = new MapTransaction();
   tx.begin();
@@ -46,7 +46,7 @@ it("finds the place of a name among those of a score", () => {
   expect([rank("z", false), rank("z", true)]).toEqual([5, 5]);
 });
 
-it("walks in both directions and stops at the ends", () => {
+it("a score tree iterates in both directions and stops at its ends", () => {
   const tree = makeTree([1, 2, 3]);
   const walk = (step: () => boolean): number[] => {
     const seen: number[] = [];

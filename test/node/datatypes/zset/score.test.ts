@@ -15,18 +15,18 @@ it.each([
   [-0, "8000000000000000"],
   [Number.POSITIVE_INFINITY, "fff0000000000000"],
   [Number.NEGATIVE_INFINITY, "000fffffffffffff"],
-])("stores %d as %s", (score, hex) => {
+])("the score %d is stored as %s", (score, hex) => {
   expect(stored(score).toString("hex")).toBe(hex);
 });
 
 const anyScore = fc.double({ noNaN: true });
 
-it("reads back what it stored, but for the sign of zero", () => {
+it("a stored score is read back unchanged, except that -0 becomes 0", () => {
   fc.assert(fc.property(anyScore, (score) => readScore(stored(score), 0) === score));
   expect(Object.is(readScore(stored(-0), 0), 0)).toBe(true);
 });
 
-it("orders bytes as numbers", () => {
+it("the bytes of stored scores sort in numeric order", () => {
   fc.assert(
     fc.property(
       anyScore,
@@ -40,6 +40,6 @@ function compare(a: number, b: number): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-it("refuses NaN", () => {
+it("NaN cannot be stored as a score", () => {
   expect(() => stored(Number.NaN)).toThrow("a score is a number");
 });

@@ -4,7 +4,7 @@ import { finishSteps } from "../../../../node/base/steps.ts";
 import { ScoredMembers } from "../../../../node/datatypes/zset/scored-members.ts";
 import { budget } from "../../../support/random-budget.ts";
 
-it("puts members in the order of (score, member)", () => {
+it("ScoredMembers sorts by score, then by member", () => {
   const entry = fc.tuple(fc.string({ maxLength: 40 }), fc.constantFrom(0, -0, 1, -1, Number.POSITIVE_INFINITY, 2.5));
   const entries = fc.uniqueArray(entry, { selector: ([name]) => name, maxLength: 200, size: "max" });
   fc.assert(

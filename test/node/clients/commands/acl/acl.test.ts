@@ -6,7 +6,7 @@ import type { RespClient } from "../../../../support/clients/resp-client.ts";
 import { Harness } from "../../../../support/nodes/server-harness.ts";
 import { hasRedis, startBesideRedis } from "../../../../support/redis/side-by-side.ts";
 
-describe.runIf(hasRedis)("as on redis-server 7.0", () => {
+describe.runIf(hasRedis)("replies match redis-server 7.0", () => {
   const askBoth = startBesideRedis();
   const ask = async (...words: readonly string[]) => (await askBoth(...words)).raw;
 
@@ -29,7 +29,7 @@ describe.runIf(hasRedis)("as on redis-server 7.0", () => {
     expect(ours).toBe(theirs);
   });
 
-  it("ACL CAT, with two categories of Redis 8 at the end", async () => {
+  it("ACL CAT, except that it also lists json and bloom", async () => {
     const { ours, theirs } = await askBoth("ACL", "CAT");
     expect(ours).toEqual([...(theirs as string[]), "json", "bloom"]);
   });
@@ -60,7 +60,7 @@ describe.runIf(hasRedis)("as on redis-server 7.0", () => {
     expect(ours).toBe(theirs);
   });
 
-  it("ACL LOG has the same fields, but for the client's", async () => {
+  it("ACL LOG, except for an entry's age and client info", async () => {
     // Redis shows the command as it was typed.
     await ask("auth", "somebody", "wrong");
     await ask("hello", "2", "AUTH", "somebody", "wrong");
@@ -73,7 +73,7 @@ describe.runIf(hasRedis)("as on redis-server 7.0", () => {
     expect(ours).toMatch(/ addr=127\.0\.0\.1:\d+ .* cmd=hello user=default /);
   });
 
-  it("the categories of every command that Redis has, too", async () => {
+  it("the ACL categories of every command that Redis also has", async () => {
     const ours: Record<string, readonly string[]> = {};
     const theirs: Record<string, readonly string[]> = {};
     for (const known of [...dataCommands, ...sessionCommands]) {
@@ -88,7 +88,7 @@ describe.runIf(hasRedis)("as on redis-server 7.0", () => {
   });
 });
 
-describe("users that are tables", () => {
+describe("tables as ACL users", () => {
   const tables = [
     { name: "default", slots: 1 },
     { name: "orders", slots: 1, password: "secret" },
@@ -105,7 +105,7 @@ describe("users that are tables", () => {
     return (await client.pipeline(...commands)).at(-1);
   }
 
-  it("the administrator sees all, a table's connection itself", async () => {
+  it("the administrator sees all users, and a table's client sees only its own", async () => {
     harness = await new Harness({ tables, adminPassword: "root" }).start();
     const [plain, orders, admin] = [await harness.client(), await harness.client(), await harness.client()];
     expect(await ask(plain, "ACL USERS")).toEqual(["default"]);
@@ -126,7 +126,7 @@ describe("users that are tables", () => {
     expect(await ask(admin, "ACL SETUSER orders on")).toMatchObject({ error: /users cannot be created or changed/ });
   });
 
-  it("ACL LOG shows the administrator all refused logins, a table's client those for its table", async () => {
+  it("ACL LOG shows all failed logins to the administrator, and only a table's own to that table's clients", async () => {
     harness = await new Harness({ tables, adminPassword: "root" }).start();
     const [stranger, plain, orders, admin] = [
       await harness.client(),
@@ -145,7 +145,7 @@ describe("users that are tables", () => {
     expect(harness.nodes[0]?.server.clients.refusedLoginCount).toBe(4);
   });
 
-  it("ACL GENPASS makes as many digits as the bits need, other ones each time", async () => {
+  it("ACL GENPASS returns a new random password with enough hex digits for the requested bits", async () => {
     harness = await new Harness({ tables }).start();
     const client = await harness.client();
     expect(await ask(client, "ACL GENPASS 5")).toMatch(/^[0-9a-f]{2}$/);

@@ -16,19 +16,19 @@ function connection(isExternal: boolean, announced: readonly number[]) {
 }
 
 test.each([
-  ["its own", [1, 2, 3], lb(2)],
-  ["that of the node that answers", [3, 1], lb(1)],
-  ["that of another member", [4, 3], lb(3)],
-  ["the internal one, for want of any other", [4], { host: "pod", port: 2 }],
-])("a node's address for an external connection is %s", (_what, announced, address) => {
+  ["that node's external address", [1, 2, 3], lb(2)],
+  ["the answering node's, if that node has none", [3, 1], lb(1)],
+  ["a third node's, if the answering node has none either", [4, 3], lb(3)],
+  ["its internal address, if no node has an external one", [4], { host: "pod", port: 2 }],
+])("the address that an external client gets for a node is %s", (_what, announced, address) => {
   expect(addressFor(connection(true, announced), nodeOf(2))).toEqual(address);
 });
 
-test("a node whose name is a property of every object has no address by that", () => {
+test("a node named `constructor` does not get Object.prototype's property as its external address", () => {
   expect(addressFor(connection(true, [1]), topologyNode(2, { name: "constructor" }))).toEqual(lb(1));
 });
 
-test("the followers in INFO and ROLE have the addresses of the connection's side", () => {
+test("INFO and ROLE show the followers' external addresses only to external clients", () => {
   const lines = { connected_slaves: 2, slave0: "ip=pod,port=2,state=online", slave1: "ip=?,port=0,state=online" };
   expect(readdressFollowers(connection(false, [2]), lines)).toEqual(lines);
   expect(readdressFollowers(connection(true, [2]), lines)).toEqual({

@@ -60,7 +60,7 @@ const name = (node: number) =>
 const ask = async (...subcommand: readonly string[]): Promise<unknown> =>
   await client.nodes("all")[0]?.call("CLUSTER", ...subcommand);
 
-it("NODES has a line for each node: its ranges where it leads, its leader where it only follows", async () => {
+it("CLUSTER NODES lists a leader with its slot ranges, and a node that only follows as a slave of its leader", async () => {
   const lines = String(await ask("NODES"))
     .trim()
     .split("\n")
@@ -73,7 +73,7 @@ it("NODES has a line for each node: its ranges where it leads, its leader where 
   ]);
 });
 
-it("SLOTS has a node that leads as a master alone, and one that only follows behind its master's ranges", async () => {
+it("CLUSTER SLOTS lists a node as a replica only if it leads no slot", async () => {
   const ranges = (await ask("SLOTS")) as [number, number, ...[string, number, string][]][];
   expect(ranges.map(([first, last, ...holders]) => [first, last, ...holders.map(([, , id]) => id)])).toEqual([
     [0, 6143, name(0), name(2)],
@@ -83,7 +83,7 @@ it("SLOTS has a node that leads as a master alone, and one that only follows beh
   ]);
 });
 
-it("SHARDS has each node once", async () => {
+it("CLUSTER SHARDS lists each node once", async () => {
   const shards = (await ask("SHARDS")) as [string, number[], string, (string | number)[][]][];
   const holder = (fields: (string | number)[]) => [fields[1], fields[9]];
   expect(shards.map(([, ranges, , holders]) => [ranges, holders.map(holder)])).toEqual([
@@ -99,17 +99,20 @@ it("SHARDS has each node once", async () => {
   ]);
 });
 
-it.each(["REPLICAS", "SLAVES"])("%s has the lines of NODES", async (subcommand) => {
-  const lines = String(await ask("NODES")).split("\n");
-  expect(await ask(subcommand, name(0))).toEqual([lines[2]]);
-  expect(await ask(subcommand, name(1))).toEqual([]);
-  await expect(ask(subcommand, name(2))).rejects.toThrow("ERR The specified node is not a master");
-  await expect(ask(subcommand, "nobody")).rejects.toThrow("ERR Unknown node nobody");
-  expect(await ask("COUNT-FAILURE-REPORTS", name(2))).toBe(0);
-  await expect(ask("COUNT-FAILURE-REPORTS", "nobody")).rejects.toThrow("ERR Unknown node nobody");
-});
+it.each(["REPLICAS", "SLAVES"])(
+  "CLUSTER %s returns the lines that CLUSTER NODES has for a master's replicas",
+  async (subcommand) => {
+    const lines = String(await ask("NODES")).split("\n");
+    expect(await ask(subcommand, name(0))).toEqual([lines[2]]);
+    expect(await ask(subcommand, name(1))).toEqual([]);
+    await expect(ask(subcommand, name(2))).rejects.toThrow("ERR The specified node is not a master");
+    await expect(ask(subcommand, "nobody")).rejects.toThrow("ERR Unknown node nobody");
+    expect(await ask("COUNT-FAILURE-REPORTS", name(2))).toBe(0);
+    await expect(ask("COUNT-FAILURE-REPORTS", "nobody")).rejects.toThrow("ERR Unknown node nobody");
+  },
+);
 
-it("ioredis.Cluster learns all who hold slots, and reads from followers too", async () => {
+it("ioredis.Cluster discovers all nodes that hold slots, and can read from followers", async () => {
   for (let i = 0; i < 50; i++) await client.set(`k${i}`, i);
   for (let i = 0; i < 50; i++) expect(await client.get(`k${i}`)).toBe(String(i));
   const known = client.nodes("all").map(({ options }) => options.port);
@@ -121,7 +124,7 @@ it("ioredis.Cluster learns all who hold slots, and reads from followers too", as
   );
 });
 
-it.runIf(hasRedis)("redis-cli --cluster check finds all slots covered and every node of one mind", async () => {
+it.runIf(hasRedis)("redis-cli --cluster check finds that all slots are covered and all nodes agree", async () => {
   const { stdout } = await promisify(execFile)("redis-cli", ["--cluster", "check", `127.0.0.1:${harness.port}`]);
   expect(stdout).toContain("[OK] All nodes agree about slots configuration.");
   expect(stdout).toContain("[OK] All 16384 slots covered.");
@@ -129,7 +132,7 @@ it.runIf(hasRedis)("redis-cli --cluster check finds all slots covered and every 
   expect(stdout).toMatch(/slots:\[0-6143\],\[10240-12287\] \(8192 slots\) master\s+1 additional replica/);
 });
 
-it("a table that is to lead together shows one master while its slots still have two, unless it redirects", async () => {
+it("CLUSTER SLOTS shows one master for a Together table that still has two leaders, unless the table redirects", async () => {
   const { tables } = harness.topology.value;
   const rangesWith = async (clientRouting: "Forward" | "Redirect") => {
     const changed = [...tables].map(([id, table]) => [id, { ...table, clientRouting, leaders: "Together" }] as const);
@@ -142,7 +145,7 @@ it("a table that is to lead together shows one master while its slots still have
   expect(new Set((await rangesWith("Redirect")).map((range) => range[2]))).toEqual(new Set([name(0), name(1)]));
 });
 
-it("a leader that cannot read its slot does not call it empty", async () => {
+it("GETKEYSINSLOT and COUNTKEYSINSLOT return an error, not an empty result, if the slot cannot be read", async () => {
   const error = "-CLUSTERDOWN Hash slot not served\r\n";
   const ask = vi.spyOn(harness.node(0).calls, "ask").mockResolvedValue(Buffer.from(error));
   const raw = await harness.client(0);

@@ -29,7 +29,7 @@ async function untilShown(nodes: LinkedNodes, at: number, shown: readonly number
   });
 }
 
-test("all nodes show the same master with all Redis slots, and the next one when it is gone", async () => {
+test("all nodes show the same single master for a Range table, and another master once that node is down", async () => {
   const nodes = await openNodes({ firstKeys, isSpread: true });
   for (const index of INDEXES) await untilShown(nodes, index, [0, 1, 2]);
   const client = nodes.client(2);
@@ -50,7 +50,7 @@ test("all nodes show the same master with all Redis slots, and the next one when
   expect(await waitFor(() => cluster.get("a"))).toBe("a");
 });
 
-test("a Together table shows its leader, and its follower is a replica after READONLY", async () => {
+test("a Together table shows its leader as the master, and its follower as a replica after READONLY", async () => {
   const nodes = await openNodes({ firstKeys });
   await untilShown(nodes, 2, [0, 1]);
   await nodes.client(0).call("SET h 1");
@@ -59,7 +59,7 @@ test("a Together table shows its leader, and its follower is a replica after REA
   expect([role, value]).toEqual([expect.arrayContaining(["slave"]), "1"]);
 });
 
-test("the master finds the keys of a Redis slot in all ranges", async () => {
+test("GETKEYSINSLOT and COUNTKEYSINSLOT at the master find a hash slot's keys in all ranges", async () => {
   const nodes = await openNodes({ firstKeys, isSpread: true });
   await untilShown(nodes, 1, [0, 1, 2]);
   const [master, other] = [nodes.client(0), nodes.client(1)];
@@ -74,7 +74,7 @@ test("the master finds the keys of a Redis slot in all ranges", async () => {
 });
 
 test.each(["Forward", "Standalone", "Redirect"] as const)(
-  "with %s, PKCLUSTER gives the true ranges, and no key is redirected",
+  "a Range table lists its real ranges in PKCLUSTER and never redirects, with clientRouting %s",
   async (clientRouting) => {
     const nodes = await openNodes({ firstKeys, isSpread: true });
     nodes.limit(undefined, { clientRouting });
@@ -86,7 +86,7 @@ test.each(["Forward", "Standalone", "Redirect"] as const)(
   },
 );
 
-test("a range without a leader has no nodes, and the state is fail while the others stay reachable", async () => {
+test("a range without a leader is listed without nodes and sets cluster_state:fail, but CLUSTER SLOTS keeps its master", async () => {
   const harness = await openHarness({ tables: [{ name: "default", slots: 2 }] });
   await (await harness.client()).send(command("PKCLUSTER", "RANGES")).expect("*0\r\n");
   const { tables, assignments } = harness.topology.value;

@@ -7,7 +7,7 @@ async function connect() {
   return harness.client();
 }
 
-it("answers OK to what needs nothing done", async () => {
+it("DEBUG subcommands that have nothing to do, such as RELOAD, answer OK", async () => {
   const client = await connect();
   for (const args of [["RELOAD"], ["RELOAD", "NOSAVE"], ["LOADAOF"], ["QUICKLIST-PACKED-THRESHOLD", "100b"]]) {
     await client.send(command("DEBUG", ...args)).expect("+OK\r\n");
@@ -29,7 +29,7 @@ it.each([
   ["verbatim", "$25\r\nThis is a verbatim\nstring\r\n"],
   ["bignum", "$37\r\n1234567999999999999999999999999999999\r\n"],
   ["push", "-ERR RESP2 is not supported by this command\r\n"],
-])("DEBUG PROTOCOL %s in RESP2", async (type, bytes) => {
+])("DEBUG PROTOCOL returns Redis's RESP2 sample of the type %s", async (type, bytes) => {
   await (await connect()).send(command("DEBUG", "PROTOCOL", type)).expect(bytes);
 });
 
@@ -45,13 +45,13 @@ it.each([
     "attrib",
     "|1\r\n$14\r\nkey-popularity\r\n*2\r\n$7\r\nkey:123\r\n:90\r\n$39\r\nSome real reply following the attribute\r\n",
   ],
-])("DEBUG PROTOCOL %s in RESP3", async (type, bytes) => {
+])("DEBUG PROTOCOL returns Redis's RESP3 sample of the type %s", async (type, bytes) => {
   const client = await connect();
   client.send(command("HELLO", 3) + command("DEBUG", "PROTOCOL", type));
   await client.until(() => client.received.endsWith(bytes));
 });
 
-it("DEBUG PROTOCOL of another type names those there are", async () => {
+it("DEBUG PROTOCOL with an unknown type lists the valid types in its error", async () => {
   const client = await connect();
   client.send(command("DEBUG", "PROTOCOL", "toString"));
   await client.expect("-ERR Wrong protocol type name. Please use one of the following: string|integer|double|");

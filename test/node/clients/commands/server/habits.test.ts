@@ -6,7 +6,7 @@ import { ReplyWriter } from "../../../../../node/resp/reply.ts";
 import { decodeReplies } from "../../../../support/clients/reply-decoder.ts";
 import { testMemory } from "../../../../support/limits/test-memory.ts";
 
-test("ROLE tells what INFO replication tells", () => {
+test("ROLE reports the same followers and offsets as INFO replication", () => {
   const lines = {
     connected_slaves: 2,
     slave0: "ip=10.0.0.2,port=9221,state=online,offset=41,lag=0,lag_entries=1",

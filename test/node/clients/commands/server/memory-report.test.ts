@@ -4,7 +4,7 @@ import { memoryCommands } from "../../../../../node/clients/commands/server/memo
 import { ReplyWriter } from "../../../../../node/resp/reply.ts";
 import { testMemory } from "../../../../support/limits/test-memory.ts";
 
-test("MEMORY DOCTOR explains unused memory in words that hold for both storage engines", () => {
+test("MEMORY DOCTOR explains unused memory without naming a storage engine", () => {
   const lines = { mem_fragmentation_ratio: "2.00", used_memory_rss_human: "200M", used_memory_human: "100M" };
   const reply = new ReplyWriter(testMemory);
   const doctor = memoryCommands.find(({ name }) => name === "memory|doctor");

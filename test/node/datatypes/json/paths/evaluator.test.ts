@@ -180,23 +180,26 @@ function placeOf({ start, end, depth, memberStart }: Match): string {
   return [start, end, depth, memberStart].join();
 }
 
-test.each(seeds({ first: 1, count: 2 }))("paths select what a plain evaluator selects, seed %i", (seed) => {
-  const cases = new Cases(seed);
-  let matchingCount = 0;
-  for (let round = 0; round < 100; round++) {
-    const { text, root } = cases.document();
-    for (let i = 0; i < 10; i++) {
-      const query = cases.query("$", cases.pick([1, 1, 2, 2, 3]), 2);
-      const source = Buffer.from(query.source.slice(cases.nextBelow(2)));
-      const path = parsePath(source, { start: 0, end: source.length });
-      const found = path instanceof PathFault ? path : finishSteps(findMatches(text, path));
-      const expected = query.run(root, root).map(placeOf);
-      expect(found instanceof PathFault ? found : found.map(placeOf), `${source} in ${text}`).toEqual(expected);
-      if (expected.length > 0) matchingCount++;
+test.each(seeds({ first: 1, count: 2 }))(
+  "random JSON paths select the same values as a naive evaluator, seed %i",
+  (seed) => {
+    const cases = new Cases(seed);
+    let matchingCount = 0;
+    for (let round = 0; round < 100; round++) {
+      const { text, root } = cases.document();
+      for (let i = 0; i < 10; i++) {
+        const query = cases.query("$", cases.pick([1, 1, 2, 2, 3]), 2);
+        const source = Buffer.from(query.source.slice(cases.nextBelow(2)));
+        const path = parsePath(source, { start: 0, end: source.length });
+        const found = path instanceof PathFault ? path : finishSteps(findMatches(text, path));
+        const expected = query.run(root, root).map(placeOf);
+        expect(found instanceof PathFault ? found : found.map(placeOf), `${source} in ${text}`).toEqual(expected);
+        if (expected.length > 0) matchingCount++;
+      }
     }
-  }
-  expect(matchingCount).toBeGreaterThan(100);
-});
+    expect(matchingCount).toBeGreaterThan(100);
+  },
+);
 
 /** Pauses after every few bytes, so that pauses fall inside strings, escapes and names. */
 class ShortMeter extends Meter {
@@ -215,29 +218,32 @@ class ShortMeter extends Meter {
   }
 }
 
-test.each(seeds({ first: 1, count: 2 }))("the scanner finds the same wherever it pauses, seed %i", (seed) => {
-  const cases = new Cases(seed);
-  const meter = new ShortMeter(cases);
-  for (let round = 0; round < 40; round++) {
-    const { text, root } = cases.document();
-    const found: unknown[] = [];
-    const expected: unknown[] = [];
-    for (const node of withDescendants(root)) {
-      const kind = node.value === null ? "null" : Array.isArray(node.value) ? "array" : typeof node.value;
-      found.push(kindAt(text, node.start), finishSteps(skipValue(text, node.start, meter)));
-      expected.push(kind, node.end);
-      if (kind !== "array" && kind !== "object") continue;
-      const children = new Children(text, node.start, meter);
-      for (let step = children.next(); step !== DONE; step = children.next())
-        if (step === FOUND) found.push([children.memberStart, children.start, children.end]);
-      found.push(children.end);
-      expected.push(...node.children.map(({ memberStart, start, end }) => [memberStart, start, end]), node.end - 1);
-      const inner = new Descendants(text, node.start, meter);
-      for (let step = inner.next(); step !== DONE; step = inner.next())
-        if (step === FOUND) found.push([inner.start, node.depth + inner.depth]);
-      const containers = withDescendants(node).filter(({ value }) => typeof value === "object" && value !== null);
-      expected.push(...containers.slice(1).map(({ start, depth }) => [start, depth]));
+test.each(seeds({ first: 1, count: 2 }))(
+  "the JSON scanner finds the same values wherever it pauses, seed %i",
+  (seed) => {
+    const cases = new Cases(seed);
+    const meter = new ShortMeter(cases);
+    for (let round = 0; round < 40; round++) {
+      const { text, root } = cases.document();
+      const found: unknown[] = [];
+      const expected: unknown[] = [];
+      for (const node of withDescendants(root)) {
+        const kind = node.value === null ? "null" : Array.isArray(node.value) ? "array" : typeof node.value;
+        found.push(kindAt(text, node.start), finishSteps(skipValue(text, node.start, meter)));
+        expected.push(kind, node.end);
+        if (kind !== "array" && kind !== "object") continue;
+        const children = new Children(text, node.start, meter);
+        for (let step = children.next(); step !== DONE; step = children.next())
+          if (step === FOUND) found.push([children.memberStart, children.start, children.end]);
+        found.push(children.end);
+        expected.push(...node.children.map(({ memberStart, start, end }) => [memberStart, start, end]), node.end - 1);
+        const inner = new Descendants(text, node.start, meter);
+        for (let step = inner.next(); step !== DONE; step = inner.next())
+          if (step === FOUND) found.push([inner.start, node.depth + inner.depth]);
+        const containers = withDescendants(node).filter(({ value }) => typeof value === "object" && value !== null);
+        expected.push(...containers.slice(1).map(({ start, depth }) => [start, depth]));
+      }
+      expect(found, `${text}`).toEqual(expected);
     }
-    expect(found, `${text}`).toEqual(expected);
-  }
-});
+  },
+);

@@ -27,7 +27,7 @@ function countPauses(steps: Steps<unknown>): number {
   return [...steps].length;
 }
 
-describe("syntax", () => {
+describe("JSON path syntax", () => {
   const document = '{"a":{"b":[1,{"c":2}]},"$r":3,"x-y:z":4,"é":5,"q\\"\\n":6,"t~u":7,"1":8,"":9,"it\'s":0}';
 
   test.each([
@@ -40,7 +40,7 @@ describe("syntax", () => {
     ["$r", "[3]"],
     ["x-y:z", "[4]"],
     ["1", "[8]"],
-  ])("the legacy path %s", (path, expected) => {
+  ])("a legacy path is recognized and evaluated: %s", (path, expected) => {
     expect([parse(path).isLegacy, get(document, path)]).toEqual([true, expected]);
   });
 
@@ -55,11 +55,11 @@ describe("syntax", () => {
     ["$.a.b.0", "[]"],
     ["$.a.b[99999999999999999999]", "[]"],
     ["($.a.b[0])", "[1]"],
-  ])("the JSONPath %s", (path, expected) => {
+  ])("a JSONPath is recognized and evaluated: %s", (path, expected) => {
     expect([parse(path).isLegacy, get(document, path)]).toEqual([false, expected]);
   });
 
-  test("the root and definite paths are recognized", () => {
+  test("the parser recognizes the root path, and paths that can match at most one value", () => {
     const paths = ["$", ".", "$.a[-1]", "$..a", "$[0,1]"].map(parse);
     expect(paths.map(({ isRoot }) => isRoot)).toEqual([true, true, false, false, false]);
     expect(paths.map(({ isDefinite }) => isDefinite)).toEqual([true, true, true, false, false]);
@@ -91,7 +91,7 @@ describe("syntax", () => {
     [`$${".a".repeat(513)}`, 1027, "at most 512 steps"],
     [`$.${"a".repeat(MAX_PATH_BYTES)}`, MAX_PATH_BYTES, "bytes"],
     [Buffer.from([0x24, 0x2e, 0xff]), 2, "UTF-8"],
-  ])("error %# names its offset", (path, offset, problem) => {
+  ])("a syntax error states the problem and its offset (case %#)", (path, offset, problem) => {
     const fault = tryParse(path) as PathFault;
     expect(fault.message).toContain(`at offset ${offset}: `);
     expect(fault.message).toContain(problem);
@@ -143,11 +143,11 @@ test.each([
   ['[1,"2"]', "$.sum()", "[]"],
   ['["a","\\""]', "concat($[0], '', $[1])", '["a\\""]'],
   ["[1,2]", "$.append($[*])", "[1,2,[1,2]]"],
-])("in %s, %s gives %s", (document, path, expected) => {
+])("in the document %s, the path %s gives %s", (document, path, expected) => {
   expect(get(document, path)).toBe(expected);
 });
 
-test("an unsupported pattern in the document is an error, and so is a projection outside reads", () => {
+test("an unsupported regular expression from the document is an error, and so is a computed path such as `$ + 1` in a write", () => {
   expect(get('["\\\\pL"]', "$[?@ =~ @]")).toContain("unsupported regular expression");
   expect(finishSteps(findMatches(Buffer.from("1"), parse("$ + 1")))).toBeInstanceOf(PathFault);
 });
@@ -162,14 +162,14 @@ test.each([
   ["$.n.m", []],
   ["$['n','m']", []],
   ["$", []],
-])("%s can be inserted into the objects at %j", (path, starts) => {
+])("a write to the path %s adds a member to the objects at the offsets %j", (path, starts) => {
   const insertions = finishSteps(findInsertions(Buffer.from('{"a":{"x":1},"b":{},"c":[]}'), parse(path)));
   expect(insertions).toMatchObject(
     starts.map((start) => ({ parent: { start }, name: Buffer.from(`"${path.at(-1)}"`) })),
   );
 });
 
-describe("bounded work", () => {
+describe("the work of evaluating a JSON path", () => {
   const long = "x".repeat(64 * PAUSE_BYTES);
 
   test.each([
@@ -182,26 +182,26 @@ describe("bounded work", () => {
     [`"${long}"`, "search($, 'y')"],
     [`"${long}"`, "($ == $)"],
     [`"${long}"`, "($ < $)"],
-  ])("case %# pauses inside one long value", (document, path) => {
+  ])("is paused regularly, even inside a single long value (case %#)", (document, path) => {
     expect(countPauses(findValues(Buffer.from(document), parse(path)))).toBeGreaterThanOrEqual(63);
   });
 
-  test("a definite path stops at its match", () => {
+  test("ends at the match if the path can match only one value", () => {
     expect(countPauses(findMatches(Buffer.from(`{"a":{"b":1,"c":"${long}"}}`), parse("$.a.b")))).toBeLessThan(2);
   });
 
-  test("a query from the root is evaluated once for all tested values", () => {
+  test("is not repeated for each candidate when a filter refers to the root", () => {
     expect(get(`{"s":"${long}","v":[${"1,".repeat(5000)}2],"n":2}`, "$.v[?@ == $.n]")).toBe("[2]");
   });
 
-  test("too much work and too many matches are errors", () => {
+  test("ends with an error above the limits on work and on matches", () => {
     const nested = `${"[".repeat(100)}"${"x".repeat(1000)}"${"]".repeat(100)}`;
     expect(get(nested, "$..*..*..*..*..*.a")).toContain("too much work");
     const union = `$[${Array(1000).fill("*")}]`;
     expect(get(`[${Array(MAX_MATCHES / 1000 + 1).fill(0)}]`, union)).toContain(`more than ${MAX_MATCHES} values`);
   });
 
-  test("the deepest recursion that the limits allow fits the stack", () => {
+  test("does not overflow the stack at the deepest nesting that the limits allow", () => {
     const steps = "[0,1]".repeat(127);
     const path = `$${`${steps}[?$`.repeat(4)}${"]".repeat(4)}`;
     expect(get(`${"[".repeat(128)}1${"]".repeat(128)}`, path)).toBe("[1]");

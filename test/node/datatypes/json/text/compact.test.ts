@@ -13,7 +13,7 @@ import { budget, seedOr } from "../../../../support/random-budget.ts";
 const begin = (text: string) => compactJson(Buffer.from(text), 0, Buffer.byteLength(text));
 const compact = (text: string) => finishSteps(begin(text));
 
-test("random texts become what the model makes of them, wherever a pause falls", () => {
+test("compacting random JSON agrees with a reference model, wherever it pauses", () => {
   const seed = seedOr(1);
   const random = new Prng(seed);
   for (let round = 0; round < budget(900); round++) {
@@ -26,14 +26,14 @@ test("random texts become what the model makes of them, wherever a pause falls",
   }
 });
 
-test("compact input is not copied, and keeps its order and its numbers", () => {
+test("JSON that is already compact is returned unchanged, without a copy", () => {
   const input = Buffer.from('{"2":1.0,"1":[1E+2,-0,18446744073709551617],"é":"\\n\\u001f"}');
   const { text, depth } = finishSteps(compactJson(input, 0, input.length)) as CompactJson;
   expect([text.buffer === input.buffer, text.byteOffset, text.length]).toEqual([true, input.byteOffset, input.length]);
   expect(depth).toBe(2);
 });
 
-test("duplicates are found among many names and among long ones, while other texts are validated in the pauses", () => {
+test("duplicate member names are found in a large object, even if other documents are compacted during the pauses", () => {
   const names = Array.from({ length: 20_000 }, (_, i) => `${i % 500 === 0 ? "n".repeat(2100) : ""}${i % 18_000}`);
   const text = `{${names.map((name, i) => `"${name}":${i}`).join(",")} }`;
   const steps = begin(text);
@@ -44,7 +44,7 @@ test("duplicates are found among many names and among long ones, while other tex
   expect(pauseCount).toBeGreaterThan(text.length / PAUSE_BYTES);
 });
 
-test("the limits are exact, and a text beyond them is refused at once", () => {
+test("JSON exactly at the depth and size limits is accepted, and JSON beyond them is refused at once", () => {
   expect(compact(`${"[".repeat(127)}{}${"]".repeat(127)}`)).toMatchObject({ depth: 128 });
   expect(begin("[".repeat(129).padEnd(1_000_000, "[")).next()).toEqual({ done: true, value: TOO_DEEP });
   const large = Buffer.alloc(MAX_DOCUMENT_BYTES + 1, "x")
@@ -68,7 +68,7 @@ test.each([
   ["[1.8e308]", "number out of range at offset 1"],
   ["9".repeat(309), "number out of range at offset 0"],
   ["0.".padEnd(4097, "1"), "number longer than 4096 bytes at offset 0"],
-])("a fault says what is wrong and where (%#)", (text, message) => {
+])("a JSON syntax error states the problem and its offset (%#)", (text, message) => {
   expect(compact(text)).toEqual({ message: `${message} of the JSON text` });
 });
 
@@ -95,7 +95,7 @@ test("strings are quoted as JSON.stringify does it, and decoded again", () => {
   expect(`${finishSteps(decodeString(quoted, 0, quoted.length))}`).toBe(text);
 });
 
-test("a text that is printed in pieces has the layout of JSON.stringify", () => {
+test("JSON that is pretty-printed in chunks has the same layout as JSON.stringify gives", () => {
   const random = new Prng(seedOr(1));
   const layout = { indent: Buffer.from("\t"), newline: Buffer.from("\n"), space: Buffer.from(" ") };
   for (let round = 0; round < budget(200); round++) {
