@@ -8,7 +8,7 @@ import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 const [A, B] = [nodeIdOf(1), nodeIdOf(2)];
 const MIB = Buffer.alloc(1024 * 1024);
 
-/** A tells B over a link whose frames arrive when the test says so. */
+/** Connects bus A, which sends, to bus B. The link's frames arrive only when the test calls `deliver`. */
 function link(version = APPLICATIONS_VERSION) {
   const [a, b] = [new Bus(), new Bus()];
   const heard: string[] = [];

@@ -1,4 +1,4 @@
-/** What connections on the port for external clients are told, and that those on the first port notice nothing of it. */
+/** Tests that clients of the external port get the nodes' external addresses, and other clients the internal ones. */
 
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
@@ -39,7 +39,7 @@ async function start() {
   topology.replace({ assignments: new Map(topology.value.assignments).set(ORDERS, slots) });
   cluster.changeTable("default", { clientRouting: "Redirect" });
   const ports = [await freePort(), await freePort(), await freePort()];
-  /** The nodes share one machine, so each is told another port. */
+  /** The nodes share one machine, so each gets a topology with a different external port. */
   const announce = async (addresses: ExternalAccess["addresses"]) => {
     const epoch = topology.value.epoch + 1;
     for (const node of ports.keys()) topology.lag(node);

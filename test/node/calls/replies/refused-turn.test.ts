@@ -26,7 +26,7 @@ afterEach(async () => {
 
 const shardOf = (slot: number) => leader.plane.executors.find(tableId(1), slot) as SlotShard;
 
-/** Executes a write as a client's call does. Says what its client is told, and whether the log has it. */
+/** Executes a SET as if a client had sent it. Returns whether it was acknowledged, and whether it is in the binlog. */
 async function write(slot: number): Promise<{ isAcknowledged: boolean; isLogged: boolean }> {
   const shard = shardOf(slot);
   expect(shard.execute(commandNamed("set"), Argv.of("SET", "k", "v"), new ReplyWriter(testMemory))).toBe("done");

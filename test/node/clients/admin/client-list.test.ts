@@ -9,7 +9,7 @@ const ORDERS = { name: "orders", slots: 1, password: "secret" };
 const SESSIONS = { name: "sessions", slots: 1 };
 const NAMING = command("CLIENT", "SETNAME", "pool") + command("CLIENT", "SETINFO", "LIB-NAME", "lib");
 
-/** The numbers that CLIENT LIST tells a client. */
+/** Returns the connection ids that CLIENT LIST shows to `client`. */
 async function seenBy(client: RespClient): Promise<readonly string[]> {
   const list = String(await client.ask("CLIENT", "LIST"));
   return [...list.matchAll(/\bid=(\d+)/g)].map(([, id]) => id as string).sort();

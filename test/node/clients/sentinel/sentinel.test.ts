@@ -1,4 +1,4 @@
-/** What Sentinel clients ask of a Standalone table, and when they are told of another master. */
+/** Tests the SENTINEL commands of a Standalone table, and when subscribers are notified of a new master. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

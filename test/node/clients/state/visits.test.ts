@@ -114,7 +114,7 @@ describe("CLIENT TRACKING BCAST on other tables", () => {
   const track = (login: string[], options: string) =>
     cluster.client(0, "HELLO 3", ...login, `CLIENT TRACKING on BCAST ${options}`.trim());
 
-  /** Writes two keys that different nodes lead in each table. Returns the names that the client is told. */
+  /** In each table, writes two keys that have different leaders. Returns the key names in the client's invalidations. */
   async function reported(client: RespClient): Promise<unknown[]> {
     const admin = await cluster.client(0, ADMIN);
     for (const name of TABLES) {

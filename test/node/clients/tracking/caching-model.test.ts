@@ -1,6 +1,6 @@
 /**
- * Clients that cache every reply until they are told to forget it, beside writers and faults. Once all is healed, whatever
- * is still cached must be what the cluster holds.
+ * Tests clients that cache every reply until they receive an invalidation, while other clients write and faults are injected.
+ * After the faults have ended, every value that is still cached must equal the value in the cluster.
  */
 
 import { afterEach, expect, it } from "vitest";
@@ -142,7 +142,7 @@ it.each(seeds({ first: 1, count: 3 }))(
       await waitFor(() => findStale().length === 0).catch(() => expect(findStale(), `round ${round}`).toEqual([]));
       for (const { cache } of model.cachers) keptCount += cache.size;
     }
-    // A node that told its clients to forget all at every moment would be right, too.
+    // Some values must stay cached, because a node that kept invalidating all keys would also pass the check above.
     expect(keptCount).toBeGreaterThan(2 * ROUNDS);
   },
   hangLimitMs(),
