@@ -57,7 +57,10 @@ export interface DataPlaneOptions {
   readonly paths: { readonly root: string; readonly binlog: string; readonly lostWrites: string };
   readonly identity: { readonly cluster: ClusterId; readonly node: NodeId };
   readonly fsync: FsyncPolicy;
-  /** See base/files/boot-id.ts. Absent on a node without peers, which keeps no sync mark. */
+  /**
+   * Identifies the machine's current boot (base/files/boot-id.ts), so that `syncMark` can detect a reboot.
+   * Absent on a node without peers, which keeps no such mark.
+   */
   readonly bootId?: string | undefined;
   readonly cacheBytes: number;
   /** The size of libuv's thread pool. */
@@ -66,9 +69,9 @@ export interface DataPlaneOptions {
   readonly followerLogBytes?: number;
   readonly copyLogBytes?: number;
   readonly pinnedLogBytes?: number;
-  /** See DiskRoomOptions. */
+  /** The free disk space below which writes are refused. `DiskRoomOptions` gives the default. */
   readonly watermarkBytes?: number;
-  /** See DiskRoomOptions; default 0. */
+  /** The maximum size of the reserve file, which is deleted to free space on a full disk. The default is 0, for no reserve. */
   readonly reserveLimitBytes?: number;
   /** Returns a table's hash key. It must cover the tables known at startup and those created later. */
   readonly hashKeyOf: (table: TableId) => HashKey | undefined;
@@ -90,21 +93,22 @@ export interface DataPlaneDeps {
   readonly clock: Clock;
   readonly store: Store;
   readonly files: FileSystem;
-  /** See TimeAccount. Without it, long commands never pause. */
+  /** Returns the total time that this thread has waited for a CPU core. If absent, long commands take no throttling pauses. */
   readonly coreWaitMs?: () => number;
-  /** See ShardNodeDeps. */
+  /** Publishes which command is running, so that the liveness probe's thread can report it. */
   readonly activity?: Activity | undefined;
-  /** Seeds of random commands. */
+  /** Generates the seeds of random commands, such as SPOP. */
   readonly seeds: Prng;
-  /** The command registry. */
+  /** Looks up the command for an argument list. Returns an error text for an unknown name or a wrong number of arguments. */
   readonly resolve: (argv: Argv) => Command<never> | string;
   readonly logger: Logger;
   /**
-   * Called when damage is found in the binlog or in a record. If it is set, damage fails only the command that hits it.
-   * If the damage makes the database unwritable, the node then refuses writes.
+   * Called when damage is found in the binlog or in a record.
+   * With this callback, the node keeps running, and only the command that hits the damage fails.
+   * If the damage makes the database unwritable, the node refuses writes from then on.
    */
   readonly onDamage?: (error: unknown) => void;
-  /** See RecordWriterDeps. Absent where no other release will open the data. */
+  /** Durably raises the data directory's format version (see `RecordWriterDeps`). Omit it if no other release will open the data. */
   readonly raiseVersion?: () => void;
   /** Ends the process at once, so that it acknowledges nothing that may not be durable. */
   readonly fatal: (error: unknown) => void;
@@ -122,7 +126,10 @@ export class DataPlane implements Service {
   readonly time = new NodeTime();
   /** The number of lost writes since startup: log entries that this node had accepted but a new leader never received. */
   lostEntryCount = 0;
-  /** Set once the log is recovered, if there is a boot id. */
+  /**
+   * The file from which the next startup learns whether the log may have lost unsynced entries.
+   * Undefined before log recovery, and without the option `bootId`.
+   */
   syncMark: SyncMark | undefined;
   readonly #options: DataPlaneOptions;
   readonly #deps: DataPlaneDeps;
@@ -256,7 +263,7 @@ export class DataPlane implements Service {
     if (this.#expiryClock) this.#expiryClock.isEnabled = isOn;
   }
 
-  /** @throws OperatingError `Stopping` where `stop` was called meanwhile. */
+  /** Opens the database and recovers the replicas. @throws OperatingError `Stopping` if `stop` is called meanwhile. */
   start(): Promise<void> {
     this.#starting = this.#start();
     return this.#starting;
@@ -329,7 +336,7 @@ export class DataPlane implements Service {
     const { bootId, paths, fsync } = this.#options;
     if (bootId === undefined) return;
     this.syncMark = new SyncMark({ directory: paths.root, bootId }, this.#deps);
-    // Recovery has synced what the last process wrote.
+    // Recovery has synced the previous process's entries, so the log now counts as synced if every new write is synced too.
     this.syncMark.setSynced(fsync === "always");
   }
 
@@ -444,8 +451,8 @@ export class DataPlane implements Service {
         slots: () => host.retention(this.#options.isArchived),
         roomBytes: () => room.roomBytes,
         flush: async ({ table, slot }) => {
-          // Entries that a follower has not executed also pin the log, so replay them.
-          // Do not wait for that, because more may keep arriving.
+          // A follower's unapplied entries also keep old segments from being deleted, so start replaying them.
+          // Do not await the replay, which may never end while new entries keep arriving.
           const shard = shards.find(table, slot);
           if (shard?.role === "follower") shard.replayRest().catch(fatal);
           const space = engine.slot(table, slot);

@@ -206,7 +206,7 @@ class PikaNode implements RunningNode {
       await this.#run(passworded);
       source = passworded;
     }
-    // Quarantined data keeps the users that its cluster had.
+    // Do not use `users.json` for quarantined data. Its users come from the topology of its former cluster.
     const users = directory.isSetAside ? undefined : new StoredUsers(source, directory.path);
     if (users) await this.#run(users);
     source = users ?? source;

@@ -45,7 +45,7 @@ export class HeldReplicas {
     return `${recovering.length} replicas to recover: the replica of slot ${slot}, table ${table}, ${lacks}`;
   }
 
-  /** Resolves when nothing is missing, or after `limitMs`; rejects with the signal's reason. */
+  /** Waits until the peer links and replicas have recovered, for at most `limitMs`. Rejects with the signal's reason on an abort. */
   async back(limitMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#deps;
     const deadlineMs = clock.monotonicMs() + limitMs;

@@ -59,13 +59,16 @@ export interface NodeReport {
   positions(): Iterable<ReplicaPosition>;
   load(): NodeLoad;
   peers(): readonly PeerReport[];
-  /** See HeartbeatRequest. */
+  /**
+   * Returns `[node, ms]` for each node that is retired, or has its lease revoked, in the stored topology `kept`.
+   * `ms` is the time until our last lease vote for that node expires.
+   */
   promises(kept: Topology | undefined): [NodeId, number][];
   /** Returns the slot loads and the progress of copies, with which the manager plans and monitors moves. */
   moves?(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies">;
-  /** See HeartbeatRequest. */
+  /** Returns the replicas that cannot lead: suspect replicas, and those whose assigned term is already in use. */
   blockedReplicas?(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms">;
-  /** See HeartbeatRequest. */
+  /** Returns the evidence that followers can take over without loss: peers' stop records, and the local followers that are intact. */
   completeReplicas?(): Pick<HeartbeatRequest, "stopRecords" | "intactReplicas">;
   /** Whether clients are served. */
   isReady(): boolean;
@@ -93,7 +96,7 @@ export interface ManagerAgentDeps {
   readonly onFatal: (error: OperatingError) => void;
 }
 
-/** A call that is not answered in so long has failed; another manager is asked next. */
+/** The timeout of a call to a manager. After a timeout, the next call goes to another manager. */
 const CALL_TIMEOUT_MS = 3000;
 /** The heartbeat interval until a manager sets it at registration. */
 const DEFAULT_HEARTBEAT_MS = 500;
@@ -111,7 +114,7 @@ const FATAL_CODES: readonly string[] = ["WrongCluster", "ProtocolVersion"];
 
 export class ManagerAgent implements Service, TopologySource {
   readonly topologySaver: TopologySaver;
-  /** Called after each heartbeat while somebody watches the cluster. */
+  /** Called when a heartbeat's reply asks this node to poll for the manager's questions, for example because a console is open. */
   onWatched: (() => void) | undefined;
   /** The zone label of this node's machine, as a manager last reported it. */
   machineZone: string | undefined;
@@ -131,7 +134,10 @@ export class ManagerAgent implements Service, TopologySource {
    * `#topology` may differ, because it also keeps displaced tables (meta/topology/displaced-tables.ts).
    */
   #received: Topology | undefined;
-  /** The epoch of this process's registration. From that epoch on, topologies have the terms that were assigned to this process. */
+  /**
+   * The topology epoch at which a manager registered this process.
+   * An older topology may still have the leader terms of the node's previous process.
+   */
   #confirmedEpoch: number | undefined;
   readonly #admitted = Promise.withResolvers<void>();
   /** Ends the wait for the next heartbeat. */
@@ -180,7 +186,7 @@ export class ManagerAgent implements Service, TopologySource {
     return this.#confirmedEpoch !== undefined && (this.#topology?.epoch ?? -1) >= this.#confirmedEpoch;
   }
 
-  /** How this process names itself in its calls. */
+  /** The ids that identify this node and this process in requests to the managers. */
   get caller(): { readonly nodeId: NodeId; readonly startId: string } {
     return { nodeId: this.#options.nodeId, startId: this.#startId };
   }
@@ -281,8 +287,8 @@ export class ManagerAgent implements Service, TopologySource {
       secretIds: secretsOf(this.#options.secret).map(secretIdOf),
       ...(this.#displaced.length > 0 && { displacedTables: [...this.#displaced] }),
     };
-    // Do not hedge at feature level 1. The leading manager may not know `sequence`, and would treat a late duplicate as a new
-    // heartbeat.
+    // Hedging sends a slow heartbeat to other managers too. That is unsafe at feature level 1: an old manager may ignore the
+    // heartbeat's `sequence`, and take a late duplicate for a new heartbeat.
     const isHedged = (this.#topology?.featureLevel ?? 1) > 1;
     const reply = await this.ask("POST", "/v1/nodes/heartbeat", {
       schema: heartbeatReplySchema,
@@ -303,8 +309,8 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   /**
-   * Restarts the topology poll if two heartbeat replies in a row name a newer epoch.
-   * The polled manager then hangs, or no longer leads.
+   * Restarts the long poll for the topology if two heartbeat replies in a row have a newer epoch than this node.
+   * The poll should have delivered that epoch by then, so the polled manager must be hanging or no longer leading.
    */
   #watchPoll(epoch: number): void {
     const isBehind = epoch > (this.#topology?.epoch ?? 0);
@@ -321,8 +327,8 @@ export class ManagerAgent implements Service, TopologySource {
       if (sent?.length !== position.length || sent.some((value, i) => value !== position[i])) changed.push(position);
       else same.push(sent);
     }
-    // Remove changed and dropped replicas from `#sent`. Until the reply arrives, it is unknown which of their positions the
-    // manager has.
+    // Remove changed and dropped replicas from `#sent`, which records the positions that the manager is known to have.
+    // Until this heartbeat is answered, the manager may have either the old or the new position.
     if (same.length < this.#sent.size) this.#sent = new Map(same.map((position) => [position[0], position]));
     return changed;
   }
@@ -404,7 +410,7 @@ export class ManagerAgent implements Service, TopologySource {
     this.#displaced = displaced;
   }
 
-  /** Once registered, a node is in every topology until it is retired. */
+  /** Whether `topology` shows that this node was retired. A registered node that is missing from the topology counts as retired. */
   #isRetiredIn(topology: Topology): boolean {
     if (this.#confirmedEpoch === undefined || topology.epoch < this.#confirmedEpoch) return false;
     const self = topology.nodes.get(this.#options.nodeId);
@@ -457,8 +463,8 @@ export class ManagerAgent implements Service, TopologySource {
     this.machineZone = reply.machineZone ?? this.machineZone;
     this.#wantsFull = true;
     this.#link.learn(reply.managers, reply.leaderUrl);
-    // Keep the first registration's epoch. The node registers again if a manager has forgotten this process, but keeps leading
-    // its slots in the same terms.
+    // Keep the epoch of the first registration. The node registers again if a manager has forgotten this process.
+    // That does not change the terms in which it leads its slots, so it need not wait for a newer topology.
     this.#confirmedEpoch ??= reply.epoch;
     this.#deps.logger.info({ epoch: reply.epoch, cluster: reply.clusterId }, "registered");
     if (this.isConfirmed) this.#notify();

@@ -35,7 +35,7 @@ export class ManagerErrorLog {
     this.#patientUntilMs = clock.monotonicMs() + PATIENCE_MS;
   }
 
-  /** A call succeeded. */
+  /** Records a successful call to a manager. This ends the startup grace period, and lets earlier errors be logged again. */
   end(): void {
     this.#logged.clear();
     this.#patientUntilMs = Number.NEGATIVE_INFINITY;

@@ -48,7 +48,7 @@ export class ManagerLink {
   #managers: readonly string[];
   /** Where the next call goes. */
   #target: string;
-  /** The leader that was named last. */
+  /** The URL of the leading manager, as a manager last reported it. */
   #leaderUrl: string | undefined;
   /** The calls in flight: each call's abort controller, and the URL that it was sent to. */
   readonly #open = new Map<AbortController, string>();

@@ -41,12 +41,12 @@ import { SlotLoads } from "./slot-loads.ts";
 import { readTopologyFile } from "./topology-file.ts";
 import { VerifyAgent } from "./verify/verify-agent.ts";
 
-/** How long clients wait at a start for the replicas that the node held to get their roles. */
+/** How long a starting node waits for its recovered replicas to become leaders or followers, before it serves clients. */
 const ROLES_WAIT_MS = 10_000;
 /** How long readiness waits for the node's replicas to recover. The wait is limited so that a dead leader cannot block a restart. */
 const REPLICAS_WAIT_MS = 20_000;
 
-/** The manager waits up to 3 s for heartbeats before it answers a step of a restore. */
+/** The timeout for a restore's request to the manager. It exceeds the 3 s for which the manager may wait for heartbeats. */
 const RESTORE_STEP_TIMEOUT_MS = 5000;
 
 /** The credentials with which this process proves that it belongs to the cluster. */
@@ -81,7 +81,7 @@ export interface MemberHost {
   readonly quotas: () => Quotas | undefined;
   readonly diskBytes: () => number;
   readonly memoryLimitBytes: number;
-  /** Undefined until the database is open. */
+  /** Returns the node's storage report, or undefined until the database is open. */
   readonly storage: () => StorageReport | undefined;
   readonly hasFailed: () => boolean;
   readonly fatal: (error: unknown) => void;

@@ -6,7 +6,7 @@ import type { NodeId } from "../meta/ids.ts";
 import type { TopologyNode } from "../meta/topology/topology.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 
-/** @param httpPort the port in use. */
+/** Builds this node's entry for a topology. @param httpPort the port on which the HTTP server actually listens. */
 export function describeSelf(options: NodeOptions, id: NodeId, httpPort: number): TopologyNode {
   const { announcePort, port, peerPort, zone } = options;
   const host = announcedHost(options);

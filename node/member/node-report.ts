@@ -33,7 +33,7 @@ import { ThreadLoad } from "./thread-load.ts";
 /** A learner is not in sync while it has more entries than this to execute: a hand-over would have to wait for them. */
 const LEARNER_LAG_ENTRIES = 20_000;
 
-/** A follower may take over if it was in sync within this time before its leader was last heard from. */
+/** A follower may replace its lost leader only if it was in sync at most this long before the leader went silent. */
 const ORPHAN_LAG_MS = 2000;
 
 /**
@@ -115,8 +115,9 @@ export class NodeReporter implements NodeReport {
     }
     if (state === "copying") return REPLICA_COPYING;
     const heardMs = this.#sources.peering()?.replication.grants.heardMs(leader) ?? Number.POSITIVE_INFINITY;
-    // From `unledSinceMs` on, the leader's node answered but did not lead.
-    // It wrote no entries then, so that time does not count as lag.
+    // The follower may take over if it was in sync shortly before its leader was last active.
+    // From `unledSinceMs` on, the leader's node still answered but did not lead, so it wrote nothing that the follower could
+    // miss.
     const mayTakeOver =
       wholeMs >= Math.min(heardMs, unledSinceMs ?? heardMs) - ORPHAN_LAG_MS &&
       this.#sources.featureLevel() >= FAILOVER_LEVEL;

@@ -24,7 +24,7 @@ import { Freshness } from "../replication/streams/freshness.ts";
 import type { FollowerLag } from "../replication/streams/leader.ts";
 import { ALL_TABLES } from "../wire/replication/archive.ts";
 
-/** How often a starting node checks whether its peers have sent their state on the bus. */
+/** How often a starting node checks whether each peer has sent its initial state over the message bus between nodes. */
 const GREETING_POLL_MS = 5;
 
 export interface PeeringOptions {
@@ -147,14 +147,18 @@ export class Peering implements Service {
   }
 
   /**
-   * Resolves when the local replicas have the roles of the newest topology.
-   * A new leader that other replicas keep from leading is awaited only until its deadline for their answers.
+   * Resolves when the local replicas have the roles that the newest topology gives them.
+   * A new leader must first hear from the slot's other replicas. If they do not answer in time, this resolves without that
+   * leader.
    */
   settled(): Promise<void> {
     return this.replication.roles.settled();
   }
 
-  /** Resolves when each reachable peer has sent its state on the bus, or after the failure detection time. */
+  /**
+   * Resolves when each reachable peer has sent its initial state, such as its clients' subscriptions.
+   * It waits no longer than the failure detection time.
+   */
   async greeted(): Promise<void> {
     const { clock, calls } = this.#deps;
     const isAwaited = ({ node, wasTried }: PeerStatus) => !wasTried || calls.bus.awaitsGreeting(node);
@@ -173,7 +177,7 @@ export class Peering implements Service {
     return this.replication.leader.lags();
   }
 
-  /** What followers of the slots led here have acknowledged. */
+  /** Reports how far the followers of this node's leaders have acknowledged the log. */
   get followerProgress(): FollowerProgressSource {
     return this.replication.leader;
   }
@@ -183,7 +187,7 @@ export class Peering implements Service {
     return this.replication.follower.statuses();
   }
 
-  /** Forwards sent and not answered. */
+  /** The number of calls that this node has forwarded to peers, and that have no reply yet. */
   get forwardsInFlight(): number {
     return this.#deps.calls.forwardingClient.inFlightCount;
   }
@@ -193,8 +197,8 @@ export class Peering implements Service {
   }
 
   /**
-   * Resets a peer's count of silent heartbeat rounds when no request was sent to it.
-   * Forwarding and elections use that count, which must include only unanswered requests.
+   * Resets a peer's count of unanswered heartbeats. It is called when a heartbeat is skipped because the link is idle.
+   * No answer is due then, so forwarding and elections must not treat the peer as silent.
    */
   #endSilence(node: NodeId): void {
     const link = this.#pool.link(node);

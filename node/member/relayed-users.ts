@@ -1,7 +1,10 @@
 /**
- * The UserStore of a cluster member: it relays ACL SETUSER and DELUSER to the managers.
- * Invariants: one change of each table is in flight, and the others wait in order; every attempt of a change has the same id;
- * a change settles within USER_CHANGE_TIMEOUT_MS. Clients never see the managers' addresses.
+ * The `UserStore` of a cluster member. It relays ACL SETUSER and DELUSER to the managers.
+ * Invariants:
+ * - Each table has at most one change in flight. Its other changes wait in order.
+ * - All retries of a change carry the same id.
+ * - A change succeeds or fails within USER_CHANGE_TIMEOUT_MS.
+ * - Clients never see the managers' addresses.
  */
 
 import { randomHex } from "../base/auth/mac.ts";
@@ -29,7 +32,7 @@ interface Queue {
   length: number;
 }
 
-/** Longer than the one second that a manager waits for the other nodes to confirm a change. */
+/** The timeout for sending a user change to a manager. It exceeds the 1 s for which the manager waits for other nodes to confirm. */
 const CALL_TIMEOUT_MS = 2000;
 const RETRY_MS = 100;
 /** Refusals that are final. The manager's message is passed on to the client. */
@@ -61,8 +64,8 @@ export class RelayedUsers implements Service {
   }
 
   /**
-   * Sends a heartbeat at once if any table's users have changed. The manager answers a change only when all nodes have reported
-   * its epoch.
+   * Sends a heartbeat at once if any table's users have changed. That speeds up ACL SETUSER and DELUSER, because the manager
+   * delays its reply until the nodes' heartbeats show the new topology epoch.
    */
   #confirmUsers(): void {
     const { agent } = this.#deps;

@@ -51,13 +51,13 @@ export class LedSlots {
 }
 
 export class Census {
-  /** Only tables of which this node leads a slot. */
+  /** Totals over the slots that this node leads, by table. A table is absent if the node leads none of its slots. */
   readonly tables = new Map<TableId, LedSlots>();
   replicaCount = 0;
   leadingCount = 0;
   /** The lag of all followers, including learners. */
   followersLagEntries = 0;
-  /** Undefined on a node without a cluster. */
+  /** Statistics of the consistent tables' consensus groups. Undefined on a standalone node. */
   consensus: ConsensusStatistics | undefined;
 
   ledOf(table: TableId): LedSlots {
@@ -69,7 +69,7 @@ export class Census {
 export interface SlotCensusDeps {
   readonly clock: Clock;
   readonly replicas: { all(): Iterable<SlotReplica> };
-  /** Undefined on a node without a cluster. */
+  /** The source of follower lag and consensus statistics. Undefined on a standalone node. */
   readonly replication:
     | {
         readonly leader: Pick<ReplicationLeader, "followersOf">;

@@ -7,7 +7,7 @@ import type { SlotReplica } from "../shard/replica/slot-replica.ts";
 const PERIOD_MS = 5000;
 
 export class SlotLoads {
-  /** Commands a second in the last whole period. */
+  /** Each replica's commands per second in the last complete period of PERIOD_MS. */
   readonly #rates = new Map<ReplicaId, number>();
   #measuredMs = Number.NEGATIVE_INFINITY;
   #reported: readonly ReplicaId[] = [];

@@ -8,7 +8,10 @@ import type { TableId } from "../meta/ids.ts";
 import { MAX_LED_SHARES, type ThreadReport } from "../meta/reports/thread-report.ts";
 
 const PERIOD_MS = 5000;
-/** The most that a small command is charged. It keeps a table's background work from being blamed on a few commands. */
+/**
+ * The most thread time that is attributed to one small command.
+ * Without this cap, a nearly idle table's background work would be attributed to its few commands.
+ */
 const MAX_SMALL_COMMAND_MS = 1;
 /** A slot with a smaller share of the thread is not listed, and counts only in the total. */
 const MIN_LISTED_PERCENT = 0.1;
@@ -41,7 +44,7 @@ export class SlotTimes {
   #last: { readonly nowMs: number; readonly tables: ReadonlyMap<TableId, TableWork> } | undefined;
   #shares: LedShares | undefined;
 
-  /** The shares in the last whole period, or undefined during the first one. */
+  /** Returns the share of the command thread that each led slot took in the last complete period. Undefined in the first period. */
   report(nowMs: number, listWork: () => Iterable<TableWork>): LedShares | undefined {
     const last = this.#last;
     if (last !== undefined && nowMs - last.nowMs < PERIOD_MS) return this.#shares;

@@ -5,7 +5,7 @@ import type { ThreadReport } from "../meta/reports/thread-report.ts";
 
 /** The load is averaged over about this time, so that a burst raises no warning. */
 const AVERAGE_MS = 60_000;
-/** The tables' shares are measured over one to two times this span. */
+/** Each table's share of the thread is measured over a sliding window, whose length is between this span and twice this span. */
 const SHARE_SPAN_MS = 5000;
 
 /** A reading of the command thread's counters. The durations are totals since the node started. */
@@ -13,7 +13,7 @@ export interface ThreadSample {
   readonly nowMs: number;
   /** The time in which the thread was not waiting for work. */
   readonly busyMs: number;
-  /** The time that each table was charged. */
+  /** The time that the thread has spent on each table. */
   readonly tableMs: ReadonlyMap<TableId, number>;
 }
 

@@ -1,7 +1,8 @@
 /**
- * The last topology in the data directory (`topology.json`, docs/formats/metadata.md): a node that starts while all
- * managers are down serves with it. It is replaced atomically, in space that was allocated beforehand: a node with a full disk
- * must still store the revocation of a peer's lease, and the hand-over of its own slots.
+ * Stores the latest topology in the data directory (`topology.json`, docs/formats/metadata.md).
+ * With that file, a node can start and serve while all managers are down.
+ * The file is replaced atomically, in preallocated space. Even with a full disk, the node must be able to store a topology that
+ * revokes a peer's lease or hands over the node's own slots.
  */
 
 import { readFile } from "node:fs/promises";

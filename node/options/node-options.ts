@@ -28,8 +28,8 @@ const REDIS_LEVELS = {
 
 /**
  * Marks an option that can be changed while the node runs.
- * @param configWords the words that CONFIG has for the option's choices, where they differ. Of several words for one
- *   choice, the first is shown.
+ * @param configWords maps CONFIG's values to the option's values if they differ, such as `notice` to `info`.
+ * If several map to the same value, CONFIG GET shows the first.
  */
 function live(configName: string, configWords?: Readonly<Record<string, string>>) {
   return { isLive: true, configName, configWords } as const;

@@ -22,9 +22,12 @@ import { readTable } from "../base/level-files/table-blocks.ts";
 import { identityOf, wasLeftByCrash } from "../engine/data-directory.ts";
 
 const NOTE = "crash-check";
-/** From this many consecutive crashes on, SST files are read before the database is opened. */
+/** After at least this many crashes in a row, the node checks its SST files for damage before it opens the database. */
 const SUSPICIOUS_ENDS = 3;
-/** The time limit for reading before the database is opened. A supervisor may kill a process that takes too long to become ready. */
+/**
+ * The longest time for which the check of SST files may delay opening the database.
+ * A supervisor may kill a process that takes too long to become ready.
+ */
 const FIRST_READ_MS = 20_000;
 const PART_BYTES = 256 * 1024;
 /** The pause between background reads. It gives 32 MiB/s, or about an hour for 100 GB. */
@@ -115,7 +118,7 @@ export class CrashCheck {
     try {
       writeFileSync(this.#notePath, `${this.#ends} ${this.#readUpTo}${this.#wasRefused ? " 1" : ""}\n`);
     } catch {
-      // The disk is full or failing, which the node reports elsewhere.
+      // Ignore the error. It means that the disk is full or failing, which the node reports elsewhere.
     }
   }
 }

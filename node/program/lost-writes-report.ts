@@ -150,7 +150,7 @@ function damaged(path: string, offset: number, what: string): OperatingError {
 
 interface ShownEntry {
   readonly header: EntryHeader;
-  /** The file has a replica's keys, and not its log entries. */
+  /** Whether the entry comes from a dump of a replica's keys, rather than from its log. */
   readonly isKeys: boolean;
   readonly commands: readonly (readonly Buffer[])[];
   readonly notes: readonly Note[];
@@ -177,7 +177,7 @@ function entryAsJson(entry: ShownEntry): string {
   return JSON.stringify({ ...place, kind: kindOf(entry), commands, ...(notes.length > 0 && { notes }) });
 }
 
-/** The commands of a well-formed entry, as views of it. */
+/** Parses the commands of a well-formed log entry. The returned arguments share their memory with `body`. */
 function commandsOf(body: Buffer, header: EntryHeader, argv: Argv): LoggedCommand[] {
   const source = { buf: body, view: viewOf(body) };
   const commands: LoggedCommand[] = [];

@@ -47,6 +47,6 @@ function lowerOtherThreads(): void {
       if (name !== HTTP_THREAD_NAME && name !== IO_THREAD_NAME) setPriority(thread, priority);
     }
   } catch {
-    // Only Linux has a priority for each thread, and a thread may have ended meanwhile.
+    // Ignore the error. Per-thread priorities exist only on Linux, and a thread may have exited since it was listed.
   }
 }

@@ -1,7 +1,8 @@
 /**
- * Turns logged commands that no client can send into ones that it can, for `pika lost-writes`.
- * Staged pages become a RESTORE, and writes of function libraries become FUNCTION commands. If that is impossible, a note says what to do.
- * Invariants: no result is in the internal database. A RESTORE is made only from all pieces of one value.
+ * Translates internal commands in the log into commands that a client can send, for `pika lost-writes`.
+ * A value that was logged as pages becomes a RESTORE. A write to a function library becomes a FUNCTION command.
+ * A write that cannot be translated becomes a note that tells the user what to do.
+ * Invariants: no resulting command uses the internal database. A RESTORE is produced only if all pieces of its value were found.
  */
 
 import { writeU48 } from "../base/bytes/bytes.ts";
@@ -43,8 +44,9 @@ interface Stage {
 const MAX_VALUE_BYTES = 16 * 1024 * 1024;
 const REPEAT_SOURCE = "repeat the RENAME, COPY or STORE command that wrote this large value";
 /**
- * From this level on, a logged DEL of the libraries always means a flush. Releases up to 0.5.0 also log a DEL for the first load
- * after a flush. Repeating that one as FUNCTION FLUSH would destroy later libraries.
+ * From this feature level on, a logged DEL of the key that stores function libraries always means that they were flushed.
+ * Releases up to 0.5.0 also log that DEL for the first FUNCTION LOAD after a flush.
+ * Translating such a DEL to FUNCTION FLUSH would destroy libraries that were loaded later.
  */
 const EXACT_FLUSH_LEVEL = 6;
 const MAYBE_FLUSH = "if this write was a FUNCTION RESTORE with FLUSH, send FUNCTION FLUSH first";

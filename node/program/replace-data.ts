@@ -16,11 +16,14 @@ import { type ManagerCall, ManagerLink } from "../member/manager-link.ts";
 import { statusReplySchema } from "../meta/api/manager-api.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 
-/** How long to keep asking. The managers need a few seconds to see the node as down, and a few more to hear from its followers. */
+/**
+ * How long the node retries its request to be retired.
+ * The managers need a few seconds to see the node as down, and a few more to hear from its followers.
+ */
 const ASK_FOR_MS = 45_000;
 const ASK_EVERY_MS = 1000;
 const CALL_TIMEOUT_MS = 5000;
-/** The limit for the reason that is reported to the managers. */
+/** The maximum length of the description of the damage that is sent to the managers. */
 const MAX_TEXT = 1000;
 
 /** The error codes of a damaged database or log, which a fresh copy from another replica would fix. */
@@ -38,7 +41,7 @@ export function isDataFault(reason: unknown): boolean {
 const LAST_COPY = "HoldsReplicas";
 
 interface Refusal {
-  /** Absent if no manager has answered. */
+  /** The manager's error code. Absent if no manager has answered. */
   readonly code?: string;
   readonly text: string;
 }
@@ -49,8 +52,9 @@ export interface ReplaceDeps {
   readonly signal: AbortSignal;
   readonly damage: string;
   /**
-   * Whether the managers have already refused after an earlier crash. If so, a LAST_COPY refusal is not retried, because the
-   * other replicas have had time to report. A crash-looping node that waited each time would hardly serve its clients.
+   * Whether the managers already refused to replace this node after an earlier crash. If so, the node gives up at the first
+   * LAST_COPY refusal, because the other replicas have had time to report to the managers.
+   * Retrying at every start would leave a crash-looping node little time to serve clients.
    */
   readonly wasRefused: boolean;
 }

@@ -21,7 +21,7 @@ import { DAMAGE_FOUND } from "../storage/damage-watch.ts";
 import { CrashCheck } from "./crash-check.ts";
 import { askToBeReplaced, isDataFault } from "./replace-data.ts";
 
-/** A pod is killed 60 s after it was asked to stop. */
+/** The time limit for a shutdown. It stays below the pod's termination grace period of 60 s. */
 const STOP_LIMIT_MS = 45_000;
 /** The error code for a damaged file that CrashCheck found. The node itself has not hit the damage, so it can keep running. */
 const UNREADABLE = "FileUnreadable";
@@ -42,7 +42,7 @@ export interface RunDeps {
  * The caller must then exit the process, which loses no acknowledged write.
  */
 export async function runNode(options: NodeOptions, deps: RunDeps): Promise<void> {
-  /** Whether the data are known to be damaged and kept all the same. */
+  /** Whether the node keeps running on data that is known to be damaged, because it could not be replaced. */
   let keepsDamaged = false;
   while (!deps.signal.aborted) {
     const check: CrashCheck | undefined = keepsDamaged ? undefined : CrashCheck.afterCrash(options.dataDir, clock);

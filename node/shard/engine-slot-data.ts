@@ -124,8 +124,8 @@ export class EngineSlotData implements SlotData {
 
   rollbackMiss(): void {
     this.tx.rollback();
-    // Ignore a failed background read. The retried command repeats the read, finally on this thread, and then gets the error.
-    // Wait for the next turn first, so that a read that keeps failing cannot starve other work.
+    // Ignore a failed background read. The command is retried, and gets the error once it falls back to a synchronous read.
+    // Delay the retry until the next turn, so that a read that keeps failing cannot starve other work.
     this.#loading = this.tx.loadMissed().catch(nextTurn);
   }
 

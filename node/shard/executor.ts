@@ -71,7 +71,7 @@ export type Refusal =
   | { readonly reason: "notLeader" }
   | { readonly reason: "fenced" }
   | { readonly reason: "recovering" }
-  /** A limit, or a fault of the command itself: the text of the error reply, `OOM …` or `ERR …`. */
+  /** The command hit a limit, or failed. This variant carries the error reply, such as `OOM …` or `ERR …`. */
   | ({ readonly reason: "limit" } & RefusalReply);
 
 /** One slot's replica, as seen by the code that runs commands. */
@@ -87,13 +87,16 @@ export interface SlotExecutor {
   readonly isConsistent?: boolean;
   /** Set while this replica is the elected leader of a consistent table's slot. */
   readonly leadership?: Leadership | undefined;
-  /** The last entry that is executed, this turn's included. */
+  /** `index` is the last applied log entry, even if that entry is from the current turn and not written yet. */
   readonly state: { readonly index: number };
   /** `leadTerm` is the term in which this replica leads. */
   readonly log: { readonly leadTerm: number };
   /** Incremented when the replica's role changes or a turn is rolled back. The versions of watched keys are lost then. */
   readonly interruptionCount: number;
-  /** The total duration of the slot's timed commands. Callers add to it. Small commands are counted, but not timed. */
+  /**
+   * The total time that potentially expensive commands have run in this slot. Callers measure and add it.
+   * Small commands are not timed.
+   */
   timedMs: number;
   /** Why the last call answered `refused`. */
   readonly refusal: Refusal | undefined;
@@ -101,11 +104,12 @@ export interface SlotExecutor {
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome;
   /**
    * Runs the commands of an EXEC atomically. Their replies are appended in order, after the array header that the caller wrote.
-   * A command that would block replies as if it had timed out, so the outcome is never `block`. Only a script can make it `long`.
+   * A command that would block replies as if it had timed out, so the outcome is never `block`.
+   * The outcome is `long` if the commands are too much work for one turn.
    * In a `Together` table, the keys may be in any slots. The call is refused while one of those slots is not served here.
    */
   executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome;
-  /** As `executeAll`, for one command that calls others or has keys of several slots. It may answer `block`. */
+  /** Like `executeAll`, but for a single script, or a single command with keys in several slots. It may also return `block`. */
   executeAcross(step: BatchStep, reply: ReplyWriter, reach: TableReach): Outcome;
   /** The slots that the last `executeAll` or `executeAcross` has changed. */
   readonly writtenSlots: readonly number[];
@@ -117,7 +121,7 @@ export interface SlotExecutor {
   beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun;
   /** Begins to read the record of a key into the cache. False if that is not needed, or this replica does not serve. */
   readAhead(argv: Argv, position: number, isFreshFollower?: boolean): boolean;
-  /** Resolves when what the last `miss` needed has been read. */
+  /** Resolves when the data for the last cache miss is loaded, so that the command can be retried. */
   loaded(): Promise<void>;
   /**
    * Returns a key's version for WATCH. The version grows whenever the record changes or expires, and is tracked until
@@ -130,7 +134,7 @@ export interface SlotExecutor {
    * Returns undefined if they cannot be read now.
    */
   markWatch(keys: readonly DatabaseKey[]): WatchMark | undefined;
-  /** Whether the log shows that no key has changed since its mark. False also where it cannot show that in one turn. */
+  /** Whether the log proves that no watched key has changed since its WATCH. Returns false if the check would exceed one turn. */
   areUnchanged(watched: readonly MarkedKeys[]): boolean;
   /**
    * Calls `changed` once, after the next commit that touches the key. Returns a function that unregisters it.
@@ -143,22 +147,25 @@ export interface SlotExecutor {
 
 export interface Executors {
   readonly memory: WorkingMemory;
-  /** Absent where no scripts run. */
+  /** The interface for running scripts on the slots. Implementations without scripts omit it. */
   readonly scriptRuns?: ScriptRuns;
   /** The node's lease. Commands run if it was held when their turn began. Their replies may be sent only while it is held. */
   readonly lease: { readonly isHeld: boolean; nowMs(): number };
-  /** Absent where no table can be consistent. */
+  /** The state of this node's elected leaders of consistent tables. Implementations without consistent tables omit it. */
   readonly leaderships?: Pick<Leaderships, "replicaCount" | "unsettled">;
   readonly changes: KeyChanges;
-  /** Absent where the replicas do no background work. */
+  /** The time budget for background work. Implementations without background work omit it. */
   readonly account?: TimeAccount;
-  /** Absent where no liveness probe is answered. */
+  /** Publishes which command is running, for the liveness probe. Implementations without a probe omit it. */
   readonly activity?: Activity;
   /** How many records and pages were read from the database since the start. */
   readonly diskReadCount?: number;
   /** Calls `listener` when a replica may have begun to serve: it is ready, its fence is lifted, or the lease is back. */
   onServing(listener: () => void): () => void;
-  /** `serve` is called when a standby's leader has replayed entries that may have touched keys for which calls wait. */
+  /**
+   * Registers the function that retries blocked calls. A standby's leader calls it after a replay that may have changed their
+   * keys.
+   */
   serveBlockedBy?(serve: () => void): void;
   useAnnouncer?(announcer: Announcer): void;
   /**
@@ -183,8 +190,8 @@ export interface Executors {
    */
   endTurn(): string | undefined;
   /**
-   * Makes replication and background work call `schedule` after they append, instead of ending the turn themselves.
-   * A turn's replies then depend on exactly one log write, whose result `endTurn` returns.
+   * Makes the caller the only one that ends turns. After appending, replication and background work call `schedule` instead of
+   * `endTurn`. Each turn then has exactly one log write, so the caller's `endTurn` knows whether the turn's replies may be sent.
    */
   endTurnsBy?(schedule: () => void): void;
 }

@@ -30,7 +30,7 @@ import type { SlotShard } from "./slot-shard.ts";
  * An HDEL has at least one field, even if that exceeds `sizeBytes`.
  */
 const BATCH = { count: 128, sizeBytes: 64 * 1024 } as const;
-/** Where a descriptor has the low 48 bits of its count (docs/formats/keys.md). */
+/** The byte offset, in a tree's descriptor, of the low 48 bits of its element count (docs/formats/keys.md). */
 const DESCRIPTOR_COUNT_OFFSET = 18;
 
 export class FieldReaper implements ExpiredFields {
@@ -105,7 +105,10 @@ export class FieldReaper implements ExpiredFields {
     return argv;
   }
 
-  /** Returns how many fields were removed, or undefined where the command has to wait. */
+  /**
+   * Executes and logs the HDEL, and returns the number of removed fields.
+   * Returns "miss" after a cache miss, and undefined if the HDEL cannot run now, for example because the key is locked.
+   */
   #execute(shard: SlotShard, argv: Argv): number | "miss" | undefined {
     const node = this.#node;
     const command = node.deps.resolve(argv);

@@ -1,8 +1,10 @@
 /**
- * Counts the log entries of a slot that no client has asked for. Every other entry is taken for a client's write. So if a code
- * path forgets to count, an import's guard sees a client write and refuses (docs/decisions/0081-evidence-for-imports.md).
+ * Counts a slot's housekeeping log entries: no-ops, removals of expired fields, and evictions. An import uses the counts to
+ * detect client writes, and takes every uncounted entry for one. So forgetting to count an entry is safe: it only makes the
+ * import refuse (docs/decisions/0081-evidence-for-imports.md).
  *
- * Invariant: within a term, the last index minus these counts never falls below its value at the end of an earlier turn.
+ * Invariant: within a term, the number of client writes (the last index minus these counts) never falls below its value at the
+ * end of an earlier turn.
  */
 
 import { assert } from "../base/assert.ts";
@@ -46,13 +48,16 @@ export class Housekeeping {
     this.#streak = { term, indexBefore: this.skipBack(term, indexBefore), lastIndex: index };
   }
 
-  /** The index before the housekeeping entries that end at this position. It is `index` itself if none are known. */
+  /**
+   * Steps back from `index` over consecutive housekeeping entries, and returns the index of the entry before them.
+   * Returns `index` if that entry is not known to be housekeeping.
+   */
   skipBack(term: number, index: number): number {
     const streak = this.#streak;
     return streak?.term === term && index <= streak.lastIndex ? Math.min(index, streak.indexBefore) : index;
   }
 
-  /** Rolls back the counts of a turn that could not be logged. Otherwise they would hide the same number of later client writes. */
+  /** Rolls back the counts of a turn that could not be logged. Otherwise later client writes would be mistaken for housekeeping. */
   undoTurn(): void {
     if (this.#turn !== this.#log.turn) return;
     this.#counts = this.#countsBeforeTurn;

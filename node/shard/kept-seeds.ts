@@ -11,7 +11,10 @@ import { hash32 } from "../base/bytes/hash.ts";
 
 /** The most seeds that are kept, with the oldest dropped first. Seeds pile up when clients disconnect before their retry. */
 const MAX_KEPT = 1024;
-/** Commands are compared only up to these limits. Two that differ beyond them may exchange seeds. */
+/**
+ * A retry is matched to its seed by only this many arguments, and this many bytes of each.
+ * Two commands that differ only beyond that may get each other's seeds.
+ */
 const COMPARED_ARGUMENTS = 16;
 const COMPARED_BYTES = 64;
 const HASH_KEY = { k0: 0x72616e64, k1: 0x6f6d6c79 };
@@ -19,7 +22,10 @@ const HASH_KEY = { k0: 0x72616e64, k1: 0x6f6d6c79 };
 export class KeptSeeds {
   readonly #seeds: { readonly digest: number; readonly seed: number }[] = [];
 
-  /** A seed whose records have been read for a command with these arguments, or undefined. */
+  /**
+   * Removes and returns the seed of an earlier attempt with the same arguments, or returns undefined.
+   * With that seed, the retry picks the same records, which have been loaded meanwhile.
+   */
   take(argvs: readonly Argv[]): number | undefined {
     if (this.#seeds.length === 0) return undefined;
     const digest = digestOf(argvs);

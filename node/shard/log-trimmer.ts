@@ -7,8 +7,8 @@ import { decideRetention, type RetentionLimits, type RetentionSlot } from "../bi
 
 const CHECK_EVERY_MS = 1000;
 /**
- * The log kept for the archive is limited to this share of the log's size plus the disk's room.
- * The limit shrinks as the data grows, so that log never fills the disk.
+ * The log kept for the archiver may take at most this fraction of (current log size + space left for writes).
+ * The limit shrinks as the data grows, so a lagging archiver never fills the disk.
  */
 const ARCHIVE_SHARE = 1 / 4;
 
@@ -26,7 +26,7 @@ export interface LogTrimmerDeps {
 export class LogTrimmer {
   /** Segments removed since the start. */
   droppedCount = 0;
-  /** A change takes effect at the next call of `trim`. */
+  /** The limits on how much log is kept. A change takes effect at the next call of `trim`. */
   limits: RetentionLimits;
   readonly #deps: LogTrimmerDeps;
   #timer: RepeatingTimer | undefined;
@@ -54,14 +54,15 @@ export class LogTrimmer {
     const logBytes = segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const archiveBytes = roomBytes && (roomBytes() + logBytes) * ARCHIVE_SHARE;
     const { keepFrom, flushFirst } = decideRetention(segments, slots(), { ...this.limits, archiveBytes });
-    // Sync first, whatever the fsync policy. The positions and Raft states that newer segments repeat must be durable before
-    // older segments are deleted.
+    // Sync before deleting segments, whatever the fsync policy.
+    // Newer segments carry copies of the slots' positions and Raft states, which must be durable before the originals are
+    // deleted.
     if (keepFrom !== segments[0]) await log.syncer.sync();
     const droppedCount = await log.dropBefore(keepFrom);
     this.droppedCount += droppedCount;
     for (const pinning of flushFirst) {
       if (this.#isStopped) return;
-      // The flusher reports a full disk itself. The segment stays until a flush succeeds.
+      // Ignore a failure, because the flusher reports a full disk itself. The old segment is kept until a later flush succeeds.
       await flush(pinning).catch(() => undefined);
     }
   }

@@ -40,7 +40,7 @@ export interface MutableContext extends DataContext {
   argv: Argv;
   reply: ReplyWriter;
   tx: Transaction;
-  /** The table of `tx`. Only commands of clients set it. */
+  /** The table that `tx` belongs to. It is set for clients' commands, but not for replays. */
   table: TableId;
 }
 
@@ -67,9 +67,9 @@ export interface ShardNodeDeps {
   readonly time?: NodeTime;
   /** The node's time account. If it is absent, ShardNode creates its own. */
   readonly account?: TimeAccount;
-  /** Shows the running command to another thread. If it is absent, a private Activity is used. */
+  /** Publishes which command is running to the liveness probe's thread. The default is an `Activity` that no other thread reads. */
   readonly activity?: Activity | undefined;
-  /** Seeds of entries that draw random numbers. */
+  /** Generates the seeds of random commands, such as SPOP. A write's seed is stored in its log entry. */
   readonly seeds: Prng;
   /** Returns the command for an argument list, or the error text for an unknown name or a wrong number of arguments. */
   readonly resolve: (argv: Argv) => Command<never> | string;
@@ -77,7 +77,7 @@ export interface ShardNodeDeps {
   readonly refuseForRoom: () => string | undefined;
   /** The feature level that new entries are made at. */
   readonly level: () => number;
-  /** See `Executors.diskReadCount`. */
+  /** Returns how many records and pages were read from the database since the node started. */
   readonly diskReadCount?: () => number;
   /** Called when a command throws an unexpected error. Its client gets an error reply, and nothing was changed. */
   readonly onCommandFailed: (error: unknown) => void;
@@ -95,7 +95,7 @@ export class ShardNode {
   executedCount = 0;
   readonly leaderships = new Leaderships(() => this.notifyServing());
   readonly changes = new KeyChanges();
-  /** See `Executors.onServing`. */
+  /** Listeners that are called when a replica may have begun to serve (see `Executors.onServing`). */
   readonly servingListeners = new Set<() => void>();
   /** Undefined until the node has a client server. */
   announcer: Announcer | undefined;
@@ -139,9 +139,9 @@ export class ShardNode {
   readonly standbyTables = new Map<TableId, StandbyState>();
   /** Returns this node's replica of a slot. `Shards` sets this function. */
   findSlot: (table: TableId, slot: number) => RunSlot | undefined = () => undefined;
-  /** See `Shards.requestEnd`. `Shards` sets this function. */
+  /** Schedules the end of the turn, which writes the log. `Shards` sets this function. */
   requestEnd: () => void = () => undefined;
-  /** See `Executors.serveBlockedBy`. */
+  /** Retries blocked calls after a standby's leader has replayed entries. `Executors.serveBlockedBy` sets this function. */
   serveBlocked: () => void = () => undefined;
   /** `scripts`, `cursors`, `heldTables` and `finished` are set through ScriptRuns. */
   scripts: ScriptHost | undefined;
@@ -150,7 +150,7 @@ export class ShardNode {
   finished: FinishedRun | undefined;
   /** Queues that serialize long writes. Clients' writes queue by key, and replayed writes queue under a shared name. */
   readonly draftQueues = new NamedQueues();
-  /** Replays that read ahead now (replay/read-ahead.ts). */
+  /** The number of slots whose replay is prefetching at the moment (replay/read-ahead.ts). */
   readingAheadCount = 0;
   readonly stages: Stages;
   /** Scratch objects for replays: the entry header, the arguments, and a reply that is discarded. */
@@ -190,7 +190,10 @@ export class ShardNode {
     return counts;
   }
 
-  /** See `DataContext.checkCeiling`. */
+  /**
+   * Throws `CommandRefused` if a write would grow a table that is above its quota's hard ceiling (see
+   * `DataContext.checkCeiling`).
+   */
   checkCeiling(table: TableId, wouldGrow?: () => boolean): void {
     const quota = this.quotas.get(table);
     if (quota === undefined || wouldGrow?.() === false) return;
@@ -245,7 +248,8 @@ export class ShardNode {
     this.#leaseNowMs = this.lease.nowMs(wallMs, this.#monotonicMs);
     this.#isTurnTimed = true;
     this.sampler.noteTurn(this.#monotonicMs);
-    // Forget the cached time even if nobody ends this turn, as when a timer asked for it. Otherwise time would stand still.
+    // The end of a turn normally clears the cached time, but a timer may read the time without ending a turn.
+    // Schedule the clearing here too, or the time would stand still.
     setImmediate(this.#forgetTime);
   }
 }

@@ -45,22 +45,22 @@ export abstract class ShardState implements RunSlot {
   readonly housekeeping: Housekeeping;
   /** The log position and time of the last entry that was applied to the data. */
   readonly state: MutableState;
-  /** Called after each turn that put entries of this slot into the log. The list is replaced, never changed. */
+  /** Listeners that are called after each turn that logged entries of this slot. The array is copy-on-write. */
   writtenListeners: readonly (() => void)[] = [];
-  /** See FollowerProgress. */
+  /** These three fields store the last `FollowerProgress`, which limits how far this leader trims its log and flushes. */
   followersNeedFrom = Number.POSITIVE_INFINITY;
   copiesNeedFrom = Number.POSITIVE_INFINITY;
   followersAcknowledged = Number.POSITIVE_INFINITY;
-  /** See `ReplicaLog.keepForArchive`. */
+  /** The index of the first log entry that the archiver still needs (see `ReplicaLog.keepForArchive`). */
   archiveNeedsFrom = 1;
   /** The highest committed index. No flush, and no replay on a follower, goes beyond it. Infinity in an asynchronous table. */
   commitIndex = Number.POSITIVE_INFINITY;
   leadership: Leadership | undefined = undefined;
-  /** Set while its table has a quota. */
+  /** The quota of the slot's table, if it has one. */
   quota: SlotQuota | undefined = undefined;
-  /** Its table refuses the writes of clients. */
+  /** Whether the slot's table refuses clients' writes. */
   isReadOnly = false;
-  /** Set while its table is a standby, which is also read-only. */
+  /** Set while the slot's table is a standby. `isReadOnly` is then true as well. */
   standby: StandbyState | undefined = undefined;
   interruptionCount = 0;
   /** Commands executed for clients since the slot's load was last measured. */
@@ -74,7 +74,7 @@ export abstract class ShardState implements RunSlot {
   #isFenced = false;
   #isReady = false;
   protected missCount = 0;
-  /** The pending reads of the last cache miss, if that happened in a TableRun. They may be in other slots too. */
+  /** Resolves when the data for the last cache miss is loaded. Set only if the miss was in a `TableRun`, which may span slots. */
   protected runLoading: Promise<void> | undefined;
   readonly #replayer: SlotReplayer;
   #undoing: Promise<void> = Promise.resolve();
@@ -160,8 +160,8 @@ export abstract class ShardState implements RunSlot {
   }
 
   /**
-   * Appends a no-op unless the slot's time has reached `leastMs`. Returns false if it cannot append now.
-   * A reply depends on this entry, so low disk space does not prevent it, just as for DEL.
+   * Logs the current time in a no-op, unless the last entry's time is at least `leastMs`. Returns false if it cannot append now.
+   * Like a DEL, the no-op is allowed when disk space is low, because a reply may be waiting for it.
    */
   logTime(leastMs: number): boolean {
     const node = this.node;
@@ -174,7 +174,8 @@ export abstract class ShardState implements RunSlot {
   /** Appends and applies an entry without commands. All earlier entries must be applied. */
   appendNoop(link?: GroupLink): void {
     this.begin(0);
-    // A standby keeps its time. A later time could expire a key before the source's entry that extends its TTL arrives.
+    // On a standby, a no-op must not advance the slot's time.
+    // Otherwise a key could expire here while the source's entry that extends its TTL is still in flight.
     if (this.standby !== undefined) this.node.stamp.nowMs = this.state.nowMs;
     const { index } = this.log;
     this.node.log.writer.appendNoop(this.log, this.node.stamp, link);
@@ -215,11 +216,11 @@ export abstract class ShardState implements RunSlot {
     return this.#watchers.onTouched(key, changed);
   }
 
-  /** Takes the role. A leader serves once it is `ready`; see SlotReplica for the protocol around it. */
+  /** Changes the replica's role, and stops serving. A leader serves again after `becomeReady`. `SlotReplica` drives role changes. */
   setRole(role: ReplicaRole): void {
     this.interruptionCount++;
     this.resumeReplay();
-    // Under another leader the data may change, or be taken back, without a command here.
+    // Treat all watched keys as changed. Under a new leader, the data may change or be rolled back without any local command.
     this.#watchers?.touchAll();
     if (this.#role === "leader") this.node.changes.listener?.onLost(this.table);
     this.#role = role;
@@ -238,13 +239,13 @@ export abstract class ShardState implements RunSlot {
   }
 
   /**
-   * Sets or clears the standby state. If the table is promoted while this leader has entries left to replay, it stops serving.
-   * The replicator's last call makes it ready again.
+   * Sets or clears the standby state. If the table is promoted while this leader has entries left to replay, the leader stops
+   * serving. It serves again when the replicator's call in flight has applied those entries.
    */
   setStandby(standby: StandbyState | undefined): void {
     this.standby = standby;
-    // A standby deletes its staged pieces after applying them. Discount them, or they would count towards a quota after the
-    // promotion.
+    // A standby stores its source's entries temporarily, and deletes them once they are applied.
+    // Exclude deleted data from the slot's size, or those entries would count towards a quota after the promotion.
     if (standby !== undefined) this.data.estimateDeletedBytes?.();
     if (standby === undefined && this.#role === "leader" && this.state.index < this.log.index) this.setRole("leader");
   }
@@ -255,19 +256,23 @@ export abstract class ShardState implements RunSlot {
     else if (this.#role === "leader" && this.state.index === this.log.index) this.becomeReady();
   }
 
-  /** Executes one entry of the log. Returns false if something must be read first. See ReplayTarget for `mayBeLong`. */
+  /** Executes one log entry. Returns false after a cache miss. With `mayBeLong`, it throws LONG if the entry must run in steps. */
   replay(entry: EntryBytes, mayMiss: boolean, mayBeLong = false): boolean {
     return replayEntry(this.node, { slot: this, mayMiss, mayBeLong }, entry);
   }
 
-  /** A standby's leader serves reads while it replays, so its clients must learn of each changed key. */
+  /**
+   * Reports a replayed entry's changes to the watchers. A standby's leader serves reads while it replays, so it reports exactly
+   * the changed keys. Any other replica just marks all watched keys as changed.
+   */
   beforeReplayCommit(): void {
     const watchers = this.#watchers?.isActive ? this.#watchers : undefined;
     if (this.standby === undefined || this.#role !== "leader") watchers?.touchAll();
     else {
       this.#noteChanges();
       if (watchers === undefined) return;
-      // Blocked reads are executed again, which must wait until the replay has ended its slice.
+      // Defer the wake-up to a microtask. It re-executes blocked reads, which must not run in the middle of the replay's time
+      // slice.
       queueMicrotask(() => {
         watchers.notify();
         this.node.serveBlocked();
@@ -275,7 +280,7 @@ export abstract class ShardState implements RunSlot {
     }
   }
 
-  /** SlotReplayer describes this method and the next three. */
+  /** Applies the log's remaining entries. This method and the next three delegate to `SlotReplayer`, which documents them. */
   replayRest(): Promise<void> {
     return this.#replayer.replayRest();
   }
@@ -315,7 +320,7 @@ export abstract class ShardState implements RunSlot {
     return this.#undoing;
   }
 
-  /** See SlotReplayer. */
+  /** Rolls the data back to `index`, and then runs `work` before anything else is executed (see `SlotReplayer.rewind`). */
   rewind(index: number, work = async () => {}): Promise<boolean> {
     return this.#replayer.rewind(index, work);
   }
@@ -326,7 +331,7 @@ export abstract class ShardState implements RunSlot {
     await this.#replayer.whileIdle(work);
   }
 
-  /** The data was replaced by an installed snapshot. */
+  /** Adopts the log position and time of a snapshot that has replaced the slot's data. All watched keys count as changed. */
   resetState(state: SlotState): void {
     Object.assign(this.state, state);
     if (this.isConsistent) this.commitIndex = state.index;
@@ -369,7 +374,7 @@ export abstract class ShardState implements RunSlot {
     this.#watchers?.notify();
   }
 
-  /** The open transaction is about to be committed. */
+  /** Reports the open transaction's changed keys to the watchers and to `node.changes`. Call it just before the commit. */
   #noteChanges(): void {
     if (this.#watchers?.isActive) this.#touchWatched(this.#watchers);
     this.node.changes.noteCommit(this.log.table, this.data);

@@ -20,7 +20,7 @@ import { HeldTables } from "./transactions/held-tables.ts";
 export class Shards implements Executors {
   readonly scriptRuns: HeldTables;
   readonly #node: ShardNode;
-  /** By table, then by slot. */
+  /** This node's replicas, by table id and then by slot number. */
   readonly #tables = new Map<TableId, (SlotShard | undefined)[]>();
   /** The number of `onWritten` listeners, over all slots. */
   #listenerCount = 0;
@@ -38,7 +38,7 @@ export class Shards implements Executors {
     node.requestEnd = () => this.requestEnd();
   }
 
-  /** See ShardNode. */
+  /** The node's counts of keyspace hits and misses. */
   get keyspace(): ShardNode["keyspace"] {
     return this.#node.keyspace;
   }
@@ -71,7 +71,7 @@ export class Shards implements Executors {
     return this.#node.activity;
   }
 
-  /** See ShardNode. */
+  /** The number of data commands that this node has executed since it started, not counting replays. */
   get executedCount(): number {
     return this.#node.executedCount;
   }
@@ -152,7 +152,7 @@ export class Shards implements Executors {
     for (const shard of this.ofTable(table)) shard.isReadOnly = isReadOnly;
   }
 
-  /** Gives the table's replicas a quota, also those that come later. Undefined takes it away. */
+  /** Sets the quota of the table's current and future replicas. Pass undefined to remove it. */
   setQuota(table: TableId, quota: SlotQuota | undefined): void {
     if (quota === undefined) this.#node.quotas.delete(table);
     else this.#node.quotas.set(table, quota);
@@ -200,7 +200,10 @@ export class Shards implements Executors {
     this.#scheduleEnd = schedule;
   }
 
-  /** Schedules the end of the turn. Call it after appending outside a client's command, since no client may end that turn. */
+  /**
+   * Schedules the end of the turn, which writes the log.
+   * Call it after appending an entry outside a client's command. On an idle node, nothing else would end the turn.
+   */
   requestEnd(): void {
     if (this.#scheduleEnd !== undefined) this.#scheduleEnd();
     else if (!this.#isEndRequested) {

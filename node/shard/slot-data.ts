@@ -18,7 +18,7 @@ import type { DatabaseKey, ReplacedDatabases } from "../meta/tables/databases.ts
 
 /**
  * After this many cache misses, a command reads synchronously on the main thread, so that it is sure to finish.
- * By then, a scan has prefetched about 200 MB.
+ * The limit is high enough for a scan to prefetch about 200 MB first.
  */
 export const MAX_MISSES = 32;
 
@@ -31,7 +31,7 @@ export interface TransactionStamp {
   readonly nowMs: number;
   readonly seed: number;
   readonly level: number;
-  /** Whether a read of what is not cached may throw MISS; else it reads on this thread. */
+  /** If true, reading uncached data may throw MISS. If false, the data is read synchronously from the database. */
   readonly mayMiss: boolean;
 }
 
@@ -45,21 +45,21 @@ export interface LastingTransaction {
   resume(): void;
   /** Call this after each command. It invalidates all Views that the command was given. */
   endCommand(): void;
-  /** Resolves when what the last MISS needed has been read. Only scans miss, unless the database is closed. */
+  /** Loads the data for the last cache miss. In this kind of transaction, only scans throw MISS while the database is open. */
   loadMissed(): Promise<void>;
 }
 
 export interface SlotData {
   readonly tx: Transaction;
-  /** Records of the databases that clients see, expired ones that are not collected yet included. */
+  /** The number of keys outside the internal database, including expired keys that have not been removed yet. */
   readonly recordCount: number;
-  /** No record that can be removed expires before this; 0 where that is not known yet. Milliseconds since 1970. */
+  /** A lower bound on the next expiry of a record that can be removed, in ms since 1970. 0 if it is not known yet. */
   readonly nextExpiryMs: number;
   /** The estimated size of the slot's keys and values. */
   readonly sizeBytes: number;
-  /** See `SlotSpace.usedBytes`. Absent if deleted data is subtracted from `sizeBytes` at once. */
+  /** The slot's size as counted against a quota. Implementations omit it if `sizeBytes` already excludes deleted data. */
   readonly usedBytes?: number;
-  /** From now on, `usedBytes` leaves out deleted data before the collector has removed them. */
+  /** Makes `usedBytes` exclude an estimate of the deleted data that has not been garbage-collected yet. */
   estimateDeletedBytes?(): void;
   /** Excludes the slot's stage (long-runs/stages.ts), which takes `sizeBytes`, from `usedBytes`. */
   discountStage?(sizeBytes: number): void;
@@ -69,19 +69,19 @@ export interface SlotData {
   readonly termEnds?: SlotRecord["termEnds"];
   /** @param isBeside whether another slot's transaction is already open. That transaction must end after this one. */
   begin(stamp: TransactionStamp, isBeside?: boolean): void;
-  /** As `begin`. The transaction can be rolled back whatever has happened to the slot since. */
+  /** Begins a transaction that stays open over several turns. Rolling it back is safe, whatever has happened to the slot since. */
   beginLasting(stamp: TransactionStamp): LastingTransaction;
-  /** See Engine.readAhead. Absent where all data are in memory. */
+  /** Starts to prefetch a record into the cache. Returns false if that is not needed. In-memory implementations omit this method. */
   readAhead?(database: number, key: BufferRange): boolean;
-  /** See OverlayTransaction.wouldMiss. Absent where all data are in memory. */
+  /** Whether reading this key would throw MISS (see `OverlayTransaction.wouldMiss`). In-memory implementations omit this method. */
   wouldMiss?(buf: Buffer, start: number, end: number): boolean;
-  /** See RecordSampler.peekBytes. */
+  /** Returns the size of a cached record including its trees, or 0 if the record is not cached. */
   peekBytes?(database: number, key: BufferRange): number;
   /** Whether the transaction would change anything. */
   hasChanges(): boolean;
   /**
-   * Visits the keys of records that the open transaction writes or deletes, but none of the internal database.
-   * Returns false where it also flushes or swaps databases, which `replaced` names.
+   * Visits the keys that the open transaction writes or deletes, except those in the internal database.
+   * Returns false if that list is incomplete, because the transaction flushes or swaps the databases in `replaced`.
    */
   visitTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): boolean;
   readonly replaced: ReplacedDatabases;
@@ -90,11 +90,11 @@ export interface SlotData {
   rollback(): void;
   /** Rolls back after a MISS, and starts loading the missing data in the background. */
   rollbackMiss(): void;
-  /** Resolves when what the last MISS needed has been read. */
+  /** Resolves when the data for the last cache miss is loaded. */
   loaded(): Promise<void>;
   /** For a long read: returns a stable snapshot of the value of a record that has just been read. */
   openSnapshot(record: RecordCopy): ValueSnapshot;
-  /** For a long write: a place in which a value is built beside the slot. */
+  /** Opens a draft, in which a long write builds a key's new value without changing the slot. */
   openDraft(): ValueDraft;
   /**
    * Backpressure for replays and long writes. Returns a promise to wait for while too much data is unflushed, and otherwise
@@ -102,8 +102,8 @@ export interface SlotData {
    */
   relief(): Promise<void> | undefined;
   /**
-   * The highest index that the database may have. It includes a flush that failed on a full disk, which may reappear when the
-   * database is reopened.
+   * The highest log index whose effects may be in the database.
+   * A flush that failed on a full disk counts too, because its data may reappear when the database is reopened.
    */
   readonly storedIndex: number;
   /**

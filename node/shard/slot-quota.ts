@@ -9,14 +9,17 @@ import type { DataCommand } from "../commands/table/command.ts";
 export interface SlotQuota {
   /** Returns the error for a command that would grow a full table, and counts the refusal. Returns undefined while there is room. */
   refuseGrowth(): string | undefined;
-  /** Like `refuseGrowth`, for the writes that a full table still accepts. It refuses them only above the hard ceiling. */
+  /**
+   * Some writes are still accepted when a table is over its quota, up to a hard ceiling.
+   * Returns the error for such a write if the table is above that ceiling, and otherwise undefined.
+   */
   refuseAboveCeiling(): string | undefined;
-  /** A leader has changed its slot. */
+  /** Records that this node, as the leader of `slot`, has committed a change to it. */
   noteCommit(slot: number): void;
-  /** A leader has run a command on its keys. */
+  /** Records that a leader has executed a command, which counts as a use of the command's keys. */
   noteUse(command: DataCommand, argv: Argv): void;
-  /** A follower has answered a read. */
+  /** Records that a follower has served a read of the command's keys. */
   noteFollowerUse(slot: number, command: DataCommand, argv: Argv): void;
-  /** Scripts have called so many commands. */
+  /** Records that scripts have called `count` more commands. */
   noteScriptCalls(count: number): void;
 }

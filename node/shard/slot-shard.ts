@@ -1,11 +1,11 @@
 /**
- * Executes commands on one slot's replica, and makes their log entries. shard-state.ts has the replica's state.
+ * Executes commands on one slot's replica, and creates their log entries. shard-state.ts has the replica's state.
  *
  * Invariants
- * 1. An entry is made exactly when a command changed something.
- * 2. A command that misses, blocks or fails leaves no trace.
- * 3. While its table is read-only, only expiry makes entries.
- * Refuses commands unless it leads, unfenced, within its lease, with all of its log applied.
+ * 1. A command is logged if and only if it changed something.
+ * 2. A command that has a cache miss, blocks or fails changes nothing.
+ * 3. While the table is read-only, entries are logged only for expiry.
+ * The replica refuses commands unless it is the leader, is not fenced, holds the lease, and has applied its whole log.
  */
 
 import { EXEC_CODE } from "../base/activity.ts";
@@ -37,7 +37,7 @@ import { NOT_SERVED, type RunRequest, TableRun, TOO_EARLY } from "./transactions
 export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   refusal: Refusal | undefined;
   writtenSlots: readonly number[] = [];
-  /** Made when a random command misses for the first time. */
+  /** The seeds that random commands reuse when they retry after a cache miss. Created at the first such miss. */
   #keptSeeds: KeptSeeds | undefined;
 
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
@@ -104,7 +104,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
 
   /**
    * Whether a single-key command would have a cache miss on its key.
-   * Always false for a random command, which must run so that its seed is kept.
+   * Always false for a random command, because only a miss during execution saves its seed for the retry.
    */
   #wouldMiss({ hasOneKey, isRandom, keys }: DataCommand, argv: Argv): boolean {
     if (!hasOneKey || isRandom || keys.kind !== "range" || keys.first >= argv.count) return false;
@@ -290,7 +290,10 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return "refused";
   }
 
-  /** @param isLimited see `DataCommand.isLimited`. Other writes that grow the table stop only at its hard ceiling. */
+  /**
+   * Returns true, and sets `refusal`, if there is no room for a write that may grow the table.
+   * @param isLimited if true, a full disk or quota refuses the write. If false, only the quota's hard ceiling does.
+   */
   #refusesGrowth(isLimited: boolean): boolean {
     const { quota } = this;
     const error = isLimited ? (this.node.deps.refuseForRoom() ?? quota?.refuseGrowth()) : quota?.refuseAboveCeiling();

@@ -22,8 +22,8 @@ import type { Topology } from "../meta/topology/topology.ts";
 const MARK = "protected";
 
 /**
- * Writes the marker file for protected mode, if the directory has no database yet.
- * Call it before creating the database. A first start can crash at any point, and data without the marker are open to everyone.
+ * Writes the marker file that turns on protected mode, if the directory has no database yet.
+ * Call it before creating the database. Otherwise a crash in between would leave a database that is open to everyone.
  */
 export function protectNewData(directory: DataDirectory): void {
   if (existsSync(directory.databasePath)) return;

@@ -24,7 +24,10 @@ export interface InsightAgentDeps {
 export class InsightAgent implements Service {
   readonly #deps: InsightAgentDeps;
   readonly #stopping = new AbortController();
-  /** The answers in progress, by question. A question that is already in progress is skipped, so a slow disk piles up no work. */
+  /**
+   * The managers' questions that are being answered now. A repeat of such a question is skipped, so that work does not pile up on
+   * a slow disk.
+   */
   readonly #answering = new Map<string, Promise<void>>();
   #polling: Promise<void> | undefined;
 

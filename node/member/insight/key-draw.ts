@@ -14,9 +14,9 @@ import { measureKey, type SurveyWorld } from "./key-survey.ts";
 
 /** The time limit for sampling. On a slow disk, it ends the sampling early. */
 const LIMIT_MS = 1000;
-/** The limit for all keys of one answer. Long keys make the sample smaller. */
+/** The limit on the total length of the key names in one sample. If the names are long, the sample has fewer keys. */
 const MAX_KEY_BYTES = 1024 * 1024;
-/** A known key of at least this size is reported separately, and is not extrapolated like a sampled key. */
+/** Keys that are already known to have at least this size are listed individually, instead of being estimated from the sample. */
 const LARGE_BYTES = 64 * 1024;
 
 /** A slot's sampled records, by database and key, so that a record that is drawn twice counts once. */

@@ -1,7 +1,7 @@
 /**
- * A table's hot and large keys on this node. The large ones are those that commands have come across, and those among a
- * random draw of records. Each is measured again, so a key that has shrunk or is gone is not shown with its old size.
- * It reads a bounded number of records, on other threads, and yields after each slot and each key.
+ * Finds a table's hot and large keys on this node. Candidates for large keys come from commands and from a random sample of
+ * records. Each candidate is measured again, so that a shrunken or deleted key is not shown with its old size.
+ * The survey reads a bounded number of records, on other threads, and yields after each slot and each key.
  */
 
 import { crc32 } from "../../base/bytes/crc32.ts";
@@ -102,7 +102,7 @@ async function drawRecords(
       const record = { slot: shard.slot, database, key, sizeBytes };
       if (sizeBytes > leastBytes) largest.push(record);
     }
-    // A record that a flush is writing may be drawn twice.
+    // Keep the largest keys, and remove duplicates. A record can be sampled twice while a flush is writing it.
     largest = largest
       .sort(bySize)
       .slice(0, MAX_SHOWN_KEYS)

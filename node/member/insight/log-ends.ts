@@ -2,9 +2,9 @@
  * Lists the last log position of each slot that this node serves, for a named backup.
  *
  * Invariants
- * 1. Only a serving leader answers. It holds the lease, so no other node has acknowledged a write that it lacks.
- * 2. All slots are read in one go, so a transaction is before all positions or after all of them.
- * 3. A position in a consistent table is committed, so no election can void it.
+ * 1. Only a serving leader answers. It holds the lease, so its log has every acknowledged write of the slot.
+ * 2. All positions are read without yielding, so they include either all entries of a transaction or none.
+ * 3. A consistent table reports only committed positions, so a newly elected leader cannot discard the entries.
  */
 
 import type { AnswerOf } from "../../meta/api/insight-relay.ts";
@@ -24,9 +24,8 @@ export function listLogEnds(replicas: Iterable<ReplicaLog>, tables: readonly Tab
 }
 
 /**
- * Moves each position back over the housekeeping entries at the end of its log: no-ops, removals of expired fields, and
- * evictions.
- * The term is unchanged, so only an archive that has followed this leader reaches the position.
+ * Lowers each position's index to exclude trailing housekeeping entries: no-ops, removals of expired fields, and evictions.
+ * The position keeps its term, so an archive reaches it only if the archiver has followed the current leader.
  * An index is never lowered to 0, which would mean an empty slot.
  */
 export function skipHousekeeping(ends: AnswerOf<"positions">, shards: Shards): AnswerOf<"positions"> {

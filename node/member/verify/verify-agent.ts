@@ -51,8 +51,8 @@ export class VerifyAgent implements Service {
   }
 
   /**
-   * Polls for steps. Returns undefined, without a request, until the node is registered and the feature level ensures that all
-   * managers know this route.
+   * Polls the managers for the next steps of `pika verify`. Returns undefined without polling if the node is not registered yet.
+   * The same holds below VERIFY_LEVEL, where some managers may lack this route.
    */
   async #poll(): Promise<VerifyPollReply | undefined> {
     const agent = this.#agent;

@@ -9,7 +9,7 @@ const MAX_RUNNING_JOBS = 2;
 /** Ended jobs are kept in case a step is repeated. The oldest is dropped when the node has this many jobs. */
 const MAX_JOBS = 64;
 const ABANDONED_MS = 10_000;
-/** A step is answered after this at the latest. */
+/** The longest time that a request of `pika verify` waits for its job. After that, it gets the job's current state. */
 const ANSWER_MS = 1000;
 
 interface KeptJob {

@@ -16,7 +16,10 @@ export interface Announcer {
    * It sends nothing, so a script can safely be run again.
    */
   countListeners(table: TableId, publication: Publication): number | string;
-  /** To be called after the commit. The message is sent once the turn is in the log, and never if it is undone. */
+  /**
+   * Queues a message or keyspace event. Call it after the commit.
+   * The message is sent once the turn's entries are logged, and dropped if the turn is rolled back.
+   */
   announce(table: TableId, what: Publication | KeyEvent): void;
   /** Whether any table has keyspace notifications switched on. */
   readonly hasEventClasses: boolean;

@@ -4,7 +4,7 @@ import type { TableId } from "../../meta/ids.ts";
 import { KeyLocks } from "../long-runs/key-locks.ts";
 import type { SlotData } from "../slot-data.ts";
 
-/** The methods are called in the middle of a command, so they must only record the change. */
+/** Receives changes to keys. Its methods are called in the middle of a command, so they must do no more than record the change. */
 export interface KeyListener {
   /** Whether the listener wants the changes of this table. */
   listensTo(table: TableId): boolean;
@@ -20,7 +20,7 @@ export class KeyChanges {
   listener: KeyListener | undefined;
   readonly locks = new KeyLocks();
 
-  /** To be called before the slot's open transaction is committed. */
+  /** Reports the open transaction's changed keys to the key locks and the listener. Call it just before the commit. */
   noteCommit(table: TableId, data: SlotData): void {
     const { listener, locks } = this;
     if (locks.isAny) locks.noteCommit(table, data);
@@ -31,7 +31,7 @@ export class KeyChanges {
     if (!areListed) listener.onFlushed(table);
   }
 
-  /** An expired record of a slot that this node leads was removed. */
+  /** Notifies the listener that an expired key was removed from a slot that this node leads. */
   noteExpired(table: TableId, key: Buffer): void {
     if (this.listener?.listensTo(table)) this.listener.onChanged(table, key.toString("latin1"));
   }

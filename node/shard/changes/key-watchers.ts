@@ -26,7 +26,10 @@ export interface KeyExpiry {
 
 interface Version {
   version: number;
-  /** The initial value of `version`. A release of a lower version belongs to an earlier entry for the key. */
+  /**
+   * The initial value of `version`. `release` ignores lower versions, which date from an earlier `Version` object of the same
+   * key.
+   */
   readonly firstVersion: number;
   /** The number of `versionOf` calls that have not been released yet. */
   holdCount: number;
@@ -35,7 +38,7 @@ interface Version {
   /** When the record expires, or 0 for never. A record that has already expired at the first `versionOf` counts as absent. */
   readonly expireAtMs: number;
   hasExpired: boolean;
-  /** There was no record, or an expired one. */
+  /** Whether the key was missing or already expired when this version was created. */
   readonly wasAbsent: boolean;
   askedMs: number;
 }
@@ -103,9 +106,9 @@ export class KeyWatchers {
   }
 
   /**
-   * Records a change of the key `name` (see `nameOf`), and queues its hooks for `notify`.
-   * Removing an expired record does not change the key's version.
-   * @param isAbsent is called once the change is committed.
+   * Records a change of the key `name` (see `nameOf`), and queues the key's callbacks for `notify`.
+   * @param isAbsent is called after the commit. If the key had already expired and is absent then, the change only removed its
+   * record, so the key keeps its version.
    */
   touch(name: string, isAbsent?: (key: DatabaseKey) => boolean): void {
     if (isAbsent !== undefined && this.#versions.get(name)?.hasExpired) this.#keepIfAbsent(name, isAbsent);
@@ -116,15 +119,15 @@ export class KeyWatchers {
     for (const hook of hooks) this.#due.push(hook);
   }
 
-  /** All keys may have changed. */
+  /** Marks all watched keys as changed, and queues their callbacks for `notify`. */
   touchAll(): void {
     this.#versions.clear();
     for (const name of this.#hooks.keys()) this.touch(name);
   }
 
   /**
-   * Databases are being flushed or swapped. A key that is absent before and after that has not changed.
-   * @param isAbsent is asked once the change is committed.
+   * Marks the watched keys of flushed or swapped databases as changed, except keys that are absent both before and after.
+   * @param isAbsent is called after the change is committed.
    */
   replace({ flushed, swapped }: ReplacedDatabases, isAbsent: (key: DatabaseKey) => boolean): void {
     for (const [name, { wasAbsent, hasExpired }] of this.#versions) {
@@ -146,7 +149,7 @@ export class KeyWatchers {
     });
   }
 
-  /** Calls the hooks that fell due, once the change is committed. */
+  /** Runs the callbacks that were queued for changed keys. Call it after the change is committed. */
   notify(): void {
     if (this.#due.length === 0) return;
     const due = this.#due;

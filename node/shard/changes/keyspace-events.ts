@@ -49,9 +49,9 @@ export class KeyspaceEvents {
   }
 
   /**
-   * Like `run`, for a command that runs in steps. The command must use the returned `tx`.
-   * `finish` takes the start of the command's reply, and returns a function that publishes the events.
-   * Returns undefined if no events are wanted.
+   * Collects the keyspace events of a long command. Returns undefined if no events are wanted.
+   * The command must run on the returned `tx`. Afterwards, pass the first bytes of its reply to `finish`, which returns a
+   * function that publishes the events.
    */
   follow(
     table: TableId,
@@ -68,13 +68,13 @@ export class KeyspaceEvents {
     return { tx: journal, finish };
   }
 
-  /** The expirer has removed a key of a slot that is led here. */
+  /** Publishes the `expired` event for a key that background expiry has removed from a slot that this node leads. */
   noteExpired(table: TableId, database: number, key: Buffer): void {
     if (!hasClass(this.#node.announcer?.heardClassesOf(table) ?? 0, "x")) return;
     this.#announce(table, [{ event: "expired", database, key: key.toString("latin1") }]);
   }
 
-  /** The expirer has removed a hash whose last field had expired, in a slot that is led here. */
+  /** Publishes `hexpired` and `del` for a hash that background expiry removed after its last field expired. Only leaders call it. */
   noteEmptied(table: TableId, { database, key }: DatabaseKey): void {
     const classes = this.#node.announcer?.heardClassesOf(table) ?? 0;
     const name = { database, key: key.toString("latin1") };
@@ -82,7 +82,7 @@ export class KeyspaceEvents {
     if (hasClass(classes, "g")) this.#announce(table, [{ event: "del", ...name }]);
   }
 
-  /** The classes of events that are wanted, or 0 where the command can have none of them. */
+  /** Returns the table's enabled classes of keyspace events. Returns 0 for a read, unless key-miss events (`m`) are enabled. */
   #classesFor(table: TableId, command: Pick<DataCommand, "flags">): number {
     const classes = this.#node.announcer?.heardClassesOf(table) ?? 0;
     return command.flags.includes("write") || hasClass(classes, "m") ? classes : 0;

@@ -37,12 +37,15 @@ import type { KeyExpiry } from "./key-watchers.ts";
  * It covers about 600 small writes, in a millisecond or two.
  */
 export const MAX_SCAN_BYTES = 1024 * 1024;
-/** The work that is charged for each argument, and for each no-op entry, expressed in bytes. */
+/** Each command argument, and each no-op entry, counts as this many bytes towards MAX_SCAN_BYTES. */
 const ARGUMENT_BYTES = 512;
-/** How far the former leader's clock may have been ahead. That leader may already have shown a client that a key has expired. */
+/**
+ * How far a former leader's clock is assumed to have been ahead. A watched key that expires within this time counts as changed,
+ * because that leader may already have reported it as expired.
+ */
 export const CLOCK_SKEW_MS = 1000;
 
-/** A replica that serves. Its data are at the end of its log, except in a standby. */
+/** The serving replica that holds a watched key. It has applied its whole log, unless its table is a standby. */
 interface WatchedSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
@@ -126,7 +129,8 @@ export function areUnchanged(node: ShardNode, slot: WatchedSlot, watched: readon
   try {
     node.log.reader.read(log, span, (entry) => scan.passes(entry));
   } catch (thrown) {
-    // A large entry of the present turn is not in its file yet, which the reader takes for damage.
+    // The reader throws BinlogCorrupt for a large entry of the current turn, because its file is not written yet.
+    // Treat the keys as changed then.
     if (codeOf(thrown) !== "BinlogCorrupt") throw thrown;
     return false;
   }
@@ -142,7 +146,7 @@ function hasSameExpiries({ lastExpiredMs, nextExpiryMs }: WatchMark, nowMs: numb
 class LogScan {
   readonly #node: ShardNode;
   readonly #watched: readonly MarkedKeys[];
-  /** The keys of the marks that were reached, by `nameOf`, and their databases. */
+  /** The watched keys whose WATCH position the scan has reached, encoded by `nameOf`. `#databases` has their database numbers. */
   readonly #names = new Set<string>();
   readonly #databases = new Set<number>();
   readonly #header = new EntryHeader();
@@ -161,7 +165,8 @@ class LogScan {
   passes(entry: EntryBytes): boolean {
     const header = this.#header;
     readHeader(entry.view, entry.start, header);
-    // An entry's crc covers its term and the crc before it, so it stands for the whole history.
+    // Match the watches' marks by index and CRC. Each CRC covers its entry's term and the previous CRC, so a match proves that
+    // the whole log up to there is the same.
     this.#reach(header.index - 1, header.previousCrc);
     if (!this.#spend(entry.end - entry.start)) return false;
     const isHarmless =
@@ -172,7 +177,7 @@ class LogScan {
     return isHarmless;
   }
 
-  /** Whether all entries up to the end of the log have passed, and the position of each mark was among them. */
+  /** Whether the scan reached the end of the log without a change to a watched key, and found every WATCH's position on the way. */
   endsAt({ index, crc }: SlotLog): boolean {
     this.#reach(index, crc);
     return this.#passedIndex === index && this.#reachedCount === this.#watched.length;

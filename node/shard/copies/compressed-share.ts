@@ -3,7 +3,7 @@
 import { deflateRawSync } from "node:zlib";
 import type { SnapshotEntry } from "../replica/replica-log.ts";
 
-/** It takes about a millisecond to compress this much. */
+/** The size of the sample. Compressing it takes about a millisecond. */
 const SAMPLE_BYTES = 64 * 1024;
 
 /**

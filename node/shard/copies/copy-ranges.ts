@@ -1,6 +1,7 @@
 /**
- * A resumed copy is compared with a new snapshot in ranges of keys (docs/formats/peer-wire.md). The ranges are small because keys
- * are stored in hash order: the writes since the last snapshot would touch every large range.
+ * Splits a snapshot into key ranges with digests, so that a resumed copy transfers only the ranges that differ
+ * (docs/formats/peer-wire.md).
+ * The ranges are small because keys are stored in hash order. Writes are therefore scattered, and would change every large range.
  */
 
 import { hash } from "node:crypto";

@@ -31,7 +31,7 @@ import type { Store, StoreBatch, StoreIterator } from "../../engine/store/store.
 import type { RangeComparison, SnapshotEntry, SnapshotRange } from "../replica/replica-log.ts";
 import { describeRange, isRangeFull, sizeOfEntries } from "./copy-ranges.ts";
 
-/** Callers gather this much for one synced write. It is half of a snapshot sender's window. */
+/** How many bytes callers collect for one synced write. It is half of what a snapshot's sender may have in flight. */
 export const WRITE_BYTES = 1536 * 1024;
 const GENERATION_BYTES = 8;
 const USUAL_KEY_BYTES = 512;
@@ -48,7 +48,10 @@ export interface IncomingCopyDeps {
   readonly write: Store["write"];
   readonly writer: RecordWriter;
   readonly pace: Pace;
-  /** Aborts the reading of an earlier copy's leftovers. There may be gigabytes of them between two keys of the snapshot. */
+  /**
+   * Aborts the scan of the data that an interrupted copy has left behind.
+   * That scan can take long, because gigabytes of stale data may lie between two consecutive keys of the new snapshot.
+   */
   readonly signal: AbortSignal | undefined;
 }
 
@@ -60,7 +63,7 @@ export async function readSlice(iterator: StoreIterator | undefined, maxBytes = 
 
 export class IncomingCopy {
   readonly generation: Generation;
-  /** Above the id of every tree that was written or kept. */
+  /** A tree id higher than all those in the copy, including trees kept from an interrupted attempt. */
   nextTreeId = 1;
   readonly #deps: IncomingCopyDeps;
   readonly #key = new ScratchBuffer(USUAL_KEY_BYTES);
@@ -151,8 +154,8 @@ export class IncomingCopy {
   }
 
   /**
-   * Consumes the leftover entries up to `lastKey`, or all of them if it is undefined.
-   * Returns as many as fit in one range, and marks the rest as stale.
+   * Reads the entries that an interrupted copy left behind, up to `lastKey`, or to the end if that is undefined.
+   * Returns as many as fit in one `SnapshotRange`, and marks the rest for deletion.
    */
   async #takeThrough(lastKey: Buffer | undefined): Promise<readonly SnapshotEntry[]> {
     const taken: SnapshotEntry[] = [];
@@ -196,8 +199,8 @@ export class IncomingCopy {
     const { store, pace } = this.#deps;
     if (pace.isOver()) await pace.nextSlice();
     const batch = store.newBatch();
-    // A partly written batch does no harm, because a resumed copy compares whatever it finds.
-    // But a batch with deletions must not be split, because it may delete a key and then put it again.
+    // A batch of puts need not be atomic, because a resumed copy checks whatever is on disk against the new snapshot.
+    // A batch with deletions must not be split, because it may delete a key and then put it again.
     const mayBeSplit = this.#staleKeys.length === 0;
     for (const key of this.#staleKeys.splice(0)) batch.delete(this.#storeKey(key, 0, key.length));
     await this.#fill(batch, entries);

@@ -1,6 +1,6 @@
 /**
- * The live keys of a stored slot as log entries, each with the one SET or RESTORE that creates its key.
- * Refuses a value that is larger than an entry or than the free memory.
+ * Dumps a slot's live keys in the format of log entries. Each entry has one SET or RESTORE that recreates a key.
+ * Refuses a value that exceeds the maximum entry size or the free memory.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -35,7 +35,7 @@ import { MAX_ENTRY_BYTES } from "../slot-data.ts";
 
 const READ_RECORDS = 256;
 const READ_BYTES = 256 * 1024;
-/** A value is in memory as a payload, as a command and as an entry. */
+/** How many copies of a value are in memory while it is dumped: the serialized value, the command, and the log entry. */
 const COPY_COUNT = 3;
 
 export interface KeySource {
@@ -43,7 +43,7 @@ export interface KeySource {
   readonly table: number;
   readonly slot: number;
   readonly generation: number;
-  /** Pages are read from here, so nothing may be written to the slot meanwhile. */
+  /** The live database, from which pages are read. It is not a snapshot, so the slot must not change while its keys are read. */
   readonly store: Pick<Store, "getSync">;
   readonly pace: Pace;
 }

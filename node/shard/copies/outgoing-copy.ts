@@ -1,4 +1,4 @@
-/** The entries of a slot's snapshot in the order of their keys. The database reads the next slice while the last one is sent. */
+/** Reads a slot's snapshot in key order, for sending. The next batch is read from the database while the previous one is sent. */
 
 import { sizeOfEntry } from "../../base/bytes/entry-view.ts";
 import type { Pace } from "../../base/time/pace.ts";

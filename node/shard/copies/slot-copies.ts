@@ -52,7 +52,8 @@ export class EngineSlotCopies implements SlotCopies {
     const { engine, room } = this.#deps;
     const space = spaceOf(engine, shard);
     if (!shard.isConsistent || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
-    // LevelDB reports a damaged block only at the end of a range, so a copy must read its range to the end.
+    // To skip the index, choose a key range without it instead of stopping early.
+    // LevelDB reports a damaged block only when an iterator reaches the end of its range.
     const rangeOf = skipsIndex ? generationDataRange : generationRange;
     return await this.#freeze(shard, (snapshot, record) => {
       const iterator = record && room.sources.guard(() => engine.iterateWhole(rangeOf(record.generation), snapshot));
@@ -96,7 +97,7 @@ export class EngineSlotCopies implements SlotCopies {
   }
 
   dropPartial(shard: SlotShard): void {
-    // If the database refuses this now, the partial copy is discarded before the next copy.
+    // A failure can be ignored, because the partial copy is then discarded before the next copy begins.
     this.#deps.engine.incoming.discardKept(shard).catch(() => undefined);
   }
 
@@ -105,7 +106,7 @@ export class EngineSlotCopies implements SlotCopies {
     return this.#deps.node.deps.level() >= FAILOVER_LEVEL;
   }
 
-  /** @throws OperatingError StoreFull, as `open`. */
+  /** Flushes the slot, and opens a read-only snapshot of it. @throws OperatingError StoreFull if the disk is too full to flush. */
   async openStored(shard: SlotShard): Promise<StoredSlot> {
     const { engine, store } = this.#deps;
     const space = spaceOf(engine, shard);
@@ -161,7 +162,7 @@ export class EngineSlotCopies implements SlotCopies {
  */
 async function separateFiles({ table, slot }: SlotShard, { engine, store }: SlotCopiesDeps): Promise<void> {
   if ((engine.slot(table, slot)?.sizeBytes ?? 0) < COMPACT_FROM_BYTES) return;
-  // RocksDB keeps the error of a failed flush, and the next write reports it.
+  // A failed flush can be ignored here, because RocksDB remembers the error and fails the next write with it.
   await store.flushMemtable?.().catch(() => undefined);
 }
 

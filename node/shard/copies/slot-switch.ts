@@ -25,7 +25,7 @@ export interface SlotCopiesDeps {
 }
 
 export interface SlotSwitch {
-  /** The slot's log goes on after `record.applied`. */
+  /** The slot's new record, which names the incoming generation. The log continues after `record.applied`. */
   readonly record: SlotRecord;
   /** Called synchronously just before the position is appended to the log. It may throw to prevent the switch. */
   readonly beforeLogging?: () => void;
@@ -73,8 +73,8 @@ async function logPosition(
   const { writer, syncer } = deps.node.log;
   writer.appendPosition(log, log.replica, position);
   await endTurns(deps);
-  // A failed turn rolls the log back, so the log's position shows whether this record was written.
-  // A turn's error would not, because it may belong to another turn.
+  // Check the log's position to learn whether the record was written, because a failed write rolls that position back.
+  // Checking for a turn's error would be unreliable: the error may come from a different turn.
   if (log.index !== position.index || log.crc !== position.crc) {
     throw new OperatingError("SnapshotRefused", "cannot write the snapshot's position to the binlog; retrying");
   }

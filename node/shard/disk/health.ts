@@ -13,9 +13,9 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import type { DiskReport, DiskState } from "../../meta/reports/disk-report.ts";
 
-/** How long a better state must last if the disk has plenty of room again. */
+/** An improvement of the disk's state is reported after it has lasted this long, provided that there is plenty of free space. */
 const QUICK_RECOVERY_MS = 5000;
-/** How long a better state must last if room is still low, or after a quota or I/O error. */
+/** An improvement of the disk's state is reported only after this long if space is still low, or after a disk quota or I/O error. */
 const SLOW_RECOVERY_MS = 60_000;
 /** `Low` ends only when the room is this many times the threshold. */
 const LOW_HYSTERESIS = 1.5;
@@ -25,7 +25,7 @@ const SEVERITY: Readonly<Record<DiskState, number>> = { Ok: 0, Low: 1, WriteFail
 export interface DiskMeasure {
   readonly sizeBytes: number;
   readonly availableBytes: number;
-  /** What clients may still write. */
+  /** The bytes that clients can still write before their writes are refused. */
   readonly roomBytes: number;
   /** Clients' writes are refused below this much available space. */
   readonly floorBytes: number;
@@ -63,7 +63,7 @@ export class DiskHealth {
     return this.#errorCode === undefined ? report : { ...report, errorCode: this.#errorCode };
   }
 
-  /** A write of the log or the database has failed with this system error code. */
+  /** Records that a write to the log or the database failed with `errorCode`, such as ENOSPC. */
   noteFailure(errorCode: string): void {
     this.failureCount++;
     this.#errorCode = errorCode;
@@ -71,22 +71,24 @@ export class DiskHealth {
   }
 
   /**
-   * Lets the next update improve the state at once, unless a write has failed. A node starts with the default watermark, and gets
-   * the cluster's a moment later. Without this, a node with a small disk would count as full, and lead nothing, after every
-   * start.
+   * Call this when the watermark changes. The next `update` may then report a better state without delay, unless a write has
+   * failed.
+   * This matters at startup, when a node briefly has the default watermark before it gets the cluster's.
+   * A small disk counts as full during that moment, and the usual delay would keep the node from leading any slot.
    */
   noteNewWatermark(): void {
     if (this.#errorCode === undefined) this.#seenMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** To be called once a second. */
+  /** Updates the disk's state from a new measurement. Call it once a second. */
   update(measure: DiskMeasure): void {
     this.#measure = measure;
     const isLow = measure.roomBytes < (this.state === "Ok" ? 1 : LOW_HYSTERESIS) * measure.lowBytes;
-    // Forget an out-of-space error while the disk measures as full. The free space then shows the recovery, without a probe.
+    // If the measurement confirms that the disk is full, forget the out-of-space error.
+    // Later measurements will show when the disk recovers, so no test write is needed.
     if (measure.isFull && stateOfError(this.#errorCode ?? "") === "Full") this.#errorCode = undefined;
     const state = measure.isFull ? "Full" : (this.#probe() ?? (isLow ? "Low" : "Ok"));
-    // After a quota or an I/O error, one small write that succeeds proves little.
+    // After a disk quota or I/O error, wait longer before reporting recovery. One successful test write does not prove much.
     const isDoubtful = this.#errorCode !== undefined && this.#errorCode !== "ENOSPC";
     this.#observe(state, isLow || isDoubtful ? SLOW_RECOVERY_MS : QUICK_RECOVERY_MS);
   }

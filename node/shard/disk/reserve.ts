@@ -10,7 +10,7 @@ import { randomBytes } from "node:crypto";
 import { codeOf } from "../../base/errors.ts";
 import type { FileSystem } from "../../binlog/file-system.ts";
 
-/** Written in one go: about a millisecond. */
+/** The reserve file grows by this much at a time. One such write takes about a millisecond. */
 const SLICE_BYTES = 1024 * 1024;
 export const RESERVE_NAME = "reserve";
 const PROBE_NAME = "write-probe";
@@ -35,7 +35,7 @@ export class DiskReserve {
     }
   }
 
-  /** Writes one more slice, up to `targetBytes` in all. */
+  /** Extends the reserve file by at most SLICE_BYTES, but not beyond `targetBytes`. */
   grow(targetBytes: number): void {
     const sizeBytes = Math.min(SLICE_BYTES, targetBytes - this.heldBytes);
     if (sizeBytes <= 0) return;

@@ -19,7 +19,10 @@ const CHECK_EVERY_MS = 1000;
 const MIB = 1024 * 1024;
 /** The free space needed to open the database: two memtables of 16 MiB become SST files, and the log grows meanwhile. */
 const OPEN_BYTES = 48 * MIB;
-/** With larger memtables, opening the database needs this share of the reserve's size. The reserve grows with the memtables. */
+/**
+ * The free space needed to reopen the database, as a fraction of the reserve file's target size, which grows with the memtables.
+ * It applies when it exceeds OPEN_BYTES.
+ */
 const OPEN_SHARE = 3 / 4;
 /** The reserve takes no more than this share of a disk, except on a very small one. */
 const RESERVE_SHARE = 1 / 16;
@@ -44,7 +47,7 @@ export interface DiskRoomOptions {
   readonly directory: string;
   /** Bytes that must be available for writes; by default 512 MiB or a twentieth of `effectiveVolumeBytes`, whichever is more. */
   readonly watermarkBytes: number | undefined;
-  /** The largest reserve. A small disk gets less, and 0 means none. */
+  /** The maximum size of the reserve file (reserve.ts). A small disk gets a smaller file, and 0 means no file. */
   readonly reserveLimitBytes: number;
 }
 
@@ -56,15 +59,18 @@ export interface DiskRoomDeps {
 
 export class DiskRoom {
   readonly health: DiskHealth;
-  /** Guards the copies that this node sends. */
+  /** Keeps the snapshots that this node sends from filling its own disk. */
   readonly sources = new SourceRoom(() => this.#measureSpace());
   availableBytes = 0;
   sizeBytes = 0;
   /** The size of the node's own files. */
   dataBytes: () => number = () => 0;
-  /** What the database says that its largest compaction needs. It raises the default watermark. */
+  /** The database's estimate of the disk space that its largest compaction needs. The default watermark rises with it. */
   compactionBytes = 0;
-  /** The part of `compactionBytes` that may soon be written to blob files. Copies leave it free, whatever the watermark. */
+  /**
+   * The part of `compactionBytes` that may soon be written to blob files.
+   * Incoming snapshots must leave this much space free, even if the watermark is lower.
+   */
   blobCompactionBytes = 0;
   #watermarkBytes: number | undefined;
   readonly #options: DiskRoomOptions;
@@ -72,7 +78,7 @@ export class DiskRoom {
   readonly #clock: Clock;
   #reserve: DiskReserve | undefined;
   #hasRoom = true;
-  /** Writes are refused where less than this is available. */
+  /** Writes are refused when the disk's available space is below this. */
   #floorBytes = 0;
   #error: string | undefined;
   #lastingError: string | undefined;
@@ -106,7 +112,7 @@ export class DiskRoom {
     this.#timer?.cancel();
   }
 
-  /** See DiskRoomOptions. A change applies at once. */
+  /** The free disk space below which writes are refused, or undefined for the default. A change applies at once. */
   get watermarkBytes(): number | undefined {
     return this.#watermarkBytes;
   }
@@ -148,7 +154,7 @@ export class DiskRoom {
     return this.#lastingError ?? this.#error;
   }
 
-  /** Commands that need room get this error from now on. */
+  /** Permanently refuses all commands that need disk space, with `error` as their reply. */
   refuseAll(error: string): void {
     this.#lastingError = error;
   }

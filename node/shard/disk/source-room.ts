@@ -14,13 +14,13 @@ import { formatBytes } from "../../base/text/format-bytes.ts";
 import type { StoreIterator } from "../../engine/store/store.ts";
 
 /**
- * The disk counts as filling if it has lost more than SLACK_SHARE of the margin within this many checks.
- * Checks are a second apart.
+ * How many measurements of free space are remembered, at one per second.
+ * The disk counts as filling if its free space fell by more than SLACK_SHARE × `marginBytes` in that time.
  */
 const RECENT_CHECKS = 10;
 /**
- * The loss of free space that is tolerated, as a share of `marginBytes`.
- * A snapshot that began below the watermark may cost this much.
+ * The drop in free disk space that is tolerated, as a fraction of `marginBytes`.
+ * A snapshot that was opened below the watermark is closed once free space has dropped by more than this.
  */
 const SLACK_SHARE = 1 / 4;
 const REMEDY = "enlarge the source's disk, or write less during the copy";
@@ -29,7 +29,7 @@ export interface SourceSpace {
   readonly availableBytes: number;
   /** The free bytes above the watermark. */
   readonly roomBytes: number;
-  /** The room that copies leave to clients. */
+  /** The free space above the watermark that snapshots must leave for clients' writes. */
   readonly marginBytes: number;
 }
 
@@ -65,7 +65,8 @@ export class SourceRoom {
   guard(open: () => StoreIterator): StoreIterator {
     const start = this.#measure();
     const lostBytes = Math.max(0, ...this.#recentBytes) - start.availableBytes;
-    // Below the watermark there is no room left to protect, and a move is the remedy.
+    // Refuse the copy if the disk is close to the watermark and filling.
+    // Allow it if the disk is already below the watermark (`roomBytes` is 0), because moving replicas away is what frees space.
     if (start.roomBytes > 0 && start.roomBytes < start.marginBytes && lostBytes > SLACK_SHARE * start.marginBytes)
       throw shortError(start, "the copy cannot start while that disk is filling");
     const iterator = open();
@@ -93,7 +94,7 @@ export class SourceRoom {
     for (const held of this.#held) {
       if (!isCostly(held.start, space)) continue;
       held.failure = shortError(space, "the copy was stopped, because its snapshot keeps old files");
-      // If closing fails, the copy gets that error when it calls `close` itself.
+      // Ignore a failure here. The snapshot's reader gets the same error when it calls `close`.
       held.close().catch(() => undefined);
     }
   }

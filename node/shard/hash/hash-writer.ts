@@ -1,4 +1,4 @@
-/** Feeds a SHA-256 with many small pieces. They are gathered first, because each call of the library costs more than a piece. */
+/** Computes a SHA-256 over many small inputs. It buffers them, because a call into the crypto library costs more than hashing one. */
 
 import { createHash } from "node:crypto";
 import { copyRange, writeU64 } from "../../base/bytes/bytes.ts";
@@ -37,7 +37,7 @@ export class HashWriter {
     else this.#length = copyRange(bytes, 0, bytes.length, this.#buffer, this.#length);
   }
 
-  /** The length, then the bytes. */
+  /** Adds the length of `bytes` to the hash, followed by the bytes themselves. */
   field(bytes: Buffer): void {
     this.number(bytes.length);
     this.raw(bytes);

@@ -51,7 +51,7 @@ export class IndexCheck {
     const findEmpty = () => inputs.find(({ cursor, isEnd }) => !isEnd && cursor.waiting.length === 0);
     let merge: SourceMerge | undefined;
     while (merge === undefined || merge.first !== undefined) {
-      // Refill the cursors first, because a cursor without a queued block would report the end of its run.
+      // Load more index blocks before merging. A cursor with no block queued would wrongly report that it has reached the end.
       for (let input = findEmpty(); input !== undefined; input = findEmpty()) {
         const slice = await input.blocks.next(READ_BLOCKS);
         input.cursor.waiting.push(...slice.map(({ value }) => value));

@@ -28,7 +28,7 @@ import type { StoredSlot } from "./stored-slot.ts";
 import { damaged } from "./stored-tree.ts";
 import { hashInline, hashTrees } from "./value-hash.ts";
 
-/** Records that are read together. */
+/** The most records that are fetched from the database in one read. */
 const READ_RECORDS = 256;
 
 export interface SlotHash {

@@ -1,4 +1,4 @@
-/** A slot's records and pages as the database has them at one log position. It may be held for long, and must be closed. */
+/** A read-only snapshot of a slot's records and pages at one log position. It may stay open for a long time, and must be closed. */
 
 import type { HashKey } from "../../base/bytes/hash.ts";
 import type { Engine } from "../../engine/engine.ts";
@@ -13,7 +13,7 @@ const START: AppliedPosition = { term: 0, index: 0, crc: 0 };
 
 /** A complete ordered index. */
 export interface StoredIndex {
-  /** The blocks of each run, the oldest run first. */
+  /** One iterator over the blocks of each sorted run of the index, oldest run first. */
   readonly runs: readonly StoreIterator[];
   /** The key spaces of the clients' databases. */
   readonly keyspaces: readonly Keyspace[];
@@ -27,7 +27,10 @@ export interface StoredSlotSource {
   readonly snapshot: StoreSnapshot;
   readonly record: SlotRecord | undefined;
   readonly hashKey: HashKey;
-  /** Discards the slot's ordered index. The index is opened only if this is given, and only if it is complete. */
+  /**
+   * Discards the slot's ordered index if it proves wrong. `StoredSlot` opens the index only if this is set and the index is
+   * complete.
+   */
   readonly discardIndex?: (() => void) | undefined;
 }
 

@@ -35,7 +35,7 @@ import { DESCRIPTOR_BYTES, treeMayHaveBuffers } from "../../engine/trees/tree-pa
 import { STEP_BYTES, type Throttle } from "./hash-writer.ts";
 import type { StoredSlot } from "./stored-slot.ts";
 
-/** Pages that are read together. */
+/** The most pages that are fetched from the database in one read. */
 const READ_PAGES = 32;
 const ZEROS = Buffer.alloc(STEP_BYTES);
 export const NO_BYTES = ZEROS.subarray(0, 0);
@@ -98,7 +98,7 @@ export class StoredTree {
     }
   }
 
-  /** The leaves below a write buffer, with the buffer's elements merged in. */
+  /** Yields the elements of each leaf page below a tree's write buffer, with the buffered elements merged in. */
   async *#leavesWithBuffer(buffer: View, number: PageNumber): AsyncGenerator<readonly Element[]> {
     const malformed = (): Error => damaged(`a malformed write buffer ${number} in tree ${this.#id}`);
     if (BUFFER_HEAP_START + BUFFER_SLOT_BYTES * slotCount(buffer) > buffer.end) throw malformed();

@@ -12,7 +12,10 @@ import type { HashWriter } from "./hash-writer.ts";
 import type { StoredSlot } from "./stored-slot.ts";
 import { damaged, type Element, StoredTree } from "./stored-tree.ts";
 
-/** Where the header has the last id, the largest deleted id and the count of added entries. */
+/**
+ * The byte range of a stream's header that is hashed. It holds the last id, the largest deleted id and the count of added
+ * entries.
+ */
 const FACTS_START = 16;
 const FACTS_END = 56;
 const GROUP_NAMES = 0;
@@ -42,8 +45,8 @@ function restOf(reader: ByteReader): Buffer {
 }
 
 /**
- * Hashes the tree of a stream's consumer groups. The elements' hashes are combined by XOR, because their order depends on
- * internal numbers.
+ * Hashes the tree that stores a stream's consumer groups. The tree is sorted by internal ids of groups and consumers, which must
+ * not affect the hash. So the elements' hashes are combined by XOR, which ignores their order.
  */
 class GroupSum {
   readonly sum = Buffer.alloc(32);
@@ -64,7 +67,7 @@ class GroupSum {
     for (const [at, byte] of hash.entries()) this.sum[at] = (this.sum[at] as number) ^ byte;
   }
 
-  /** The element's kind and its consumer's rank. */
+  /** Reads which consumer a tree element belongs to. Returns the element's kind and the consumer's rank by name, as text to hash. */
   #readConsumer(key: ByteReader, value: ByteReader): string {
     const kind = key.u8();
     const consumer = (kind === CONSUMER_BY_NAME || kind === PENDING_BY_ID ? value : key).varint();

@@ -56,7 +56,10 @@ export async function hashTrees(out: HashWriter, { slot, type, payload }: Stored
   } while (payload.remaining > 0);
 }
 
-/** Converts an inline collection to the elements that each of its trees would have, in tree order. */
+/**
+ * Converts a collection that is stored inline in its record to the form that it would have in B+trees.
+ * Returns one list of elements for each tree, in that tree's order.
+ */
 function readAsTrees({ slot: { hashKey }, type, payload, hasExpiries }: StoredValue): Element[][] {
   const readAll = (read: () => Element): Element[] => Array.from({ length: payload.count(1) }, read);
   const byHash = (elements: Element[]): Element[] =>
@@ -82,7 +85,10 @@ function readAsTrees({ slot: { hashKey }, type, payload, hasExpiries }: StoredVa
   }
 }
 
-/** The trees of a hash whose values begin with their expiries (datatypes/collections/field-expiry-tree.ts). */
+/**
+ * Splits the fields of an inline hash, whose values are prefixed with their expiries, into the elements of two trees.
+ * One tree has the values, and the other has the expiries (datatypes/collections/field-expiry-tree.ts).
+ */
 function splitExpiries(fields: readonly Element[]): Element[][] {
   if (fields.some(([, value]) => value.length < FIELD_EXPIRY_BYTES)) throw damaged("a field without its expiry");
   const expiries = fields.flatMap(([key, value]): Element[] => {

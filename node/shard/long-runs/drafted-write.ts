@@ -15,7 +15,7 @@ import type { ValueDraft } from "../../engine/transactions/value-draft.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { copyRecord, MAX_MISSES, peekRecord, type SlotData } from "../slot-data.ts";
 
-/** A step ends after this time or this many slices, whichever comes first. */
+/** A step ends after STEP_MS, or after executing STEP_SLICES slices of the large write, whichever comes first. */
 const STEP_MS = 2;
 const STEP_SLICES = 16;
 const NO_HEAD = Buffer.alloc(0);
@@ -66,8 +66,8 @@ export class DraftedWrite {
   }
 
   /**
-   * Runs the next slices. Returns `ready` only from a step that had nothing left to do.
-   * `execute` may then follow with the same `nowMs`.
+   * Executes the write's next slices in the draft. The step that executes the last slice still returns `more`, and the next one
+   * returns `ready`. After `ready`, call `execute` with the same `nowMs`.
    */
   step(nowMs: number): "more" | "miss" | "ready" {
     if (this.#phase === "new" && this.#slices.needsOldValue) this.#readOldValue(nowMs);
@@ -81,7 +81,7 @@ export class DraftedWrite {
     return "more";
   }
 
-  /** Runs in the slot's transaction in place of the command. */
+  /** Stores the drafted value in the slot's transaction, and writes the reply. Without a usable draft, executes the whole command. */
   execute(context: DataContext): void {
     const draft = this.#draft;
     this.#isAdopted = false;
@@ -97,7 +97,7 @@ export class DraftedWrite {
     this.#slices.finish(context, { value: this.#newValue, isChanged: this.#isChanged, adoptTrees });
   }
 
-  /** The transaction of `execute` is about to commit. */
+  /** Moves the draft's pages into the slot, if `execute` used them. Call it just before that transaction commits. */
   beforeCommit(): void {
     if (this.#isAdopted) this.#draft?.moveToSlot(this.#oldValue === undefined);
   }
@@ -117,7 +117,10 @@ export class DraftedWrite {
     else this.#oldValue = value !== undefined && !isRecordExpired(value, 0, nowMs) ? value : undefined;
   }
 
-  /** Does the next piece of work in a transaction of the draft. False after a miss. */
+  /**
+   * Runs one transaction on the draft: it copies the old value in, executes the next slice, or takes the new value out.
+   * Returns false after a cache miss.
+   */
   #transact(draft: ValueDraft, nowMs: number): boolean {
     const isSlice = this.#phase === "slicing" && !this.#slices.isDone;
     const tx = draft.begin(nowMs);

@@ -1,15 +1,15 @@
 /**
- * Locks on the keys of commands that run in steps on a leader (stepped-run.ts). Writes to these keys wait until the command ends.
+ * Locks on the keys of long commands on a leader (stepped-run.ts). Writes to these keys wait until the long command ends.
  * Reads of these keys, and all other commands, continue.
  *
  * Invariants
- * 1. Correctness does not depend on the waiting. If a commit touches a locked key anyway, the lock is marked as broken.
+ * 1. A write that bypasses a lock is safe. Its commit marks the lock as broken, and the long command restarts.
  * 2. Two locks conflict if their keys overlap and one of the commands writes.
- *    They are then held in the order of their arrival, and waiting writes run between them.
- * 3. While a write waits, no further lock on its keys is taken. So it waits only for the commands that already run.
+ *    They are then granted in the order of their arrival, and waiting writes run between them.
+ * 3. While a write waits, no further lock on its keys is granted. So it waits only for commands that are already running.
  * 4. A lock covers its key names in all databases.
- * 5. A script is assumed to touch only its declared keys. It is assumed to touch any key if it declares none, or if the lock's
- *    command has been restarted.
+ * 5. A script normally waits only for locks on its declared keys. If it declares none, it waits for all locks of its table.
+ *    It also waits for the lock of any command that has had to restart.
  */
 
 import type { TableId } from "../../meta/ids.ts";
@@ -63,7 +63,7 @@ export class KeyLock {
     return steps.some((step) => mayWrite(step) && (isDistrusted(step) || this.keys.overlaps(new KeySet(step))));
   }
 
-  /** Whether a call that waits for this lock would have to wait for the other one, too. */
+  /** Whether `other` would also block any of the calls that are waiting for this lock. */
   hasWaiterFor(other: KeyLock): boolean {
     return this.table === other.table && this.#waiters.some((steps) => other.blocks(steps));
   }
@@ -104,12 +104,15 @@ export class KeyLocks {
     return undefined;
   }
 
-  /** Returns a lock on which a write to the keys of `lock` is waiting, if any. It must be released before `lock` is taken. */
+  /**
+   * Looks for a waiting write that `lock` would block, and returns the other lock for which that write is waiting.
+   * The caller must wait for that lock's release before it takes `lock`, so that the write does not starve.
+   */
   findAwaited(lock: KeyLock): KeyLock | undefined {
     return this.#locks.find((other) => other.hasWaiterFor(lock));
   }
 
-  /** Whether a command in steps holds a lock on the key. `name` has one character per byte. */
+  /** Whether a long command holds a lock on the key. `name` is the key decoded as Latin-1. */
   isLocked(table: TableId, name: string): boolean {
     if (!this.isAny) return false;
     const key = Buffer.from(name, "latin1");

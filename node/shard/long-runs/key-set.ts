@@ -27,7 +27,7 @@ export class KeySet {
   readonly #positions: readonly number[];
   /** The key prefixes of SORT's patterns. A command that names no key gets the empty prefix, which matches every key. */
   readonly #prefixes: readonly Buffer[];
-  /** A hash table of positions, with linear probing. 0 is a free cell. */
+  /** A hash table with linear probing. Each cell holds the position of a key in `#argv`, or 0 if the cell is free. */
   #cells: Int32Array | undefined;
 
   constructor({ command, argv }: KeyedCommand) {
@@ -68,7 +68,7 @@ export class KeySet {
     return cells;
   }
 
-  /** The cell that has the name, or the free one where it belongs. */
+  /** Returns the index of the hash table's cell that holds the key. For an absent key, returns the free cell where it would go. */
   #findCell(cells: Int32Array, buf: Buffer, start: number, end: number): number {
     const argv = this.#argv;
     const mask = cells.length - 1;

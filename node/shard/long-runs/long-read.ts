@@ -1,6 +1,6 @@
 /**
- * LongRead: a long reply in parts. Each step executes the command again, for the next part, on a snapshot of its key that
- * the first step took.
+ * Produces the large reply of a read command in parts. The first step takes a snapshot of the key.
+ * Each step then executes the command on that snapshot, and writes the next part of the reply.
  */
 
 import { ReplyPart } from "../../commands/steps/reply-part.ts";
@@ -17,8 +17,8 @@ export class LongRead extends SlotRun {
   #snapshot: ValueSnapshot | undefined;
 
   protected advance(reply: ReplyWriter): StepOutcome {
-    // In a consistent table, pause while a script holds the table. Any step may find an expired field, and the slot must then be
-    // able to log its time (leaderships.ts).
+    // In a consistent table, pause while a script holds the table. A step that finds an expired field makes the slot log the
+    // current time (replica/leaderships.ts), and the slot cannot do that while the table is held.
     if (this.host.isConsistent && this.node.heldTables.has(this.host.log.table)) return "more";
     this.host.noteUse();
     this.#snapshot ??= this.#openSnapshot();

@@ -28,16 +28,16 @@ export interface RunHost extends Pick<SlotExecutor, "onTouched" | "isServing"> {
   readonly data: SlotData;
   readonly log: SlotLog;
   readonly keyspace: KeyspaceCounts;
-  /** Grows whenever the data may change other than by a command of this leader. */
+  /** Counts the events, such as a change of role, after which the data may change without a command of this leader. */
   readonly interruptionCount: number;
   readonly isConsistent: boolean;
   readonly isLeading: boolean;
   nowMs(): number;
-  /** See `Leaderships.noteUse`. */
+  /** Records that a command may read the slot in this turn (see `Leaderships.noteUse`). */
   noteUse(): void;
-  /** Whether the command may run now. If not, the refusal is set. */
+  /** Whether the command may run now. If not, the slot stores the reason in its `refusal`. */
   admits(command: DataCommand): boolean;
-  /** Refuses a run that must begin again. */
+  /** Refuses the run temporarily, so that the caller starts the command again. */
   refuseForNow(): "refused";
   refuseFault(thrown: unknown): "refused";
   executePrepared(write: PreparedWrite, reply: ReplyWriter): Exclude<StepOutcome, "more">;

@@ -1,7 +1,7 @@
 /**
- * LongWrite: a large write whose value and log entry are prepared in steps. Nothing of it can be seen before the last step,
- * which commits it. Long writes that change the same collection run one after another. If another command changes that
- * collection meanwhile, the draft is of no use, and the last step executes the whole command.
+ * Runs a large write in steps, which build the new value in a draft and encode the log entry.
+ * The write is invisible until the last step commits it. Long writes to the same collection run one at a time.
+ * If another command changes the collection meanwhile, the draft is discarded, and the last step executes the whole command.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -52,8 +52,8 @@ export class LongWrite extends SlotRun {
   }
 
   /**
-   * Returns a promise, if needed, that the run awaits before it takes memory.
-   * It waits for earlier long writes to the same collection, and for lagging flushes.
+   * Returns a promise that the run must await before it allocates memory, or undefined if it can start at once.
+   * The promise resolves when earlier long writes to the same collection have ended, and flushes have caught up.
    */
   #queueUp(): Promise<void> | undefined {
     const { data, log } = this.host;

@@ -1,12 +1,13 @@
 /**
- * Manages the stages of the slots that this node leads (commands/multi-slot/staged-pages.ts). A command in steps logs a large
- * value into the target slot's stage, with one entry for each piece. Its last entry turns the stage into the key's value.
+ * Manages the stages of the slots that this node leads. A stage is a temporary record that collects a large value from another
+ * slot (commands/multi-slot/staged-pages.ts). A long command logs the value into the stage, with one entry for each piece.
+ * The command's last entry turns the stage into the target key's value.
  *
  * Invariants
  * 1. One command at a time uses a slot's stage. The others wait in order.
- * 2. An unused stage is deleted by a logged DEL, but not while the table is read-only.
- *    Such a stage is left by an abandoned command, an earlier leader, or the source of a promoted standby.
- * 3. A leader's quota does not count the stage.
+ * 2. A leftover stage is deleted by a logged DEL, but not while the table is read-only.
+ *    Leftovers come from an abandoned command, an earlier leader, or the source of a promoted standby.
+ * 3. On a leader, the stage does not count towards the table's quota.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -30,8 +31,8 @@ const SWEEP_MS = 200;
 /** The most bytes that a stage's record adds to its slot's size. */
 const RECORD_BYTES = 128;
 /**
- * The most uncommitted pieces for one command in steps. If all such commands of a consistent table reach it, they use half of the
- * table's limit on uncommitted data.
+ * In a consistent table, a long command that stages a value waits while more than this many entries are uncommitted.
+ * At this limit, all such commands together use at most half of the table's allowance for uncommitted data.
  */
 const MAX_UNCOMMITTED_ENTRIES = 8;
 const COMMIT_POLL_MS = 2;
@@ -70,7 +71,11 @@ export class Stages {
     return this.#queues.enter(nameOf(slot));
   }
 
-  /** Executes a PUTPAGES as an entry of its own. The slot must serve, and its table must not be held. @throws MISS */
+  /**
+   * Adds one piece of a large value to the slot's stage, by executing and logging the PUTPAGES command `piece`.
+   * The slot must be serving, and no script may hold its table.
+   * @throws MISS
+   */
   put(slot: RunSlot, piece: Argv): void {
     this.#write(slot, piece, RECORD_BYTES + Number(piece.text(2)) + piece.lengthOf(4));
     this.#watch(slot);
@@ -128,7 +133,7 @@ export class Stages {
     });
   }
 
-  /** Deletes the slot's stage if nobody uses it. False if that must be tried again. */
+  /** Deletes the slot's stage if no command is using it. Returns false if the caller must try again later. */
   #sweep(slot: RunSlot): boolean {
     const { heldTables, readOnlyTables, deps } = this.#node;
     const { table } = slot.log;

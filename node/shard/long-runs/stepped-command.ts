@@ -38,10 +38,10 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import type { BatchStep } from "../executor.ts";
 import type { SlotData, TransactionStamp } from "../slot-data.ts";
 
-/** A step ends after this time or this many pauses, whichever comes first. */
+/** A step ends after STEP_MS, or after the command's generator has yielded STEP_PAUSES times, whichever comes first. */
 const STEP_MS = 2;
 const STEP_PAUSES = 32;
-/** Pages that go to the draft in one transaction. */
+/** The most pages that are written to the draft in one transaction. */
 const DRAFT_PAGES = 32;
 /**
  * The size limit for the page copies that are cached for tree lookups.
@@ -52,7 +52,7 @@ const NO_BYTES = Buffer.alloc(0);
 const view = new View();
 const records = new Scratch();
 
-/** Works for about 2 ms, or until `isEnough`. True when all the work is done. */
+/** Advances the generator `steps` for up to about 2 ms, or until `isEnough` returns true. Returns whether it has finished. */
 export function takeStep(steps: Steps, clock: Clock, isEnough = (): boolean => false): boolean {
   const untilMs = clock.monotonicMs() + STEP_MS;
   for (let count = 0; count < STEP_PAUSES; count++) {
@@ -115,7 +115,11 @@ export class SteppedCommand {
       .reduce((firstMs, reader) => Math.min(firstMs, reader.firstExpiryMs), this.trial.firstExpiryMs);
   }
 
-  /** Executes the command. @param tx the trial, or a wrapper of it. @throws MISS only while the database is closed. */
+  /**
+   * Executes the command in steps, without changing any slot.
+   * @param tx `this.trial`, or a wrapper around it.
+   * @throws MISS only while the database is closed.
+   */
   *execute({ command, argv }: BatchStep, reply: ReplyWriter, tx: Transaction = this.trial): Steps {
     const context = { argv, reply, tx, part: WHOLE_REPLY, stamp: this.#stamp, forgetPolls: this.#forgetPolls };
     const stepping = steppingOf(command);
@@ -145,7 +149,7 @@ export class SteppedCommand {
     }
   }
 
-  /** Runs in the home slot's transaction in place of the command. After a MISS it can be called again. */
+  /** Writes the command's prepared changes to `tx`, the transaction of the slot `StepSlots.home`. It may be retried after a MISS. */
   apply(tx: Transaction): void {
     const { database } = tx;
     const { changes, trees } = this.trial;
@@ -159,14 +163,14 @@ export class SteppedCommand {
       else this.#writeRecord(tx, key, value);
     }
     for (const [i, { origin, isDiscarded }] of trees.entries()) {
-      // The expirer may have removed an expired record meanwhile, and its trees with it.
+      // Discard an existing tree only if a record still owns it. Background expiry may have removed the record and its trees.
       if (isDiscarded && (origin === undefined || owned.has(origin.tree))) tx.discardTree(this.#inSlot(i + 1));
     }
     tx.database = database;
     this.#atCommit?.(tx);
   }
 
-  /** The transaction of `apply` is about to commit. */
+  /** Moves the draft's pages into the slot. Call it after `apply`, just before that transaction commits. */
   beforeCommit(): void {
     this.#draft?.moveToSlot(!this.#changesOldTrees);
   }
@@ -214,7 +218,7 @@ interface PageWrite {
   readonly page: PageNumber;
   /** Undefined: the page is deleted. */
   readonly bytes: Buffer | undefined;
-  /** The slot has a page of this number. */
+  /** Whether the page already exists in the slot, so that this write replaces or deletes it. */
   readonly isOld: boolean;
 }
 
@@ -225,7 +229,10 @@ function putPage(tx: Transaction, { tree, page, bytes, isOld }: PageWrite): void
   else tx.writePage(tree, page, bytes);
 }
 
-/** Reads a slot with one short transaction for each record and page, on this thread. Its copies stay valid for ever. */
+/**
+ * Reads a slot's records and pages synchronously, each in a short transaction of its own.
+ * It returns copies of the bytes, so they stay valid after the transaction has ended.
+ */
 class SlotReader extends ReadOnlyTransaction {
   /** The earliest expiry among the live records that were read. */
   firstExpiryMs = Number.POSITIVE_INFINITY;
@@ -261,8 +268,8 @@ class SlotReader extends ReadOnlyTransaction {
     if (this.show(this.#pages.get(tree)?.get(page), out)) return;
     const bytes = this.#copyPage(tree, page);
     this.show(bytes, out);
-    // Do not cache a string's leaves, which are read only in order. Cached copies would reach the old heap generation, and stay
-    // until a full garbage collection.
+    // Do not cache the leaf pages of a large string, because they are only read sequentially.
+    // Cached copies would be promoted to V8's old generation, and stay there until a full garbage collection.
     if (bytes[0] === BYTES) noteValues(bytes.length);
     else this.#keepPage(tree, page, bytes);
   }

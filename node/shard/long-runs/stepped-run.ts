@@ -1,14 +1,15 @@
 /**
- * Runs a command whose work grows with its data, in steps on the leader. The run locks its keys (key-locks.ts), executes the
- * command outside the slots (stepped-command.ts), passes the reply on in parts, and commits in its last step.
- * A command over several slots is logged as its effects, as in table-run.ts. The effects are prepared in steps too.
- * A large value is logged before them, in pieces, into its slot's stage (stages.ts), which no client sees.
+ * Runs a command on large data in steps, on the leader. The run locks its keys (key-locks.ts), executes the command on copies of
+ * the data (stepped-command.ts), passes the reply on in parts, and commits in its last step.
+ *
+ * A multi-slot command is logged as the single-slot writes that it produces, as in table-run.ts. These are prepared in steps too.
+ * A large value is first logged in pieces into the target slot's stage (stages.ts), which no client sees.
  *
  * Invariants
- * 1. The reply and the effect are as if the command had run in one go, at the time of the last step.
+ * 1. The reply and the effect are as if the command had run atomically at the time of the last step.
  * 2. If one of its keys changes or expires meanwhile, the run is refused without effect, and the caller restarts it. After
- *    MAX_RESTARTS, the run does all its work in one step, so it always ends.
- *    It then pauses only if staged pieces pile up in memory.
+ *    MAX_RESTARTS, the run stops yielding to other commands, so it always ends.
+ *    The one exception is a pause when staged pieces pile up in memory.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -43,9 +44,9 @@ import { oneSlot, SteppedCommand, type StepSlots, type StepStamp, takeStep } fro
 const MAX_RESTARTS = 2;
 /** A step passes on at most this much of the reply. */
 const REPLY_STEP_BYTES = 512 * 1024;
-/** With less free memory than this, only the oldest run continues. Each other run restarts when all earlier runs have ended. */
+/** If free memory falls below this, only the oldest long command continues. The others start over, one at a time and in order. */
 const SPARE_BYTES = 8 * 1024 * 1024;
-/** A page that was read is copied to its piece, to the log's buffer and to the cache. */
+/** How many copies of a page are in memory when a value moves to another slot: in the command, the log's buffer and the cache. */
 const PAGE_COPIES = 3;
 
 /** The state that a call keeps across restarts of its run. */
@@ -66,8 +67,8 @@ interface PreparedWrite {
 }
 
 /**
- * Copies the lookup counters, to be restored later. It omits `expiredMs`, because restoring that would overwrite other commands'
- * updates.
+ * Saves the global hit and miss counters, so that the run can restore them later.
+ * It leaves out `lookups.expiredMs`, because restoring that would overwrite other commands' updates.
  */
 function countedLookups(): { found: number; absent: number } {
   return { found: lookups.found, absent: lookups.absent };
@@ -76,7 +77,7 @@ function countedLookups(): { found: number; absent: number } {
 export class SteppedRun extends SlotRun {
   writtenSlots: readonly number[] = [];
   blocker: "lock" | "script" | undefined;
-  /** The table's layout, where the keys may lie in several slots. */
+  /** The table's mapping of keys to slots. Set only if the command's keys may be in several slots. */
   readonly #layout: SlotLayout | undefined;
   readonly #history = histories.get(this.argv) ?? { restartCount: 0, mustRunAlone: false };
   /** The slots that the run has accessed, each with its `interruptionCount` at the first access. */
@@ -90,7 +91,7 @@ export class SteppedRun extends SlotRun {
   #isReplyFinal = steppingOf(this.command)?.keepsReply !== true;
   #lookups = { found: 0, absent: 0 };
   #lock: KeyLock | undefined;
-  /** The time until which all `#commands` except the last stay valid. It can be cached because they have finished reading. */
+  /** The earliest `validUntilMs` of all `#commands` except the last. It can be cached, because those commands read no more keys. */
   #earlierUntilMs = Number.POSITIVE_INFINITY;
   #work: { readonly stamp: StepStamp; readonly steps: Steps } | undefined;
   #payload: PreparedCommands | undefined;
@@ -138,13 +139,14 @@ export class SteppedRun extends SlotRun {
   }
 
   /**
-   * Returns a promise, if needed, that the run awaits before it takes memory.
-   * It waits for earlier runs on the same keys, and for lagging flushes.
+   * Returns a promise that the run must await before it allocates memory, or undefined if it can start at once.
+   * The run waits for earlier runs on the same keys. A write also waits for flushes to catch up.
    */
   #queueUp(lock: KeyLock): Promise<void> | undefined {
     const earlier = this.node.changes.locks.lastBefore(lock, this.#history.mustRunAlone ? "all" : "conflicting");
     this.blocker = earlier && "lock";
-    // Waiting for all earlier locks at once would take memory quadratic in the length of the queue.
+    // Wait only for the nearest earlier lock, and then check again. If each run waited on all of them, memory would grow
+    // quadratically.
     if (earlier !== undefined) return earlier.released.then(() => this.#queueUp(lock));
     return this.command.isWrite ? this.host.data.relief() : undefined;
   }
@@ -196,7 +198,8 @@ export class SteppedRun extends SlotRun {
     if (layout !== undefined) {
       const dataOf = (slot: number) => this.#enter(slot).data;
       slots = { home: host.log.slot, slotOf: (buf, start, end) => slotOf(buf, start, end, layout), dataOf };
-      // Enter every served slot now, so that the command's single timestamp is not earlier than any slot's time.
+      // Add all of the table's locally served slots to the run before choosing its timestamp.
+      // The command may touch any of them, and the timestamp must not be earlier than the time of a slot that it touches.
       for (let slot = 0; slot < layout.slots; slot++)
         if (node.findSlot(host.log.table, slot)?.isServing) this.#enter(slot);
     }
@@ -339,8 +342,8 @@ export class SteppedRun extends SlotRun {
   }
 
   #validUntilMs(): number {
-    // Only a write is also limited by field expiries, because it must replay identically at its entry's time.
-    // An expiring field changes no page, so a read may still show it.
+    // A write also becomes invalid when a hash field expires, because its replay at the entry's time must give the same result.
+    // A read stays valid: a field's expiry changes no page, so the read may still return that field.
     const mayWrite = this.command.flags.includes("write");
     const last = this.#commands.at(-1);
     if (last === undefined) return this.#earlierUntilMs;

@@ -33,15 +33,19 @@ import type { ShardNode } from "../shard-node.ts";
 import type { SlotData, SlotState, TransactionStamp } from "../slot-data.ts";
 import { storeSourcePosition } from "../standby/standby-keys.ts";
 
-/** An entry below this size cannot be a long write, because each argument takes at least four bytes for its length. */
+/** A smaller entry cannot be a long write. It cannot hold LONG_WRITE_ARGUMENTS arguments, each with a four-byte length prefix. */
 const LEAST_LONG_BYTES = 4 * LONG_WRITE_ARGUMENTS;
-/** An entry with more commands than this is replayed in slices. A long script leaves such entries in many slots at once. */
+/**
+ * An entry with more commands than this is replayed over several turns.
+ * One long script can log such entries in many slots, and replaying them all at once would block the thread.
+ */
 const MAX_SHORT_COMMANDS = 256;
-/** Before a larger entry is replayed, the cache is shrunk to make room for it, as it was on the leader. */
+/** Before an entry above this size is replayed, the cache is shrunk to free memory for it. The leader did the same. */
 const UNMEASURED_ENTRY_BYTES = 1024 * 1024;
 /**
- * The extra memory that replaying an entry needs, as a multiple of its size. A sliced write goes straight into the cache.
- * Other writes are held by their transaction first.
+ * The extra memory that replaying an entry needs, as a multiple of the entry's size.
+ * A write that is executed in slices goes straight into the cache. Other writes need more, because their transaction buffers
+ * them.
  */
 const COPIES = { sliced: 1.5, other: 3 };
 
@@ -53,7 +57,7 @@ export interface MutableState extends SlotState {
   nowMs: number;
 }
 
-/** A slot as the replay of one entry sees it. */
+/** The parts of a slot that are needed to replay one log entry. */
 export interface ReplayedData {
   readonly data: SlotData;
   readonly state: MutableState;
@@ -73,17 +77,17 @@ interface ReplayTarget<Slot = ReplayedData> {
 
 type TriedTarget = ReplayTarget<Pick<ReplayedData, "data">>;
 
-/** An entry of one large write, in memory that stays valid. */
+/** A log entry that holds one large write. Its buffers are not reused, so it can be replayed over several turns. */
 export interface LongEntry extends BatchStep {
-  /** Undefined for a command that has steps of its own (commands/steps/in-steps.ts). */
+  /** The write, divided into smaller writes. Undefined if the command implements its own steps (commands/steps/in-steps.ts). */
   readonly slices: WriteSlices | undefined;
   readonly header: EntryHeader;
   readonly crc: number;
-  /** Present in an entry that a standby has taken from its source. */
+  /** The entry's position in the source table's log. Only entries that a standby has received from its source have this trailer. */
   readonly trailer: Buffer | undefined;
 }
 
-/** An entry of several commands that are too much work for one go, in memory that stays valid. */
+/** A log entry whose commands are too much work for one turn. Its buffer is not reused, so it can be replayed over several. */
 export interface LongBatch {
   readonly header: EntryHeader;
   readonly bytes: EntryBytes;
@@ -118,7 +122,7 @@ export function tryOutEntry(node: ShardNode, data: SlotData, entry: EntryBytes):
     begin(node, target, node.header);
     if (executeCommands(node, target, entry)) data.rollback();
   } catch {
-    // The transaction has been rolled back. If the entry itself is at fault, its real replay throws the error again.
+    // Ignore the error: this execution only prefetches, and was rolled back. A faulty entry throws again when it is replayed.
   }
 }
 
@@ -143,8 +147,8 @@ export function readSteppedEntry(node: ShardNode, entry: EntryBytes): LongEntry 
 }
 
 /**
- * Executes a long batch in a lasting transaction, and yields before each command. Nothing changes unless it runs to its end.
- * Returns as `replayEntry` does.
+ * Replays an entry with many commands in one transaction, and yields before each command.
+ * Nothing changes unless the generator runs to its end. Returns false after a cache miss, and true on success.
  */
 export function* replayLongBatch(node: ShardNode, target: ReplayTarget, batch: LongBatch): Generator<void, boolean> {
   const { data } = target.slot;
@@ -201,7 +205,7 @@ function keep(read: LongEntry, entry: EntryBytes): LongEntry {
   return entry.end - entry.start >= LARGE_ENTRY_BYTES ? read : { ...read, argv: read.argv.own() };
 }
 
-/** As `replayEntry`, for a long entry whose draft is ready. */
+/** Finishes the replay of a long entry by committing its prepared draft. Returns false, without any change, after a cache miss. */
 export function commitLongEntry(
   node: ShardNode,
   target: ReplayTarget,
@@ -234,7 +238,7 @@ function begin(node: ShardNode, target: TriedTarget, header: EntryHeader): void 
   target.slot.data.begin(stampOf(node, target, header));
 }
 
-/** Makes the node's stamp that of the entry. */
+/** Copies the entry's time, seed and feature level into the node's shared `stamp`, and returns it. */
 function stampOf({ stamp }: ShardNode, { mayMiss }: TriedTarget, header: EntryHeader): TransactionStamp {
   if (header.level > MAX_FEATURE_LEVEL) throw unknownEntry(`feature level ${header.level}`, header);
   stamp.nowMs = header.nowMs;
@@ -327,8 +331,8 @@ export function seedInBatch(seed: number, position: number): number {
 }
 
 /**
- * Writes the reply of a blocking command that may not block. That is its timeout reply, except that a blocking list move replies
- * nil, like LMOVE.
+ * Writes the reply of a blocking command that finds no data and must not wait, as inside MULTI.
+ * A blocking list move, such as BLMOVE, replies nil like LMOVE. Other commands reply as if they had timed out.
  */
 export function writeTimeout(command: DataCommand, reply: ReplyWriter): void {
   if (command.overKey === undefined && command.group === "list") reply.nil();

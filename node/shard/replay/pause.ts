@@ -1,6 +1,6 @@
 /**
  * Stops a follower's replay at a chosen index, so that its data can be read at exactly that index.
- * The follower keeps appending and acknowledging entries meanwhile. The slot ends the pause when it needs its whole log.
+ * The follower keeps appending and acknowledging entries meanwhile. The pause ends early if the replica must apply its whole log.
  */
 
 export class ReplayPause {

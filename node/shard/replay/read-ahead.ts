@@ -22,13 +22,16 @@ const NODE_DISTANCE = 1024;
 const LEAST_DISTANCE = 16;
 /** The most keys that one call of `start` prefetches, so that the call stays short. */
 const MAX_KEYS = 2048;
-/** Entries above this size are not executed ahead. They have many elements, and batch their own page reads. */
+/**
+ * Entries above this size are not executed ahead of time to prefetch their pages.
+ * Their commands have many elements, and already read their pages in batches.
+ */
 const MAX_TRIED_BYTES = 4096;
 
 /** If a replay advances fewer entries than this between two cache misses, prefetching has gained little. */
 const LEAST_GAIN = 8;
 
-/** Returns false to stop after this entry. */
+/** A callback for each log entry ahead of the replay. It returns false to stop the iteration. */
 type Visitor = (data: SlotData, entry: EntryBytes) => boolean;
 
 /** Visits the replay's next `distance` entries, except those that an earlier call has visited. It may leave out large entries. */
@@ -59,7 +62,7 @@ export class ReplayReadAhead {
 
   /**
    * Starts prefetching. Call it after each cache miss of the replay.
-   * Get the promise of `SlotData.loaded` first, because this call replaces it.
+   * Call `SlotData.loaded()` first and keep its promise. Afterwards, `loaded()` would refer to the prefetch's reads instead.
    */
   start(): void {
     const distance = Math.max(LEAST_DISTANCE, Math.floor(NODE_DISTANCE / this.#node.readingAheadCount));
@@ -69,8 +72,8 @@ export class ReplayReadAhead {
     this.#keys(distance, this.#readKeys);
     this.#slowCount = this.#visitedCount < LEAST_GAIN ? this.#slowCount + 1 : 0;
     if (!hadCollections) return;
-    // One trial execution loads only one level of a tree. So while the replay stays slow, try the entries again, with exponential
-    // backoff.
+    // Executing an entry ahead of time prefetches only one level of its B+tree.
+    // So while the replay stays slow, execute the same entries again to load deeper levels, with exponential backoff.
     if (this.#slowCount > 1 && Number.isInteger(Math.log2(this.#slowCount))) this.#pages = this.#makeLookahead();
     this.#pages(distance >> 1, this.#readPages);
   }

@@ -1,8 +1,8 @@
 /**
- * Executes the unapplied entries of a slot's log, in slices of the node's time account.
- * Small entries run in batches, and a large write in steps.
- * A node replays one large write at a time, however many slots it has.
- * Slots that it is about to lead have a second such queue, because clients wait for them.
+ * Executes the unapplied entries of a slot's log, in time slices from the node's budget for background work.
+ * Small entries run in batches, and a large write runs in steps.
+ * Large writes wait in two node-wide queues, each of which runs one write at a time.
+ * One queue is only for slots that this node is about to lead, because clients are waiting for those.
  */
 
 import { REPLAY_CODE } from "../../base/activity.ts";
@@ -28,10 +28,13 @@ import {
 import { type Lookahead, ReplayReadAhead } from "./read-ahead.ts";
 import { SteppedReplay } from "./stepped-replay.ts";
 
-/** Entries, and bytes of them, that are replayed in one go before others get their turn: about a millisecond. */
+/** A replay yields to other work after SLICE_ENTRIES entries or SLICE_BYTES bytes, which take about a millisecond. */
 const SLICE_ENTRIES = 200;
 const SLICE_BYTES = 256 * 1024;
-/** An entry of this size may have hundreds of elements, so the clock is read after it. */
+/**
+ * After an entry of at least this size, the replay checks whether its time slice is over.
+ * The entry may have hundreds of elements.
+ */
 const TIMED_ENTRY_BYTES = 1024;
 
 export interface ReplayedSlot extends ReplayedData {
@@ -45,11 +48,11 @@ export interface ReplayedSlot extends ReplayedData {
 interface SliceEnd {
   long?: LongEntry | LongBatch | undefined;
   loading?: Promise<void>;
-  /** How often the next entry has missed. */
+  /** How many cache misses the next entry has had so far. */
   missCount: number;
 }
 
-/** Executes what is written in the log, up to the index that `limit` gives before each slice. */
+/** Applies the slot's written log entries up to the index `limit()`. It works in time slices, and rereads the limit for each. */
 export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () => number): Promise<void> {
   const { state, data } = slot;
   const pace = new Pace(node.account, "replay", slot.log.table);
@@ -58,7 +61,7 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
   let readAhead: ReplayReadAhead | undefined;
   try {
     for (let missCount = 0, isJustLoaded = false; !slot.isClosed && state.index < findEnd(); ) {
-      // Only a weak reference keeps a body that was just loaded, so it is used at once.
+      // Do not pause right after an entry's body was loaded. Only a weak reference holds it, so it could be garbage-collected.
       if (pace.isOver() && !isJustLoaded) await pace.nextSlice();
       const to = findEnd();
       if (slot.isClosed || state.index >= to) return;
@@ -131,8 +134,8 @@ function replaySlice(
       end.missCount = slot.replay(entry, end.missCount < MAX_MISSES, true) ? 0 : end.missCount + 1;
     } catch (thrown) {
       if (thrown !== LONG) throw thrown;
-      // Keep `missCount`. The entry is tried again after its wait in the queue, and may reach LONG only once it reads
-      // synchronously.
+      // Do not reset `missCount`. The entry is executed again after waiting in the queue for long writes.
+      // It may get as far as throwing LONG only with synchronous reads, which begin at MAX_MISSES.
       end.long = readSteppedEntry(node, entry);
       return false;
     }
@@ -193,7 +196,7 @@ async function replayLong(
   }
 }
 
-/** Runs one step of a large entry, and names it for the liveness probe meanwhile. */
+/** Runs one step of a large entry's replay. Meanwhile, the liveness probe reports the replay as the thread's current activity. */
 function showReplay<Result>({ activity }: ShardNode, entry: LongEntry | LongBatch, step: () => Result): Result {
   activity.enter(entry.header.table, REPLAY_CODE);
   const outerCode = activity.swapInner("command" in entry ? entry.command.activityCode : 0);

@@ -25,7 +25,7 @@ export class SlotReplayer {
     return !this.#slot.isClosed && this.#slot.state.index < this.#endIndex;
   }
 
-  /** Executes all of the log that may be executed, in slices. Resolves when there is nothing left. */
+  /** Applies the log's remaining entries in short time slices. Resolves when all entries that may be applied so far are applied. */
   async replayRest(): Promise<void> {
     const limit = (): number => Math.min(this.#pause?.limit ?? Number.POSITIVE_INFINITY, this.#endIndex);
     for (;;) {
@@ -36,7 +36,7 @@ export class SlotReplayer {
     }
   }
 
-  /** Stops a follower's replay after the current entry. Undefined if the slot does not follow, or is paused already. */
+  /** Pauses a follower's replay after the current entry. Returns undefined if the replica is not a follower, or is already paused. */
   pause(): ReplayPause | undefined {
     if (this.#slot.role !== "follower" || this.#pause?.isEnded === false) return undefined;
     this.#pause = new ReplayPause();

@@ -14,7 +14,7 @@ import type { SlotShard } from "../slot-shard.ts";
 import { readLongEntry } from "./entry-replay.ts";
 import { type Lookahead, ReplayReadAhead } from "./read-ahead.ts";
 
-/** Records between two pauses: some milliseconds. */
+/** The startup replay yields to the event loop after this many log records, which take a few milliseconds. */
 const SLICE_RECORDS = 2000;
 
 export interface StartReplayOptions {

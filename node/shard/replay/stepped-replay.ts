@@ -10,7 +10,7 @@ import type { BatchStep } from "../executor.ts";
 import { oneSlot, SteppedCommand, type StepStamp, takeStep } from "../long-runs/stepped-command.ts";
 import type { SlotData } from "../slot-data.ts";
 
-/** Has the same interface as DraftedWrite, so that the replay can drive either. */
+/** Replays a long command's log entry in steps. It has the same methods as `DraftedWrite`, so one replay loop drives both. */
 export class SteppedReplay {
   /** Always resolved, because a stepped replay reads synchronously. */
   readonly loading: Promise<void> = Promise.resolve();
@@ -45,7 +45,7 @@ export class SteppedReplay {
     }
   }
 
-  /** Runs in the slot's transaction in place of the command. */
+  /** Applies the prepared writes in the slot's transaction. If the preparation was abandoned, it executes the whole command. */
   execute(context: DataContext): void {
     if (this.#stepped === undefined) this.#step.command.execute(context);
     else this.#stepped.apply(context.tx);

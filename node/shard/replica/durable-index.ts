@@ -1,13 +1,14 @@
 /**
- * Tracks a slot's highest durable index. Each written turn adds a mark, which becomes durable when the log is synced up to its
- * place. If more than MAX_MARKS turns wait for a sync, the newest marks are merged.
+ * Tracks a slot's highest durable index. After each turn, it records the slot's last index and the binlog's file position in a
+ * `Mark`. That index is durable once the binlog is synced up to that position.
+ * If more than MAX_MARKS turns wait for a sync, the newest marks are merged.
  */
 
 import { isBehind, type LogPlace } from "../../binlog/local-record.ts";
 
 const MAX_MARKS = 64;
 
-/** A place in the log, and the slot's last index before it. */
+/** Once the binlog is synced up to `segment` and `offset`, the slot's entries are durable up to `index`. */
 interface Mark {
   segment: number;
   offset: number;
@@ -18,25 +19,29 @@ export class DurableIndex {
   #index: number;
   #marks: Mark[] = [];
 
-  /** @param index what is durable now. */
+  /** @param index the slot's highest log index that is already durable. */
   constructor(index: number) {
     this.#index = index;
   }
 
-  /** The log was written up to `place`, and with it the slot up to `index`. */
+  /**
+   * Records that the binlog is written, but perhaps not synced, up to the given place.
+   * That covers the slot's entries up to `index`.
+   */
   written({ segment, offset }: LogPlace, index: number): void {
     if (this.#marks.length < MAX_MARKS) {
       this.#marks.push({ segment, offset, index });
       return;
     }
-    // This is the usual case under load, for each slot in each turn, so it allocates nothing.
+    // The list is full, so overwrite its last mark in place. Under load this runs for each slot in each turn, and must not
+    // allocate.
     const last = this.#marks[MAX_MARKS - 1] as Mark;
     last.segment = segment;
     last.offset = offset;
     last.index = index;
   }
 
-  /** The slot's highest durable index, if the log is durable up to `durable`. */
+  /** Returns the slot's highest durable index, given that the node's binlog is synced up to the file position `durable`. */
   at(durable: LogPlace): number {
     let passed = 0;
     while (passed < this.#marks.length && !isBehind(this.#marks[passed] as Mark, durable)) passed++;
@@ -47,7 +52,7 @@ export class DurableIndex {
     return this.#index;
   }
 
-  /** The slot's log was cut or restarted: nothing after `index` counts. */
+  /** Stops treating entries after `index` as durable. Call it when the slot's log is truncated or restarted at `index`. */
   reset(index: number): void {
     this.#index = Math.min(this.#index, index);
     this.#marks = this.#marks.filter((mark) => mark.index <= index);

@@ -1,9 +1,9 @@
 /**
- * The interface of elected leaders for a node's slots and calls (docs/decisions/0037-consistent-tables.md). The leader of a
- * consistent table executes a write first. It holds back everything that reveals the result until a majority has the entry.
+ * Connects command execution to this node's elected leaders of consistent tables (docs/decisions/0037-consistent-tables.md).
+ * Such a leader executes a write at once, but holds back everything that reveals the result until a majority has the entry.
  *
- * Invariant: a reply that has found a key expired is sent only after an entry with a later time.
- * Otherwise the next leader, with a slower clock, would revive the key.
+ * Invariant: if a command finds a key expired, its reply waits until the log has an entry whose time is past the expiry.
+ * Otherwise a new leader whose clock is behind would revive the key.
  */
 
 import type { GroupLink } from "../../binlog/group-link.ts";
@@ -26,7 +26,10 @@ export interface Leadership {
   hold(settle: (isKept: boolean) => void): void;
   /** An entry was appended in this turn. */
   noteEntry(entry: GroupLink): void;
-  /** Returns the uncommitted entry of another slot, if any, without which the next entry of `slot` must not be kept. */
+  /**
+   * Returns the uncommitted entry in another slot on which the next entry of `slot` depends, if any.
+   * If the returned entry is lost, the next entry of `slot` must be discarded too.
+   */
   findDependency(slot: number): GroupLink | undefined;
 }
 
@@ -41,7 +44,7 @@ export class Leaderships {
   replicaCount = 0;
   /** The leaderships that have uncommitted entries or held replies. */
   readonly unsettled = new Set<Leadership>();
-  /** Notifies the calls that a slot may serve again. */
+  /** Wakes the calls that are waiting for a slot to serve again. */
   readonly notifyServing: () => void;
   readonly #used = new Set<TimedSlot>();
   readonly #dueMs = new Map<TimedSlot, number>();
@@ -50,14 +53,15 @@ export class Leaderships {
     this.notifyServing = notifyServing;
   }
 
-  /** A command may look at the slot in this turn. */
+  /** Records that a command may read the slot in this turn, so that `logExpiries` covers the slot. */
   noteUse(slot: TimedSlot): void {
     this.#used.add(slot);
   }
 
   /**
-   * Logs the time in the slots where a command may have seen an expired key. A lookup does not record its slot, so all used slots
-   * count. Call this before a turn is written, and before a script holds a table.
+   * Logs the current time in each slot where a command may have found a key expired, so that no later leader revives the key.
+   * Lookups do not record their slot, so this covers every slot that was used since the last call.
+   * Call it before a turn's entries are written, and before a script holds a table.
    */
   logExpiries(): void {
     const { expiredMs } = lookups;

@@ -6,8 +6,8 @@
 import type { Clock } from "../../base/clock.ts";
 
 /**
- * Smaller jumps of the wall clock against the monotonic clock are noise.
- * The clocks are not read at the same instant, and the wall clock has whole milliseconds.
+ * The smallest jump of the wall clock, relative to the monotonic clock, that is taken as real.
+ * Smaller ones are noise: the clocks are not read at the same instant, and the wall clock has only whole milliseconds.
  */
 const LEAST_JUMP_MS = 3;
 
@@ -47,7 +47,7 @@ export class Lease {
     if (!wasHeld && this.isHeld) for (const listener of [...this.#listeners]) listener();
   }
 
-  /** The node stops: its lease ends now, and no vote renews it. */
+  /** Ends the lease permanently, because the node is shutting down. Later lease votes do not renew it. */
   surrender(): void {
     this.set(Number.NEGATIVE_INFINITY);
     this.#isSurrendered = true;

@@ -22,11 +22,12 @@ export class LogHistory {
     this.#files = files;
     this.#directory = directory;
     this.#isMarked = files.list(directory).includes(NAME);
-    // Sync the marker, which an administrator may have created with `touch`. A node that lost it in a power cut would vote again.
+    // Make the `restored` file durable, because an administrator may have created it with a plain `touch`.
+    // If a power cut removed the file, the node would vote in elections although it has forgotten its earlier votes.
     if (this.#isMarked) files.syncDirectory(directory);
   }
 
-  /** Where the log ended at this start. */
+  /** The end of the binlog as recovery found it when this process started. */
   get recovered(): LogPlace {
     return this.#log.recovered.end;
   }

@@ -1,12 +1,11 @@
 /**
- * Saves a replica's lost writes, which the rest of its slot lacks, before the replica is truncated, replaced by a snapshot or
- * dropped.
+ * Saves the writes that a replica has but the slot's other replicas lack.
+ * This happens before the replica is truncated, replaced by a snapshot or dropped. The replica must not change while `save` runs.
  *
  * Invariants
  * 1. When `save` resolves, each write that may have been acknowledged is in a durable file. It is saved as its log entry.
  *    If the log no longer has that entry, a copy of the replica's keys is saved.
- * 2. A tail is reported once, however often a truncation or a snapshot is tried.
- * Nothing may change the replica while `save` runs.
+ * 2. The same lost writes are reported only once, even if the truncation or the snapshot is retried.
  */
 
 import { OperatingError } from "../../base/errors.ts";
@@ -26,7 +25,7 @@ export interface LostTailDeps {
   readonly onLostWrites: (lost: {
     readonly table: TableId;
     readonly slot: number;
-    /** The number of log entries. It is 1 if the point of divergence is unknown. */
+    /** The number of lost log entries. It is reported as 1 if it is unknown where the logs diverged. */
     readonly count: number;
     /** The last file that was written. */
     readonly path: string;
@@ -39,10 +38,10 @@ export class LostTail {
   readonly #log: ReplicaLog;
   readonly #readKeys: () => AsyncIterable<Buffer>;
   readonly #deps: LostTailDeps;
-  /** A tail that is saved and still in the log. */
+  /** The log entries that were saved as lost writes but are not truncated yet. A retry does not save them again. */
   #saved: { readonly from: number; readonly lastCrc: number; readonly hasKeys: boolean } | undefined;
 
-  /** @param readKeys see key-entries.ts. */
+  /** @param readKeys yields each live key of the replica with its value, encoded as a log entry (copies/key-entries.ts). */
   constructor(log: ReplicaLog, readKeys: () => AsyncIterable<Buffer>, deps: LostTailDeps) {
     this.#log = log;
     this.#readKeys = readKeys;
@@ -75,9 +74,10 @@ export class LostTail {
   }
 
   /**
-   * Whether a client may have been told that the entry at `index` succeeded.
-   * In a consistent table, an election discards only unacknowledged entries. That does not hold if an administrator has replaced
-   * the majority, which shows as a leap of the term. The commit index alone is not enough, because a restart lowers it.
+   * Whether a client may have been told that the entry at `index` succeeded. Always true in an asynchronous table.
+   * In a consistent table, an election discards only unacknowledged entries, so it is true in just two cases:
+   * - The entry is known to be committed. That test alone is not enough, because a restart lowers the commit index.
+   * - The term has jumped by at least MIN_TERM_LEAP, which means that an administrator has replaced the majority.
    */
   #mayBeAcknowledged(index: number, isUnknown: boolean): boolean {
     const log = this.#log;

@@ -9,7 +9,7 @@ export interface LostWrites {
   readonly firstIndex: number;
   readonly term: number;
   readonly bodies: readonly Buffer[];
-  /** Set if the bodies are keys (key-entries.ts): the number of this file among those of the copy, from 1. */
+  /** Set if the file is part of a dump of the replica's keys (copies/key-entries.ts). It numbers the dump's files from 1. */
   readonly keysPart?: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The port by which replication makes, finds and drops the replicas of this node. Implemented by slot-host.ts.
- * Invariants: at most one replica for each slot of a table; a dropped replica's log is never used again.
+ * The interface through which replication creates, finds and drops this node's replicas. slot-host.ts implements it.
+ * Invariants: a node has at most one replica of each slot of a table. A dropped replica's log is never used again.
  */
 
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
@@ -9,7 +9,7 @@ import type { Lease } from "./lease.ts";
 import type { LogHistory } from "./log-history.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 
-/** Where a replica belongs and which one it is. */
+/** Identifies a replica by its table, slot and replica id. */
 export interface ReplicaPlacement {
   readonly table: TableId;
   readonly slot: number;
@@ -26,7 +26,10 @@ export interface ReplicaHost {
   find(table: TableId, slot: number): ReplicaLog | undefined;
   /** Opens the replicas whose table was unknown at startup and is known now. Call it before assigning roles. */
   openKnown(): void;
-  /** Gives each replica an ordered index or removes it, as its table says. Replicas that are made later get the same. */
+  /**
+   * Adds or removes each replica's ordered index, to match its table's `orderedKeys`.
+   * The setting also applies to future replicas.
+   */
   switchIndexes(tables: IndexedTables): void;
   /** Drops the unopened replicas of unknown tables for which `isDeleted` is true. Resolves to their count. */
   dropUnknown(isDeleted: (table: TableId) => boolean): Promise<number>;

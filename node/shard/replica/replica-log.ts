@@ -1,11 +1,11 @@
 /**
- * The port between a slot's replica and what replicates it: its log, its role, its snapshots.
- * Everything here is called on the main thread. Implemented by SlotReplica (slot-replica.ts).
+ * The interface through which replication uses a replica's log, role and snapshots.
+ * All methods run on the main thread. `SlotReplica` (slot-replica.ts) implements it.
  *
  * Invariants
- * 1. `last` counts only entries that are in the log's file; a turn that is being made is not seen.
- * 2. A replica serves only as a leader, without a fence, while its lease lasts, once all of its log is applied.
- * 3. The log of a follower changes only by `appendFromLeader`, `cutBehind` and an installed snapshot.
+ * 1. `last` covers only entries that are written to the log file. It excludes those of the current turn.
+ * 2. A replica serves only if it is the leader, is not fenced, holds the lease, and has applied its whole log.
+ * 3. A follower's log changes only through `appendFromLeader`, `cutBehind`, or the installation of a snapshot.
  */
 
 import type { Pace } from "../../base/time/pace.ts";
@@ -18,7 +18,7 @@ import type { StandbySlot } from "../standby/standby-slot.ts";
 import type { Leadership } from "./leaderships.ts";
 import type { TermHistory } from "./term-history.ts";
 
-/** An entry's place in a slot's log; all 0 before the first. */
+/** The position of an entry in a slot's log. All fields are 0 for a log that has never had an entry. */
 export interface LogPosition {
   readonly term: number;
   readonly index: number;
@@ -35,9 +35,9 @@ export type AppendResult =
    * Entries that the log already had were skipped.
    */
   | { readonly kind: "appended"; readonly last: LogPosition }
-  /** The local log differs from the leader's, at the index of a given entry or just before it. `ours` is the local entry. */
+  /** The local entry `ours` differs from the leader's entry at that index. The index is in the received batch, or just before it. */
   | { readonly kind: "conflict"; readonly ours: LogPosition }
-  /** Entries between `last` and the first one given are missing here. */
+  /** The local log ends at `last`, and lacks the entries between there and the first entry that the leader sent. */
   | { readonly kind: "gap"; readonly last: LogPosition }
   /** The bodies are not entries of this slot, or are not consecutive. The sender is faulty. */
   | { readonly kind: "malformed" };
@@ -48,23 +48,23 @@ export type CutResult =
    * saved in.
    */
   | { readonly kind: "cut"; readonly lostCount: number; readonly path: string | undefined }
-  /** The database is already past the position, so the replica needs a snapshot. */
+  /** The log cannot be truncated, because later entries are already flushed to the database. The replica needs a snapshot. */
   | { readonly kind: "needsSnapshot" };
 
 export interface SnapshotEntry {
-  /** A key of docs/formats/keys.md without its generation. */
+  /** The database key (docs/formats/keys.md), with its generation prefix removed. */
   readonly key: Buffer;
   readonly value: Buffer;
 }
 
-/** The state of a slot at one position; the replica's writes go on meanwhile. Must be closed. */
+/** Reads a snapshot of a slot at one log position, while the replica keeps taking writes. The caller must close it. */
 export interface SnapshotSource extends SnapshotState {
   /** The next entries, about `maxBytes` of them; none at the end. */
   next(maxBytes: number): Promise<readonly SnapshotEntry[]>;
   close(): Promise<void>;
 }
 
-/** See copy-ranges.ts. */
+/** A range of a snapshot's keys, with a digest of its entries. A resumed copy skips matching ranges (copies/copy-ranges.ts). */
 export interface SnapshotRange {
   readonly lastKey: Buffer;
   readonly digest: Buffer;
@@ -72,7 +72,7 @@ export interface SnapshotRange {
 
 export interface RangeComparison {
   readonly isWanted: readonly boolean[];
-  /** Whether the interrupted copy has more entries after these ranges. */
+  /** Whether the data left by the interrupted copy goes on past the compared ranges. */
   readonly hasMore: boolean;
   /** The number of entries in the matching ranges, which need not be sent again. */
   readonly keptCount: number;
@@ -83,11 +83,11 @@ export interface RangeComparison {
 export interface SnapshotSink {
   /** Compares the snapshot's next ranges with the data of an interrupted copy. Returns which ranges differ, and must be sent. */
   compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison>;
-  /** It may resolve before the disk has the entries. A failure is then thrown by a later `write`, or by `commit`. */
+  /** Stores the next entries. It may resolve before they are on disk, so a later `write` or `commit` may throw their error. */
   write(entries: Iterable<SnapshotEntry>): Promise<void>;
-  /** Switches the slot to the snapshot, durably, in one step; its log goes on behind `position`. */
+  /** Replaces the slot's data with the snapshot, atomically and durably. The log then continues after the snapshot's position. */
   commit(): Promise<void>;
-  /** Forgets what was written; it is collected in the background. */
+  /** Abandons the snapshot. The data written so far is deleted in the background. */
   abort(): Promise<void>;
   /**
    * Keeps the written data, so that the next copy can resume. At feature level 1 it acts as `abort`.
@@ -98,7 +98,7 @@ export interface SnapshotSink {
 
 export interface SnapshotState {
   readonly position: LogPosition;
-  /** The slot's time at the position. */
+  /** The slot's time at the snapshot's log position. */
   readonly nowMs: number;
   readonly keyCount: number;
   /** Keys that have an expiry. */
@@ -113,19 +113,28 @@ export interface SnapshotState {
 export interface FollowerProgress {
   /** The lowest index that some follower has not acknowledged, or Infinity. The log is kept from there, up to its size limit. */
   readonly needFrom: number;
-  /** Like `needFrom`, for followers that receive a snapshot or catch up after one. Their log has a larger size limit. */
+  /** Like `needFrom`, for followers that receive a snapshot or catch up after one. The leader may keep more log for them. */
   readonly copiesNeedFrom: number;
-  /** The highest index that a promotable follower has. The leader does not flush past it, as long as memory allows. */
+  /**
+   * The highest index acknowledged by a follower that could become the leader.
+   * The leader flushes later entries to its database only if it runs short of memory.
+   */
   readonly acknowledged: number;
 }
 
-/** A replica's promise to acknowledge no entries from leaders of terms below `term`, and in `term` only from the replica `vote`. */
+/**
+ * A replica's vote, as in Raft. The replica acknowledges no entries from leaders of terms below `term`.
+ * In `term` itself, it acknowledges entries only from the replica `vote`.
+ */
 export interface Promised {
   readonly term: number;
   readonly vote: ReplicaId;
 }
 
-/** What elections and commits need of a replica (docs/decisions/0037-consistent-tables.md). */
+/**
+ * The part of a replica's interface that consistent tables use for elections and commits
+ * (docs/decisions/0037-consistent-tables.md).
+ */
 export interface ConsistentLog {
   readonly isConsistent: boolean;
   /** The highest index that is known here to be committed. Infinity in an asynchronous table. */
@@ -142,7 +151,7 @@ export interface ConsistentLog {
   leadUnder(leadership: Leadership | undefined): void;
   /** Appends the no-op that opens the leader's term. Call it after `becomeLeader` has resolved. */
   openTerm(link: GroupLink | undefined): void;
-  /** Takes the data of a former leader back to the commit index. The entries stay in the log. */
+  /** Undoes the effects of a former leader's uncommitted entries on its data. The entries themselves stay in the log. */
   forgetUncommitted(): Promise<void>;
 }
 
@@ -175,17 +184,17 @@ export interface ReplicaLog extends ConsistentLog {
    */
   readonly nowMs: number;
 
-  /** The last promise made; a replica may have come to know a higher term since. Undefined: none. */
+  /** The term and vote of the last `promise` call, or undefined if there was none. `term` may have risen above it since. */
   readonly promised: Promised | undefined;
 
   /**
-   * Becomes the leader in `term`. The term must be higher than any seen, or one that the replica has promised to itself since
-   * startup. Resolves when the whole log is applied, from when the replica serves.
+   * Becomes the leader in `term`. Resolves when the whole log is applied and the replica begins to serve.
+   * `term` must be higher than any term seen so far, unless the replica has voted for itself in `term` since startup.
    */
   becomeLeader(term: number): Promise<void>;
   /**
-   * Appends a no-op if the leader's log is empty. Every slot that has had a leader then has an entry.
-   * So an empty replica is known to be behind, even if the leader can no longer be asked.
+   * Appends a no-op if the leader's log is empty, so that every slot that has had a leader has at least one entry.
+   * A replica with an empty log is then known to be behind, even when the leader is unreachable.
    */
   begin(): void;
   /** Becomes a follower in `term`, and stops serving clients. The term must be at least the highest seen. */
@@ -196,12 +205,15 @@ export interface ReplicaLog extends ConsistentLog {
    * @throws OperatingError PromiseNotKept if the log could not be written.
    */
   promise(term: number, vote: ReplicaId): Promise<void>;
-  /** Refuses clients while ownership moves (`true`), or takes them again. */
+  /** Sets or lifts the fence. A fenced replica refuses clients' commands, as it must while the slot's leader changes. */
   setFenced(isFenced: boolean): void;
   /** Resolves when every entry of the log is executed; at a follower of a consistent table, every committed one. */
   applyAll(): Promise<void>;
   setFollowerProgress(progress: FollowerProgress): void;
-  /** The archive has all entries before `fromIndex`. Until this is called, an archived table's whole log counts as needed. */
+  /**
+   * Keeps the log from `fromIndex` on for the archiver, which has archived all earlier entries.
+   * Before the first call, the archiver is assumed to need the whole log of an archived table.
+   */
   keepForArchive(fromIndex: number): void;
 
   /**
@@ -218,12 +230,16 @@ export interface ReplicaLog extends ConsistentLog {
   /** The position of the entry at `index`; undefined where the log does not hold it. */
   positionAt(index: number): LogPosition | undefined;
   /**
-   * Appends the leader's entries in this turn, and executes them in the background afterwards.
-   * An empty list confirms that the local log matches the leader's, so a returning follower executes its unapplied entries.
+   * Appends the leader's entries in this turn, and applies them in the background afterwards.
+   * Pass an empty list to confirm that the local log matches the leader's.
+   * A reconnected follower then applies the entries that it already had.
    * @param last the result of `prepareAppend` for the last body.
    */
   appendFromLeader(bodies: readonly Buffer[], last?: PreparedCommands): AppendResult;
-  /** Runs `append`, whose entries in any slots then survive a crash together or not at all. `append` must not use prepared bodies. */
+  /**
+   * Runs the callback `append`. A crash keeps all the entries that it appends or none, even if they are in different slots.
+   * The callback must not use a result of `prepareAppend`.
+   */
   appendAsOne(append: () => void): void;
   /** Begins the stepwise preparation of a large body for `appendFromLeader`. It changes nothing in the log. */
   prepareAppend(body: Buffer): PreparedCommands;
@@ -252,26 +268,36 @@ export interface ReplicaLog extends ConsistentLog {
   /** Returns the reason why the disk cannot take `sizeBytes` more of a copy without harming clients, or undefined if it can. */
   refuseCopy(sizeBytes: number): string | undefined;
   /**
-   * Opens a snapshot to send to another replica.
-   * @param receiverIndex the snapshot must be past this index. If a consistent table's database already is, it is sent without a
-   * flush. A flush would wait for a commit, which may need the receiver.
+   * Opens a snapshot to send to another replica. The slot is normally flushed first.
+   * @param receiverIndex the snapshot must be past this index. A consistent table skips the flush if its database is already past
+   * it. A flush waits for entries to commit, which may be impossible until the receiver has caught up.
    * @param skipsIndex leaves out the ordered index and its state.
    */
   openSnapshot(receiverIndex?: number, skipsIndex?: boolean): Promise<SnapshotSource>;
-  /** @param signal makes long calls of the sink reject with its reason. The sink may be suspended then. */
+  /**
+   * Begins to receive a snapshot, and returns the sink for its entries.
+   * @param signal aborts the sink's long-running calls, which reject with the signal's reason.
+   * `suspend` may still be called afterwards.
+   */
   installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink>;
   /** Whether an interrupted copy has left something that the next one can resume from. */
   readonly hasPartialCopy: boolean;
   /** Discards the data of an interrupted copy, when the replica no longer needs a snapshot. */
   dropPartialCopy(): void;
-  /** Whether data that an earlier copy has replaced or abandoned still take much disk space. They are being deleted. */
+  /**
+   * Whether much disk space is still taken by data that is being deleted: an abandoned snapshot, or data that a snapshot
+   * replaced.
+   */
   readonly hasObsoleteCopy: boolean;
   readonly nodeLogUse: NodeLogUse;
-  /** A digest of the slot's logical contents at `applied`, the same on all replicas whatever their layout. Hex. */
+  /** Returns a hex digest of the slot's keys and values at `applied`. It does not depend on how a replica stores them. */
   digest(): Promise<string>;
 }
 
-/** All slots of a node share one binlog, so the writes to any of them count against the log that a copy needs. */
+/**
+ * How much log the node has written, and how much it keeps for followers that receive a snapshot.
+ * The figures are node-wide, because all slots share one binlog: writes to any slot use up that allowance.
+ */
 export interface NodeLogUse {
   /** The bytes that the node has logged since its start. */
   readonly writtenBytes: number;

@@ -36,7 +36,7 @@ export interface SlotHostDeps extends SlotReplicaDeps {
   readonly shards: Shards;
   /** The hash key of a table; undefined where the node does not know the table. */
   readonly hashKeyOf: (table: TableId) => HashKey | undefined;
-  /** See DataPlaneOptions. */
+  /** Whether a table has an ordered index, as known at startup. `switchIndexes` overrides this later. */
   readonly hasOrderedKeys?: ((table: TableId) => boolean) | undefined;
 }
 
@@ -72,7 +72,7 @@ export class SlotHost implements ReplicaHost {
     return this.#replicas.values();
   }
 
-  /** Slots that wait for their table to be known. */
+  /** The number of recovered replicas that are not open yet, because the node does not know their table. */
   get closedCount(): number {
     return this.#closed.length;
   }
@@ -101,8 +101,8 @@ export class SlotHost implements ReplicaHost {
   }
 
   /**
-   * Enables or removes a slot's ordered index. Before `switchIndexes` names the table, it only enables, because the topology at
-   * startup may be outdated.
+   * Enables or removes a slot's ordered index. Until `switchIndexes` has given the table's current setting, no index is removed,
+   * because the topology that was read at startup may be outdated.
    */
   #switchIndex(id: TableId, space: SlotSpace): void {
     const { engine, hasOrderedKeys } = this.#deps;
@@ -190,7 +190,10 @@ export class SlotHost implements ReplicaHost {
     await node.log.syncer.sync();
   }
 
-  /** See WriterDeps.unstoredPositions. */
+  /**
+   * Yields the log positions of replicas that have no record in the database yet, or are not open.
+   * Each new binlog segment repeats these positions, so that they survive the deletion of older segments.
+   */
   *unstoredPositions(): Iterable<SlotPositionRecord> {
     const { engine, shards } = this.#deps;
     for (const { log } of shards.all()) {

@@ -53,7 +53,7 @@ export interface SlotCopies {
   hasObsolete(shard: SlotShard): boolean;
   readonly nodeLogUse: NodeLogUse;
   openStored(shard: SlotShard): Promise<StoredSlot>;
-  /** See key-entries.ts. */
+  /** Yields each live key of the slot with its value, encoded as a log entry (copies/key-entries.ts). */
   readKeys(shard: SlotShard): AsyncIterable<Buffer>;
 }
 
@@ -73,7 +73,7 @@ export class SlotReplica implements ReplicaLog {
   readonly #deps: SlotReplicaDeps;
   #durable: DurableIndex;
   #term = 0;
-  /** The term that this replica has promised to itself since startup, and has not led in yet. 0 if there is none. */
+  /** The term in which this replica has voted for itself but has not become the leader yet, or 0. A restart forgets it. */
   #ownTerm = 0;
   #isListening = false;
   #isExecuting = false;
@@ -168,7 +168,7 @@ export class SlotReplica implements ReplicaLog {
     return this.#isFenced;
   }
 
-  /** See CopyTarget. */
+  /** Called after a snapshot has replaced the replica's data. The log now begins after `index`, which is durable. */
   noteSwitched(index: number): void {
     this.#durable = new DurableIndex(index);
   }
@@ -349,13 +349,13 @@ export class SlotReplica implements ReplicaLog {
     const path = this.#hasOwnWrites ? await this.#lostTail.save(index + 1) : undefined;
     const isCut = await this.shard.rewind(index, async () => {
       await this.shard.data.dropPagesAhead?.();
-      // If the log no longer holds the entry at `index`, the database has it.
-      // The rewound data is then exactly at that entry, so use `applied`.
+      // `positionAt` returns undefined if the entry at `index` was flushed and trimmed from the log.
+      // In that case the data was rewound to exactly that entry, so `this.applied` is its position.
       this.#deps.node.log.writer.cutBehind(this.shard.log, this.positionAt(index) ?? this.applied);
       this.#durable.reset(index);
       if (this.isConsistent) this.shard.commitIndex = Math.min(this.commitIndex, index);
       this.#lostTail.forget();
-      // End the turn, since no other work may do so. `last` reflects the cut only from the next turn on.
+      // `this.last` shows the truncation only after the current turn has ended. Request that end, because the node may be idle.
       this.#deps.shards.requestEnd();
       await this.#settle();
     });
@@ -413,8 +413,8 @@ export class SlotReplica implements ReplicaLog {
 
   async installSnapshot(state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
     assert(this.role !== "leader", "a leader installs no snapshot");
-    // Lost writes are found by comparing term ends. A snapshot at feature level 1 has none, and is skipped.
-    // An empty slot has none either, but can still be compared.
+    // Save the local writes that the snapshot lacks. Finding them needs the snapshot's `termEnds`, so this is skipped at feature
+    // level 1, which does not record them. The snapshot of an empty slot can be compared without them.
     if (state.termEnds !== undefined || state.position.index === 0) {
       await this.saveLostWrites([...(state.termEnds ?? []), state.position], signal);
     }
@@ -431,7 +431,7 @@ export class SlotReplica implements ReplicaLog {
     };
   }
 
-  /** Begins to take a copy of the source's slot at the leader of a standby. */
+  /** On a standby's leader, begins to receive a full copy of the source table's slot. */
   async openCopy(state: SnapshotState): Promise<CopyAtLeader> {
     return this.#deps.copies.beginAtLeader(this, state);
   }
@@ -458,7 +458,7 @@ export class SlotReplica implements ReplicaLog {
     this.#deps.shards.onWritten(this.shard, () => this.#afterWrite());
   }
 
-  /** After each turn that wrote entries of this slot. */
+  /** Called after each turn that logged entries of this slot. Records the log's new end, and starts a follower's replay. */
   #afterWrite(): void {
     this.#durable.written(this.#deps.node.log.syncer.written, this.shard.log.index);
     this.#execute();
@@ -470,7 +470,7 @@ export class SlotReplica implements ReplicaLog {
     this.#isExecuting = true;
     const end = (): void => {
       this.#isExecuting = false;
-      // A turn may have ended since the replay last looked at the log.
+      // Check again, because new entries may have been written since the replay found the end of the log.
       if (this.shard.hasRestToReplay) this.#execute();
     };
     this.shard.replayRest().then(end, this.#deps.node.deps.fatal);

@@ -10,11 +10,14 @@ export type TermHistory = readonly TermEnd[];
 interface TermLog {
   readonly applied: TermEnd;
   readonly last: TermEnd;
-  /** Must know every index after `applied`. */
+  /** Returns the term and index of an entry. It must not return undefined for an entry after `applied`. */
   positionAt(index: number): TermEnd | undefined;
 }
 
-/** @param appliedEnds the ends of the terms before that of `log.applied`. */
+/**
+ * Returns the last index of each term that the replica remembers, oldest first.
+ * @param appliedEnds the part of the history that the database stores: the terms before that of `log.applied`.
+ */
 export function readHistory(appliedEnds: TermHistory, log: TermLog): TermEnd[] {
   const history = [...appliedEnds];
   const { last } = log;
@@ -44,7 +47,8 @@ export function findFirstLost(ours: TermHistory, theirs: TermHistory): number | 
     if (other !== undefined) return Math.min(index, other.index) + 1;
   }
   const last = ours.at(-1) as TermEnd;
-  // Feature level 1 keeps no term ends. So if their history is short and begins after ours ends, assume that nothing was lost.
+  // The histories share no term. If `theirs` starts after `ours` ends, but is too short to have been trimmed, its earlier terms
+  // date from feature level 1, which did not record terms. In that case, assume that nothing was lost.
   const isFromLevelOne = theirs.length <= MAX_TERM_ENDS && (theirs[0]?.term ?? 0) > last.term;
   return isFromLevelOne ? last.index + 1 : "unknown";
 }

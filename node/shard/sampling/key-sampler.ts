@@ -23,26 +23,29 @@ import { LargeKeys } from "./core/large-keys.ts";
 
 /** If a command's arguments or reply reach this size, its keys are noted as large, even if the command is not sampled. */
 export const LARGE_COMMAND_BYTES = 16 * 1024;
-/** The size that the keys of a command in steps are taken to have until they are measured. */
+/** The size that is assumed for the data of a long command's keys, until the keys are measured. */
 const LONG_RUN_BYTES = 1024 * 1024;
-/** Commands do not note keys below this size as large. Only a random sample of records finds such keys. */
+/**
+ * A key that a command uses becomes a candidate for the largest keys only if it has at least this size.
+ * Smaller keys can still be listed, but only a random sample of records finds them.
+ */
 const MIN_LARGE_BYTES = 1024;
 
 /**
- * The mean gap between samples is recomputed every WINDOW_MS, to give WINDOW_SAMPLES samples.
- * Within a window, it doubles each time that count is reached.
+ * The sampler aims at WINDOW_SAMPLES samples in each window of WINDOW_MS. After a window, it recomputes the mean gap between
+ * samples. During a burst, the gap also doubles after every WINDOW_SAMPLES samples within the window.
  */
 const WINDOW_MS = 250;
 const WINDOW_SAMPLES = 64;
 const GAP = { min: 4, max: 4096 };
 const MAX_KEYS_A_SAMPLE = 4;
-/** One sample in so many also looks up the sizes of its keys, which costs more than counting them. */
+/** Key sizes are looked up only once in this many samples, because that costs more than counting a key's use. */
 const SAMPLES_A_SIZE = 4;
 const HOT_KEYS = { ofNode: 16_384, min: 16, max: 256 };
 const SWEEP_MS = 10_000;
 const NAME_HASH_KEY = { k0: 0x70696b61, k1: 0x6b657973 };
 
-/** Where a command has run. */
+/** The slot in which a sampled command ran. */
 export interface SampledSlot {
   readonly log: { readonly table: TableId; readonly slot: number };
   readonly data: SlotData;
@@ -58,7 +61,7 @@ interface SampledCommand {
 /** A key decoded from its name in HotKeys. */
 export interface NamedKey {
   readonly database: number;
-  /** Its first MAX_KEY_BYTES bytes. */
+  /** The key, truncated to MAX_KEY_BYTES bytes. */
   readonly head: Buffer;
   readonly keyBytes: number;
 }
@@ -117,7 +120,7 @@ export class KeySampler {
     }
   }
 
-  /** Notes the keys of a command that runs in steps as large. */
+  /** Records a long command's keys as candidates for the table's largest keys. */
   noteLong(place: SampledSlot, sampled: SampledCommand): void {
     this.noteLarge(place, sampled, Math.max(LONG_RUN_BYTES, sampled.argv.sizeBytes()));
   }
@@ -135,7 +138,7 @@ export class KeySampler {
     }
   }
 
-  /** What PIKA FREQ answers: 10 for each doubling of the key's recent uses, up to Redis's 255. */
+  /** Returns the key's access frequency for PIKA FREQ: 10 × log2(1 + recent uses), capped at 255 as in Redis. */
   frequencyOf(table: TableId, argv: Argv, position: number): number {
     const uses = this.#hot.get(table)?.usesOf(nameOf(argv, position), this.#nowMs) ?? 0;
     return Math.min(255, Math.round(10 * Math.log2(1 + uses)));
@@ -183,7 +186,10 @@ function findUsedKeys(command: DataCommand, argv: Argv): readonly number[] {
   return findKeyPositions(command.keys, argv) ?? [];
 }
 
-/** The database as one character, and then the key. A long key is cut, and followed by its length and its hash. */
+/**
+ * Returns the name under which a key is tracked: one character for the database number, followed by the key.
+ * A long key is truncated, and its length and hash are appended.
+ */
 function nameOf(argv: Argv, position: number): string {
   const [start, end] = [argv.start(position), argv.end(position)];
   const head =

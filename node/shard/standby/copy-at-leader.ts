@@ -1,13 +1,13 @@
 /**
- * A copy of the source's slot, held beside the live data on the leader of a standby or of a restored table. This class fills the
- * copy, and switches the slot to it (docs/formats/standby.md, "Copies"). It takes one call at a time.
- * The caller checks claims and cuts.
+ * Receives a full copy of a slot on the leader of a standby, or of a table that is being restored.
+ * The copy is stored apart from the live data until the slot is switched to it (docs/formats/standby.md, "Copies").
+ * Calls must not overlap. The caller validates the replicator's claims and cuts.
  *
  * Invariants
  * 1. The data, the slot's time and the standby's records change in one durable step.
- * 2. The switch takes the next index of the log in the leader's own term, and no entry has that index.
- *    So no follower can get past it without a snapshot.
- * 3. The slot serves reads all the time, except during the two syncs of the switch.
+ * 2. The switch uses up the next log index in the leader's term, but creates no entry.
+ *    That gap forces every follower to fetch a snapshot.
+ * 3. The slot keeps serving reads, except while the switch syncs the log and the database.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -21,15 +21,18 @@ import { CopyGeneration, type GenerationContents } from "./copy-generation.ts";
 import { refusal } from "./refusal.ts";
 import type { StagedCopy } from "./staged-copy.ts";
 
-/** The database makes one switch at a time. Slots wait in this queue, where they still serve. */
+/**
+ * The queue in which slots wait to replace their data with a received copy, because the database switches one slot at a time.
+ * A slot keeps serving while it waits.
+ */
 const SWITCH_QUEUE = "switch to a copy";
 
-/** What the copy needs of its replica. */
+/** The leader replica whose data a `CopyAtLeader` replaces. */
 export interface CopyTarget {
   readonly shard: SlotShard;
   readonly term: number;
   readonly isFenced: boolean;
-  /** Called after the switch. The log now begins after `index`, which is durable. */
+  /** Called after the copy has replaced the slot's data. The log now begins after `index`, which is durable. */
   noteSwitched(index: number): void;
 }
 
@@ -60,7 +63,7 @@ export class CopyAtLeader implements StagedCopy {
     await this.#asLeader(() => this.#generation.write(entries));
   }
 
-  /** @throws OperatingError as `write`. */
+  /** Writes the copy's remaining entries durably. @throws the same errors as `write`. */
   async finish(): Promise<void> {
     assert(this.#stage === "filling", "a copy is finished once");
     await this.#asLeader(() => this.#generation.finish());
@@ -81,7 +84,8 @@ export class CopyAtLeader implements StagedCopy {
   }
 
   /**
-   * Like `apply`, for a restore, whose `counts` are known only at the end. The slot keeps its own time.
+   * Switches the slot to a copy from a restore. The caller passes the key counts and size, which are known only at the end.
+   * Unlike `apply`, this leaves the slot's time unchanged.
    * @param check is called just before the switch, and may throw to prevent it.
    */
   async applyCounted(counts: CopyCounts, check: () => void): Promise<void> {
@@ -98,7 +102,7 @@ export class CopyAtLeader implements StagedCopy {
   async abort(): Promise<void> {
     if (this.#stage === "ended") return;
     this.#stage = "ended";
-    // If the database refuses this now, the generation is discarded before the next copy, or at the next startup.
+    // A failure can be ignored, because the generation is then discarded before the next copy, or at the next startup.
     await this.#generation.discard().catch(() => undefined);
   }
 
@@ -132,7 +136,8 @@ export class CopyAtLeader implements StagedCopy {
       const isAtEnd = shard.log.index === index - 1 && shard.state.index === index - 1;
       // Do not switch while the slot is fenced. Its successor would have to fetch the whole slot before it could lead.
       if (!this.#isLed || target.isFenced || !isAtEnd) throw this.#notLeading();
-      // Setting the role again stops serving. It also ends long reads, and invalidates clients' cached and watched keys.
+      // The replica already leads, so `setRole` is called only for its side effects.
+      // It stops serving, ends long reads, and invalidates the keys that clients cache or watch.
       shard.setRole("leader");
     };
     const onLogged = (): void => {
@@ -141,7 +146,8 @@ export class CopyAtLeader implements StagedCopy {
     if (!shard.isServing) throw this.#notLeading();
     pause();
     try {
-      // Pause again just before logging. A fence that was set and lifted meanwhile would have made the slot serve again.
+      // Call `pause` again just before the switch is logged. If a fence was set and lifted meanwhile, the slot has resumed
+      // serving.
       await switchSlot(shard, { record, beforeLogging: pause, onLogged }, this.#deps);
       target.noteSwitched(index);
     } finally {

@@ -1,6 +1,6 @@
 /**
- * The generation that receives a copy of the source's slot, beside the data of a standby's leader.
- * A restart discards the generation, unless the slot was switched to it. Calls must not overlap.
+ * Stores an incoming copy of the source table's slot on a standby's leader. The copy gets a new generation, so the slot's current
+ * data stays intact. A restart discards the copy, unless the slot was switched to it. Calls must not overlap.
  */
 
 import { present } from "../../base/assert.ts";
@@ -20,10 +20,10 @@ import type { SlotShard } from "../slot-shard.ts";
 import { KIND_LEVEL_MARK, levelOfEntry } from "./copy-level.ts";
 import { refusal } from "./refusal.ts";
 
-/** The database commits nothing during a sync, so fewer and larger batches keep it busier. */
+/** The size of a copy's write batches. The database stalls while it syncs a batch, so larger batches give more throughput. */
 const BATCH_BYTES = 2 * WRITE_BYTES;
 
-/** What the slot record says about the data of a generation. */
+/** The fields of a `SlotRecord` that describe the stored data, as opposed to the replica and its log. */
 export type GenerationContents = Omit<SlotRecord, "replica" | "applied" | "termEnds">;
 
 export class CopyGeneration {
@@ -65,7 +65,7 @@ export class CopyGeneration {
     else await this.#copy?.append(this.#gathered.splice(0), BATCH_BYTES);
   }
 
-  /** All entries are durable when it resolves. */
+  /** Writes the copy's remaining entries, and resolves when all its entries are durable. */
   async finish(): Promise<void> {
     await (await this.#writeGathered()).finish();
   }
@@ -119,8 +119,8 @@ export class CopyGeneration {
   }
 
   /**
-   * Checks for disk space, and creates the generation. The announced size is uncompressed, so the size on disk is estimated from
-   * the entries `first`.
+   * Checks that the copy fits on the disk, and creates its generation. The sender announces only the uncompressed size.
+   * If that does not fit, the compressed size is estimated from `first`, the copy's first entries.
    */
   async #create(first: readonly SnapshotEntry[]): Promise<IncomingCopy> {
     const { engine, store, room } = this.#deps;

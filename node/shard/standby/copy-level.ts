@@ -1,9 +1,9 @@
 /**
- * The feature level that the entries of a slot's copy need (docs/formats/standby.md, "The level of a copy").
- * A node of 0.5.0 does not check the records of a copy, and would corrupt a long inline collection at a later write.
- * So a sender puts a mark before the first such record, which that release refuses as an entry of an unknown kind.
+ * Determines which feature level a cluster needs to store a slot's copy (docs/formats/standby.md, "The level of a copy").
+ * Release 0.5.0 lacks this check. It would accept a long inline collection, and corrupt it at a later write.
+ * So the sender puts a pseudo-entry, the mark, before the first such record. Release 0.5.0 refuses the mark as an unknown entry.
  *
- * Grammar of the mark: the key is the byte fe, and the value is the level u8. Example: `01 fe  01 06`, with both lengths.
+ * Grammar of the mark: the key is the byte fe, and the value is the level u8. Example, with length prefixes: `01 fe  01 06`.
  */
 
 import { type Entry, EntryView } from "../../base/bytes/entry-view.ts";
@@ -12,12 +12,15 @@ import { isLongCollection } from "../../engine/format/record-format.ts";
 import { BUFFER, WRITE_BUFFER_LEVEL } from "../../engine/trees/buffer-page.ts";
 import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
 
-/** The kind of a mark's key, and its tag in a restore's chunk. No database stores it. */
+/**
+ * The byte that identifies a level mark: a pseudo-entry that states which feature level a copy needs.
+ * It is the mark's key in a snapshot, and its tag in a restore's chunk. Marks are never stored in the database.
+ */
 export const KIND_LEVEL_MARK = 0xfe;
 
 export const LEVEL_MARK: Entry = { key: Buffer.of(KIND_LEVEL_MARK), value: Buffer.of(LONG_RECORDS_LEVEL) };
 
-/** The lowest level at which a cluster may store this entry of a snapshot, or 0 if every standby may. */
+/** Returns the feature level that a cluster needs to store this snapshot entry. Returns 0 if any cluster with standbys can. */
 export function levelOfEntry(entry: Entry): number {
   const isView = entry instanceof EntryView;
   const kind = (isView ? entry.buf[entry.keyStart] : entry.key[0]) ?? 0;
@@ -27,7 +30,7 @@ export function levelOfEntry(entry: Entry): number {
   if (start === end) return 0;
   if (kind === KIND_LEVEL_MARK) return buf[start] as number;
   if (kind === KIND_PAGE) return buf[start] === BUFFER ? WRITE_BUFFER_LEVEL : 0;
-  // Of the remaining kinds, only records and the blocks of an index have long values.
+  // Apart from pages, only records and index blocks have long values. Exclude the blocks, so that none is mistaken for a record.
   return !isIndexKind(kind) && isLongCollection(buf, start, end) ? LONG_RECORDS_LEVEL : 0;
 }
 

@@ -1,10 +1,11 @@
 /**
- * A standby's slot on its leader: the port StandbySlot, except for `confirm`.
+ * Handles the replicator's calls on the leader of a standby's slot. Implements all of `StandbySlot` except `confirm`.
  *
  * Invariants
- * 1. Calls run one after the other, and each begins by reading the slot's data. So any leader can finish what another has begun.
- * 2. Only an incomplete stream of pieces and a staged copy are known in memory alone. They end with the leadership.
- * 3. At most one part is staged: entries or a copy.
+ * 1. Calls run one at a time, and each first reads its state from the slot's data. So a new leader can finish the old one's work.
+ * 2. Only two things are tracked in memory alone: a partly received stream of entries, and a staged copy.
+ *    Both are lost when this node stops leading.
+ * 3. At most one part of a cut is staged at a time. It is either log entries or a full copy of the slot.
  */
 
 import { present } from "../../base/assert.ts";
@@ -33,14 +34,14 @@ import { StoredStandby } from "./stored-standby.ts";
 const MAX_CALLS = 256;
 
 export interface LeaderStandbyDeps extends OwnEntriesDeps {
-  /** Begins a copy beside the slot's data. @throws OperatingError NoRoom */
+  /** Begins to receive a full copy of the source's slot, without changing the current data. @throws OperatingError NoRoom */
   readonly openCopy: (state: SnapshotState) => Promise<StagedCopy>;
 }
 
 interface HeldCopy {
   readonly copy: StagedCopy;
   readonly last: SourcePosition;
-  /** Set once the copy is complete. */
+  /** The cut for which the copy is staged. Set once the whole copy has arrived. */
   cut?: CutMark;
 }
 
@@ -50,7 +51,7 @@ export class LeaderStandby implements Omit<StandbySlot, "confirm"> {
   readonly #identity: TableIdentity;
   #lastCall: Promise<unknown> = Promise.resolve();
   #callCount = 0;
-  /** The stream whose next piece is expected. */
+  /** The validation state of a partly received stream of source entries. Undefined if no further piece is expected. */
   #stream: PartCheck | undefined;
   #held: HeldCopy | undefined;
 
@@ -80,7 +81,7 @@ export class LeaderStandby implements Omit<StandbySlot, "confirm"> {
     return this.#run(async (stored) => {
       const { after, bytes, end } = piece;
       const stream = this.#admit(stored, piece);
-      // After a failure, the part must be sent again from its first piece.
+      // Unset the stream until this piece is stored. If anything fails, the replicator must then start again from piece 0.
       this.#stream = undefined;
       await stream.take(bytes, end?.last.index ?? Number.POSITIVE_INFINITY, stored.own.pace);
       if (end !== undefined) await this.#checkLast(stored, { piece, last: end.last, reached: stream.position });

@@ -1,10 +1,11 @@
 /**
- * Gives one call on a standby's leader access to the slot's log and internal database. The leader appends an entry first and then
- * replays it, as a follower does. So large entries, cache misses and pacing need no code of their own.
+ * Lets a standby's leader use the slot's log and internal database while it handles one request of the replicator.
+ * The leader appends an entry first and then replays it, as a follower does.
+ * That reuses the replay's handling of large entries, cache misses and pacing.
  *
  * Invariants
- * 1. An instance works for one uninterrupted leadership. After that, every method fails.
- * 2. Between method calls, the slot's whole log is applied. During a call, the slot serves older data.
+ * 1. An instance is valid only while this node leads the slot without interruption. After that, every method fails.
+ * 2. Between method calls, the slot's whole log is applied. While a method runs, reads may see data that lags behind the log.
  * 3. The entries that `write` creates have the slot's current time.
  */
 
@@ -32,7 +33,7 @@ import type { SlotShard } from "../slot-shard.ts";
 import { refusal } from "./refusal.ts";
 import type { InternalString } from "./standby-keys.ts";
 
-/** The most bytes of one read, and so of one batch of small entries. */
+/** The most bytes that `OwnEntries.read` returns at a time. Staged entries are therefore applied in batches of about this size. */
 export const READ_BYTES = 256 * 1024;
 
 export interface StandbyReplica {
@@ -70,7 +71,10 @@ export class OwnEntries {
     this.pace = new Pace(deps.node.account, "replay", replica.shard.table);
   }
 
-  /** @throws OperatingError NotStandby or NotLeading */
+  /**
+   * Checks that the table is still a standby, and that this leader serves it and has not been interrupted.
+   * @throws OperatingError NotStandby or NotLeading
+   */
   check(): void {
     const shard = this.#shard;
     this.#checkStandby();
@@ -88,7 +92,7 @@ export class OwnEntries {
     });
   }
 
-  /** Runs `read` in a transaction at the slot's time, and again after each miss. It must change nothing. */
+  /** Runs `read` in a transaction at the slot's time, and retries it after each cache miss. `read` must not change any data. */
   async inspect<Result>(read: (data: SlotData) => Result): Promise<Result> {
     for (let missCount = 0; ; missCount++) {
       this.check();
@@ -169,7 +173,8 @@ export class OwnEntries {
       throw error;
     }
     if (shard.role !== "leader" || this.#replica.term !== term) throw this.#notLeading();
-    // If a fence was lifted or the table promoted while the data were behind the log, the slot does not serve yet.
+    // Start serving if the replay has now caught up. If a fence was lifted or the table was promoted during the replay, the slot
+    // could not start serving at that moment.
     if (!shard.isLeading && shard.state.index === shard.log.index) shard.becomeReady();
     if (shard.interruptionCount === this.#interruptionCount) return;
     this.#checkStandby();

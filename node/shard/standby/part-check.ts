@@ -43,7 +43,10 @@ export class PartCheck {
     this.#deps = deps;
   }
 
-  /** Checks the entries that end in this piece, up to `lastIndex`. @throws OperatingError BadEntries or EntryTooNew */
+  /**
+   * Takes the stream's next bytes, and validates each entry that they complete. Entries after `lastIndex` are ignored.
+   * @throws OperatingError BadEntries or EntryTooNew
+   */
   async take(bytes: Buffer, lastIndex: number, pace: Pace): Promise<void> {
     this.nextNumber++;
     if (this.position.index >= lastIndex) return;

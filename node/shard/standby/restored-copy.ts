@@ -1,10 +1,12 @@
 /**
- * The copy that a restore sends to the leader of a closed table's slot (docs/formats/standby.md, "Copies in a restore").
- * It has only records and pages. The leader derives their keys, expiry entries and counts. It takes one call at a time.
+ * Receives a slot's data from a restore, on the slot's leader, while the table is closed to clients (docs/formats/standby.md,
+ * "Copies in a restore").
+ * The restore sends only records and pages. From these, the leader derives the database keys, expiry entries and key counts.
+ * Calls must not overlap.
  *
  * Invariants
  * 1. Every record belongs to the slot, and to a database that clients see. Database n gets key space n.
- * 2. The slot keeps its own time, so the source's clock leaves no trace.
+ * 2. The slot keeps its own time. It does not adopt the time of the table that was backed up.
  */
 
 import { ByteReader } from "../../base/bytes/byte-reader.ts";
@@ -38,9 +40,15 @@ export interface CopyRequest extends CopyShape {
  * Implemented by replication/standby/restored-slots.ts.
  */
 export interface RestoredSlots {
-  /** Begins a copy beside the data of a slot that this node leads. Returns the copy and the leader's term. */
+  /**
+   * Begins to receive restored data for a slot that this node leads, without changing the slot yet.
+   * Returns the copy that takes the data, and the leader's term.
+   */
   open(table: TableId, request: CopyRequest): Promise<{ readonly copy: RestoredCopy; readonly term: number }>;
-  /** As `StandbySlot.confirm`. It fails if the slot has left that term, since a later leader may lack the copy. */
+  /**
+   * Waits up to `timeoutMs` for the followers to catch up, and returns how many are still behind.
+   * Fails if the slot's term is no longer `place.term`, because a later leader may lack the restored copy.
+   */
   confirm(table: TableId, place: { readonly slot: number; readonly term: number }, timeoutMs: number): Promise<number>;
 }
 
@@ -48,7 +56,7 @@ export interface RestoredSlot {
   readonly slot: number;
   readonly slots: number;
   readonly hashKey: HashKey;
-  /** Called just before the switch, which it prevents by throwing. */
+  /** Called just before the copy replaces the slot's data. It can throw to prevent the replacement. */
   readonly check: () => void;
 }
 
@@ -83,9 +91,9 @@ export class RestoredCopy {
 
   /**
    * Durably replaces the slot's data with the copy.
-   * @param signal aborts when the restore abandons the copy. That prevents a late switch, which would erase the restore's later
-   * writes.
-   * @throws OperatingError as `write`.
+   * @param signal aborts if the restore abandons the copy. The data is then not replaced, because that would erase whatever the
+   * restore has written since.
+   * @throws the same errors as `write`.
    */
   async apply(signal: AbortSignal): Promise<void> {
     await this.#copy.finish();

@@ -24,7 +24,7 @@ export interface WalkPosition {
 
 export interface RetimingRecord extends ExpiredCounts {
   readonly mode: ExpiryMode;
-  /** When the walk began. Shifted expiries count from then. */
+  /** When the scan of the expiries began. In mode `shift`, each key's remaining TTL starts to run from this time. */
   readonly opensMs: number;
   readonly position: WalkPosition;
 }

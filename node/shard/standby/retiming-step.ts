@@ -1,6 +1,7 @@
 /**
- * One step of the walk over a sealed slot's expiries. It only reads, and returns the commands that shift or drop them.
- * The commands and the new position must be logged in one entry, so that no expiry is shifted twice.
+ * Scans the next batch of expiring keys in a sealed slot of a standby.
+ * It changes nothing itself, but builds the commands that shift or drop the expiries.
+ * The caller must log the commands and the scan's new position in one entry, so that no expiry is shifted twice.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -11,7 +12,7 @@ import type { Transaction } from "../../engine/transaction.ts";
 import { MAX_COMMAND_EXPIRY_MS } from "../../meta/field-expiry.ts";
 import type { RetimingRecord, WalkPosition } from "./retiming-record.ts";
 
-/** A step visits about so many records, and as many fields. */
+/** One step visits up to about this many records, and up to about this many hash fields. */
 const STEP_COUNT = 512;
 /** A step also ends once the keys and fields in its commands total this many bytes. */
 const STEP_BYTES = 128 * 1024;
@@ -102,7 +103,10 @@ export class RetimingStep {
     return { records, nextHash };
   }
 
-  /** Returns the hash of the field to go on from, or undefined at the end. */
+  /**
+   * Counts, shifts or drops the expiries of the fields of `key`, in the order of their hash codes and starting at `fromHash`.
+   * Returns the hash code at which the next step resumes, or undefined if all fields are done.
+   */
   #walkFields(key: Buffer, fromHash: number): number | undefined {
     const { mode, opensMs } = this.#before;
     const hash = openHash;

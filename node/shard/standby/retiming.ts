@@ -1,6 +1,7 @@
 /**
- * Counts, shifts or drops the expiries of a sealed slot, before the slot's time jumps from that of the sealed cut to the present.
- * The slot stores the progress, so any leader can continue. The mode of the first call applies to all later calls.
+ * Counts, shifts or drops the expiries in a sealed slot of a standby that is being promoted.
+ * This happens before the slot's time jumps from the time of its last cut to the present.
+ * The slot stores the progress, so any leader can continue. The `ExpiryMode` of the first call applies to all later calls.
  */
 
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
@@ -12,7 +13,7 @@ import { decodeRetiming, encodeRetiming, type RetimingRecord } from "./retiming-
 import { RetimingStep, startOf } from "./retiming-step.ts";
 import type { RetimingStatus } from "./standby-slot.ts";
 
-/** A call works for about this long. */
+/** `retime` returns after about this long, even if expiries remain. The caller then calls it again. */
 const CALL_MS = 1000;
 
 interface Request {

@@ -1,4 +1,4 @@
-/** A source's entries as a standby receives them: cut out of a stream of bytes, and rewritten as the standby's own. */
+/** Parses the source table's log entries from the byte stream that a standby receives, and rewrites them for the standby's log. */
 
 import { crc32 } from "../../base/bytes/crc32.ts";
 import {
@@ -23,7 +23,7 @@ const LENGTH_BYTES = 4;
 const header = new EntryHeader();
 
 export interface SourceEntry extends SourcePosition {
-  /** The body, and then room for a trailer. Nobody else uses this memory. */
+  /** The entry's body, followed by spare bytes for the trailer that `rewriteEntry` adds. The buffer is not shared. */
   readonly buf: Buffer;
   readonly sizeBytes: number;
 }

@@ -1,4 +1,4 @@
-/** The port through which a standby's leader takes a copy of the source's slot. It gets one call at a time. */
+/** The interface through which a standby's leader receives a full copy of the source table's slot. Calls must not overlap. */
 
 import type { SnapshotEntry } from "../replica/replica-log.ts";
 import type { InternalString } from "./standby-keys.ts";

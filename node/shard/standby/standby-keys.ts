@@ -24,7 +24,7 @@ export interface TableIdentity {
   readonly table: number;
 }
 
-/** A key of the internal database, and its string. */
+/** A key and its string value in a slot's internal database, which clients cannot see. */
 export interface InternalString {
   readonly key: Buffer;
   readonly value: Buffer;
@@ -48,7 +48,11 @@ export function pieceKey(identity: TableIdentity, number: number): Buffer {
   return key;
 }
 
-/** Writes the source position of an entry's trailer, and leaves the internal database selected. @throws MISS */
+/**
+ * Stores how far the standby has applied its source's log. The position comes from `trailer`, the trailer of a log entry.
+ * Afterwards, `tx` has the internal database selected.
+ * @throws MISS
+ */
 export function storeSourcePosition(tx: Transaction, table: number, trailer: Buffer): void {
   const buf = positionKey({ cluster: trailer, table });
   tx.database = INTERNAL_DATABASE;

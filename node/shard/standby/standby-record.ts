@@ -31,7 +31,10 @@ export interface StagedEntries {
 
 export interface StandbyRecord {
   readonly claim: number;
-  /** The number of stored pieces, which are numbered from 0. If `staged` is unset, they are incomplete or wait to be deleted. */
+  /**
+   * How many pieces of the source's entry stream are stored. They are numbered from 0.
+   * If `staged` is unset, either the stream is still incomplete, or the pieces are waiting to be deleted.
+   */
   readonly pieceCount: number;
   readonly cut?: CutMark | undefined;
   readonly staged?: StagedEntries | undefined;

@@ -1,13 +1,13 @@
 /**
- * One slot of a standby table, as its leader offers it to the replicator (docs/decisions/0071-standby-tables.md).
- * A node implements it on the slot's leader, and the replicator on a peer link to that node.
+ * The interface through which the replicator writes to one slot of a standby table (docs/decisions/0071-standby-tables.md).
+ * The slot's leader implements it. The replicator has a proxy that sends each call to the leader over a peer link.
  *
  * Invariants
- * 1. Source entries are executed in their order, once each, with the source's time, seed and level.
- * 2. `applied` changes together with the data, on every replica and at every index of the slot's log.
- * 3. Nothing else moves the slot's time or changes its clients' data, except `retime` after the seal.
- * 4. Nothing that is staged is visible to clients.
- * 5. A call that fails or is repeated does no harm. After a failure, the caller asks for the status.
+ * 1. The source's entries are executed in order, once each, with their original time, seed and feature level.
+ * 2. `applied`, the position reached in the source's log, changes atomically with the data. That holds on every replica.
+ * 3. Only the source's data advances the slot's time or changes clients' keys. The exception is `retime` on a sealed slot.
+ * 4. Staged data is not visible to clients.
+ * 5. A failed or repeated call does no harm. After a failure, the caller asks for the status.
  */
 
 import type { SlotRecord } from "../../engine/format/slot-record.ts";
@@ -24,9 +24,9 @@ export type StandbyRefusal =
   | "NotLeading"
   /** The table is not a standby in the node's topology. */
   | "NotStandby"
-  /** The slot has a higher claim, or a failover has lost the caller's claim. */
+  /** The slot does not have the caller's claim. Either a replicator has stored a higher one, or a failover has lost it. */
   | "Unclaimed"
-  /** The call does not fit the slot's status: another position, piece or cut, or the slot is sealed. */
+  /** The slot expects a different position, piece number or cut than the call gives, or the slot is sealed. */
   | "OutOfStep"
   /** The leader's disk has no room for the call's data. */
   | "NoRoom"
@@ -35,10 +35,13 @@ export type StandbyRefusal =
   /** An entry or a copy is malformed, or does not follow its predecessor. */
   | "BadEntries";
 
-/** A part of the stream of a slot's source entries, each as a u32 length and a body. An entry may span pieces. */
+/**
+ * One chunk of the byte stream in which the replicator sends the source's log entries.
+ * Each entry is a u32 length followed by its body, and may span several chunks.
+ */
 export interface StagedPiece {
   readonly claim: number;
-  /** The stream begins after this position, which must be `applied`. */
+  /** The position in the source's log after which the stream begins. It must equal `applied` in the slot's status. */
   readonly after: SourcePosition;
   /**
    * The piece's number, counted from 0 without gaps. Piece 0 discards anything staged earlier, and is refused while a staged part
@@ -47,11 +50,14 @@ export interface StagedPiece {
   readonly number: number;
   /** The next bytes of the stream, which may be none. */
   readonly bytes: Buffer;
-  /** Set in the last piece. Entries after `last` are dropped. The status shows the staged part only after this piece. */
+  /**
+   * Set only in the last piece of the stream. `last` is the last entry that belongs to `cut`, and any later entries are dropped.
+   * The slot's status shows the entries as staged only once this piece has arrived.
+   */
   readonly end?: { readonly cut: CutMark; readonly last: SourcePosition } | undefined;
 }
 
-/** What a copy says about its slot. */
+/** The metadata of a slot's copy: its time, key counts and size, and its position in the source's log. */
 export type CopyState = Pick<
   SlotRecord,
   "nowMs" | "keyCount" | "expiringCount" | "sizeBytes" | "termEnds" | "databases"
@@ -59,7 +65,10 @@ export type CopyState = Pick<
   readonly position: SourcePosition;
 };
 
-/** Takes a copy of the source's slot beside the slot's data, in the order of its keys and one call at a time. */
+/**
+ * Receives a full copy of the source table's slot, and stores it apart from the slot's current data.
+ * Entries must arrive in key order, and calls must not overlap.
+ */
 export interface CopyStager {
   write(entries: readonly StoreEntry[]): Promise<void>;
   /**
@@ -71,13 +80,13 @@ export interface CopyStager {
 }
 
 export interface RetimingStatus extends ExpiredCounts {
-  /** The call had nothing left to do. */
+  /** Whether all expiries had already been processed before this call of `retime`. */
   readonly wasDone: boolean;
 }
 
-/** Every promise resolves when the leader's log has the change. `confirm` waits for the followers. */
+/** Each method resolves as soon as its change is in the leader's log. Call `confirm` to wait for the followers too. */
 export interface StandbySlot {
-  /** The status at the end of the leader's log. */
+  /** Returns the slot's status as of the leader's last log entry. */
   status(): Promise<StandbySlotStatus>;
   /**
    * Stores `claim`, which must be higher than the slot's current claim. An earlier holder's incomplete part is discarded.
@@ -87,11 +96,11 @@ export interface StandbySlot {
   stage(piece: StagedPiece): Promise<void>;
   /** Begins to stage a copy of the source's slot. `state.position` is a position in the source's log. */
   stageCopy(claim: number, state: CopyState): Promise<CopyStager>;
-  /** Applies the part that is staged for this cut, or the rest of it. It does nothing if that has been done. */
+  /** Applies the entries or the copy staged for the cut `cutNumber`. It resumes an interrupted attempt, and is idempotent. */
   apply(claim: number, cutNumber: number): Promise<StandbySlotStatus>;
-  /** Forgets what is staged, even if it is half applied. */
+  /** Discards the staged entries or copy, even if some of the entries are already applied. */
   discard(claim: number): Promise<void>;
-  /** Forgets what is staged, and seals the slot. It does nothing if that has been done. */
+  /** Discards any staged entries or copy, and seals the slot at `cut`. Does nothing if the slot is already sealed. */
   seal(claim: number, cut: CutMark): Promise<void>;
   /** Counts, shifts or drops some more expiries of a sealed slot. Below feature level 5 it refuses with `EntryTooNew`. */
   retime(mode: ExpiryMode): Promise<RetimingStatus>;

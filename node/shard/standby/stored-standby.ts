@@ -17,7 +17,7 @@ import {
 
 /** The most pieces that one log entry deletes. Each may have to be looked up on disk. */
 const DELETED_PIECES = 32;
-/** Staged entries of at least this size are read back one at a time, across all slots of the node. */
+/** To bound memory, the node loads only one staged entry of at least this size at a time, across all its slots. */
 const QUEUED_ENTRY_BYTES = 4 * 1024 * 1024;
 
 export class StoredStandby {
@@ -49,8 +49,8 @@ export class StoredStandby {
   }
 
   /**
-   * Clears `staged` and applies `changes` in one log entry. It also deletes the pieces, which takes further entries if there are
-   * many.
+   * Discards the staged source entries. One log entry clears `record.staged` and applies `changes` to the record.
+   * Deleting the stored pieces may take further log entries.
    */
   async clear(changes?: Partial<StandbyRecord>): Promise<void> {
     if (changes === undefined && this.record.staged === undefined && this.record.pieceCount === 0) return;
@@ -64,7 +64,10 @@ export class StoredStandby {
     } while (this.record.pieceCount > 0);
   }
 
-  /** Returns the internal keys to add to a copy, so that the slot has `record` and `applied` after the switch. */
+  /**
+   * Encodes `record` and the source position `applied` as keys of the internal database.
+   * The caller adds them to a received copy, so that they take effect atomically with the copy's data.
+   */
   stringsOf(record: StandbyRecord, applied: SourcePosition): InternalString[] {
     return [this.#encode(record), { key: positionKey(this.#identity), value: encodePosition(applied) }];
   }

@@ -14,8 +14,8 @@ import type { Shards } from "../shards.ts";
 import type { SlotShard } from "../slot-shard.ts";
 
 /**
- * The interval between rounds. An expired record may still be counted for this long, plus the wait for the flush that adds it to
- * the expiry index.
+ * How often the slots are checked for expired records.
+ * An expired record may stay in the key count for this long, or longer if no flush has added it to the expiry index yet.
  */
 const ROUND_MS = 500;
 /** The most no-op entries per round. That is about 40 KiB of log a second, however many slots there are. */
@@ -29,7 +29,7 @@ export interface ExpiryClockDeps {
 export class ExpiryClock {
   /** Set by DEBUG SET-ACTIVE-EXPIRE. */
   isEnabled = true;
-  /** Entries made since the start. */
+  /** The number of no-op entries that this class has logged since the node started. */
   entryCount = 0;
   readonly #deps: ExpiryClockDeps;
   #timer: Timer | undefined;

@@ -20,10 +20,10 @@ export class NodeTime {
   #toleranceMs = MAX_CLOCK_OFFSET_MS;
 
   /**
-   * Sets the time on which most machines agree.
-   * @param skewMs that time minus the monotonic clock, or undefined if they do not agree.
-   * @param isClockWrong whether to ignore the wall clock even when it is within the tolerance.
-   * That keeps an offset near the limit from flapping between the two times.
+   * Sets the time on which most of the cluster's machines agree.
+   * @param skewMs their time minus the local monotonic clock, or undefined if no majority agrees.
+   * @param isClockWrong if true, their time is used even when the local wall clock is within the tolerance.
+   * Otherwise a clock at the edge of the tolerance would make the node flap between the two times.
    */
   useMajority(skewMs: number | undefined, isClockWrong: boolean): void {
     this.#majoritySkewMs = skewMs ?? Number.NaN;
@@ -42,9 +42,10 @@ export class NodeTime {
   }
 
   /**
-   * Resets the node's time if it is far ahead of the corrected clock. Call it when other machines have just confirmed that clock.
-   * Otherwise a node whose clock was once ahead would expire keys early, in every slot that it gets, for twice the length of its
-   * lead.
+   * Sets the node's time back to the corrected clock if it is far ahead.
+   * Call it when other machines have just confirmed that clock.
+   * Without this, a node whose clock was once an hour ahead would expire keys early for two more hours, in every slot that it
+   * gets.
    */
   rewind(wallMs: number, monotonicMs: number): void {
     const correctMs = this.correct(wallMs, monotonicMs);

@@ -34,8 +34,8 @@ export class SlotsAheadFinder {
     for (const shard of shards) {
       // A standby has the time of its source, which says nothing about the clocks of this cluster.
       if (shard.role !== "leader" || shard.standby !== undefined) continue;
-      // Avoid `shard.nowMs()` where possible, because it marks the slot as used.
-      // Only a slot whose last entry was ahead differs from the node's time.
+      // A slot's time can be ahead only if its last entry is ahead, or if it was ahead at the previous check.
+      // Call `shard.nowMs()` only for those slots, because it has the side effect of marking the slot as used.
       const slotMs = shard.state.nowMs > limitMs || this.#known.has(shard) ? shard.nowMs() : nodeMs;
       const { table, slot } = shard;
       if (slotMs > limitMs) found.set(shard, { table, slot, aheadMs: Math.round(slotMs - clockMs) });

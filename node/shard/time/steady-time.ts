@@ -12,7 +12,7 @@
 const SPEED = 0.5;
 
 export class SteadyTime {
-  /** The current time. It keeps its fraction, because `advance` is called many times per millisecond. */
+  /** The current time, not rounded. `advance` runs many times per millisecond, so rounding would lose its small increments. */
   #ms = 0;
   #monotonicMs = 0;
 

@@ -7,9 +7,9 @@ import { ignoreDamage } from "../../engine/store/store.ts";
 import { MISS, type Transaction } from "../../engine/transaction.ts";
 import { enterSlot, type TableSlots, type TableWalk, untilRead } from "./table-walk.ts";
 
-/** Records that one scan of a slot looks at. It is less than the engine reads at a time. */
+/** The most records that one scan call visits in a slot. It is smaller than the batches in which the engine loads records. */
 const PIECE_RECORDS = 512;
-/** Records that a step looks at: one or two milliseconds. */
+/** The walk yields after visiting this many records, which takes one or two milliseconds. */
 const STEP_RECORDS = 8192;
 /** Opening a slot costs about as much as looking at this many records. */
 const SLOT_RECORDS = 4;
@@ -35,7 +35,7 @@ export class HashWalk {
     this.#options = options;
   }
 
-  /** Returns the cursor to go on from, which is 0 at the end of the table. */
+  /** Scans the table from `cursor`, as SCAN does. Returns the next cursor, or 0 at the end of the table. */
   *walk(cursor = 0): TableWalk<number> {
     let hash = cursor % HASHES;
     for (let slot = Math.floor(cursor / HASHES); slot < this.#run.reach.slots; slot++, hash = 0) {
@@ -47,7 +47,10 @@ export class HashWalk {
     return 0;
   }
 
-  /** Returns the hash to go on from, or -1 at the end of the slot. */
+  /**
+   * Scans one slot in the order of its keys' hashes, from `fromHash`.
+   * Returns the hash at which to resume, or -1 at the slot's end.
+   */
   *#walkSlot(slot: number, fromHash: number): TableWalk<number> {
     this.#stepRecords += SLOT_RECORDS;
     if (fromHash === 0 && this.#enter(slot).recordCount() === 0) return -1;

@@ -1,4 +1,4 @@
-/** The port ScriptRuns over the slots of this node. */
+/** Implements `ScriptRuns`, which reserves a table on this node while a long script or EXEC runs. */
 
 import { assert, present } from "../../base/assert.ts";
 import type { ScanCursors } from "../../commands/keys/scan-cursors.ts";
@@ -29,8 +29,8 @@ export class HeldTables implements ScriptRuns {
 
   hold({ table, slot }: { table: TableId; slot: number }, reach: TableReach): HeldTable {
     const node = this.#node;
-    // Log pending expiry times now. Replies of this turn may depend on those entries, which cannot be made while the table is
-    // held.
+    // In a consistent table, a reply that found a key expired needs a log entry with a later time (replica/leaderships.ts).
+    // Append those entries now, because that is impossible while the table is held.
     if (node.leaderships.replicaCount > 0) node.leaderships.logExpiries();
     let nowMs = 0;
     for (const shard of this.#leading(table)) nowMs = Math.max(nowMs, shard.nowMs());

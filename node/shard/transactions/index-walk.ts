@@ -1,7 +1,7 @@
 /**
  * Runs KEYS, SCAN and Pika's range commands on the ordered index, within a transaction or script. They see the transaction's own
  * writes, and open only the slots that their search covers. Outside a transaction, calls/multi-slot/ordered-walk.ts answers them.
- * Only a script's writes are logged, so a follower's index and cursors need not match the leader's.
+ * Followers replay only a script's writes, and never these reads. So their indexes and cursors need not match the leader's.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -18,7 +18,7 @@ import { checkReplyRoom } from "../../resp/reply.ts";
 import { HashWalk } from "./hash-walk.ts";
 import { type Answer, askSlot, enterSlot, type TableSlots, type TableWalk, walkSteps } from "./table-walk.ts";
 
-/** Keys that a step looks at: one or two milliseconds. */
+/** The walk yields after visiting this many keys, which takes one or two milliseconds. */
 const STEP_KEYS = 4096;
 /** A seek in a slot, or the read of a value, costs about as much as looking at this many keys. */
 const SEEK_KEYS = 16;
@@ -34,7 +34,7 @@ export class IndexWalk {
     this.#argv = argv;
   }
 
-  /** KEYS or a range command. Without a complete index it sorts what a walk over the records finds. */
+  /** Runs KEYS or a range command. If the ordered index is incomplete, it scans the records instead and sorts the matching keys. */
   *list(scan: Exclude<OrderedScan, { kind: "scan" }>): TableWalk {
     const request = requestOf(scan);
     const slots = slotsOfSearch(this.#run.reach, scan.search);

@@ -1,4 +1,4 @@
-/** A slot's replica as a transaction over several slots sees it (table-run.ts). */
+/** The interface that a multi-slot transaction (table-run.ts) needs from each slot's replica. */
 
 import type { SlotLog } from "../../binlog/log-index.ts";
 import type { StandbyState } from "../../meta/tables/standby.ts";
@@ -15,9 +15,9 @@ export interface RunSlot {
   readonly isServing: boolean;
   /** Whether the replica is a ready leader. Unlike `isServing`, this ignores the lease. */
   readonly isLeading: boolean;
-  /** Grows whenever the data may change other than by a command of this leader. */
+  /** Counts role changes and rolled-back turns. After either, data that a run has read earlier may be out of date. */
   readonly interruptionCount: number;
-  /** Infinity unless its table is consistent. */
+  /** The highest committed log index. Infinity in an asynchronous table. */
   readonly commitIndex: number;
   commandCount: number;
   readonly standby: StandbyState | undefined;

@@ -1,6 +1,6 @@
 /**
- * The interface to the slots for a script or EXEC that takes longer than one event-loop iteration. Such a run holds its table,
- * and the table's time stands still. It uses lasting transactions, which are invisible to others until they are committed.
+ * The interfaces for running a script or EXEC that takes longer than one turn. While it runs, it "holds" its table: other calls
+ * wait, and the table's time is frozen. Its writes are invisible to others until it commits.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -11,8 +11,9 @@ import type { TableId } from "../../meta/ids.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 
 /**
- * Commands that run as one, with other work between any two of them. `call` and `executeStep` may throw UNFINISHED; the caller
- * then waits for `loaded` and repeats the call. After any other throw from a data command, the run can only be released.
+ * The transaction of a long script or EXEC. It is atomic, but the node may do other work between its commands.
+ * If `call` or `executeStep` throws UNFINISHED, wait for `loaded` and repeat the call.
+ * If a data command throws anything else, the run cannot continue and must be released.
  */
 export interface LastingRun extends CommandRunner {
   /** Runs one of the commands of an EXEC, or a script by itself. A command that would block replies as at a timeout. */
@@ -21,7 +22,7 @@ export interface LastingRun extends CommandRunner {
     index: number,
     reply: ReplyWriter,
   ): void;
-  /** Resolves when all that has been missed is read. */
+  /** Resolves when the data for all of the run's cache misses is loaded. */
   loaded(): Promise<void>;
 }
 
@@ -34,18 +35,18 @@ export interface HeldTable {
    */
   readonly isIntact: boolean;
   /**
-   * Commits the run from within `work`. The first multi-slot transaction that `work` begins does not execute its commands.
-   * It commits this run instead, and replies with `replies`.
+   * Commits the finished run through the normal path of a call. `work` must submit the script or EXEC again.
+   * The slot then does not execute it a second time, but commits this run and replies with `replies`.
    */
   commitIn<Result>(replies: Buffer, work: () => Result): Result;
-  /** Rolls the run back unless it is committed, and lets the table's time go on. */
+  /** Releases the table, and unfreezes its time. If the run was not committed, it is rolled back. */
   release(): void;
 }
 
 export interface ScriptRuns {
-  /** Holds the table, and begins a lasting run. This node must serve the slot `at`. */
+  /** Reserves the table for a long script or EXEC, and begins its transaction. This node must serve the slot `at`. */
   hold(at: { readonly table: TableId; readonly slot: number }, reach: TableReach): HeldTable;
   useHost(host: ScriptHost): void;
-  /** Scripts and transactions share the cursors of the node's clients. */
+  /** Sets the node's SCAN cursors, so that a SCAN in a script or EXEC uses the same cursors as one outside. */
   useCursors(cursors: ScanCursors): void;
 }

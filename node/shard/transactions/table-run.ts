@@ -1,13 +1,13 @@
 /**
- * A run of commands that are atomic together: an EXEC, a script, or one command over keys of several slots.
- * The run opens a transaction on each slot that it accesses, and makes one entry for each slot that it changes.
+ * Runs commands atomically across the slots of a table: an EXEC, a script, or one command with keys in several slots.
+ * The run opens a transaction on each slot that it accesses, and logs one entry for each slot that it changes.
  *
  * Invariants
  * 1. An entry names only keys of its slot, and holds exactly the writes that were executed there, in their order.
  * 2. All slots see the same time, which is not earlier than any slot's own time.
- * 3. The run ends with `commit` or `rollback` before anything else runs. After a throw, only `rollback` is allowed.
- *    A lasting run (script-runs.ts) lets other work run between its commands instead.
- * 4. Entries of several slots are a group, which the log and the followers keep whole (binlog/group-link.ts).
+ * 3. Nothing else runs until `commit` or `rollback`, except between the commands of a `LastingRun` (script-runs.ts).
+ *    After a throw, only `rollback` is allowed.
+ * 4. A run's entries form a group. The log and the followers keep all of them or none (binlog/group-link.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -65,11 +65,11 @@ export const TOO_EARLY: unique symbol = Symbol("too early");
 /** Returned by `execute` if the command needs slots that this table does not allow in the same transaction. */
 const OUT_OF_REACH: unique symbol = Symbol("out of reach");
 
-/** An EXEC that takes longer than this restarts as a lasting run. */
+/** An EXEC that takes longer than this is rolled back, and restarts as a `LastingRun`, which spans several turns. */
 const SHORT_BATCH_MS = 30;
 /** The clock is read only once per this many fast commands, because reading it costs a tenth of such a command. */
 const UNTIMED_COMMANDS = 32;
-/** A transaction that moves a larger value to another slot begins again as a lasting run. */
+/** A transaction that moves a value above this size to another slot restarts as a `LastingRun`, which spans several turns. */
 const SHORT_PAGED_BYTES = 8 * 1024 * 1024;
 /** The most keyspace events that a run buffers until its commit. Further events are dropped, as they would be in the send queue. */
 const MAX_EVENTS = 262_144;
@@ -77,7 +77,7 @@ const MAX_EVENTS = 262_144;
 export interface RunRequest {
   readonly batch: readonly BatchStep[];
   readonly reach: TableReach;
-  /** False in an EXEC, where a command that would block replies as at a time-out. */
+  /** Whether a blocking command may wait. False in an EXEC, where such a command replies as if it had timed out. */
   readonly mayBlock: boolean;
 }
 
@@ -93,16 +93,22 @@ interface Share {
   readonly commands: { readonly argv: Argv }[];
   readonly lasting: LastingTransaction | undefined;
   hasMissed: boolean;
-  /** See `EntryCommands.isLent`. The arguments of a lasting run are in memory that is never reused. */
+  /**
+   * Whether the log may write the commands' long arguments without copying them.
+   * That is safe in a `LastingRun`, whose argument buffers are never reused.
+   */
   isLent: boolean;
 }
 
 export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   readonly reach: TableReach;
-  /** See TOO_EARLY. */
+  /** The time with which the run must restart after it has thrown TOO_EARLY. */
   laterMs = 0;
   readonly #node: ShardNode;
-  /** Set in a lasting run. It needs its own stamp, because other commands overwrite the node's stamp between its commands. */
+  /**
+   * The time, seed and feature level of a run that spans several turns. Undefined for other runs.
+   * Such a run needs its own copy, because other clients' commands overwrite the node's shared stamp meanwhile.
+   */
   readonly #lastingStamp: MutableStamp | undefined;
   /** The suspended walk of a whole-table command that has thrown UNFINISHED. */
   #walk: TableWalk | undefined;
@@ -112,13 +118,13 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   readonly #home: Share;
   readonly #shares: Share[];
   #others: Map<number, Share> | undefined;
-  /** The share that was read last. */
+  /** The run's state in the slot that it accessed most recently. */
   #current: Share;
   #readCount = 0;
   #executedCount = 0;
   /**
-   * Set while the effects of a multi-slot command are executed. They emit no keyspace events, because the command's trial has
-   * collected those.
+   * True while the writes that a multi-slot command has produced are applied to their slots.
+   * These writes emit no keyspace events, because the events were collected when the command itself was executed.
    */
   #isInEffects = false;
   /** The bytes that the commit will copy for the values that are logged as pages. */
@@ -130,8 +136,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #scriptCallCount = 0;
 
   /**
-   * With `lastingStamp`, this is a lasting run. Without it, the caller must have begun the transaction of `home` with the node's
-   * stamp.
+   * `home` is the slot to which the call was routed. Pass `lastingStamp` for a run that may span several turns.
+   * Without it, the caller must already have begun a transaction on `home`, with `node.stamp`.
    */
   constructor(node: ShardNode, home: RunSlot, { reach, lastingStamp }: RunShape) {
     this.reach = reach;
@@ -227,7 +233,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const reached = slot === ALL_SLOTS ? slotInTransaction(command, argv, this.reach) : slot;
     if (!mayRunTogether(this.reach, this.#home.log.slot, reached)) return OUT_OF_REACH;
     if (slot === LONG_KEY) return reply.error(ERRORS.keyTooLong);
-    // Exceeding the hard ceiling aborts the whole run, so that a script that pops before it pushes loses nothing.
+    // A write above the quota's hard ceiling aborts the whole transaction, not just this command.
+    // Otherwise a script that pops an element and then fails to push it would lose the element.
     // The internal database is exempt, because FUNCTION DELETE writes there.
     if (command.canGrow && argv.database !== INTERNAL_DATABASE) this.#node.checkCeiling(this.#home.log.table);
     // As in Redis, tracking clients are notified of a flush even if it removes nothing.
@@ -294,7 +301,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     return result !== OUT_OF_REACH;
   }
 
-  /** Ends a command that has just answered BLOCK, and may not wait. */
+  /** Replies as if a blocking command had timed out. The command found no data, and cannot wait inside a script or EXEC. */
   #timeOut(command: DataCommand, reply: ReplyWriter): void {
     const { deps, replayReply } = this.#node;
     for (const note of command.reading?.takeNotes?.() ?? []) {
@@ -370,7 +377,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const shares = this.#shares;
     if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
     const changed = shares.filter((share) => dataOf(share).hasChanges());
-    // A lasting run may have written before its table became read-only.
+    // Check again at the commit, because the table may have become read-only while a long script or EXEC was running.
     if (changed.length > 0 && this.#isReadOnly)
       throw new OperatingError("CommandRefused", readOnlyText(this.#home.slot));
     if (sizeOf(changed) > MAX_ENTRY_BYTES) throw new OperatingError("CommandRefused", TOO_LARGE);
@@ -390,8 +397,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   }
 
   /**
-   * Charges the commands that the run's scripts have called to the table's quota, once.
-   * A failed run is charged too, unless it restarts.
+   * Counts the commands that the run's scripts have called against the table's quota. No command is counted twice.
+   * A failed run is counted too, unless it will be restarted.
    */
   chargeCalls(): void {
     if (this.#scriptCallCount > 0) this.#home.slot.quota?.noteScriptCalls(this.#scriptCallCount);
@@ -420,8 +427,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   }
 
   /**
-   * Restores the node's stamp and resets the lookup counters, which other commands may have changed since this run's last
-   * command.
+   * Restores this run's time, seed and feature level in the node's shared stamp, and zeroes the shared hit and miss counters.
+   * Other clients' commands may have overwritten both since this run's previous command.
    */
   #resume(stamp: MutableStamp): void {
     Object.assign(this.#node.stamp, stamp);
@@ -504,8 +511,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   }
 
   /**
-   * Writes a paged value as pieces, which all go into one log entry.
-   * A large value throws LONG, because only a lasting run can release the pages that it has read.
+   * Writes a value that is stored in pages to its target key. All pieces of the value go into one log entry.
+   * For a large value, it throws LONG to restart the transaction as a `LastingRun`. Only such a run can free pages as it goes.
    */
   #runPaged(value: PagedValue, { name }: DataCommand, reply: ReplyWriter): void {
     const isLarge = value.sizeBytes > SHORT_PAGED_BYTES;
@@ -525,7 +532,10 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     this.#runEffect(finishUnlessLong(value.cut({ stage: ENTRY_STAGE, put })), slot);
   }
 
-  /** Executes one effect of a multi-slot command in `slot`, which defaults to the slot of the effect's keys. */
+  /**
+   * Executes one of the single-slot writes that a multi-slot command has produced.
+   * `slot` defaults to the slot of the write's keys.
+   */
   #runEffect(argv: Argv, slot?: number): void {
     const { replayReply, deps } = this.#node;
     const command = deps.resolve(argv);

@@ -9,7 +9,7 @@ import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { UNMEASURED_MEMORY } from "../../resp/working-memory.ts";
 import type { BatchStep } from "../executor.ts";
 
-/** `walkSteps` yields once for this many yields of the inner generator, which is after one or two milliseconds. */
+/** `walkSteps` yields after every STEP_PAUSES yields of the generator that it runs. That is one or two milliseconds of work. */
 const STEP_PAUSES = 16;
 
 /** The methods of the open TableRun (table-run.ts) that a walk uses. */
@@ -17,7 +17,7 @@ export interface TableSlots {
   readonly memory: WorkingMemory;
   readonly table: number;
   readonly reach: TableReach;
-  /** Undefined where the node has no clients. */
+  /** The node's SCAN cursors. Undefined if the node does not serve clients. */
   readonly cursors: ScanCursors | undefined;
   transactionOf(slot: number): Transaction;
   runIn(slot: number, step: BatchStep, reply: ReplyWriter): unknown;
@@ -42,7 +42,7 @@ export function enterSlot(run: TableSlots, slot: number, database: number): Tran
   return tx;
 }
 
-/** Repeats `read`, which must change nothing, until it does not miss. */
+/** Calls `read` until it succeeds without a cache miss, and yields after each miss. `read` must not change any data. */
 export function* untilRead<Result>(run: TableSlots, read: () => Result, onMiss?: () => unknown): TableWalk<Result> {
   for (;;) {
     try {
@@ -56,7 +56,7 @@ export function* untilRead<Result>(run: TableSlots, read: () => Result, onMiss?:
   }
 }
 
-/** The reply of a read in one slot. */
+/** Runs a read command in one slot, retries it after cache misses, and returns its encoded reply. */
 export function askSlot(
   run: TableSlots,
   { slot, protocol }: { readonly slot: number; readonly protocol: Protocol },
@@ -65,7 +65,7 @@ export function askSlot(
   return untilRead(run, () => render(run.memory, protocol, (reply) => run.runIn(slot, step, reply)));
 }
 
-/** Runs `steps`, and yields only once per STEP_PAUSES of its yields. */
+/** Runs the generator `steps` to its end, and passes on only one in every STEP_PAUSES of its yields. */
 export function* walkSteps<Result>(steps: Steps<Result>): TableWalk<Result> {
   for (let count = 1; ; count++) {
     const next = steps.next();

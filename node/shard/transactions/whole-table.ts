@@ -1,7 +1,7 @@
 /**
- * Commands without keys (DBSIZE, KEYS, SCAN, RANDOMKEY, FLUSHDB) within a transaction over the slots of a table.
- * Each is a walk that stops where it must wait for the disk or has done a step's work, and resumes from there. So it holds
- * only a piece of the table in memory, however many keys the table has.
+ * Runs whole-table commands (DBSIZE, KEYS, SCAN, RANDOMKEY, FLUSHDB) inside a multi-slot transaction.
+ * Each command is a generator, which yields when it must wait for the disk or has done one step's work.
+ * So only a small part of the table is in memory at a time, however many keys the table has.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -69,7 +69,7 @@ function* scan(run: TableSlots, argv: Argv, slots?: ReadonlySet<number>): TableW
   };
 }
 
-/** The keys of a walk by hash, as the bytes of their reply. */
+/** Collects the keys that a `HashWalk` finds, already encoded as RESP for the reply. */
 class FoundKeys {
   readonly #pieces: Buffer[] = [];
   #keyCount = 0;

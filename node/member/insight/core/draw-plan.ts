@@ -39,8 +39,9 @@ export interface DrawPlan {
 }
 
 /**
+ * Plans which of this node's slots to read, and how much of each, for a random sample of a table's keys.
  * @param table the size of the whole table, as far as the manager knows it.
- * @param random from 0 to 1.
+ * @param random returns a random number from 0 to 1.
  */
 export function planDraw(
   sizes: readonly SlotSize[],

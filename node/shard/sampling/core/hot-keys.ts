@@ -7,9 +7,12 @@
 
 /** The weight of a use decays to 1/e in this time. */
 export const DECAY_MS = 20_000;
-/** Weights are scaled back before they have grown by e to this power. */
+/**
+ * The weights of new samples grow exponentially. To avoid overflow, all weights are rescaled when that factor reaches
+ * e^MAX_EXPONENT.
+ */
 const MAX_EXPONENT = 30;
-/** A key needs this many effective samples to count as hot. Any traffic gives a key one or two by chance. */
+/** A key counts as hot only with this many samples, adjusted for their weights. Even a cold key can get one or two by chance. */
 const MIN_SAMPLES = 2.5;
 const MIN_AGE_MS = 1000;
 
@@ -18,7 +21,7 @@ interface Entry {
   weight: number;
   /** The sum of the samples' squared weights, which estimates the variance of `weight`. */
   squares: number;
-  /** The most weight that the key may have had before it entered the summary. */
+  /** An upper bound on the weight that the key had before it was tracked. The key may have been tracked and dropped earlier. */
   missed: number;
 }
 
@@ -33,7 +36,7 @@ export interface HotEntry {
 export interface KeySample {
   readonly name: string;
   readonly slot: number;
-  /** How many uses it stands for. */
+  /** How many uses of the key this one sample represents. */
   readonly weight: number;
   readonly nowMs: number;
 }
@@ -41,7 +44,7 @@ export interface KeySample {
 export class HotKeys {
   #entries = new Map<string, Entry>();
   readonly #startMs: number;
-  /** A use at this time has the weight 1. */
+  /** The reference time of the decay. A use at this time is stored with weight 1, and later uses with exponentially more. */
   #originMs: number;
   #total = 0;
   #dropped = 0;
@@ -80,7 +83,7 @@ export class HotKeys {
     for (const [name, { weight, missed }] of this.#entries) if (weight + missed <= limit) this.#entries.delete(name);
   }
 
-  /** The faded count of a key's uses; 0 where it is not known to be hot. */
+  /** Returns the number of uses of a key, with exponential decay applied. Returns 0 unless the key is known to be hot. */
   usesOf(name: string, nowMs: number): number {
     const entry = this.#entries.get(name);
     const uses = entry !== undefined && entry.weight ** 2 >= MIN_SAMPLES * entry.squares ? entry.weight : 0;
@@ -88,7 +91,7 @@ export class HotKeys {
     return faded < 1 ? 0 : faded;
   }
 
-  /** The faded count of all uses. */
+  /** Returns the number of uses of all keys, with exponential decay applied. */
   totalUses(nowMs: number): number {
     return this.#total * this.#fadeAt(nowMs);
   }

@@ -1,10 +1,13 @@
 /**
- * The largest keys of one table that a node has come across, in bounded memory. Pure.
- * A size is only a hint by which keys compete for a place. Whoever shows the keys measures them again.
+ * Tracks the largest keys of one table that a node has seen, in bounded memory. Pure.
+ * The sizes are estimates that only rank the keys. The caller must measure a key again before showing it.
  */
 
 export const MAX_CANDIDATES = 32;
-/** The limit for all names together. A key is kept whole, or it could not be measured again. */
+/**
+ * The limit on the total length of the tracked keys' names. Names are never truncated, because they are needed to measure the
+ * keys.
+ */
 const MAX_NAME_BYTES = 8 * 1024;
 
 export interface Candidate {
@@ -16,7 +19,7 @@ export interface Candidate {
 }
 
 export class LargeKeys {
-  /** The largest first. */
+  /** The largest keys seen so far, in descending order of size. */
   #candidates: Candidate[] = [];
 
   get candidates(): readonly Candidate[] {
