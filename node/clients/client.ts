@@ -1,6 +1,4 @@
-/**
- * A connected client as the dispatcher and the directory of clients see it; connection.ts implements it.
- */
+/** The interface through which the dispatcher and ClientList use a connection. connection/connection.ts implements it. */
 
 import type { BlockingCall } from "../calls/blocking/blocking-call.ts";
 import type { ReplyQueue } from "./state/reply-queue.ts";
@@ -39,7 +37,7 @@ export interface Client extends PushReceiver {
   lastCommand: string;
   /** Whether input has arrived since this client last waited for the I/O threads to poll their sockets (see departure-gate.ts). */
   hasNewInput: boolean;
-  /** Resumes dispatching after the verdict `retry`. */
+  /** Dispatches the waiting command again, after its last dispatch returned "retry". */
   wake(): void;
   /** Answers every further command with this error, and closes after `delayMs`. */
   refuseAll(error: string, delayMs: number): void;

@@ -1,8 +1,10 @@
 /**
- * Frees the buffers of streamed data soon after their use. Slot copies and large values allocate many megabytes of buffers per
- * megabyte of heap, but V8 schedules collections by heap size. So V8 frees them only in full collections, which block for 50 ms
- * or more. The sweeper instead collects the young generation every few MiB, which takes about 1 ms.
- * Invariant: it never does so during an incremental full collection, because V8 would then finish that in a single pause.
+ * Frees the buffers of streamed data promptly, by forcing a young-generation garbage collection (about 1 ms) every few MiB.
+ * Slot copies and large values allocate many buffers but little heap, and V8 schedules collections by heap size.
+ * Left alone, V8 would free these buffers only in full collections, which block for 50 ms or more.
+ *
+ * Invariant: no collection is forced while an incremental full collection is running.
+ * V8 would then finish the full collection in a single pause.
  */
 
 import type { Service } from "../base/lifecycle.ts";
@@ -27,7 +29,10 @@ export class BufferSweeper implements Service {
   readonly #deps: BufferSweeperDeps;
   #isRunning = false;
   #isAsking = false;
-  /** The number of collections that the sweeper has seen or started. The CollectionLog counts those it started one turn later. */
+  /**
+   * The number of garbage collections that the sweeper knows of. It can be ahead of `log.endedCount`, which includes the
+   * sweeper's own collections only a turn later.
+   */
   #knownCount = 0;
   #unsweptBytes = 0;
   #unreportedBytes = 0;
@@ -79,7 +84,10 @@ export class BufferSweeper implements Service {
     });
   };
 
-  /** Returns whether V8 has collected on its own since the last check. If so, that counts as a sweep. */
+  /**
+   * Returns whether V8 has run a garbage collection by itself since the last check.
+   * If so, none needs to be forced, and `#unsweptBytes` is reset.
+   */
   #takeOthers(): boolean {
     const { endedCount } = this.#deps.log;
     if (endedCount <= this.#knownCount) return false;

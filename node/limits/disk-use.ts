@@ -1,6 +1,6 @@
 /**
- * Periodically measures the size of a node's data directory, without the file that reserves space for a full disk.
- * It examines one file at a time, so that it does not delay other disk work.
+ * Periodically measures the size of a node's data directory. The placeholder file that reserves emergency disk space is not
+ * counted. Files are examined one at a time, so that other disk work is not delayed.
  */
 
 import type { Dirent } from "node:fs";
@@ -12,7 +12,7 @@ import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { RESERVE_NAME } from "../shard/disk/reserve.ts";
 
-/** Measuring 10 GB, or about 5,000 files, takes a fraction of a second in the thread pool. */
+/** How often the directory is measured. For 10 GB (about 5,000 files), that takes a fraction of a second in the thread pool. */
 const MEASURE_EVERY_MS = 30_000;
 
 /** How many SST files the database can keep open, and the logger for the warning when it has more. */
@@ -22,12 +22,12 @@ export interface TableLimit {
 }
 
 export class DiskUse implements Service {
-  /** As of the last measure; 0 before the first. */
+  /** The size of the data directory at the last measurement, or 0 before the first. */
   sizeBytes = 0;
   readonly #directory: string;
   readonly #clock: Clock;
   #timer: RepeatingTimer | undefined;
-  /** Undefined once the warning is given. */
+  /** The threshold for the warning about too many SST files. It is cleared after the warning, so that it is logged only once. */
   #tableLimit: TableLimit | undefined;
   #isStopped = false;
   #firstMeasure: Promise<void> = Promise.resolve();
@@ -51,7 +51,10 @@ export class DiskUse implements Service {
     await this.#firstMeasure;
   }
 
-  /** Keeps the last size if the files cannot be listed, because a size that is too small would lower the watermark. */
+  /**
+   * Updates `sizeBytes`. If the files cannot be listed, the previous size is kept.
+   * The disk watermark is derived from this size, and must not drop because of such a failure.
+   */
   async measure(): Promise<void> {
     let total = 0;
     const entries = await listFiles(this.#directory).catch(() => undefined);

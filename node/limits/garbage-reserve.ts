@@ -1,9 +1,9 @@
 /**
- * Memory that the cache leaves free for garbage while the node produces much of it. Close to its limit, a node would otherwise
- * stop for a full collection after every few megabytes, and spend a third of its time in them.
+ * Memory that the cache leaves free, so that garbage can pile up between collections. Without it, a node near its memory limit
+ * would force a full garbage collection every few megabytes, and spend a third of its time on that.
  *
- * The reserve grows with the time that those collections take, and decays without them. So it settles where they take a few
- * percent of the time.
+ * The reserve grows with the time spent in forced collections, and otherwise decays.
+ * It settles at a size at which collections take a few percent of the time.
  */
 
 import type { Clock } from "../base/clock.ts";

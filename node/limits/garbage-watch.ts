@@ -16,14 +16,17 @@ const POLL_MS = 1000;
  * It covers socket input, replies and encoded pages.
  */
 const MAX_GARBAGE_BYTES = 64 * 1024 * 1024;
-/** The number of checks to skip after a collection. Buffers that survived it are still in use. */
+/**
+ * The number of checks to skip after a garbage collection. The buffers that survived it are in use, so collecting again soon
+ * would not help.
+ */
 const PAUSE_POLLS = 10;
 
 export interface GarbageWatchDeps {
   readonly clock: Clock;
   /** Bytes of all buffers. */
   readonly bufferBytes: () => number;
-  /** Bytes of buffers that are in use for long: the record cache. */
+  /** Returns the size of the buffers that are known not to be garbage, namely the record cache. */
   readonly knownBytes: () => number;
   readonly collect: () => void;
   /** A collection starts when buffers exceed `knownBytes` by this much. The default and maximum is 64 MiB. */

@@ -17,7 +17,10 @@ const CACHE_SHARES = { first: 1 / 2, last: 1 / 4 };
 /** The part of the buffers that indexes may take. The other half holds the largest command. */
 const BUFFER_SHARE = 1 / 2;
 
-/** Indexes fill their own share first, and then borrow from the record cache and the buffers. */
+/**
+ * Returns the most memory that RocksDB's indexes may take: their own budget, plus all that they may borrow from the record cache
+ * and the buffers.
+ */
 export function indexLimitBytes({ rocks, cacheBytes, bufferBytes }: MemoryBudget): number {
   const cacheShare = CACHE_SHARES.first + CACHE_SHARES.last;
   return Math.floor(rocks.indexBytes + cacheShare * cacheBytes + BUFFER_SHARE * bufferBytes);

@@ -1,13 +1,15 @@
 /**
- * Accounts for all of a node's memory. The record cache gets what the rest of the process leaves, down to a floor.
- * Usage is measured, so allocations that were not requested here count too. A buffer counts from the moment it is allocated.
+ * Decides whether the node has memory for a large allocation (a "request"), and sizes the record cache.
+ * The cache gets whatever the rest of the process does not use, but no less than a minimum.
+ * Usage is measured, so allocations that were never requested count too. A buffer counts as soon as it is allocated.
  *
  * Invariants
  * 1. A request is refused only if it would not fit after collecting garbage and shrinking the cache.
  * 2. The cache does not shrink for a request that would still not fit.
- *    To make room for garbage, it gives up only the GarbageReserve.
- * 3. The cache grows back afterwards, but leaves recently requested memory free for a few seconds.
- * 4. Collections that cannot help are at least `COLLECT_EVERY_MS` apart, so that other clients are served in between.
+ *    For uncollected garbage, it shrinks by no more than the GarbageReserve.
+ * 3. The cache grows back after a request, but leaves the requested amount free for a few seconds.
+ * 4. Garbage collections that are not expected to help are at least `COLLECT_EVERY_MS` apart, so that other clients are served in
+ *    between.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -42,7 +44,10 @@ const SLACK = { shareOfBuffers: 1 / 12, mostBytes: 64 * 1024 * 1024 };
 const RESERVE_SLACKS = 3;
 /** A garbage collection counts as worthwhile if it may free at least this fraction of `#slackBytes` (see SLACK). */
 const WORTHWHILE_SHARE = 1 / 4;
-/** The memory that is kept free after a request decays with this half-life, and the cache can then use it again. */
+/**
+ * After a large allocation, the cache leaves that much memory free for the next one.
+ * The amount decays with this half-life, so that the cache can grow back.
+ */
 const HALF_LIFE_MS = 2000;
 /** The process memory that is freed for each byte evicted from the cache. It exceeds 1 because of the allocator's overhead. */
 const FREED_FACTOR = 1 + 1 / 32;
@@ -54,15 +59,18 @@ export class MemoryAccount {
   readonly #reserve: GarbageReserve;
   #collectedMs = Number.NEGATIVE_INFINITY;
   /**
-   * The peak of free memory since the last collection. Later allocations may be garbage by now, so a collection might get back to
-   * it.
+   * The most free memory seen since the last garbage collection. It estimates what another collection could achieve, because
+   * everything allocated since that peak may be garbage by now.
    */
   #mostFreeBytes = Number.POSITIVE_INFINITY;
-  /** Like `#mostFreeBytes`, but assuming that the cache gives up all it can, including its dirty and pinned entries. */
+  /**
+   * The most memory that could be freed up, by garbage collection and by shrinking the cache to its minimum.
+   * It assumes that dirty and pinned cache entries can go too.
+   */
   #reachableBytes = Number.POSITIVE_INFINITY;
   /** The highest value of free memory plus cache size since startup. */
   #mostLeftBytes = 0;
-  /** The largest recent request. */
+  /** The size and time of the largest recent allocation request. The cache leaves room for another one (see HALF_LIFE_MS). */
   #requested = { sizeBytes: 0, atMs: 0 };
 
   constructor(limits: AccountLimits, deps: MemoryAccountDeps) {
@@ -73,7 +81,10 @@ export class MemoryAccount {
     this.#measureFree();
   }
 
-  /** The largest request that could ever fit. It assumes the smallest cache, and the lowest memory use seen since startup. */
+  /**
+   * The largest allocation that `tryMakeRoom` could ever allow. It assumes that the cache is at its minimum, and that other
+   * memory use is at its lowest since startup.
+   */
   get capacityBytes(): number {
     return Math.max(0, Math.floor(this.#mostLeftBytes - this.#deps.cache.keptBytes));
   }
@@ -105,7 +116,10 @@ export class MemoryAccount {
     this.#allowCache(freeBytes);
   }
 
-  /** Makes room for what was allocated without a request, or lets the cache grow. To be called several times a second. */
+  /**
+   * Resizes the cache to fit the measured memory use. It shrinks if the process is over its limit, and may grow otherwise.
+   * Call this several times a second.
+   */
   balance(): void {
     const freeBytes = this.#measureFree();
     this.#allowCache(freeBytes < 0 && this.#mayFree(0) ? this.#shrinkCache(0, this.#collect()) : freeBytes);

@@ -17,12 +17,18 @@ import type { MemoryBudget } from "./memory.ts";
 import { MemoryAccount } from "./memory-account.ts";
 import type { SocketMemory } from "./socket-memory.ts";
 
-/** Short enough that a long command's allocations in one interval fit between `processBytes` and the node's memory limit. */
+/**
+ * How often the cache is resized to fit the measured memory use. What a long command allocates in this time must fit in the
+ * margin between `processBytes` and the node's memory limit.
+ */
 const BALANCE_EVERY_MS = 100;
 
 export interface MemoryGuardDeps {
   readonly clock: Clock;
-  /** Returns the record cache. `start` calls it, because the cache's engine is created with this guard as its memory. */
+  /**
+   * Returns the record cache. It is a function because the cache is created after this guard, by an engine that needs the guard.
+   * `start` calls it.
+   */
   readonly cache: () => ElasticCache;
   readonly sockets: SocketMemory;
   readonly sweeper: Pick<BufferSweeper, "onLargeReads">;

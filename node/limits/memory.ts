@@ -22,9 +22,15 @@ export interface MemoryBudget {
   readonly indexBytes: number;
   /** RocksDB's counterparts of `memtableBytes` and `indexBytes`. Its indexes may also borrow from the cache. */
   readonly rocks: { readonly memtableBytes: number; readonly indexBytes: number };
-  /** The limit for the process and its socket buffers, checked when a client needs more memory. The rest is left to the kernel. */
+  /**
+   * The limit on the memory of the process plus its kernel socket buffers. It is checked when a client needs more memory.
+   * The rest of the node's memory limit is left to the kernel.
+   */
   readonly processBytes: number;
-  /** The limit for all buffers outside a full cache: client buffers, and data that is being executed, logged or flushed. */
+  /**
+   * The memory for buffers other than the cache, when the cache is full.
+   * It covers client buffers, and data that is being executed, logged or flushed.
+   */
   readonly bufferBytes: number;
   /** The limit for the input, output and queued commands of all clients together. */
   readonly clientBytes: number;
@@ -35,9 +41,9 @@ export interface MemoryBudget {
 }
 
 /**
- * The fixed memory of Node.js, our code, V8's young generation, and LevelDB without its buffers.
- * The HTTP thread's 12 MiB are left out, so that they do not lower the command size limit.
- * They still count against `processBytes`, which is checked by measurement.
+ * The fixed memory use of Node.js, our code, V8's young generation, and LevelDB without its buffers.
+ * The HTTP thread's 12 MiB are deliberately omitted, because including them would lower the size limit for commands.
+ * The check against `processBytes` still covers them, because it measures actual use.
  */
 const RUNTIME_BYTES = 116 * MIB;
 const LEAST_MEMTABLE_BYTES = 4 * MIB;
@@ -49,11 +55,14 @@ const CACHE_BYTES_PER_MEMTABLE_BYTE = 16;
 const PEAK_MEMTABLES = 2.5;
 /** Redis's client-query-buffer-limit. */
 const MAX_COMMAND_BYTES = GIB;
-/** By default, a client with more pending output than this is disconnected (client-output-buffer-limit). */
+/**
+ * The upper bound for `replyBytes`. It equals the default `client-output-buffer-limit`, above which a client is disconnected
+ * anyway.
+ */
 const MAX_REPLY_BYTES = GIB;
 /** The buffer memory that the log, the database and sockets use at all times. */
 const OTHER_BUFFER_BYTES = 16 * MIB;
-/** Enough for the indexes of 50,000 SST files, the most that LevelDB keeps open. */
+/** The cap on memory for LevelDB's indexes. It is enough for 50,000 SST files, the most that LevelDB keeps open. */
 const MAX_INDEX_BYTES = 13 * GIB;
 const MAX_ROCKS_MEMTABLE_BYTES = 64 * MIB;
 /** The memory taken by the JavaScript worker thread of RocksStore. */

@@ -32,8 +32,8 @@ export function findLimits(chosen: ChosenLimits, place: Place, log: Logger): Nod
   const ioThreads = countIoThreads(chosen.ioThreads, { cores: place.cores, memoryBytes: memoryLimit });
   const memory = memoryBudget(memoryLimit, chosen.cacheBytes, ioThreads);
   const { cacheBytes } = memory;
-  // Count only explicitly configured I/O threads, as the operator does when it derives a limit.
-  // Automatic threads take their memory from the buffers.
+  // Compute the memory limit that this cache size needs, in the same way as the operator. I/O threads add to it only if their
+  // number is configured. If it is automatic, their memory comes out of the budget for buffers.
   const neededBytes = memoryLimitFor(cacheBytes) + Math.max(0, chosen.ioThreads) * IO_THREAD_BYTES;
   if (neededBytes > memoryLimit) {
     log.warn(

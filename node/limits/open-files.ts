@@ -28,7 +28,7 @@ export interface OpenFileBudget {
  */
 const RUNTIME_FILES = 40;
 /**
- * Connections beyond `maxclients`: 16 that get an error, 16 that may still log in as administrator, and 16 logged-in
+ * The file descriptors for connections beyond `maxclients`: 16 that are being sent an error, 16 whose login is awaited, and 16 of
  * administrators.
  */
 const REFUSED_SOCKETS = 48;
@@ -40,8 +40,8 @@ export const DATABASE_FILES = 16;
 /** The share of the open-file limit that LevelDB 1.20 takes for SST files. LevelDB reads the limit itself. */
 const DATABASE_SHARE = 1 / 5;
 /**
- * Enough for an outgoing and an incoming link to each node of the largest cluster, plus connections that have not authenticated
- * yet.
+ * The cap on file descriptors for peers. It allows an outgoing and an incoming link to each node of the largest cluster, plus
+ * connections that have not authenticated yet.
  */
 const MAX_PEER_SOCKETS = 2304;
 const PEER_SHARE = 1 / 8;

@@ -9,7 +9,7 @@ import type { Clock } from "../base/clock.ts";
 import { readTextIfReadable } from "../base/files/read-file.ts";
 import { type Read, readMemoryGroups } from "../base/process/place.ts";
 
-/** The kernel adds up the counters of all CPUs for a read, so a measurement is reused for this long. */
+/** How long a measurement is cached. Reading `memory.stat` is costly, because the kernel sums the counters of all CPUs. */
 const MAX_AGE_MS = 20;
 const SOCKET_LINE = /^sock (\d+)$/m;
 
@@ -34,7 +34,10 @@ export class SocketMemory {
     this.#share = Math.min(1, nodeLimitBytes / limitBytes);
   }
 
-  /** If the file cannot be read, for example because no descriptor is free, this returns the last measurement. */
+  /**
+   * Returns this node's part of the cgroup's socket memory, cached for MAX_AGE_MS.
+   * If `memory.stat` cannot be read, for example because no file descriptor is free, returns the previous value.
+   */
   measureBytes(): number {
     if (this.#path === undefined) return 0;
     const nowMs = this.#clock.monotonicMs();

@@ -15,9 +15,9 @@ import type { TopologyNode } from "../meta/topology/topology.ts";
 
 /** A peer that is stalled for longer than this counts as hung, not as busy. The manager and `/healthz` use the same limit. */
 const MAX_STALL_MS = 30_000;
-/** Shorter than the interval at which a silent link repeats the probe. */
+/** The timeout of one liveness probe. It must end before a silent link sends the next probe, one ping interval later. */
 const PROBE_TIMEOUT_MS = 900;
-/** How long a peer counts as busy after a probe said so. It lasts until the next answer, even if one probe fails. */
+/** How long a peer counts as busy after a liveness probe reported a stall. It is long enough to bridge one failed probe. */
 const BUSY_FOR_MS = 3000;
 
 /** How long a node's command thread has been blocked, as reported by its liveness probe. */
@@ -50,7 +50,7 @@ export interface BusyPeersDeps {
 
 export class BusyPeers {
   readonly #deps: BusyPeersDeps;
-  /** Both links of a peer share one probe. */
+  /** The liveness probes in flight, by peer. The incoming and the outgoing link to a peer share one probe. */
   readonly #probes = new Map<NodeId, Promise<Stall>>();
   readonly #busyUntilMs = new Map<NodeId, number>();
 
@@ -74,7 +74,7 @@ export class BusyPeers {
     return explains(stall, silentMs) && !stall.isWritingLog;
   };
 
-  /** Whether a stall has explained the peer's silence within the last few seconds. */
+  /** Whether a liveness probe found the peer alive but stalled within the last BUSY_FOR_MS. */
   readonly isBusy = (node: NodeId): boolean => this.#deps.clock.monotonicMs() < (this.#busyUntilMs.get(node) ?? 0);
 
   #probe(id: NodeId): Promise<Stall> {
@@ -86,7 +86,10 @@ export class BusyPeers {
   }
 }
 
-/** Whether the stall covers at least half of the silence, and is not yet a hang. A short stall must not hide a broken link. */
+/**
+ * Whether a peer's stall explains its silence. The stall must cover at least half of the silence, so that a short stall cannot
+ * hide a broken link. From MAX_STALL_MS on, the peer counts as hung instead.
+ */
 function explains({ durationMs }: Stall, silentMs: number): boolean {
   return 2 * durationMs >= silentMs && durationMs < MAX_STALL_MS;
 }

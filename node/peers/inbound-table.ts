@@ -20,7 +20,7 @@ export class InboundTable<Source> {
   readonly #entries: (Entry<Source> | undefined)[] = new Array(256).fill(undefined);
   readonly #input = new ByteReader(protocolError);
 
-  /** @param sender the side whose messages these handlers take. */
+  /** @param sender Which end of the link sends the messages that `handlers` handle. */
   constructor(sender: "dialer", handlers: HandlersOf<"dialer", Source>);
   constructor(sender: "acceptor", handlers: HandlersOf<"acceptor", Source>);
   constructor(sender: LinkRole, handlers: HandlersOf<"dialer", Source> | HandlersOf<"acceptor", Source>) {

@@ -1,13 +1,13 @@
 /**
- * A FIFO queue of received messages that cannot be handled yet. It holds multi-frame messages, which are joined into one buffer
- * in steps. It also holds later messages that must not overtake those.
+ * Reassembles ("joins") received multi-frame messages into single buffers, one piece per step and in FIFO order.
+ * Later messages that must not overtake them wait in the same queue.
  */
 
 import { noteValues } from "../base/network/large-reads.ts";
 import { FRAME_HEADER_BYTES, type ReceivedMessage } from "../wire/frame.ts";
 import { isBulk, MESSAGES } from "../wire/messages.ts";
 
-/** Bytes that may wait behind the message that is being joined before the link stops reading. */
+/** While a multi-frame message is being reassembled, the link stops reading once this many bytes are queued behind it. */
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
 const MAX_WAITING_MESSAGES = 4096;
 
@@ -20,7 +20,10 @@ interface Waiting {
 }
 
 export class JoinQueue {
-  /** Whether the peer's protocol has lanes. Such a peer sends a large Forward only if later Forwards may overtake it. */
+  /**
+   * Whether the peer's protocol version has lanes. If so, later Forward messages may overtake a large Forward while it is being
+   * joined, because the sender has made sure that their order does not matter.
+   */
   hasLanes = false;
   #waiting: Waiting[] = [];
   #sizeBytes = 0;

@@ -1,7 +1,7 @@
 /**
  * The receiving half of a link. It turns the socket's chunks into messages, and limits the work per event-loop turn.
- * Messages are delivered in the order in which their last frames arrived.
- * Only a multi-frame message can be overtaken, while it is being joined (join-queue.ts).
+ * Messages are delivered in the order in which they finish arriving, with one exception.
+ * A multi-frame message can be overtaken while its frames are being copied into one buffer (join-queue.ts).
  */
 
 import type { Socket } from "node:net";
@@ -14,7 +14,10 @@ import { LANES_VERSION } from "../wire/protocol-version.ts";
 import { isProtocolError } from "./inbound-table.ts";
 import { JoinQueue } from "./join-queue.ts";
 
-/** The most bytes that a link reads in one event-loop turn. Joining has a separate budget of the same size. */
+/**
+ * The most bytes that a link reads in one event-loop turn. Reassembling multi-frame messages has a separate budget of the same
+ * size.
+ */
 export const TURN_READ_BYTES = 1024 * 1024;
 /** The time limit for reading in one turn. A byte limit is not enough, because small messages cost far more per byte. */
 const TURN_READ_MS = 3;
@@ -58,7 +61,7 @@ export class LinkReader {
     return this.#isPaused;
   }
 
-  /** The handshake is done: frames may have their full size. */
+  /** Called after the handshake, with the agreed protocol version. Lifts the handshake's small limit on the frame size. */
   open(version: number): void {
     this.#joins.hasLanes = version >= LANES_VERSION;
     this.#frames.maxPayloadBytes = MAX_FRAME_PAYLOAD_BYTES;
@@ -99,7 +102,7 @@ export class LinkReader {
 
   /**
    * Delivers all remaining messages at once, after the socket has ended or failed.
-   * That covers a few buffered chunks and the join queue.
+   * The work is bounded: only a few buffered chunks and the JoinQueue are left.
    */
   readRest(): void {
     if (this.#isReading) return;

@@ -23,12 +23,12 @@ import { PieceQueue } from "./piece-queue.ts";
 export const TURN_WRITE_BYTES = 1024 * 1024;
 /** While the small queue is shorter than this, bulk messages may join it. That saves one socket write per turn. */
 const SHARED_WRITE_BYTES = 64 * 1024;
-/** A buffer that grew beyond this is not kept. */
+/** A write buffer that has grown beyond this size is discarded instead of reused. */
 const MAX_KEPT_BUFFER_BYTES = MAX_FRAME_PAYLOAD_BYTES;
 /** The most buffers kept for reuse. Spares are needed when the socket holds on to a buffer until the next turn. */
 const MAX_SPARE_BUFFERS = 4;
 
-/** A row of the protocol's table. */
+/** One entry of MESSAGES (wire/messages.ts): a message's type number and codec. */
 export interface MessageRow<T> {
   readonly type: number;
   readonly codec: MessageCodec<T>;
@@ -41,12 +41,15 @@ export class LinkWriter {
    */
   sendsMarks = false;
   readonly #socket: Socket;
-  /** A write to a TLS socket is never done at once: the bytes are encrypted first. */
+  /** Whether the socket uses TLS. Its writes never complete synchronously, so a written buffer cannot be reused at once. */
   readonly #isTls: boolean;
   readonly #pumpAgain: () => void;
   readonly #urgent = new MessageWriter(4096);
   readonly #small = new MessageWriter();
-  /** Small messages older than those in `#small`, in chunks between which other frames may go. */
+  /**
+   * Queued small messages that are older than those in `#small`. They are split into chunks, so that frames from other queues can
+   * be written in between.
+   */
   #chunks: Buffer[] = [];
   #chunkBytes = 0;
   readonly #large = new PieceQueue();
@@ -87,8 +90,8 @@ export class LinkWriter {
   add<T>(row: MessageRow<T>, id: number, message: T): void {
     if (isBulk(row.type)) this.#addBulk(row, id, message);
     else if (this.#large.sizeBytes > 0 && this.#large.has(row.type, id)) {
-      // Queue it behind the large message with the same type and id. Sent between that message's parts, it would be mistaken for
-      // the last part.
+      // A large message with the same type and id is still queued, so queue this one behind it.
+      // If it arrived between that message's parts, the peer would take it for the last part.
       this.addLarge(row.type, id, encode(row.codec, message, false));
     } else this.#addSmall(row, id, message);
   }

@@ -1,18 +1,19 @@
 /**
  * One TCP connection between two nodes: its handshake, its liveness and its limits (docs/formats/peer-wire.md).
+ * The "dialer" is the side that connected, and the "acceptor" is the other side.
  * link-writer.ts decides what is written next, and link-reader.ts turns the input into messages.
  *
  * Invariants
  * 1. No message is sent or handled before the handshake is done. A protocol violation closes the link.
  * 2. Messages of one queue (urgent, small, large, bulk) arrive in the order of sending.
  * 3. `onClose` is called exactly once, and is the last event.
- * 4. An acceptor stops reading while `maxQueuedBytes` of small messages are queued. So a peer that reads no replies cannot send
- *    more requests. A dialer keeps reading, because otherwise the two sides could deadlock.
- * 5. A link counts as alive while bytes arrive, while a full socket drains, or while this side has chosen not to read.
- *    An acceptor that is not reading sends unsolicited pongs. Sending a long message extends the peer's timeout.
- * 6. Silence does not count while the peer reports that its main thread is blocked (busy-peers.ts).
- * 7. When the connection breaks, a dialer first handles all complete messages that have arrived.
- *    They may hold the only copy of acknowledged writes. An acceptor drops them, because nobody waits for its replies any more.
+ * 4. An acceptor stops reading while `maxQueuedBytes` of small messages wait to be sent. So a peer that reads no replies cannot
+ *    send more requests. A dialer keeps reading, because otherwise the two sides could deadlock.
+ * 5. A link does not time out while bytes arrive, while a full send buffer drains, or while this side has paused reading.
+ *    A paused acceptor cannot see pings, so it sends pongs unasked. After sending a long message, a link allows a longer silence.
+ * 6. A link does not time out while the peer reports that its main thread is blocked (busy-peers.ts).
+ * 7. When the connection breaks, a dialer still handles the complete messages that have arrived, because they may hold the only
+ *    copy of acknowledged writes. An acceptor drops such messages, because nobody waits for its replies any more.
  */
 
 import { Socket } from "node:net";
@@ -89,16 +90,16 @@ export type ExplainsSilence = (peer: NodeId, silentMs: number) => Promise<boolea
 /** How long a closed link may take to flush its last output, such as the reason for a refusal. */
 const FAREWELL_MS = 1000;
 /**
- * Each this many bytes of a sent message extend the peer's timeout by one ping interval, because the peer may execute it in a
- * single turn.
+ * Sending a long message extends the link's silence timeout by one ping interval per this many bytes.
+ * The peer may process the whole message in one turn, and cannot answer meanwhile.
  */
 const BYTES_AN_INTERVAL = 16 * 1024 * 1024;
-/** From this many silent intervals on, the link asks once per interval whether the peer is busy. */
+/** After this many ping intervals of silence, the link starts to probe whether the peer is merely busy, once per interval. */
 const PROBE_FROM_INTERVALS = 2;
 const MARKS_FROM_VERSION = 4;
 const PEER_CLOSED = "the peer closed the connection";
 
-/** The messages that links handle themselves, at either side. */
+/** The flow-control messages, which PeerLink handles itself on both ends of a link. */
 export type OwnMessage = keyof typeof PeerLink.handlers;
 
 export class PeerLink {
@@ -118,7 +119,10 @@ export class PeerLink {
   workCount = 0;
   readonly #options: PeerLinkOptions;
   readonly #socket: Socket;
-  /** A write to a TLS socket never completes at once, because the bytes are encrypted first. */
+  /**
+   * Whether the socket uses TLS. Its writes never complete synchronously, so buffered output does not prove that the kernel's
+   * send buffer is full.
+   */
   readonly #isTls: boolean;
   readonly #reader: LinkReader;
   readonly #writer: LinkWriter;
@@ -241,8 +245,10 @@ export class PeerLink {
   }
 
   /**
-   * Like `send`, for a payload in pieces, which the caller must not modify afterwards. Writing it can take several turns.
-   * Later `send` messages can overtake it, unless they have the same name and id. It can itself overtake only bulk messages.
+   * Queues a large message whose payload is a list of buffers. The caller must not modify them afterwards, because writing can
+   * take several turns.
+   * - Later messages from `send` may overtake this one, unless they have the same name and id.
+   * - This message overtakes no earlier message, except bulk messages (logs and snapshots).
    */
   sendLarge(name: MessageName, id: number, pieces: readonly Buffer[]): void {
     if (this.#state !== "open") return;
@@ -259,7 +265,10 @@ export class PeerLink {
     this.#scheduleFlush();
   }
 
-  /** Omits the ping of this interval. The caller has sent an urgent message that the peer answers at once. */
+  /**
+   * Skips the ping of the current interval. Call it after sending an urgent message that the peer answers at once, because that
+   * answer proves liveness just as well.
+   */
   skipPing(): void {
     this.#needsPing = false;
   }
@@ -319,8 +328,8 @@ export class PeerLink {
 
   #pump(): void {
     if (this.#state === "closed") return;
-    // Ignore the window during `hold`. The link then reads no acknowledgements of its Marks, and its release may depend on this
-    // output.
+    // Skip flow control while `hold` is in effect. A held link reads no acknowledgements, so the window would stay full.
+    // That could deadlock, because `release` may be waiting for this output to be sent.
     this.#writer.pump(this.#isHeld ? undefined : this.#options.limits.windowBytes);
     if (!this.#isTls) this.#isBlocked = this.#socket.writableLength > 0;
     if (this.#wasSmallFull || this.#wasLargeFull || this.#wasBulkFull) this.#notifyOfRoom();
@@ -378,8 +387,8 @@ export class PeerLink {
    * on the peer.
    */
   #tick(): void {
-    // Silence does not count while this side has paused reading. The exception is an acceptor that paused because the peer reads
-    // no replies: that peer may be dead.
+    // Do not time out while this side has paused reading, because it could not hear the peer.
+    // The exception is an acceptor that paused because its own send queue is full. Its peer is not reading, and may be dead.
     const isNotListening = this.#reader.isPaused && (this.role === "dialer" || this.hasRoom);
     if (this.#hasHeard || isNotListening) {
       this.#silentIntervals = 0;
@@ -387,7 +396,8 @@ export class PeerLink {
       if (this.queuedBytes < BYTES_AN_INTERVAL && this.#extraIntervals > 0) this.#extraIntervals--;
     } else this.#silentIntervals++;
     this.#hasHeard = false;
-    // A TLS socket queues every write briefly. So it counts as blocked only if it is full at this periodic check.
+    // Sample whether a TLS socket's send buffer is full here, instead of after each write.
+    // TLS briefly queues every write, so the socket would always look full then.
     if (this.#isTls) this.#isBlocked = this.#socket.writableNeedDrain;
     const allowedIntervals = this.#options.limits.maxSilentIntervals + this.#extraIntervals + this.#excusedIntervals;
     if (this.#silentIntervals >= allowedIntervals) {

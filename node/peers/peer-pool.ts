@@ -1,9 +1,11 @@
 /**
- * The links that this node dials: one to each other node of the topology that is not retired.
- * A host name is resolved at each dial; a broken link is dialled again with backoff and jitter, at once when the
- * node's address changed.
+ * This node's outgoing links: one to every other node in the topology that is not retired.
+ * A broken link is reconnected with backoff and jitter, or at once if the peer's address has changed.
+ * The host name is resolved again for each attempt.
  *
- * Invariants: at most one link, open or being made, for each node; none to a node that left the topology.
+ * Invariants
+ * - There is at most one link to each node, whether open or still connecting.
+ * - There is no link to a node that has left the topology.
  */
 
 import { connect, isIP, type Socket } from "node:net";
@@ -38,7 +40,10 @@ export interface PeerIdentity {
 export interface PeerPoolOptions {
   readonly identity: PeerIdentity;
   readonly limits?: PeerLinkLimits;
-  /** 50 ms to 2 s by default: a restarted node is found soon, a dead one costs little. */
+  /**
+   * The delay between attempts to connect. The default grows from 50 ms to 2 s, so that a restarted peer is found quickly and
+   * retrying a dead one is cheap.
+   */
   readonly backoff?: BackoffOptions;
 }
 
@@ -62,7 +67,7 @@ export interface PeerStatus {
   readonly node: NodeId;
   readonly name: string;
   readonly isLinked: boolean;
-  /** A dial was answered, refused or timed out at least once. */
+  /** Whether at least one attempt to connect has finished, successfully or not. */
   readonly wasTried: boolean;
   /** Why the last link closed, or why the last attempt to connect failed. */
   readonly lastFailure: string | undefined;

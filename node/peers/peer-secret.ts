@@ -1,4 +1,4 @@
-/** The cluster's secret as the handshake uses it: HMACs and nonces from the system's cryptography. */
+/** Provides the peer handshake with HMACs keyed by the cluster secret, and with random nonces, using `node:crypto`. */
 
 import { createHmac, randomBytes } from "node:crypto";
 import { type SecretSource, secretsOf } from "../base/auth/cluster-secret.ts";

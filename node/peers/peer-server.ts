@@ -1,9 +1,8 @@
 /**
- * Accepts and authenticates the links that other nodes dial, and keeps one per node.
- * With TLS, the dialer must present a certificate from the cluster's CA.
- * Otherwise it is refused in the handshake, with the reason.
- * A node's new link replaces its old one. A dialer keeps only one link, so the old one must be half-open.
- * Limits: dialers are refused beyond MAX_UNPROVED unauthenticated links, or MAX_LINKS in all.
+ * Accepts and authenticates incoming links from other nodes.
+ * - With TLS, a peer without a certificate from the cluster's CA is refused in the handshake, and is sent the reason.
+ * - A peer's new link replaces its old one. Peers open only one link each, so the old one must be half-open.
+ * - Connections are refused beyond MAX_UNPROVED unauthenticated links, or MAX_LINKS links in total.
  */
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -51,7 +50,10 @@ export interface PeerServerDeps {
   readonly explainsSilence?: ExplainsSilence | undefined;
 }
 
-/** Four times the largest cluster. Each node has one link, but may redial before its old link is detected as dead. */
+/**
+ * The limit on incoming links: four times the number of nodes in the largest cluster.
+ * A node needs only one, but may reconnect before its old link is detected as dead.
+ */
 const MAX_LINKS = 1024;
 /** The limit on unauthenticated connections. Each lasts at most until the handshake timeout. */
 const MAX_UNPROVED = 256;

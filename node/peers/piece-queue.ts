@@ -11,7 +11,10 @@ export interface PiecedMessage {
   readonly id: number;
   /** The payload. The sender must not modify these buffers. */
   readonly pieces: readonly Buffer[];
-  /** The total bytes of small messages that were sent before this message. It waits until they are all written. */
+  /**
+   * The link's running total of small-message bytes when this message was queued.
+   * This message waits until that many are written, so it overtakes none of them.
+   */
   readonly smallBytesBefore: number;
 }
 
@@ -21,7 +24,7 @@ interface Waiting extends PiecedMessage {
 }
 
 export class PieceQueue {
-  /** Bytes that wait, with one frame header for each message. */
+  /** The queued bytes, including one frame header per message. */
   sizeBytes = 0;
   #first: Waiting | undefined;
   #last: Waiting | undefined;
@@ -52,7 +55,7 @@ export class PieceQueue {
     return this.#first !== undefined && this.#first.smallBytesBefore <= smallBytesWritten;
   }
 
-  /** Writes the next frames into `out`, until it holds at least a part's size or nothing is ready. */
+  /** Moves the next frames from the queue into `out`. Stops once `out` holds PART_BYTES, or no message `isReady`. */
   takeFrames(out: FrameWriter, smallBytesWritten: number): void {
     while (out.length < PART_BYTES && this.isReady(smallBytesWritten)) {
       const message = this.#first as Waiting;

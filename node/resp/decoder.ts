@@ -40,16 +40,22 @@ const DOLLAR = 36;
 const MINUS = 45;
 const ZERO = 48;
 const EMPTY = Buffer.alloc(0);
-/** A header's number has fewer bytes than this; a longer line is no number. */
+/** The number in a `*` or `$` header must be shorter than this many bytes. */
 const NUMBER_BYTES = 20;
 /** How many argument offsets `argv` keeps allocated between commands. A larger Argv is replaced. */
 const KEPT_ARGUMENTS = 1024;
 
 /** A command that is expected to reach this size gets its whole buffer early, which avoids a long copy later. */
 const LARGE_COMMAND_BYTES = 256 * 1024;
-/** Room is reserved for at most this many times the bytes that have arrived. */
+/**
+ * A large command's buffer is reserved only once its expected size is at most this many times the bytes received.
+ * So a header alone cannot make the node reserve much memory.
+ */
 const MAX_RESERVE_FACTOR = 64;
-/** Extra buffer space after a large command, for the rest of the chunk in which the command ends. */
+/**
+ * Extra space in the buffer that is reserved for a large command. The command's last socket read may also contain the start of
+ * the next commands.
+ */
 const SPARE_BYTES = 128 * 1024;
 
 /** The number of arguments that a command may always have. The limit is higher if `commandLimit.bytes / ARGUMENT_BYTES` is higher. */
@@ -119,12 +125,15 @@ export class Decoder {
     return this.#buf.length + (this.#queue?.sizeBytes ?? 0);
   }
 
-  /** Whether the rest of a large command will take no more memory than is reserved. */
+  /** Whether `reserve` has already allocated the buffer for the whole of the current large command. */
   get isReserved(): boolean {
     return this.#isReserved;
   }
 
-  /** After `more`: the size of the buffer that `reserve` would make for a large command, or 0 if none is needed yet. */
+  /**
+   * The size of the buffer that `reserve` would allocate for a partly received large command, or 0 if none is needed yet.
+   * Valid after `next` has returned "more".
+   */
   get wantedBytes(): number {
     if (this.#argumentsLeft === 0 || this.#dropped !== undefined) return 0;
     const expected = this.#expectedBytes();
@@ -151,7 +160,10 @@ export class Decoder {
     this.#isReserved = true;
   }
 
-  /** After `more`: drops the command that has partly arrived. `next` answers `refused` at its end. */
+  /**
+   * Discards the partly received command, after `next` has returned "more".
+   * Once the rest of it has been skipped, `next` returns "refused", with `text` in `refusal`.
+   */
   refuse(text: string): void {
     this.#drop(() => text);
   }

@@ -1,8 +1,9 @@
 /**
- * The error replies of Redis 7 that our command families give, in one place, so that no two commands say the same
- * thing in two ways. Each starts with its code word. Source: the replies of redis-server 7.0 and the command pages
- * at redis.io. Some clients match the whole text, so nothing may be appended: advice belongs in docs/develop/errors.md
- * and in clients/dispatch/error-hints.ts.
+ * The texts of Redis 7's error replies, kept in one place so that all commands use the same wording.
+ * Each starts with its error code, such as ERR.
+ * Do not append advice to a text, because some clients match it exactly.
+ * Advice belongs in docs/develop/errors.md and clients/dispatch/error-hints.ts.
+ * Source: the replies of redis-server 7.0, and the command pages at redis.io.
  */
 
 /** Fixed texts, by what went wrong. */
@@ -77,7 +78,7 @@ export const ERRORS = {
 /** How the error of `noPermissionText` begins. */
 export const NO_PERMISSION = "NOPERM this user has no permissions to run";
 
-/** For a command of lower-case `name` that the connection's user may not run. */
+/** Returns the error for a command that the connection's user may not run. `name` is in lower case. */
 export function noPermissionText(name: string): string {
   return `${NO_PERMISSION} the '${name}' command`;
 }
@@ -87,7 +88,7 @@ export function wrongArityText(name: string): string {
   return `ERR wrong number of arguments for '${name}' command`;
 }
 
-/** For an expiry that is not positive or does not fit 64 bits in milliseconds. */
+/** Returns the error for an expiry time that is not positive, or that overflows 64 bits when converted to milliseconds. */
 export function invalidExpireText(name: string): string {
   return `ERR invalid expire time in '${name}' command`;
 }
@@ -102,7 +103,7 @@ export function unsupportedOptionText(option: string): string {
   return `ERR Unsupported option ${option}`;
 }
 
-/** For a container command's unknown or ill-formed subcommand; `container` in upper case. */
+/** Returns the error for an unknown subcommand. `container` is the parent command in upper case, such as CONFIG. */
 export function unknownSubcommandText(subcommand: string, container: string): string {
   return `ERR unknown subcommand '${subcommand.slice(0, 128)}'. Try ${container} HELP.`;
 }
@@ -120,7 +121,7 @@ export function noInputKeyText(name: string): string {
   return `ERR at least 1 input key is needed for '${name}' command`;
 }
 
-/** For a command that does not exist: its name and the beginning of its arguments, as Redis shortens them. */
+/** Returns the error for an unknown command. It quotes the name and the first arguments, truncated as in Redis. */
 export function unknownCommandText(name: string, args: Iterable<string>): string {
   let shown = "";
   for (const arg of args) {

@@ -1,7 +1,9 @@
 /**
- * Splits a line of an inline command into arguments, with the quoting of redis-cli and redis.conf:
- * "double quotes" know \n \r \t \b \a \xHH and \anything, 'single quotes' know \' only; a closing quote must be
- * followed by a blank or the end. A NUL ends the line.
+ * Splits the line of an inline command into arguments, with the quoting rules of redis-cli and redis.conf.
+ * - In double quotes, the escapes are \n \r \t \b \a and \xHH. A backslash before any other character gives that character.
+ * - In single quotes, the only escape is \'.
+ * - A closing quote must be followed by whitespace or the end of the line.
+ * - A NUL byte ends the line.
  */
 
 import type { Argv } from "../base/argv.ts";

@@ -28,7 +28,10 @@ const INLINE_BYTES = 64 * 1024;
 /** Redis's client-query-buffer-limit. */
 const COMMAND_BYTES = 1024 * 1024 * 1024;
 
-/** Redis's PROTO_INLINE_MAX_SIZE, proto-max-bulk-len and multibulk limit. */
+/**
+ * The limits for an authenticated connection. They equal Redis's PROTO_INLINE_MAX_SIZE, `proto-max-bulk-len` and maximum argument
+ * count.
+ */
 export const FULL_LIMITS: DecoderLimits = {
   inlineBytes: INLINE_BYTES,
   bulkBytes: 512 * 1024 * 1024,

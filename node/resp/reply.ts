@@ -16,13 +16,19 @@ import type { WorkingMemory } from "./working-memory.ts";
 const INITIAL_BYTES = 64 * 1024;
 /** The largest buffer that `clear` keeps for reuse. It is enough for one turn of a thousand connections. */
 const KEPT_BYTES = 4 * 1024 * 1024;
-/** This error is never sent. The connection is closed instead, as in Redis. */
+/**
+ * The internal error that aborts a reply at the client's hard output limit.
+ * The client never sees it: as in Redis, its connection is closed instead.
+ */
 export const OUTPUT_LIMIT_TEXT = "ERR the reply exceeds the hard limit of client-output-buffer-limit";
 const CR = 13;
 const LF = 10;
 /** Whole numbers of at most this many digits are written digit by digit. */
 const SMALL_DIGITS = 9;
-/** Up to this length a loop writes a text faster than the native calls that measure and encode it. */
+/**
+ * Strings up to this length are written by a JavaScript loop, which is faster for them than `Buffer.byteLength` and
+ * `Buffer.write`.
+ */
 const SHORT_TEXT_LENGTH = 24;
 
 export type Protocol = 2 | 3;
@@ -41,9 +47,9 @@ export class ReplyWriter {
   outputLimitBytes = Number.POSITIVE_INFINITY;
   /** The offset at which the current size-limited reply began. Infinity between replies. */
   #start = 0;
-  /** The memory that the reply and its command draw on. The borrower of a shared writer sets it before each use. */
+  /** Where the command and its reply request memory. If the writer is shared, each user must set this before writing. */
   memory: WorkingMemory;
-  /** False in a replay, where nothing may be refused for want of memory. */
+  /** Whether memory limits apply. False during log replay, where a command must never fail for lack of memory. */
   readonly isLimited: boolean;
   /** Throws if there is no memory for a reply of `sizeBytes` (see `checkReplyRoom`). Does nothing unless `isLimited` is set. */
   readonly checkRoom: (sizeBytes: number) => void;
@@ -69,7 +75,7 @@ export class ReplyWriter {
     this.#start = Number.POSITIVE_INFINITY;
   }
 
-  /** A position to `rewind` to or to cut from. */
+  /** Returns the current write position. Pass it to `rewind`, or use it as the start of the next reply's bytes. */
   mark(): number {
     return this.length;
   }
@@ -82,7 +88,7 @@ export class ReplyWriter {
     if (this.buf.length > KEPT_BYTES) this.buf = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   }
 
-  /** Forgets all that was written since `mark` (a command that is run again, an aborted EXEC). */
+  /** Discards everything written since `mark`, for example when a command is restarted or an EXEC aborts. */
   rewind(mark: number): void {
     this.length = mark;
   }
@@ -361,7 +367,7 @@ export function replyTooLong(memory: WorkingMemory): OperatingError {
 
 /** JavaScript prints integers below this exactly, in at most 16 digits, just as `%.17g` does. */
 const EXACT_INTEGERS = 2 ** 53;
-/** Multiples of 2^-10 below 2^16 have at most 15 digits, so that the shortest text is the exact one. */
+/** Fast path: a multiple of 2^-10 below 2^16 has at most 15 decimal digits. JavaScript prints all of them, just as `%.17g` does. */
 const EXACT_SCALE = 2 ** 10;
 const EXACT_FRACTIONS = 2 ** 16;
 /** Significant digits that Redis 7.0 prints: C's `%.17g`. */
@@ -410,7 +416,7 @@ function withPoint(digits: string, wholeDigits: number): string {
     : `${digits.slice(0, wholeDigits)}.${digits.slice(wholeDigits, end)}`;
 }
 
-/** Whether each character stands for one byte. */
+/** Whether the text can be encoded as latin1, that is, has no character above 255. */
 function isByteText(text: string): boolean {
   for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 255) return false;
   return true;

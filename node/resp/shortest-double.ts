@@ -8,13 +8,14 @@
 /** Whole numbers up to this size are printed with all their digits. */
 const MAX_PLAIN_INTEGER = 2 ** 62;
 /**
- * The bounds of a fast path: JavaScript and Grisu2 agree on numbers with at most three decimals and 15 digits. Such a number is
- * further from the ends of its rounding interval than Grisu2's error. No other number of that length lies in the interval.
+ * Fast path: a number with at most 3 decimals and 15 digits is formatted by JavaScript, because Grisu2 would give the same text.
+ * The reason: such a decimal is the only one of its length that rounds to this double.
+ * It is also too far from the rounding boundaries for Grisu2's error to matter.
  */
 const SAFE_SCALE = 1000;
 const MAX_SAFE_FRACTION = 1e12;
 
-/** Grisu2 scales by every eighth power of ten, starting at 10^FIRST_POWER. */
+/** Grisu2 scales a number by one of POWER_COUNT powers of ten: 10^-348, 10^-340, 10^-332 and so on. */
 const FIRST_POWER = -348;
 const POWER_STEP = 8;
 const POWER_COUNT = 87;
@@ -64,8 +65,8 @@ function layOut({ digits, power }: Decimal): string {
 }
 
 /**
- * Returns Grisu2's digits. It truncates the upper end of the value's rounding interval to the fewest digits that stay in the
- * interval. It then lowers the last digit towards the value.
+ * Returns the digits that Grisu2 produces. It starts from the largest number that still rounds to `value`, and cuts off as many
+ * digits as it can while that stays true. It then lowers the last digit to get closer to `value`.
  */
 function findDigits(value: number): Decimal {
   const { upper, middle, lower, pointBits, scalePower } = scaleInterval(value);
@@ -85,7 +86,10 @@ function findDigits(value: number): Decimal {
   }
 }
 
-/** The value and the ends of its rounding interval, times `10^scalePower`. Both ends are moved inwards by their error. */
+/**
+ * Returns `value` and the bounds of the real numbers that round to it, all multiplied by `10^scalePower`.
+ * The multiplication is inexact, so each bound is moved inwards by one unit.
+ */
 function scaleInterval(value: number) {
   bits.setFloat64(0, value);
   const biased = bits.getUint16(0) >>> 4;

@@ -1,6 +1,6 @@
 /**
- * The node's memory account, as the code that is about to allocate much sees it. limits/memory-guard.ts implements it.
- * A command reaches it through its ReplyWriter.
+ * The interface through which code asks for memory before a large allocation. limits/memory-guard.ts implements it.
+ * Commands get it from `ReplyWriter.memory`.
  */
 
 export interface WorkingMemory {

@@ -1,6 +1,8 @@
 /**
- * The node's zone under Valkey's names, by which clients choose a near replica (docs/develop/zones.md).
- * A node without a zone adds nothing to INFO and HELLO. CLUSTER SHARDS never has it, because clients may refuse unknown fields there.
+ * Reports the node's availability zone with Valkey's field names, so that clients can choose a nearby replica
+ * (docs/develop/zones.md).
+ * INFO and HELLO show the zone only if the node has one. CLUSTER SHARDS never does, because clients may reject unknown fields
+ * there.
  */
 
 import type { Parameter } from "./config.ts";
@@ -21,7 +23,10 @@ export function zoneLines(source: ZoneSource): Readonly<Record<string, string>> 
   return zone === "" ? {} : { availability_zone: zone };
 }
 
-/** Returns the CONFIG parameter `availability-zone`. It is read-only, because replica placement relies on the same zone. */
+/**
+ * Returns the CONFIG parameter `availability-zone`. It is read-only, because it must stay equal to the zone by which replicas are
+ * placed.
+ */
 export function zoneParameter(source: ZoneSource): Parameter {
   return { name: "availability-zone", value: "", read: () => zoneOf(source), kind: "text", isFixed: true };
 }

@@ -49,7 +49,10 @@ export function createClusterView(
   };
 }
 
-/** The keys of a Redis slot may lie in any range, so this reads the whole table, a page at a time. */
+/**
+ * Returns up to `limit` keys that satisfy `isWanted`, by running SCAN over the whole table.
+ * Range tables need this, because the keys of one Redis hash slot can be in any range.
+ */
 async function scanFor(
   calls: Calls,
   table: TableView,

@@ -30,7 +30,7 @@ export interface Parameter {
   readonly alias?: string;
 }
 
-/** Redis's tuning parameters with its defaults: accepted, returned, without effect. */
+/** Redis's tuning parameters, with Redis's defaults. CONFIG SET accepts them and CONFIG GET returns them, but they have no effect. */
 const REDIS_TUNING: readonly Parameter[] = [
   { name: "hash-max-listpack-entries", value: "512", kind: "number", alias: "hash-max-ziplist-entries" },
   { name: "hash-max-listpack-value", value: "64", kind: "memory", alias: "hash-max-ziplist-value" },

@@ -1,4 +1,7 @@
-/** Classifies error replies for the metrics. Errors share a class if the same party has to act on them. */
+/**
+ * Classifies error replies for the metrics, by who has to act on them.
+ * For example, NOAUTH is "denied" (fix the client's login), and CLUSTERDOWN is "unavailable" (fix the cluster).
+ */
 
 import type { ErrorReason } from "../../calls/command-counts.ts";
 

@@ -28,7 +28,7 @@ export class EventLoopUse {
   #cyclesPerSecond = 0;
   #busyMsPerSecond = 0;
 
-  /** To be called once a second. */
+  /** Updates the moving averages of event-loop iterations and busy time. Call it once a second. */
   tick(): void {
     const now = measure();
     this.#cyclesPerSecond += WEIGHT * (now.cycleCount - this.#last.cycleCount - this.#cyclesPerSecond);

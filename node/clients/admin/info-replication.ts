@@ -1,6 +1,6 @@
 /**
- * INFO replication for a Standalone table. The node's usual lines count the followers of all its tables, so they are filtered
- * here. Clients assume that WAIT can reach `connected_slaves` replicas: Redisson waits for that many with each lock.
+ * Restricts INFO replication to the followers of one Standalone table. Normally it lists the followers of all the node's tables.
+ * That would break clients that pass `connected_slaves` to WAIT, as Redisson does for each lock.
  */
 
 import type { Routes } from "../../calls/routes.ts";
@@ -8,7 +8,10 @@ import type { TableId } from "../../meta/ids.ts";
 
 type Lines = Readonly<Record<string, string | number>>;
 
-/** Keeps the `slaveN` lines of the nodes that follow this node in all slots of the table. */
+/**
+ * Filters the `slaveN` lines of INFO replication, and updates `connected_slaves`.
+ * A node stays listed only if it follows this node in every slot of the table.
+ */
 export function keepFollowersOfTable(lines: Lines, table: TableId, { topology, self }: Routes): Lines {
   const slots = topology.assignments.get(table) ?? [];
   const isLeader = slots.every(({ replicas, leader }) => replicas[leader]?.node === self);

@@ -116,7 +116,7 @@ export class InfoText {
     return parts.join("\r\n");
   }
 
-  /** The lines of one section, except the keyspace. */
+  /** Returns the fields of one INFO section. The section `keyspace` is not supported. */
   lines(section: string, table: TableView): InfoLines {
     const all = {
       ...INFO_FIELDS[section],

@@ -36,7 +36,7 @@ export class LatencyHistogram {
     this.#buckets[bucket] = (this.#buckets[bucket] as number) + 1;
   }
 
-  /** Microseconds that `percent` of the calls did not exceed; 0 without calls. */
+  /** Returns the latency at the given percentile, in microseconds. Returns 0 if no call was recorded. */
   percentileMicros(percent: number): number {
     const buckets = this.#buckets;
     const wanted = Math.ceil((buckets.reduce((sum, count) => sum + count, 0) * percent) / 100);

@@ -1,4 +1,4 @@
-/** A command as MONITOR shows it: each argument quoted as Redis does, and no password. */
+/** Formats a command for MONITOR. Arguments are quoted as in Redis, and passwords are redacted. */
 
 import type { Argv } from "../../base/argv.ts";
 import { quoteBytes } from "../../base/text/quote-bytes.ts";

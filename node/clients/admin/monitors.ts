@@ -25,8 +25,8 @@ import type { ClientList } from "./client-list.ts";
 import { formatLine, quoteCommand } from "./monitor-line.ts";
 
 /**
- * The size limit of one batch: the lines produced in one uninterrupted run of commands.
- * Lines beyond a table's share are dropped and counted as missed.
+ * The most bytes of MONITOR lines that are buffered while commands run without a break. Each table gets a share of this limit.
+ * Its lines beyond that share are dropped, and counted as missed.
  */
 const MAX_BATCH_BYTES = 8 * 1024 * 1024;
 /** The overhead counted for each line, in addition to the command's text. */
@@ -87,8 +87,8 @@ export class Monitors {
   }
 
   /**
-   * The index of the next line in the batch. A caller saves it before it runs a command, to insert the command's line ahead of
-   * any lines that the command produces.
+   * The current end of the buffered MONITOR lines. Read it before running a command, and pass it to `add` afterwards.
+   * That way an EVAL is shown before the commands of its script.
    */
   get place(): number {
     return this.#batch.length;
@@ -137,7 +137,10 @@ export class Monitors {
     }
   }
 
-  /** Reports to the peers what the monitors of this node may see, if that has changed. */
+  /**
+   * Informs the peers which tables this node's MONITOR clients may see, so that they send the matching lines.
+   * Does nothing if that is unchanged.
+   */
   announce(): void {
     const { self } = this.#deps.calls.routes;
     const accesses = [...this.#own.keys()].map(({ access }) => access);

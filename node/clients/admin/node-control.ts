@@ -78,7 +78,7 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
     waitSynced: ({ leaders, followers }, timeoutMs) =>
       wait({ count: followers, timeoutMs, sync: { leaderCount: leaders } }),
     now: () => {
-      // Scripts compute absolute expiries from TIME, so it must be corrected like the time at which keys expire.
+      // Apply the same clock correction as key expiry does, because scripts compute absolute expiry times from TIME.
       const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()];
       const ms = Math.floor(node.time?.correct(wallMs, monotonicMs) ?? wallMs);
       return { ms, micros: Math.floor((monotonicMs % 1) * 1000) };
@@ -115,7 +115,8 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
     );
     return isErrorReply(reply) ? [] : [...reply.toString("latin1").matchAll(/:(\d+)/g)].map(([, text]) => Number(text));
   };
-  // At either feature level, the replies flatten to one pair per database: all keys, then expiring keys.
+  // Older feature levels have no PIKA KEYSPACE, so two commands are used there. Either way, the integers in the replies form one
+  // pair per database: the number of keys, then the number of keys with an expiry.
   const names = access.table.featureLevel < NEW_COMMANDS_LEVEL ? ["dbsize", "pika|expiring"] : ["pika|keyspace"];
   const counted = Promise.all(names.map(count)).then((replies) => {
     const numbers = replies[0]?.length ? replies.flat() : [];

@@ -1,6 +1,6 @@
 /**
- * The effects of CONFIG SET on this node. For a live option, this file defines only the effect; its name and limits are in
- * options/node-options.ts. Other parameters are defined here in full.
+ * Defines what CONFIG SET does on this node. Some parameters are also startup options ("live options"). Their names and limits
+ * are in options/node-options.ts, and only their effects are here. All other parameters are defined here in full.
  */
 
 import type { Logger, LogSettings } from "../../base/log.ts";
@@ -53,7 +53,7 @@ interface ServerFacts {
   readonly log: Logger;
 }
 
-/** What live options change in the data plane. */
+/** The settings of the data plane that CONFIG SET can change. */
 interface PlaneSettings {
   readonly logTrimmer: { limits: { readonly followerBytes: number; readonly copyBytes: number } };
   readonly log: { readonly writer: { segmentBytes: number } };

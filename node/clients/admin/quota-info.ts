@@ -6,8 +6,9 @@ import type { TableView } from "../../calls/tables.ts";
 import type { Parameter } from "./config.ts";
 
 /**
- * The fields that replace the node's in a section of INFO. Tools divide `used_memory` by `maxmemory`, so both are the table's.
- * @param human writes a size as Redis does.
+ * Returns the INFO fields that a table with a size quota shows instead of the node's values.
+ * Both `used_memory` and `maxmemory` describe the table, because tools divide one by the other.
+ * @param human Formats a size as Redis does.
  */
 export function quotaLines(
   limits: TableLimits | undefined,

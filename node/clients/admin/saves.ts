@@ -94,7 +94,7 @@ export class Saves {
       const laterMs = (reportedSeconds + 1) * SECOND_MS;
       const waitMs = Math.min(laterMs - this.#clock.wallMs(), SECOND_MS);
       if (waitMs > 0) await delay(this.#clock, waitMs);
-      // If the clock was set back, it has still not reached `laterMs`. Report that time anyway, instead of waiting longer.
+      // LASTSAVE must advance, so report at least `laterMs`. The wall clock can still be behind that if it was set back.
       this.#savedMs = Math.max(this.#clock.wallMs(), laterMs);
     }
     this.#runsSinceMs = undefined;

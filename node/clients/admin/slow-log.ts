@@ -14,7 +14,7 @@ import type { SlowEntry, SlowLogView } from "../commands/session.ts";
 
 const MAX_ARGUMENTS = 32;
 const MAX_ARGUMENT_BYTES = 128;
-/** The limit for all tables together. Beyond it, the table that has the most loses its oldest entry. */
+/** The memory limit for the slow logs of all tables together. Beyond it, the largest log drops its oldest entry. */
 const MAX_BYTES = 16 * 1024 * 1024;
 /** The overhead counted for each entry and for each of its arguments. */
 const ENTRY_BYTES = 200;
@@ -83,7 +83,7 @@ export class SlowLog {
     };
   }
 
-  /** The newest first. */
+  /** Returns up to `limit` of the table's entries, newest first. */
   listOf(table: TableId, limit: number): SlowEntry[] {
     return this.#tables.get(table)?.entries.slice(-limit).reverse() ?? [];
   }

@@ -24,14 +24,14 @@ import { LatencyEvents } from "./latency-events.ts";
 import { MemoryPeak } from "./memory-peak.ts";
 import type { SlowCommand, SlowLog } from "./slow-log.ts";
 
-/** Weight of the newest second in the shown rates. */
+/** The weight of the latest second in the moving averages of commands and bytes per second. */
 const RATE_WEIGHT = 0.25;
 
-/** The limit for an error's first word. Redis's are shorter. */
+/** The maximum length of an error's name, which is its first word. All of Redis's error names are shorter. */
 const ERROR_NAME_BYTES = 32;
 /**
  * The limit on distinct error names in `errors`. The node uses about twenty, but scripts can invent more.
- * Each name is charged to the first table that received it.
+ * The tables share this limit, and a name counts against the table in which it first occurred.
  */
 const MAX_ERROR_NAMES = 128;
 
@@ -48,7 +48,7 @@ export interface AwaitedCommand {
   readonly plan: CommandPlan;
   /** The arguments, which must stay unchanged until the reply arrives. */
   readonly argv: Argv;
-  /** When it began, monotonic ms. */
+  /** When the command started, in monotonic ms. */
   readonly begunMs: number;
   /** For an EXEC: the commands that it runs. */
   readonly queued?: readonly QueuedCommand[];
@@ -190,8 +190,8 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     }
     if (plan.command.isExec) this.countQueued(command, buf.subarray(start, end), elapsedMs);
     else if (elapsedMs < this.slowMs || !plan.command.isSlowLogged) return;
-    // Defer the entry, so that it follows the entry of the command that unblocked this one.
-    // That command's reply may come later in this turn.
+    // For a blocking command, add the slow log entry after this turn.
+    // It must come after the entry of the command that unblocked it, which may finish later in this turn.
     else if (plan.command.isWaiting) setImmediate(() => this.noteSlow(client, { plan, argv }, elapsedMs));
     else this.noteSlow(client, { plan, argv }, elapsedMs);
   }

@@ -32,10 +32,16 @@ export function isRefusal(error: string): boolean {
 /** Logged instead of the user name if the client seems to have swapped name and password. */
 const SWAPPED = "(the password in place of the name)";
 
-/** Recorded for a combined password that names no existing login. Any part of its text may be the secret. */
+/**
+ * Logged as the user name when a combined password (`pika~<login>~<password>`) names no existing login.
+ * Nothing of the actual text is logged, because any part of it may be the password.
+ */
 const UNKNOWN_COMBINED = "(a combined password without a valid login)";
 
-/** Whether the password is to be read as `pika~<login>~<password>`. A real password of `default` is taken literally. */
+/**
+ * Whether to parse the password as a combined password, `pika~<login>~<password>`.
+ * False if the whole text is itself a valid password of the table `default`.
+ */
 function isCombined(tables: Tables, { user, password }: Login): boolean {
   // For a URL without a user, go-redis sends the name `default`, and redis-cli 7.0 sends an empty name.
   const isUnnamed = user === undefined || user === "" || user === DEFAULT_TABLE;
@@ -59,7 +65,7 @@ export function describeRefusedLogin(tables: Tables, command: LoginCommand, { us
 
 /** Counts one connection towards a table's connection limit (connection/table-connections.ts). */
 export interface TableSeat {
-  /** The table that the connection counts for. */
+  /** The table towards whose connection limit this connection counts. */
   readonly table: TableView | undefined;
   /**
    * Counts the connection towards `table` from now on. If that table is at its connection limit, returns an error text, and the
@@ -90,7 +96,10 @@ export class Access implements SessionAccess {
   #hasBegun = false;
   /** The table whose own password the connection gave. */
   #proven: TableView | undefined;
-  /** The outcome of the connection's logins. RESET ends a login, but not a lockout. */
+  /**
+   * "lockedOut" follows a failed login with a combined password, and denies access even to tables without a password.
+   * RESET turns "loggedIn" into "anonymous", but leaves "lockedOut" unchanged.
+   */
   #standing: "anonymous" | "loggedIn" | "lockedOut" = "anonymous";
 
   constructor(tables: Tables) {
@@ -104,7 +113,10 @@ export class Access implements SessionAccess {
     return this.#isInside || (this.table.exists && this.table.isOpen && !this.isLockedOut) || this.isAdmin;
   }
 
-  /** Whether the connection has given a wrong combined password, and has not logged in before or since. */
+  /**
+   * Whether the connection is denied access even to tables without a password. This starts when an anonymous connection sends a
+   * wrong combined password (`pika~<login>~<password>`), and ends with a successful login.
+   */
   get isLockedOut(): boolean {
     return this.#standing === "lockedOut";
   }
@@ -239,7 +251,8 @@ export class Access implements SessionAccess {
   #authenticateAs(user: string | undefined, password: Buffer): string | undefined {
     if (user === ADMIN_USER) {
       if (!this.#tables.isAdminPassword(password)) return ERRORS.wrongPassword;
-      // The user's ACL rules stop applying here, so also drop the table access that came with that user.
+      // If the connection was logged in as an ACL user, drop that user's table access.
+      // It must not outlast the rules that restricted it.
       if (this.user !== undefined) this.#leaveAll();
       this.userName = ADMIN_USER;
       return this.seat.moveTo(undefined);

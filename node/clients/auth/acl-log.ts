@@ -14,12 +14,12 @@ import type { AclLogEntry } from "../commands/acl/acl-port.ts";
 /** The numbers of entries kept per LoginTarget. Redis keeps 128 entries in total (acllog-max-len). */
 const MAX_LOGINS = 32;
 export const MAX_DENIALS = 128;
-/** Redis's ACL_LOG_GROUPING_MAX_TIME_DELTA. */
+/** Identical refusals within this time are merged into one ACL LOG entry (Redis's ACL_LOG_GROUPING_MAX_TIME_DELTA). */
 const GROUPED_MS = 60_000;
 /** The limit on log lines per LoginTarget and minute. The next line that is written reports how many were suppressed. */
 const LINES_A_MINUTE = 10;
 const MINUTE_MS = 60_000;
-/** Names of users that do not exist are cut to this. */
+/** A user name that does not exist is truncated to this length before it is logged. */
 const MAX_NAME_LENGTH = 64;
 /** The limit on LoginTargets with a history. Beyond it, the least recently refused target is dropped. */
 const MAX_TARGETS = 1024;
@@ -89,7 +89,7 @@ export class AclLog {
     this.#add(this.#historyOf(table).denials, denial, MAX_DENIALS);
   }
 
-  /** The newest first. */
+  /** Returns up to `limit` entries that pass `isSeen`, newest first. */
   list(isSeen: AclLogFilter, limit: number): readonly AclLogEntry[] {
     const nowMs = this.#clock.monotonicMs();
     return [...this.#histories]

@@ -33,8 +33,8 @@ function isStranded(session: ClientSession, { tables, trackers }: ReplacedTables
     return successor !== undefined && !access.couldEnter(successor);
   };
   if (access.needed.some(isLockedOut)) return true;
-  // A connection moves to the new table with its next command. Tracking and MONITOR connections may never send one, so they must
-  // be closed.
+  // An ordinary connection switches to the recreated table with its next command.
+  // A tracking or MONITOR connection may never send another command, so it must be closed.
   const tracked = trackers.of(session)?.table;
   if (tracked !== undefined && successorOf(tracked) !== undefined) return true;
   return session.isMonitor && !access.isAdmin && access.entered.some((table) => successorOf(table) !== undefined);

@@ -22,7 +22,7 @@ export class ScriptDenials {
     });
   }
 
-  /** A script that ran on this node was denied a command. */
+  /** Records that ACL rules denied a command of a script running on this node. The entry goes to the ACL LOG of the client's node. */
   note(table: number, { reason, object, caller: { login, clientId } }: ScriptDenial): void {
     const message = { table: table as TableId, clientId, login, reason, object };
     if (this.#takeIfLocal(message)) return;

@@ -50,7 +50,7 @@ interface BlockingRequest extends Request {
 
 export class UserGate {
   readonly #deps: UserGateDeps;
-  /** The requests of the connections whose last command may block. */
+  /** For each connection whose last command may block, that command. It is checked again when the user's ACL rules change. */
   readonly #blocking = new WeakMap<Client, BlockingRequest>();
   /**
    * If ACL rules deny a queued command at EXEC, it is replaced by a stub that replies with the error.
@@ -69,8 +69,8 @@ export class UserGate {
   refusalOf(client: Client, user: UserLogin, request: Request): string | undefined {
     const { command, argv } = request;
     const { transaction, id } = client.session;
-    // Always overwrite `caller`, because the connection reuses its Argv.
-    // AUTH and RESET also pass here, so a later login cannot inherit the caller.
+    // Attach the user's ACL rules to a script call, and clear them for any other command, because the connection reuses its Argv.
+    // AUTH and RESET clear them here too, so the next login cannot inherit them.
     argv.caller = command.traits.includes("script") ? user.asScriptCaller(id) : undefined;
     this.#blocking.delete(client);
     const denied = check(user, request);
@@ -118,7 +118,7 @@ export class UserGate {
     let replacement = this.#replacements.get(`${name} ${text}`);
     if (replacement === undefined) {
       const docs = "7.0.0 | O(1) | Answers with the denial.";
-      // The category `admin` hides the replacement from MONITOR, which shows only executed commands.
+      // MONITOR must not show the denied command, because it is not executed. Giving the stub the category `admin` hides it.
       const row = { name, arity, flags: [], execute: refuse(text), categories: ["admin"], docs } as const;
       replacement = new CommandPlan(createRecord(row, { scope: "session", group }));
       this.#replacements.set(`${name} ${text}`, replacement);

@@ -17,7 +17,7 @@ export function readNames(argv: Argv, from: number): string[] {
   return readTexts(argv, from).map((text) => text.toLowerCase());
 }
 
-/** Whether a name matches a pattern as KEYS takes it. */
+/** Whether `name` matches a glob pattern, with the syntax of KEYS. */
 export function matchesPattern(pattern: Buffer, name: string): boolean {
   const whole = (buf: Buffer) => ({ buf, start: 0, end: buf.length });
   return matchesGlob(whole(pattern), whole(Buffer.from(name)));

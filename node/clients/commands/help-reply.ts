@@ -18,7 +18,10 @@ export function answerHelp(container: string, lines: readonly HelpLine[]): Execu
   };
 }
 
-/** Lines of help from the summaries of subcommands. `syntax` has the arguments to show, by the subcommand's name. */
+/**
+ * Builds the lines of a HELP reply from the subcommands' summaries.
+ * `syntax` maps a subcommand's name to the arguments to show after it.
+ */
 export function summarize(subcommands: SessionCommands, syntax: Readonly<Record<string, string>> = {}): HelpLine[] {
   return subcommands.map(({ name, summary }) => {
     const word = name.slice(name.indexOf("|") + 1);

@@ -1,4 +1,7 @@
-/** How MODULE LIST, HELLO, INFO and COMMAND LIST describe the modules in a table's `modules`. */
+/**
+ * Presents the entries of a table's `modules` setting (json, bloom) as Redis modules, for MODULE LIST, HELLO, INFO and COMMAND
+ * LIST.
+ */
 
 import type { CommandGroup } from "../../commands/table/flags.ts";
 import type { TableModule } from "../../meta/tables/table-modules.ts";

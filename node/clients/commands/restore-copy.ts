@@ -26,8 +26,8 @@ function readJson<Value>(schema: z.ZodType<Value>, argv: Argv): Value {
 }
 
 /**
- * Runs one step of PKRESTORE COPY. It does not use `argv` after its first `await`.
- * Returns the integer to reply, or undefined for OK.
+ * Runs one step of PKRESTORE COPY. Returns the integer to reply, or undefined for OK.
+ * It reads `argv` only before its first `await`, because the connection reuses it.
  */
 async function runStep(restore: SessionRestore, argv: Argv): Promise<number | void> {
   switch (argv.text(2).toLowerCase()) {

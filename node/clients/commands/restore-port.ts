@@ -8,11 +8,11 @@ import type { CopyRequest } from "../../shard/standby/restored-copy.ts";
  * The methods reject with an OperatingError.
  */
 export interface SessionCopies {
-  /** Resolves with the term in which this node leads the slot. */
+  /** Starts receiving the copy of a slot. Resolves to the term in which this node leads that slot. */
   begin(request: CopyRequest): Promise<number>;
   write(chunk: Buffer): Promise<void>;
   apply(): Promise<void>;
-  /** Resolves with the number of followers that still lack the copy. */
+  /** Waits up to `timeoutMs` for the slot's followers to receive the copy. Resolves to the number that still lack it. */
   confirm(place: { readonly slot: number; readonly term: number }, timeoutMs: number): Promise<number>;
 }
 
@@ -24,8 +24,14 @@ export interface SessionRestore {
   ): Promise<Pick<RestoreStepReply, "state"> | { readonly error: string }>;
   /** @throws OperatingError unless this is the restore token of the connection's table. */
   checkToken(token: string): void;
-  /** Resolves once the table has the source's hash seed. @throws OperatingError, `Interrupted` if another try may succeed. */
+  /**
+   * Gives the table the hash seed of the backed-up table, and resolves once that has taken effect.
+   * @throws OperatingError. The code `Interrupted` means that a retry may succeed.
+   */
   takeSeed(source: SeedSource): Promise<void>;
-  /** @throws OperatingError unless PKRESTORE BEGIN has let the connection in. */
+  /**
+   * Returns the operations of PKRESTORE COPY.
+   * @throws OperatingError unless this connection has run PKRESTORE BEGIN on its table.
+   */
   copies(): SessionCopies;
 }

@@ -1,4 +1,4 @@
-/** The part of the port Session for the scripts of the connection's table. Strings are latin1: one character per byte. */
+/** The part of the Session interface for the scripts of the connection's table. Strings are latin1: one character per byte. */
 
 export interface FunctionStatistics {
   readonly running:

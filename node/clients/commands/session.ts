@@ -51,8 +51,8 @@ export interface SessionAccess {
   /** Whether the cluster has more than one table. */
   readonly hasSeveralTables: boolean;
   /**
-   * Whether the user exists and is visible to the connection. Visible are its own user, `admin`, and the users whose clients it
-   * may see.
+   * Whether the user exists and this connection may know that. A connection may know its own user, `admin`, and the users whose
+   * clients it may see.
    */
   knowsUser(name: string): boolean;
   /** Runs SELECT. Returns undefined on success, or an error text. */
@@ -91,9 +91,9 @@ export interface ClientFilter {
 
 /** The operations of the CLIENT command. They cover only those clients of this node that the calling connection may see. */
 export interface ClientDirectory {
-  /** One line a client, each ended by LF, as CLIENT LIST prints them. */
+  /** Returns the text of CLIENT LIST: one line per matching client, each ending in LF. */
   list(filter: ClientFilter): string;
-  /** The connection's own line. */
+  /** Returns the calling connection's own line of CLIENT LIST. */
   own(): string;
   /** Closes the matching clients and returns their number. */
   kill(filter: ClientFilter): number;
@@ -103,7 +103,7 @@ export interface ClientDirectory {
   unpause(): void;
 }
 
-/** CONFIG. Names are lower case. */
+/** The operations behind CONFIG GET and CONFIG SET. Parameter names are in lower case. */
 export interface ConfigParameters {
   /** Names and values of the parameters that match any of the patterns (glob). */
   get(patterns: readonly string[]): ReadonlyMap<string, string>;
@@ -135,7 +135,7 @@ export interface LatencySample {
   readonly durationMs: number;
 }
 
-/** The events of latency in the connection's table. */
+/** The latency monitor's events for the connection's table, as the LATENCY command uses them. */
 export interface LatencyEventsView {
   isOn(): boolean;
   /** Returns the samples by event name, oldest first. Every listed event has at least one sample. */
@@ -167,8 +167,8 @@ export interface ClusterView {
   /** Returns the node to which the table's clients are directed: the first leader, in slot order, that is up. */
   findEntryNode(): TopologyNode | undefined;
   /**
-   * Returns up to `limit` keys of a Redis slot, if this node leads it.
-   * In a Range table, the whole table is searched, whoever leads it.
+   * Returns up to `limit` keys of a Redis hash slot, or none if this node does not lead it.
+   * For a Range table, it searches the whole table on all leaders instead.
    */
   keysInRedisSlot(redisSlot: number, limit: number): Promise<readonly Buffer[]>;
 }
@@ -177,7 +177,7 @@ export interface ClusterView {
 export interface CommandLatency {
   readonly command: string;
   readonly callCount: number;
-  /** How many calls took at most so many microseconds. */
+  /** A cumulative histogram: in each row, `count` calls took at most `micros` microseconds. */
   readonly cumulative: readonly (readonly [micros: number, count: number])[];
 }
 
@@ -202,7 +202,7 @@ export interface NodeControl {
   /** Begins an orderly stop. */
   shutdown(): void;
   setActiveExpiry(isOn: boolean): void;
-  /** Resolves after a time; DEBUG SLEEP holds its connection only. */
+  /** DEBUG SLEEP: resolves after `durationMs`. Unlike in Redis, it delays only the calling connection. */
   sleep(durationMs: number): Promise<void>;
   /**
    * WAIT: waits until `count` followers have all of this connection's writes to its table. A `timeoutMs` of 0 means no timeout.

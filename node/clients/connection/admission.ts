@@ -20,8 +20,8 @@ import type { MemoryUse } from "./memory-use.ts";
 /** The minimum free memory that a command needs for the data that it reads and for its reply. */
 const LEAST_ROOM_BYTES = 1024 * 1024;
 /**
- * A command above this size always goes through admission, however little memory clients hold.
- * Executing it makes two or three more copies of it.
+ * Free memory is always checked for a command above LARGE_BYTES, even if clients hold little memory.
+ * Executing it makes about COPIES more copies of it.
  */
 const LARGE_BYTES = 1024 * 1024;
 const COPIES = 2.5;
@@ -29,11 +29,14 @@ const COPIES = 2.5;
 const STORES_STRING = /^(set|setnx|p?setex)$/i;
 /** How many copies of a large value are in memory while it is read from the database and sent. */
 const READ_COPIES = 3;
-/** Caps the estimated memory for replies, as a fraction of the node's memory. A large reply makes its own memory check as well. */
+/**
+ * `admit` sets aside at most this fraction of the available memory for expected replies.
+ * An underestimate is safe, because a large reply checks for memory again while it is built.
+ */
 const GUESSED_PART = 1 / 8;
 /**
- * A waiting command is refused after ROOM_WAIT_MS in which no command of its table got memory, or after MAX_WAIT_MS in total.
- * It polls every ROOM_POLL_MS.
+ * A command that waits for memory retries every ROOM_POLL_MS. It is refused once no command of its table has got memory for
+ * ROOM_WAIT_MS, or after MAX_WAIT_MS in total.
  */
 const ROOM_WAIT_MS = 5_000;
 const MAX_WAIT_MS = 60_000;
@@ -86,8 +89,8 @@ export class Admission {
   /** The size of the last reply. */
   #replyBytes = 0;
   /**
-   * An admission also covers the small commands that follow it, until `#creditEndMs` or until their replies use up
-   * `#creditBytes`.
+   * After a successful memory check, the following small commands skip the check.
+   * This lasts until the time `#creditEndMs`, or until their replies add up to `#creditBytes`.
    */
   #creditEndMs = 0;
   #creditBytes = 0;
@@ -172,8 +175,8 @@ export class Admission {
     if (verdict === "run") decoder.reserve();
     else decoder.refuse(NO_MEMORY);
     this.#use.note();
-    // Called for its side effect: if the reservation has filled the client memory, claim the place of the one throttled
-    // connection that is still read.
+    // The reservation may have just made this table throttled, and only one throttled connection is still read.
+    // Calling `mustWait` makes this connection that one, if none has been chosen yet.
     this.#use.mustWait();
     return true;
   }
@@ -188,8 +191,8 @@ export class Admission {
     const isBehind = share.first !== undefined && share.first.waiter !== this && nowMs < share.first.untilMs;
     if (share.promisedBytes > 0) share.servedMs = nowMs;
     const isOverdue = this.#noteWait(share, nowMs);
-    // The size may be an estimate. So if this is the table's only upload, memory for its copies is required only once it has
-    // fully arrived.
+    // If the table has no other large command arriving, require room only for the input itself, because `sizeBytes` may be an
+    // estimate. `admit` checks the room for its copies once it has arrived.
     const neededBytes = share.promisedBytes === 0 || isOverdue ? sizeBytes : share.promisedBytes + wholeBytes;
     if ((!isBehind || isOverdue) && this.#memory.working.tryMakeRoom(this.#memory.headroomFor(share) + neededBytes)) {
       this.release();

@@ -42,7 +42,10 @@ export class Backpressure {
   readonly #output: Output;
   readonly #memory: MemoryUse;
   readonly #clock: Clock;
-  /** How much output the client had taken when it was found not to be reading. */
+  /**
+   * The value of `Output.sentBytes` when the client was found not to be reading.
+   * The client counts as stuck until that value changes.
+   */
   #stuckAtBytes = -1;
   #noRoomSinceMs: number | undefined;
   #timer: Timer | undefined;
@@ -60,7 +63,10 @@ export class Backpressure {
     return output.unsentBytes > HIGH_WATER_BYTES || (this.#memory.isFull && output.isDraining);
   }
 
-  /** Whether commands are to run although the output is full. */
+  /**
+   * Whether to run commands although the output buffer is full. This avoids a deadlock with a client that sends its whole
+   * pipeline before it reads.
+   */
   mustRun(): boolean {
     const keptBytes = Math.max(this.#memory.stalledInputBytes, this.#output.unsentBytes);
     return this.#decoder.bufferedBytes > keptBytes && this.#mayGrow();
@@ -70,7 +76,8 @@ export class Backpressure {
   isInputFull(): boolean {
     const { bufferedBytes } = this.#decoder;
     if (bufferedBytes <= this.#memory.stalledInputBytes) return false;
-    // Test for any unsent output, not for `isOutputFull`. Once the output was full, commands wait until all of it is sent.
+    // With no unsent output, the commands are not waiting for the client to read, so pausing its input cannot deadlock.
+    // `isOutputFull` would be the wrong test: once the output was full, commands wait until all of it is sent.
     if (this.#output.unsentBytes === 0) return true;
     if (bufferedBytes <= this.#output.unsentBytes && this.#mayGrow()) return false;
     const { sentBytes } = this.#output;

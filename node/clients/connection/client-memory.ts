@@ -16,13 +16,16 @@ import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { type MemoryHolder, MemoryShare } from "./memory-share.ts";
 import { chooseVictims, StallWatch } from "./memory-victims.ts";
 
-/** For how many calls of `tick` a table's favourite connection may be idle before it is replaced. */
+/**
+ * Only one connection of a throttled table is read (its `favourite`).
+ * If that connection is idle for this many calls of `tick`, another one is chosen.
+ */
 const PATIENCE_TICKS = 3;
 /** For how many calls of `tick` one throttled table is read before the next table gets its turn. */
 const TURN_TICKS = 4;
 /**
- * The fraction of the limit that is divided into the tables' shares.
- * A table gets its share even if another table has already filled the limit.
+ * The fraction of `limitBytes` that is divided equally among the tables as guaranteed shares.
+ * A table may use its share even if other tables have already filled the limit.
  */
 const SHARED_PART = 1 / 2;
 /** The part of the limit that the process keeps free for work that cannot wait, such as replication. */
@@ -33,7 +36,7 @@ export type MemoryOwner = TableId | "admin" | "anonymous";
 
 export interface ClientMemoryDeps {
   readonly working: WorkingMemory;
-  /** Calls back when no client is being served. */
+  /** Calls `run` at the end of the turn, when no command is running. */
   readonly atTurnEnd: (run: () => void) => void;
   /** Whether the cluster has more than one table. */
   readonly hasSeveralTables: () => boolean;
@@ -60,7 +63,7 @@ export class ClientMemory {
   #holdingCount = 0;
   /** The shares of the throttled tables that have paused connections, in the round-robin order in which they will be read. */
   readonly #queue = new Set<MemoryShare>();
-  /** The throttled share whose turn it is to have its `favourite` connection read. */
+  /** The share of the one throttled table that is being read now. Only its `favourite` connection is read. */
   #reading: MemoryShare | undefined;
   /**
    * Used to decide when to move on from `#reading` to the next throttled table. `mark` is the last seen `progressMark` of the
@@ -87,7 +90,7 @@ export class ClientMemory {
     return this.usedBytes > this.limitBytes;
   }
 
-  /** What each table may hold although the memory is full. */
+  /** A table's fair share of client memory. A table at or below it is not throttled, even if the total is over the limit. */
   get #shareBytes(): number {
     return (SHARED_PART * this.limitBytes) / this.#holdingCount;
   }
@@ -105,7 +108,10 @@ export class ClientMemory {
     return this.isFull && share.usedBytes > this.#shareBytes;
   }
 
-  /** The memory of the process that a command of this share must leave free for other tables. */
+  /**
+   * Returns how much process memory a command of this table must leave free for other tables.
+   * It is 0 unless the table is throttled.
+   */
   headroomFor(share: MemoryShare): number {
     return this.isThrottled(share) && this.#deps.isContended() ? SHARED_PART * this.limitBytes : 0;
   }
@@ -211,7 +217,7 @@ export class ClientMemory {
     if (share.favourite === holder) share.favourite = undefined;
     if (!share.waiting.delete(holder)) return;
     if (share.waiting.size === 0) this.#queue.delete(share);
-    // Wake the connection: its socket is paused, and it has just left the queue that would have resumed it.
+    // Wake the connection now. Its socket is paused, and nothing else would resume it once it is removed from `waiting`.
     holder.onRoom();
   }
 

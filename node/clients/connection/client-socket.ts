@@ -20,7 +20,7 @@ export interface ClientSocket {
   readonly encrypted?: boolean;
   readonly destroyed: boolean;
   readonly bytesRead: number;
-  /** Input that an I/O thread has read and that `data` has not delivered yet. */
+  /** The number of bytes that an I/O thread has read, but that were not yet emitted as `data` events. */
   readonly heldInputBytes?: number;
   /** The number of bytes that were read but not yet emitted as `data` events. Set for sockets on the command thread. */
   readonly readableLength?: number;
@@ -51,7 +51,7 @@ export interface ClientSocket {
   setKeepAlive(isOn: true, delayMs: number): void;
 }
 
-/** Up to this size, a one-byte string is a cheaper copy for `write` than a buffer. */
+/** Output up to this size is passed to `write` as a latin1 string, which is cheaper than copying it into a new Buffer. */
 export const SHORT_WRITE_BYTES = 16 * 1024;
 
 /** Writes `buf[start, end)`, which must not exceed SHORT_WRITE_BYTES. The bytes are copied, so the caller may reuse `buf` at once. */
@@ -60,11 +60,14 @@ export function writeShort(socket: ClientSocket, buf: Buffer, start: number, end
   if (restStart < end) socket.write(buf.toString("latin1", restStart, end), "latin1");
 }
 
-/** How a screening ends. One of the two is called once, unless the screening is dropped first. */
+/**
+ * The callbacks for the end of a new connection's TLS detection and handshake.
+ * Exactly one is called, unless `Screening.drop` comes first.
+ */
 export interface ScreeningEvents {
   /**
-   * Called with a socket from which no input has been consumed. `certificateFault` is the reason to refuse the client's
-   * certificate, if any.
+   * Called when the socket is ready for commands. None of its RESP input has been consumed.
+   * If `certificateFault` is set, it says why the client's certificate must be refused.
    */
   readonly onPassed: (socket: ClientSocket, certificateFault: string | undefined) => void;
   readonly onClosed: () => void;
@@ -81,11 +84,14 @@ export type HandshakeFailed = (address: string, why: string) => void;
 
 /** Takes over sockets that a server has just accepted. The caller must not use those again. */
 export interface SocketHost extends Service {
-  /** Whether another socket would exceed the open files of clients, counting those that are still being closed. */
+  /** Whether the file descriptors budgeted for clients are used up. Sockets that are still being closed count too. */
   readonly isFull: boolean;
   /** Takes over a socket that was accepted on a port without TLS. */
   adopt(accepted: Socket): ClientSocket;
-  /** For a port with TLS: the first byte distinguishes TLS from RESP. */
+  /**
+   * Takes over a socket that was accepted on a port with TLS. Detects from the first byte whether the client speaks TLS or plain
+   * RESP, and runs any handshake.
+   */
   screen(accepted: Socket, events: ScreeningEvents): Screening;
   /**
    * Calls `done` after the sockets have emitted all input and closes that arrived before this call.

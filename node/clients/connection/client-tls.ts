@@ -71,7 +71,10 @@ export class ClientTls implements Service, TlsSource {
     return () => this.#listeners.delete(run);
   }
 
-  /** @throws OperatingError `MissingOption`, `CannotRead` or `BadCertificate` where TLS is on. */
+  /**
+   * If TLS is on, loads the certificate and any client CAs, and starts polling their files.
+   * @throws OperatingError `MissingOption`, `CannotRead` or `BadCertificate`.
+   */
   async start(): Promise<void> {
     if (this.#clientCaFile !== "") this.#clientCas = this.#readClientCas();
     if (this.mode !== "disabled") this.#follow();

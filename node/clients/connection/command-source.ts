@@ -13,7 +13,10 @@ const QUEUED_INPUT_BYTES = 1024 * 1024;
 
 export class CommandSource {
   readonly decoder: Decoder;
-  /** Whether the decoder's command is to be dispatched again, or dropped commands are still to be answered. */
+  /**
+   * Whether work is pending before the next command can be decoded. Either the current command must be retried, or dropped
+   * commands still need their error replies.
+   */
   isDeferred = false;
   /** Whether read commands are skipped. Set once the socket is closed, because nobody would see their replies. */
   skipsReads = false;

@@ -236,8 +236,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   onRoom(): void {
-    // Defer this, because the caller may be updating the memory accounts, and `adjust` can change them by reserving memory for an
-    // upload.
+    // Resume reading in a microtask. The caller may be in the middle of updating ClientMemory, and `adjust` could re-enter it by
+    // reserving memory for a large command.
     queueMicrotask(() => {
       if (this.#state === "ready") this.#input.adjust();
     });
@@ -379,8 +379,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   /**
-   * Whether to resume commands although the output is full. A command that waits for anything but the turn's end keeps waiting,
-   * and Backpressure polls for it.
+   * Whether to resume commands at the end of this turn although the output buffer is full (see `Backpressure.mustRun`).
+   * This applies only in the state "untilTurnEnd". In other states, Backpressure's timer checks again later.
    */
   #mustRunOn(): boolean {
     return this.#state === "untilTurnEnd" && this.#pressure.mustRun();
@@ -530,7 +530,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     if (elapsedMs > SLOW_COMMAND_MS && this.session.lane.world.local.readAhead.hasReadDisk()) this.#source.readAhead();
   }
 
-  /** Answers a command that was dropped. */
+  /** Sends the error reply for a command that was discarded without running, because it was too large or memory ran out. */
   #refuse(): DispatchResult {
     this.#admission.release();
     return this.#command.refuse(this.#source.refused?.error ?? this.#decoder.refusal);

@@ -85,9 +85,9 @@ export class Ending {
   }
 
   /**
-   * Handles the close of the socket. A client that closes without reading resets the connection, possibly while part of its
-   * pipeline has not run yet. The writes in a small remainder are still executed.
-   * @param isOutputFull Whether the commands were waiting for the client to read.
+   * Handles the close of the socket. A client may send a pipeline and close without reading, before all its commands have run.
+   * The remaining writes are still executed if the remaining input is at most ORPHAN_BYTES.
+   * @param isOutputFull Whether the commands were waiting for the client to read. In that case they are dropped.
    */
   onSocketClose(isOutputFull: boolean): void {
     const connection = this.#connection;
@@ -112,8 +112,8 @@ export class Ending {
   leaveBlocked(): void {
     const { blocking, isClosed } = this.#connection;
     if (!blocking?.isBlocked || isClosed || this.#leaving === "silently") return;
-    // A leader may cancel a command that it has not tried yet. `ended` makes it try the command once first, which matters if more
-    // commands follow.
+    // Use "ended" if more commands are pipelined behind this one: the leader then tries the command once before cancelling it.
+    // If it finds data, the later commands still run. With "silently", the leader may cancel it untried.
     const hasMore = this.#parts.source.decoder.bufferedBytes > 0;
     const how = hasMore && this.#orphanTimer === undefined && !this.isDraining ? "ended" : "silently";
     if (how === this.#leaving) return;
@@ -153,8 +153,8 @@ export class Ending {
   }
 
   /**
-   * Reports to the lane that the client closed. If it was waiting for a single reply, it may have timed out
-   * (calls/abandoned-calls.ts).
+   * Reports to the lane that the client closed the connection, and how long it had waited.
+   * calls/abandoned-calls.ts uses this to detect clients that time out while waiting for a single reply.
    */
   #noteGivenUp(): void {
     const { session, lastActiveMs } = this.#connection;

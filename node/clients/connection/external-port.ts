@@ -1,7 +1,7 @@
 /**
- * The second client port, for clients outside the cluster's network. It is open while the topology names it, so it needs no
- * restart. A port that cannot be opened is logged and tried again, and the node keeps serving on its first port.
- * Closing it leaves its connections open.
+ * The second client port, for clients outside the cluster's network. The topology sets its number, and the node opens and closes
+ * it without a restart. If listening fails, the node logs that, retries, and keeps serving on its main port.
+ * Established connections stay open when the port is closed.
  */
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -19,7 +19,7 @@ const LINGER_MS = 30_000;
 export interface ExternalPortDeps {
   readonly clock: Clock;
   readonly log: Logger;
-  /** The port that the topology names now. */
+  /** Returns the external port number from the current topology, or undefined if there is none. */
   readonly wanted: () => number | undefined;
   readonly onConnection: (socket: Socket) => void;
 }
@@ -53,7 +53,7 @@ export class ExternalPort {
     this.#close();
   }
 
-  /** To be called after each new topology. */
+  /** Opens, changes or closes the port to match the topology. Call it after each topology update. */
   readonly follow = (): void => {
     if (!this.#isRunning) return;
     const port = this.#deps.wanted();

@@ -46,7 +46,10 @@ export class Uploads {
     if (this.#waiting.size > 0) this.#joinTurn();
   }
 
-  /** Resumes one paused client. This happens once per turn, and gives the client at least two reads of 64 KiB. */
+  /**
+   * Resumes one of the paused clients, rotating among the tables. It is called once per turn.
+   * The client gets at least two reads of 64 KiB before it can be paused again.
+   */
   #resumeNext(): void {
     const [first] = this.#waiting;
     if (first === undefined) return;

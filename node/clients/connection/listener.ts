@@ -29,7 +29,10 @@ import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
 
 /** How long commands in flight may take to finish when the node stops. */
 const DRAIN_MS = 2_000;
-/** How long a draining connection is still read if it always has commands in flight. This is part of DRAIN_MS. */
+/**
+ * After this much of DRAIN_MS has passed, a draining connection's new input is no longer executed.
+ * Otherwise a client that always has a command in flight would never finish draining.
+ */
 const DRAIN_READ_MS = 500;
 const SWEEP_MS = 1_000;
 /**
@@ -38,8 +41,8 @@ const SWEEP_MS = 1_000;
  */
 const MAX_REFUSED = 16;
 /**
- * How many extra connections may wait for a TLS handshake, as a fraction of `maxclients`. The same number may wait for a login.
- * Both need spare open files.
+ * On a node at `maxclients`, this fraction of `maxclients` may additionally wait for a TLS handshake, and as many again for a
+ * login. This applies only as far as file descriptors are free.
  */
 const SPARE_PART = 1 / 20;
 /**
@@ -49,7 +52,7 @@ const SPARE_PART = 1 / 20;
 export const SURPLUS_SOCKETS = MAX_REFUSED + MAX_WAITING + ADMIN_CONNECTIONS;
 /** The length of the kernel's accept queue, like Redis's tcp-backlog. */
 const BACKLOG = 511;
-/** Redis's tcp-keepalive: a half-open connection is noticed after it. */
+/** The default of `tcp-keepalive`, as in Redis. Keepalive probes start after this much idle time, and detect dead clients. */
 export const KEEP_ALIVE_MS = 300_000;
 
 const TLS_REQUIRED_TEXT = "ERR this port requires TLS: connect with rediss://, or with redis-cli --tls";
@@ -195,7 +198,10 @@ export class Listener implements Service {
     return this.#deps.clients.count + this.#gate.placeCount;
   }
 
-  /** @param hasPlace Whether the connection was within `maxclients` when it was accepted. */
+  /**
+   * Accepts or refuses a new connection, after any TLS handshake.
+   * @param hasPlace Whether the node was below `maxclients` when the socket arrived.
+   */
   #admit(socket: ClientSocket, hasPlace: boolean, certificateFault?: string): void {
     const { settings, services } = this.#deps;
     if (settings.isProtected && services.tables.default.isOpen && !isLoopback(socket.remoteAddress)) {
@@ -252,7 +258,7 @@ export class Listener implements Service {
     const each = (act: (connection: Connection) => void) => () => {
       for (const connection of plain) if (this.#connections.has(connection)) act(connection);
     };
-    // Start in a later turn, because one of these connections may be running the CONFIG SET.
+    // Start draining in a later turn, because one of these connections may be running the CONFIG SET that made TLS required.
     clock.after(
       0,
       each((connection) => connection.drain(false)),

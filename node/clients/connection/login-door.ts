@@ -35,7 +35,7 @@ export interface LoginDoorDeps {
 
 /** The callbacks for a waiting connection. Exactly one is called, unless the client disconnects first. */
 interface Outcome {
-  /** Admits the connection. All input, including the login, has been put back into the socket. */
+  /** Admits the connection. The input read so far has been pushed back with `unshift`, so the login then runs as a normal command. */
   readonly admit: (owner: TableView | "admin") => void;
   readonly refuse: () => void;
 }
@@ -63,7 +63,7 @@ export class LoginDoor {
       const got = decoder.next();
       if (got === "more" && decoder.heldBytes < MAX_BYTES) return;
       leave();
-      // A first command that is too long to wait for is no login.
+      // If the first command is malformed or longer than MAX_BYTES, treat the client as one that does not log in.
       const owner = got === "command" ? this.#identify(decoder.argv, socket) : ownerOf(new Access(this.#deps.tables));
       if (owner === undefined) refuse();
       else {

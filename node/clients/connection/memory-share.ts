@@ -2,7 +2,7 @@
 
 const ADMISSION_MS = 50;
 
-/** A connection, as far as its memory is concerned. */
+/** The view of a connection that memory accounting needs. */
 export interface MemoryHolder {
   readonly heldBytes: number;
   /** The share that the connection is charged to. It changes only while `heldBytes` is 0. */
@@ -36,14 +36,14 @@ export class MemoryShare {
   first: { readonly waiter: object; readonly untilMs: number } | undefined = undefined;
   /** When a large or waiting command of this table last got memory, in monotonic ms. */
   servedMs = Number.NEGATIVE_INFINITY;
-  /** The `favourite` connection and its memory at the last tick. */
+  /** The `favourite` connection and its memory use at the last call of `countSilentTicks`, to detect whether it makes progress. */
   #seen: { readonly holder: MemoryHolder; readonly heldBytes: number; silentTicks: number } | undefined;
   #admittedMs = Number.NEGATIVE_INFINITY;
   #admittedCount = 0;
 
   /**
-   * Returns the number of commands admitted in the current window of ADMISSION_MS.
-   * Their memory use does not show in measurements yet.
+   * Returns how many of the table's commands passed the memory check in the current window of ADMISSION_MS.
+   * The caller must allow for them, because they may not have allocated their memory yet.
    */
   countAdmitted(nowMs: number): number {
     if (nowMs - this.#admittedMs > ADMISSION_MS) {

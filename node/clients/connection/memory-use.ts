@@ -12,7 +12,7 @@ import type { MemoryHolder, MemoryShare } from "./memory-share.ts";
 const FREE_BYTES = 16 * 1024;
 /** How much input is buffered behind a waiting command before the socket is paused. */
 const STALLED_INPUT_BYTES = 1024 * 1024;
-/** While the client memory is full, a growing connection rechecks the process's free memory after each step of this size. */
+/** A throttled connection that may still buffer more rechecks the process's free memory each time its buffers change by this much. */
 const GROWTH_STEP_BYTES = 1024 * 1024;
 
 export function memoryOwnerOf(access: Access): MemoryOwner {

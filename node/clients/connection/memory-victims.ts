@@ -2,9 +2,9 @@
 
 import type { MemoryHolder } from "./memory-share.ts";
 
-/** A connection is stalled after so many ticks without progress. */
+/** A connection counts as stalled after this many checks (one per second) in which it neither sent nor read. */
 const STALLED_TICKS = 2;
-/** Closing a stalled connection that holds less is not worth it. */
+/** A stalled connection is closed only if it holds more memory than this. */
 const MIN_STALLED_BYTES = 16 * 1024;
 
 /**
@@ -38,7 +38,10 @@ export function chooseVictims(
 export class StallWatch {
   #seen = new Map<MemoryHolder, { readonly mark: number; readonly ticks: number }>();
 
-  /** To be called once a tick. Time in which a connection waits for the node does not count. */
+  /**
+   * Returns the connections that hold much memory and have neither sent nor read for STALLED_TICKS calls.
+   * Connections that are waiting for the node are exempt. Call it once a second.
+   */
   findStalled(holders: Iterable<MemoryHolder>): MemoryHolder[] {
     const before = this.#seen;
     const stalled: MemoryHolder[] = [];

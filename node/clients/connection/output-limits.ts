@@ -7,7 +7,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
 
 export interface OutputLimits {
-  /** More than this closes the client at once; 0 for no limit. */
+  /** A client with more unsent output than this is closed at once. 0 means no limit. */
   readonly hardBytes: number;
   /** A client whose output stays above this for `softSeconds` is closed. 0 means no limit. */
   readonly softBytes: number;
@@ -51,8 +51,8 @@ export const HIGH_WATER_BYTES = 1024 * 1024;
 
 export const OVER_HARD_LIMIT = "output buffer beyond its hard limit";
 /**
- * A reply below this size is always built in full, even if it exceeds the hard limit.
- * That is cheap, and the socket may take enough of it at once.
+ * A reply below this size is built in full, even if it exceeds the client's hard output limit.
+ * Building it is cheap, and the kernel may accept so much at once that the rest is within the limit.
  */
 const MIN_STOPPED_BYTES = 4 * 1024 * 1024;
 

@@ -17,7 +17,7 @@ import type { TableTime } from "./table-time.ts";
 
 /** How much of a long reply is written to the socket at a time. */
 const PART_BYTES = 1024 * 1024;
-/** A special count in `#ranges`: the entry stands for the next long reply in `#long`. */
+/** A marker that is stored in `#ranges` in place of a reply count. It means: write the next long reply from `#long` here. */
 const LONG = -1;
 /**
  * A marker that is stored in `#ranges` in place of a reply count. It means: write the next batch of push messages from `#long`
@@ -44,8 +44,8 @@ export class Output {
   readonly #onDrained: () => void;
   readonly #time: Pick<TableTime, "deferWrite">;
   /**
-   * Three numbers per range of the turn's buffer: start, end and reply count.
-   * The count is 0 for replies that do not depend on this turn being logged.
+   * This turn's output, as triples of numbers: start and end in the turn's reply buffer, and a count of replies.
+   * The count says how many errors replace these bytes if the log write fails. With 0, the bytes are sent in any case.
    */
   readonly #ranges: number[] = [];
   /** How many elements of `#ranges` belong to this turn. The array is reused, because most turns have only one range. */
@@ -160,8 +160,8 @@ export class Output {
   }
 
   /**
-   * Removes and returns all of this turn's output if any reply in it must be held back, for a commit or a lease.
-   * Otherwise returns an empty list.
+   * Checks whether any reply of this turn must wait for a commit or a lease.
+   * If so, removes all of this turn's output and returns it, to be queued in order. Otherwise returns an empty list.
    */
   takeHeld({ buf }: ReplyWriter, lapse: Lapse): DependentBytes[] {
     if (!this.#hasHeld(lapse)) return [];
@@ -202,8 +202,8 @@ export class Output {
   }
 
   /**
-   * Like `end`, but keeps reading for a while. Input that reaches a closed socket causes a TCP reset, which destroys the replies
-   * in flight.
+   * Like `end`, but keeps reading for a while before closing. If input reached a closed socket, the kernel would send a TCP
+   * reset, and the client could lose its last replies.
    */
   linger(clock: Clock): void {
     const socket = this.#socket;
@@ -213,7 +213,8 @@ export class Output {
     const closeWhenSilent = () => {
       const { bytesRead } = socket;
       const poll = () => (socket.bytesRead === bytesRead || --leftCount === 0 ? socket.destroy() : closeWhenSilent());
-      // `setImmediate` lets the event loop read the socket before the check, in case this process was stalled.
+      // Read the socket once more (`setImmediate`) before deciding that the client is silent.
+      // If this process was stalled, input may be waiting.
       timer = clock.after(LINGER_MS, () => setImmediate(poll));
     };
     socket.on("close", () => timer?.cancel());
@@ -256,7 +257,8 @@ export class Output {
       writeShort(this.#socket, buf, start, end);
       return;
     }
-    // Skip the copy if the ReplyWriter will not reuse its buffer. Still copy a small range, which would keep a huge buffer alive.
+    // Send a slice without copying if the ReplyWriter will not reuse its buffer.
+    // But copy a slice that is under half of the buffer, because it would keep the whole buffer alive.
     const isOurs = reply.isBufferDisposable && 2 * sizeBytes >= buf.length;
     const bytes = isOurs ? buf.subarray(start, end) : Buffer.from(buf.subarray(start, end));
     if (isInParts) this.#enqueue([bytes]);

@@ -1,6 +1,7 @@
 /**
- * The rest of a pipeline that has outgrown the node's memory. Its commands are read, counted and dropped, so that the client can
- * finish sending. It then reads the replies of those that ran, and one error for each of the others.
+ * Handles the rest of a pipeline that no longer fits in the node's memory. The remaining commands are read, counted and dropped,
+ * so that the client can finish sending. The client then gets the replies of the commands that ran, and one error for each
+ * dropped command.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";

@@ -1,11 +1,11 @@
 /**
  * Counts a node's connections by table and enforces `quota.maxConnections`.
- * When a client logs in to a node at `maxclients`, it chooses the connection to close.
+ * On a node at `maxclients`, this module also chooses which connection to close to admit a new login.
  *
  * Invariants
  * 1. A connection counts for the table that it entered last, even after RESET. Until it enters a table, it is anonymous.
  *    The administrator's connections count for no table, and are never closed here.
- * 2. A connection of table A is closed for table B only if B has fewer than its guaranteed connections.
+ * 2. A connection of table A is closed to admit one of table B only if B is below its guaranteed minimum (GUARANTEED_PART).
  *    Afterwards, A must still have at least as many connections as B.
  */
 
@@ -101,8 +101,8 @@ export class TableConnections {
   }
 
   /**
-   * Closes one connection on a full node to make room for a client of `table`.
-   * Returns false if the table is not entitled to that.
+   * On a node at `maxclients`, closes one connection to make room for a client of `table`.
+   * Returns false if none may be closed, for example because `table` already has its guaranteed number of connections.
    */
   makeRoomFor(table: TableView, maxClients: number, screened: Screened): boolean {
     const [oldest] = this.#anonymous;

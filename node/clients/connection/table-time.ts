@@ -1,4 +1,7 @@
-/** Charges one connection's time on the command thread to its table's share, and decides when its commands must wait. */
+/**
+ * Charges a connection's time on the command thread to its table. When the table has used its share of that time, the
+ * connection's commands wait.
+ */
 
 import type { Clock } from "../../base/clock.ts";
 import { ADMINISTRATOR, NEWCOMERS, type TableShare } from "../../base/time/table-shares.ts";
@@ -7,11 +10,11 @@ import type { TableView } from "../../calls/tables.ts";
 import type { ClientSession } from "../state/session.ts";
 
 export class TableTime {
-  /** The monotonic time until which the commands admitted by the last `begin` may run. */
+  /** The end of the time slice that the last `begin` granted to this connection, in monotonic ms. */
   endMs = 0;
   /**
-   * The table that the last `begin` admitted commands for. Undefined for a connection that belongs to no table yet, which is
-   * readmitted after each command.
+   * The table whose time budget was checked by the last `begin`. Undefined if the connection belongs to no table yet, in which
+   * case `begin` is repeated after each command.
    */
   table: TableView | undefined;
   readonly #session: ClientSession;
@@ -31,7 +34,7 @@ export class TableTime {
     this.#share = deps.backlog.shares.of(NEWCOMERS);
   }
 
-  /** The id of the share that is charged: a table id, ADMINISTRATOR or NEWCOMERS. */
+  /** Who is charged for this connection's time: a table id, ADMINISTRATOR, or NEWCOMERS if it belongs to no table yet. */
   get shareId(): number {
     return this.#share.id;
   }
@@ -68,7 +71,7 @@ export class TableTime {
     this.#backlog.shares.chargeIndirect(this.#share, fromMs, this.#clock.monotonicMs());
   }
 
-  /** Lets others run before the next part of a long reply is written. */
+  /** Schedules `write`, which sends the next part of a long reply, so that other connections can run first. */
   deferWrite(write: () => void): void {
     if (this.#backlog.shares.isContended) {
       this.#backlog.addSmall(write, this.#share);

@@ -11,8 +11,8 @@ import type { ClientSocket, Screening, SocketHost } from "./client-socket.ts";
 /** The timeout from accept to the end of the TLS handshake. Thousands of simultaneous handshakes take several seconds. */
 export const GATE_MS = 10_000;
 /**
- * How many connections beyond `maxclients` are screened at once, since their login may still admit them.
- * A new one displaces the oldest.
+ * How many connections beyond `maxclients` may be in TLS detection or the handshake at once.
+ * They are not refused outright, because their login may entitle them to a place. When one more arrives, the oldest is closed.
  */
 export const MAX_SURPLUS = 8;
 
@@ -21,7 +21,10 @@ export interface TlsGateDeps {
   readonly sockets: SocketHost;
   /** How many connections may wait in addition to MAX_SURPLUS. */
   readonly spareCount: () => number;
-  /** Called with a socket from which no input has been consumed. `hasPlace` is the value that was passed to `enter`. */
+  /**
+   * Called when TLS detection and any handshake are done. No RESP input has been consumed.
+   * `hasPlace` says whether the node was below `maxclients` when the socket arrived.
+   */
   readonly onPassed: (socket: ClientSocket, hasPlace: boolean, certificateFault: string | undefined) => void;
 }
 

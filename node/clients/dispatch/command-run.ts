@@ -81,7 +81,7 @@ export class CommandRun {
   /** Replies with the error `text` instead of dispatching the command. Inside MULTI, this also makes EXEC fail. */
   refuse(text: string): DispatchResult {
     this.#client.session.transaction.spoil();
-    // The plan is still that of the command before, which must not be counted again.
+    // `dispatcher.plan` still refers to the previous command. Clear it, so that the statistics do not count that command twice.
     this.#deps.dispatcher.plan = undefined;
     this.#deps.turn.reply.error(text);
     return "done";

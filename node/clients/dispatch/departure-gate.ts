@@ -1,8 +1,9 @@
 /**
  * Prevents a blocked pop from taking an element for a client that has already disconnected.
- * I/O threads report independently, so an LPUSH can reach the command thread before an earlier close does.
- * While a table has blocked clients on this node, a command that may serve them waits until every I/O thread has polled its
- * sockets. A client waits like this at most once per socket read.
+ * The race: a client in BLPOP disconnects, and then another client sends LPUSH.
+ * If they are on different I/O threads, the LPUSH can reach the command thread first.
+ * So while a table has blocked clients on this node, commands such as LPUSH wait until every I/O thread has polled its sockets.
+ * A client waits at most once per read from its socket.
  */
 
 import type { TableId } from "../../meta/ids.ts";

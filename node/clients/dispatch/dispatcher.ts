@@ -1,8 +1,12 @@
 /**
- * Dispatches each client command in one of four ways: it refuses the command, queues it in a transaction, runs it as a session
- * command, or makes it a call in the connection's lane. The lane (calls/lane.ts) preserves the order of execution.
- * Replies come in command order. Only non-blocking commands for a single slot are dispatched while earlier commands are
- * unanswered. All others wait until the reply queue is empty.
+ * Decides what happens to each client command. It is one of these:
+ * - refused with an error;
+ * - queued by MULTI;
+ * - run as a session command, such as AUTH or INFO;
+ * - sent to its slot as a call. The connection's lane (calls/lane.ts) keeps such calls in order.
+ *
+ * Replies come in command order. A command normally waits until all earlier ones are answered.
+ * Only non-blocking commands for a single slot are dispatched sooner.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -69,8 +73,8 @@ import { hangUpWhenSpread } from "./spread-meanwhile.ts";
 
 const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
 /**
- * The feature level required for more than LEAST_ARGUMENT_LIMIT arguments.
- * An older node would refuse such a command when a restore replays the log.
+ * The feature level from which a command may have more than LEAST_ARGUMENT_LIMIT arguments.
+ * Older nodes refuse such a command, so a restore could not replay it on them.
  */
 const MANY_ARGUMENTS_LEVEL = 5;
 
@@ -202,7 +206,10 @@ export class Dispatcher {
     return isHeld;
   }
 
-  /** As `isPaused`, for a call that has had to wait. */
+  /**
+   * Whether CLIENT PAUSE delays a call that was dispatched earlier and has been waiting.
+   * If so, the client is woken when the pause ends.
+   */
   isCallPaused(client: Client, call: SlotCall): boolean {
     if (!this.#pause.isActive) return false;
     const isHarmless = call.kind === "command" && this.#scripts.declaresNoWrites(client, call.command.name, call.argv);
@@ -310,7 +317,8 @@ export class Dispatcher {
     const place = this.#takePlace({ client, plan, argv: call.argv, begunMs: client.lastActiveMs });
     open.begin(waitsAcross(call) ? hangUpWhenSpread(place) : place);
     if (open instanceof BlockingCall) this.#noteBlocking(client, open);
-    // Stall after a change of functions: the next command may go to another node, which must know of the change first.
+    // Hold back the client's next commands until a task or a change of functions, such as FUNCTION LOAD, has finished.
+    // They may go to another node, which must see the change first.
     if (call.kind === "task" || (call.isAcross && plan.command.keys.kind === "none")) return "stall";
     return isBlocking(call) || client.session.lane.isHeldUp ? "stall" : "later";
   }
@@ -396,12 +404,18 @@ function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: num
   return isEarly ? levelTooLowText(option.name, option.level) : undefined;
 }
 
-/** Whether the call blocks on keys of several slots as one command. In a `Spread` table, the same command would run key by key. */
+/**
+ * Whether the call is one blocking command over keys in several slots, such as `BLPOP a b` in a `Together` table.
+ * A `Spread` table would run the same command key by key.
+ */
 function waitsAcross(call: CommandCall | TaskCall): boolean {
   return call.kind === "command" && call.isAcross && isBlocking(call) && goesKeyByKey(call.command);
 }
 
-/** @param slot ALL_SLOTS or SEVERAL_SLOTS. */
+/**
+ * Whether the command can be split into one command per slot.
+ * @param slot SEVERAL_SLOTS if its keys are in different slots (MGET), or ALL_SLOTS if it covers the whole table (DBSIZE).
+ */
 function canSplit({ fanOut }: DataCommand, slot: number): boolean {
   return fanOut !== undefined && (slot === SEVERAL_SLOTS) === (fanOut.over === "keys");
 }

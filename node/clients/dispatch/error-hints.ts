@@ -1,5 +1,6 @@
 /**
- * Logs the cause of errors whose text must equal Redis's and therefore cannot name it (docs/develop/errors.md).
+ * Logs hints that explain errors such as CROSSSLOT (docs/develop/errors.md).
+ * The reply cannot give the explanation, because its text must match Redis's exactly.
  * Each hint is logged at most once a minute for each table. Keys and passwords are never logged.
  */
 
@@ -14,7 +15,7 @@ const INTERVAL_MS = 60_000;
  * Beyond that, the least recently logged pair is forgotten.
  */
 const MAX_TRACKED = 1024;
-/** Enough of a reply to recognise every error below. */
+/** How many bytes at the start of an error reply are compared with the prefixes in HINTS. */
 const COMPARED_BYTES = 96;
 
 type Table = Pick<TableView, "name" | "exists" | "wantsTogether"> & Partial<Pick<TableView, "limits" | "ranges">>;
@@ -68,7 +69,10 @@ export class ErrorHints {
     this.#log = log;
   }
 
-  /** @param reply an error reply in RESP. */
+  /**
+   * Logs the hint for an error, if it has one and it was not logged recently.
+   * @param reply The error reply, encoded as RESP.
+   */
   note(reply: Buffer, client: Recipient, command: string): void {
     const { table, user } = client.session.access;
     const text = reply.toString("latin1", 1, COMPARED_BYTES);

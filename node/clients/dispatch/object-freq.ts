@@ -1,6 +1,7 @@
 /**
- * Decides when OBJECT FREQ returns a number, like PIKA FREQ, instead of Redis's error. It does so in a table with an LFU policy.
- * It also does so directly after a SCAN, which is the pattern of `redis-cli --hotkeys`.
+ * Decides when OBJECT FREQ returns a key's access frequency (as PIKA FREQ does) instead of Redis's error:
+ * - in a table with an LFU eviction policy;
+ * - directly after a SCAN, so that `redis-cli --hotkeys` works.
  * See docs/decisions/0043-watching-a-cluster.md.
  */
 

@@ -138,7 +138,8 @@ export class Observers {
       if (!plan.command.isMonitored) continue;
       if (plan.command.name === "select" && commands.length === 1) argv.database = client.session.access.database;
       const source = { table: client.session.access.audienceOf(plan), name: client.address };
-      // EXEC's line goes after the lines of its scripts. Other commands go before the lines that they produced.
+      // In MONITOR, a command such as EVAL comes before the `laterCount` lines that its script has already added.
+      // EXEC comes after them.
       monitors.add(source, argv, monitors.place - (plan.command.isExec ? 0 : laterCount));
     }
   }

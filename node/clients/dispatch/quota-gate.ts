@@ -1,6 +1,6 @@
 /**
- * Applies a table's quota where a client's command enters the cluster. A forwarded command has passed this gate at its
- * first node, so peer links are never throttled.
+ * Enforces a table's quota on the node that the client is connected to.
+ * Forwarded commands have already been checked there, so peer links are never throttled.
  */
 
 import type { Argv } from "../../base/argv.ts";

@@ -1,6 +1,7 @@
 /**
- * Early checks for read-only tables, on the client's node. The slots themselves refuse all writes (shard/slot-shard.ts).
- * These checks only refuse a write sooner if it would be queued, split over leaders, or left blocked.
+ * Refuses writes to read-only tables early, on the client's node. The real enforcement is in the slots (shard/slot-shard.ts).
+ * These checks cover writes that would not fail there right away: those queued by MULTI, split over several leaders, or already
+ * blocked.
  */
 
 import { type Command, isPlainWrite } from "../../commands/table/command.ts";

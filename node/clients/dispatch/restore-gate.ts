@@ -1,11 +1,12 @@
 /**
- * Keeps clients out of a table that a restore is filling, and runs PKRESTORE for the restore's connections.
- * Only the client's node checks the gate. A leader does not check forwarded commands again.
- * Invariant: BEGIN replies only when every live node has closed the table.
- * END and ABORT reply only when every live node has opened it.
+ * Runs PKRESTORE, and keeps all other clients out of a table while it is being restored.
+ * The check is made on the client's node only, and not again on the leader that a command is forwarded to.
  *
- * Any login of a table can send BEGIN, so BEGIN lifts no limit. It only allows a fixed number of extra connections.
- * A restore is exempt from the quota only if the managers confirm that the table's spec declares it.
+ * Invariant: PKRESTORE BEGIN replies only when every live node has closed the table to clients.
+ * END and ABORT reply only when every live node has reopened it.
+ *
+ * Any login of a table can send BEGIN, so BEGIN grants nothing beyond a fixed number of extra connections.
+ * A restore is exempt from the quota only if the managers confirm that the table's `spec.restore` requests it.
  */
 
 import { present } from "../../base/assert.ts";
@@ -69,7 +70,10 @@ export class RestoreGate {
   #copies: CopyGate | undefined;
   #secret: SecretSource | undefined;
   #closed: ReadonlySet<TableView> = new Set();
-  /** Tables that this node has asked to close, and that other nodes may still serve. */
+  /**
+   * The tables for which this node has relayed PKRESTORE BEGIN, without confirmation yet that all nodes have stopped serving
+   * them.
+   */
   readonly #unconfirmed = new WeakSet<TableView>();
   /**
    * The tables under restore for which a client of this node has sent PKRESTORE BEGIN.
@@ -202,7 +206,8 @@ export class RestoreGate {
       const { session, blocking, queue } = client;
       if (blocking === undefined || !justClosed.has(session.access.table)) continue;
       if (blocking.isBlocked) blocking.unblock("restoring");
-      // Its command may still be waiting for a leader or for the disk, and would block afterwards.
+      // The command is not blocked yet: it may still be waiting for a leader or for the disk.
+      // Close the connection, or the command would block later.
       else if (!queue.isEmpty) client.close("its table is closed for a restore");
     }
   }

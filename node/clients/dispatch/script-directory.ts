@@ -61,7 +61,7 @@ export function createCommandDirectory(deps: NodeCommandDeps): CommandDirectory 
   nodeCommands.set("publish", publishing(deps, false));
   nodeCommands.set("spublish", publishing(deps, true));
   nodeCommands.set("waitaof", { execute: (_, argv, reply) => answerWaitInScript(argv, reply) });
-  // Redis allows WAIT in scripts since 7.2.
+  // Redis has allowed WAIT in scripts only since 7.2, so it is refused unless the table has `redisVersion: "7.4"`.
   nodeCommands.set("wait", {
     execute: (script, argv, reply) =>
       tableOf(script, deps).isRedis74 ? answerWaitInScript(argv, reply) : reply.error(NOT_ALLOWED),

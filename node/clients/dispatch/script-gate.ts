@@ -37,8 +37,8 @@ export class ScriptGate {
   }
 
   /**
-   * Returns whether the command runs a script or function that declares `no-writes`.
-   * If the table's functions must be fetched first, it returns false and wakes the client after the fetch.
+   * Returns whether the command runs a script or function that has the flag `no-writes`. For FCALL, this node may not have the
+   * table's functions yet. It then returns false, fetches them, and wakes the client to retry.
    */
   declaresNoWrites(client: Client, name: string, argv: Argv): boolean {
     const { evals, copies } = this.#scripting;

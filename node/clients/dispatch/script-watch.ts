@@ -36,7 +36,8 @@ export function watchScript(
   const kept: Argv[] = [];
   let keptBytes = 0;
   let missedCount = 0;
-  // Redis 7.0 tracks all declared keys of a script that reads, and 7.4 only those that it reads.
+  // Once a script reads anything, Redis 7.0 tracks all the keys in its KEYS argument.
+  // Redis 7.4 tracks only the keys that the script actually reads.
   const declaredCount = origin === undefined || table.isRedis74 ? 0 : script.keyCount;
   let declared = Array.from({ length: declaredCount }, (_, i) => script.argv.view(FIRST_KEY + i));
   // Track a key as soon as the script reads it, not at commit. A later write in the same transaction must already invalidate it.

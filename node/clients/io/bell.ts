@@ -1,8 +1,9 @@
 /**
- * A counter in shared memory on which one thread sleeps until another has something for it. All channels of a thread share its
- * bell, so one wake-up reads them all, and a thread that is awake is not woken again.
+ * A Bell lets one thread wake another. It is a counter in shared memory: the receiver waits for it to change, and a sender
+ * increments it (`ring`). All channels of a thread share one Bell, so a single wake-up serves them all.
+ * A thread that is already awake is not woken again.
  *
- * Invariant: the event loop runs between two rounds of the listeners.
+ * Invariant: after the listeners have been called, the event loop runs before they are called again.
  */
 
 export class Bell {
@@ -35,7 +36,8 @@ export class Bell {
     if (!this.#isListening) return;
     this.#seenCount = Atomics.load(this.counter, 0);
     for (const listener of this.#listeners) listener();
-    // Go to sleep only after the event loop has run. Data that arrives before then needs no wake-up.
+    // Let the event loop run once before waiting on the counter. Data that arrives meanwhile is then picked up without the cost
+    // of a wake-up.
     setImmediate(this.#wait);
   };
 

@@ -15,7 +15,10 @@ import { copyRange } from "../../base/bytes/bytes.ts";
 import { Bell, ring } from "./bell.ts";
 import { createRingMemory, NO_ROOM, RingReader, type RingRecord, RingWriter } from "./ring.ts";
 
-/** The record kind that announces a message. Callers must use smaller numbers for their kinds. */
+/**
+ * The kind of record that tells the reader to take the next message from the MessagePort.
+ * Callers must number their own kinds below it.
+ */
 const MESSAGE = 127;
 const EMPTY = Buffer.alloc(0);
 
@@ -37,7 +40,7 @@ export interface ChannelDeps<In> {
   readonly defer: (flush: () => void) => void;
 }
 
-/** The first end is for the thread that has `bell`. */
+/** Creates both ends of a channel. The first end is for the thread that owns `bell`, and the second is for the other thread. */
 export function createChannelEnds(ringBytes: number, bell: Bell): [ChannelEnd, ChannelEnd] {
   const [there, back] = [createRingMemory(ringBytes), createRingMemory(ringBytes)];
   const [first, second] = [bell.counter, new Bell().counter];

@@ -33,7 +33,7 @@ export class IoThread implements Service {
   readonly #deps: IoThreadDeps;
   readonly #channel: Channel<OrderMessage, ReportMessage>;
   readonly #workerEnd: ChannelEnd;
-  /** A socket stays here until the thread has closed it. */
+  /** The thread's sockets, by id. An entry is removed only once the thread reports that the socket has closed. */
   readonly #sockets = new Map<number, ThreadSocket>();
   readonly #screenings = new Map<number, ScreeningEvents>();
   /** The callbacks of the `poll` requests that the thread has not answered yet, oldest first. */
@@ -81,7 +81,7 @@ export class IoThread implements Service {
     let cause: unknown;
     worker.on("error", (error) => {
       cause = error;
-      // Stop reading: the ring may announce messages that were lost with the thread.
+      // Stop reading from the failed thread. Its ring buffer may still refer to MessagePort messages that were lost with it.
       this.#channel.close();
     });
     worker.once("exit", (code) => this.#onExit(cause ?? `exit code ${code}`));

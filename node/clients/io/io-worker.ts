@@ -90,7 +90,8 @@ class IoWorker {
     const { id, kind } = record;
     const socket = this.#sockets.get(id);
     if (socket !== undefined) socket.take(record);
-    // This thread may have fallen behind, so it polls its sockets before it ends a screening.
+    // Poll the sockets before timing out or dropping a new connection.
+    // If this thread has fallen behind, the client's first bytes may already be waiting.
     else if (kind === ORDER.expire) afterPoll(() => this.#screenings.get(id)?.expire());
     else if (kind === ORDER.destroy) afterPoll(() => this.#drop(id));
     else if (kind === ORDER.poll) afterPoll(() => this.#channel.send(REPORT.polled, id));

@@ -1,6 +1,7 @@
 /**
- * An I/O thread's side of a client's socket: it carries out the orders of thread-socket.ts, and reports what happens.
- * It stops reading when the client's input window or the ring is full.
+ * The I/O thread's side of a client socket. It performs the writes and closes that the command thread requests
+ * (thread-socket.ts), and reports input and events back. It stops reading while INPUT_WINDOW_BYTES are unconsumed, or the ring
+ * buffer to the command thread is full.
  */
 
 import type { Socket } from "node:net";
@@ -30,7 +31,10 @@ export class OwnedSocket {
   #creditBytes = INPUT_WINDOW_BYTES;
   #isStopped = false;
   #isWatched = false;
-  /** The bytes of `writeConfirmed` orders that the kernel has not taken yet. The command thread already counts them. */
+  /**
+   * The bytes from `ORDER.writeConfirmed` that the kernel has not accepted yet.
+   * `reportHeld` leaves them out, because the command thread counts them itself.
+   */
   #awaitedBytes = 0;
   #reportedOutputBytes = 0;
   #reportedInputBytes = 0;

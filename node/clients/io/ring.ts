@@ -13,7 +13,10 @@
 
 import { assert } from "../../base/assert.ts";
 
-/** Indexes of the head's words. Each has a cache line of its own. */
+/**
+ * The positions of the ring's header fields, as indexes into an Int32Array.
+ * They are 64 bytes apart, so that each has its own CPU cache line.
+ */
 const WRITTEN = 0;
 const READ = 16;
 const WANTS_ROOM = 32;

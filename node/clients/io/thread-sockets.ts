@@ -1,4 +1,4 @@
-/** Gives each client's socket to the I/O thread that has the fewest. It stays there until it is closed. */
+/** Assigns each new client socket to the I/O thread with the fewest sockets. A socket never moves to another thread. */
 
 import type { Socket } from "node:net";
 import { assert } from "../../base/assert.ts";
@@ -15,7 +15,7 @@ export interface ThreadSocketsOptions {
 export class ThreadSockets implements SocketHost {
   readonly #threads: readonly IoThread[];
   readonly #maxSockets: number;
-  /** The callers of `catchUp` in this tick, who share one poll. */
+  /** The callbacks that were passed to `catchUp` in this tick. One poll of the I/O threads serves them all. */
   #catching: (() => void)[] = [];
 
   constructor({ threadCount, maxSockets }: ThreadSocketsOptions, deps: IoThreadDeps) {

@@ -18,7 +18,7 @@ export const SUBSCRIPTION_BYTES = 400;
 const MESSAGE_INTERESTS = 4096;
 
 export class Interests {
-  /** Channels and patterns that have a listener at this node. */
+  /** How many channels, shard channels and patterns have a subscriber on this node. */
   readonly localCounts: Record<SubscriptionKind, number> = { channel: 0, shard: 0, pattern: 0 };
   /** The estimated memory that the subscriptions of all tables and nodes take on this node. */
   sizeBytes = 0;
@@ -26,7 +26,7 @@ export class Interests {
   readonly #bus: Bus;
   readonly #turn: Turn;
   readonly #topic: Topic<readonly Interest[]>;
-  /** The audiences whose local count has not been reported to the peers yet. */
+  /** The channels and patterns whose number of local subscribers has changed since it was last reported to the peers. */
   #changed = new Set<Audience>();
   #announced: Promise<unknown> | undefined;
 
@@ -128,7 +128,7 @@ export class Interests {
   }
 }
 
-/** The messages that report the local counts of these audiences. */
+/** Builds the messages that report to peers how many subscribers this node has for each of these channels and patterns. */
 function describe(audiences: readonly Audience[]): Interest[][] {
   const messages: Interest[][] = [];
   for (let at = 0; at < audiences.length; at += MESSAGE_INTERESTS) {

@@ -13,7 +13,10 @@ import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
 
-/** The steps of matching and delivery after which the outbox yields to other work. They take a few milliseconds. */
+/**
+ * How much matching and delivery the outbox does before it yields to other work: a few milliseconds' worth.
+ * One step equals one byte comparison in pattern matching.
+ */
 const SLICE_STEPS = 1_000_000;
 /** The limit on keyspace events and script messages that wait for a time slice. Any more are dropped. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024;
@@ -72,7 +75,8 @@ export class Outbox {
     }
     const batch: Batch = { turn: turn.reply, items: [item] };
     this.#batches.push(batch);
-    // Forget the buffer when the turn ends. It is reused two turns later, and that turn must start a new batch.
+    // Close the batch when the turn ends. `batch.turn` identifies the turn by its reply buffer.
+    // That buffer is reused two turns later, and that turn must not append to this batch.
     turn.whenSafe(NO_DEPENDENCY, () => {
       batch.turn = undefined;
     });
@@ -85,7 +89,10 @@ export class Outbox {
     });
   }
 
-  /** Counts the work of a message that was sent. */
+  /**
+   * Charges the work of sending a message to the current time slice.
+   * Once the slice is used up, the remaining messages are sent from the backlog.
+   */
   spend(steps: number): void {
     const hadShare = this.#spentSteps >= SLICE_STEPS;
     this.#spentSteps += steps;

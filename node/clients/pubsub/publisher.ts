@@ -24,7 +24,10 @@ import { RemoteDelivery } from "./remote-delivery.ts";
 
 /** The limit on byte comparisons for matching one message against all patterns. Reaching it takes some tens of milliseconds. */
 export const MAX_MATCH_STEPS = 4_000_000;
-/** The cost in steps of one message, and of its delivery to one subscriber. */
+/**
+ * The work that is charged for each message, and for each delivery to a subscriber.
+ * One step equals one byte comparison in pattern matching.
+ */
 const MESSAGE_STEPS = 200;
 const DELIVERY_STEPS = 2;
 export const TOO_DEAR = "ERR matching takes too many steps: use shorter channel names, or fewer and simpler patterns";

@@ -48,7 +48,8 @@ export class PubSub implements Announcer {
     calls.useAnnouncer(this);
     tables.onUpdate(() => {
       for (const subscriber of this.active) subscriber.closeIfTableIsGone();
-      // Table ids only grow. An unknown id above all known ones may belong to a new table, so do not treat it as deleted.
+      // Drop the state of deleted tables. An unknown id above all known ids does not count as deleted: ids only grow, so it may
+      // be a new table that this node has not heard of yet.
       const newest = Math.max(0, ...tables.all().map(({ id }) => id));
       const isDeleted = (table: number) => !(tables.get(table as TableId)?.exists ?? table > newest);
       this.publisher.keepTables(isDeleted);

@@ -23,8 +23,8 @@ const HEADER_BYTES = 16;
 /** The limit on unconfirmed bytes that all tables together may send to a lagging node. */
 const MAX_QUEUED_BYTES = 32 * 1024 * 1024;
 /**
- * A PUBLISH waits for a lagging node only once its own table has queued this much, because other tables may keep that node
- * lagging for a long time.
+ * A PUBLISH to a lagging node waits only once its own table has queued this much for that node.
+ * Otherwise a quiet table could be blocked for long by lag that other tables cause.
  */
 const UNWAITED_BYTES = 256 * 1024;
 /** The overhead counted for each frame: its header, and the confirmation request that follows it. */
@@ -85,7 +85,10 @@ export class RemoteDelivery {
     }
   }
 
-  /** Whether a client's PUBLISH must wait for a node that has listeners in these audiences. If not, `send` drops nothing. */
+  /**
+   * Whether a client's PUBLISH must wait because a node with subscribers in `audiences` is lagging.
+   * If this returns false, `send` will not drop the message.
+   */
   mustWait(table: TableId, audiences: readonly Audience[], publication: Publication): boolean {
     for (const { remote } of audiences) {
       if (remote === undefined) continue;
@@ -140,8 +143,8 @@ export class RemoteDelivery {
   }
 
   /**
-   * Releases the tables' queued bytes once the node has received them.
-   * It sends an empty request, whose answer confirms all earlier messages.
+   * Gives `queuedBytes` back to each table's queue budget once `node` has received those messages.
+   * To find out when, it sends an empty request after them and waits for the answer.
    */
   #releaseWhenConfirmed(node: NodeId, queuedBytes: ReadonlyMap<TableId, number>): void {
     void this.#topic.ask(node, []).then(() => {

@@ -1,5 +1,5 @@
 /**
- * One connection's subscriptions. Implements the port SessionPubSub.
+ * One connection's subscriptions. Implements SessionPubSub.
  *
  * Invariants
  * - All of a connection's subscriptions are in one table.
@@ -28,7 +28,10 @@ import { MAX_MATCH_STEPS, type Published, type Publisher, TOO_DEAR } from "./pub
 import { refuseSubscriptions } from "./subscription-room.ts";
 import { rangeOf } from "./table-channels.ts";
 
-/** PUBSUB CHANNELS yields after LIST_SLICE_STEPS of work. Each name costs NAME_STEPS in addition to its matching. */
+/**
+ * PUBSUB CHANNELS yields to other work after LIST_SLICE_STEPS. Each byte comparison with the pattern is one step, and each
+ * channel adds NAME_STEPS.
+ */
 const LIST_SLICE_STEPS = 1_000_000;
 const NAME_STEPS = 100;
 
@@ -226,7 +229,8 @@ export class Subscriber implements SessionPubSub, Hearer {
     const newVisitBytes = visits.length > 0 ? visitor.sizeOf(visits) : 0;
     const localBytes = subscribedBytes + newBytes;
     const totalBytes = interests.sizeBytes + newBytes + newVisitBytes;
-    // Cap the table's bytes at the total, because `usedBytesOf` includes cross-table tracking and `totalBytes` does not.
+    // The table's sum could exceed `totalBytes`, so cap it. Only `usedBytesOf` also counts the CLIENT TRACKING prefixes for other
+    // tables.
     const tableBytes = Math.min(totalBytes, localBytes + remoteBytes + visitor.usedBytesOf(table) + newVisitBytes);
     return refuseSubscriptions({ localBytes, tableBytes, totalBytes }, limitBytes);
   }
@@ -286,8 +290,8 @@ export class Subscriber implements SessionPubSub, Hearer {
   }
 
   #confirm(word: string, confirmations: readonly Confirmation[], reply: ReplyWriter): void | Promise<LaterReply> {
-    // CLIENT REPLY does not silence confirmations. If replies are muted, send them as pushes, which queue behind the command's
-    // empty reply.
+    // Replies to SUBSCRIBE and UNSUBSCRIBE are sent even under CLIENT REPLY OFF or SKIP.
+    // The normal reply is discarded in those modes, so send them as pushes, which are queued right behind it.
     const isMuted = this.#session.replyMode !== "on";
     if (isMuted) this.#pushConfirmations(word, confirmations);
     const write: LaterReply = (out) => writeConfirmations(out, word, isMuted ? [] : confirmations);

@@ -18,9 +18,12 @@ const REMEDY = "unsubscribe from others, or raise the nodes' memory limit";
 export interface SubscriptionUse {
   /** The memory used by the subscriptions of the table's clients on this node. */
   readonly localBytes: number;
-  /** The subscriptions of the table's clients on all nodes, plus their cross-table subscriptions on this node. */
+  /**
+   * The memory used by the subscriptions of the table's clients on all nodes.
+   * It includes what its clients on this node subscribe to in other tables.
+   */
   readonly tableBytes: number;
-  /** The subscriptions of all tables at all nodes. */
+  /** The memory used by the subscriptions of all tables on all nodes. */
   readonly totalBytes: number;
 }
 

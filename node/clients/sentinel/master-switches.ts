@@ -1,10 +1,11 @@
 /**
- * Sends `+switch-master` when a Standalone table gets a new master. Jedis, rueidis and Lettuce's master/replica mode leave a dead
- * node only on this message. Like a Sentinel, each node notifies only its own subscribers, based on its own view.
+ * Publishes `+switch-master` when a Standalone table gets a new master. Without it, Jedis, rueidis and Lettuce (in master/replica
+ * mode) keep using a dead node. Like a Sentinel, each node notifies only its own subscribers, based on its own view.
  *
- * The table's own subscribers get the message, by channel or by pattern. Sentinel connections that have not logged in are in the
- * table `default`, so subscribers there get it for every table that they could enter. They must subscribe to the exact channel,
- * so that the patterns of an application in `default` receive no unexpected messages.
+ * Two groups get the message:
+ * - The table's own subscribers, by channel or by pattern.
+ * - Subscribers in the table `default` that have access to the table, because Sentinel connections without a login land in
+ *   `default`. They must subscribe to the exact channel, so that an application's patterns there get no unexpected messages.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";

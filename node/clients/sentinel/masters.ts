@@ -1,7 +1,7 @@
 /**
- * Chooses the master that is reported to Sentinel clients (docs/develop/standalone.md). Any node serves any key, so the aim is
- * only a stable choice that avoids forwarding. The master is the leader of the table's first slot. If that node is down, it is
- * the next leader that is up. A `Spread` table thus stays reachable while some of its slots are down.
+ * Chooses the master that is reported to Sentinel clients (docs/develop/standalone.md). It is the leader of the table's first
+ * slot. If that node is down, the leaders of the next slots are tried in order, so a `Spread` table stays reachable.
+ * Any node would work, because all nodes serve all keys. This choice is stable, and avoids forwarding where it can.
  */
 
 import type { Calls } from "../../calls/calls.ts";

@@ -24,7 +24,7 @@ export interface ReplyQueueOwner {
    * Returns false and does nothing if that is not possible now.
    */
   takeHead(buf: Buffer, start: number, end: number): boolean;
-  /** A reply that was already counted has been replaced by this error. */
+  /** Called when `error` replaces a reply that the statistics have already counted, for example because the log write failed. */
   onRevoked(error: string): void;
   close(why: string): void;
 }
@@ -62,7 +62,10 @@ export class PendingReply implements ReplyTaker {
     this.#queue.onAnswered(this);
   }
 
-  /** Like `answer`, for a reply in a borrowed buffer. It gets a buffer of its own only if it has to wait in the queue. */
+  /**
+   * Like `answer`, but the caller may reuse `buf` afterwards. The reply goes straight to the output if possible, and is otherwise
+   * copied into the queue.
+   */
   answerRange(buf: Buffer, start: number, end: number): void {
     this.#notify(buf, start, end);
     if (!this.#queue.handOver(this, buf, start, end)) this.answer([Buffer.from(buf.subarray(start, end))]);

@@ -44,7 +44,7 @@ export function createSessionScripts(scripting: Scripting, clock: Clock, viewOf:
 
 /**
  * Returns the script fields of INFO memory, summed over all tables.
- * A library counts on the nodes where it was last read or changed.
+ * A function library is counted only if this node has it in memory, from when it last read or changed it.
  */
 export function describeScripts({ evals, functions, runner }: Scripting): Readonly<Record<string, number>> {
   const [evalBytes, functionBytes] = [runner.sandboxes.usedBytes("eval"), runner.sandboxes.usedBytes("function")];

@@ -221,7 +221,8 @@ export class ClientSession implements Session {
   }
 
   setReplyMode(mode: ReplyMode): void {
-    // This CLIENT REPLY is itself the skipped command, so its mode takes effect when the skip ends.
+    // If this command directly follows CLIENT REPLY SKIP, its own reply is being skipped.
+    // Store the new mode, and let `endSkip` apply it.
     if (this.replyMode === "skip" && mode !== "on") this.#modeAfterSkip = mode;
     else this.replyMode = mode;
   }

@@ -2,8 +2,8 @@
  * One connection's MULTI queue and WATCH state. calls/exec.ts turns them into calls.
  *
  * Invariants
- * - All keys of a transaction and its watches must be in one slot, or the reply is CROSSSLOT.
- *   This does not apply while the table's slots lead together.
+ * - All queued and watched keys must be in one slot, or the reply is CROSSSLOT.
+ *   A `Together` table is exempt while its slots share one leader.
  * - If a command could not be queued, EXEC replies EXECABORT.
  * - EXEC and DISCARD also end the watches.
  * - A transaction runs in one table. A command that would switch tables is refused.
@@ -184,8 +184,8 @@ export class Transaction implements SessionTransaction {
 
   #refusal(plan: CommandPlan, argv: Argv): string | undefined {
     if (plan.command.flags.includes("nomulti")) return ERRORS.notInTransaction;
-    // While the queue holds at most two thirds of `commandLimit`, accept a further command of any size, for compatibility with
-    // earlier releases.
+    // Enforce the transaction's size limit only once the queued commands exceed two thirds of `commandLimit`.
+    // Below that, one more command of any size is accepted, as earlier releases did.
     const isNearlyFull = this.#queuedBytes > (2 * commandLimit.bytes) / 3;
     if (isNearlyFull && this.#queuedBytes + argv.sizeBytes() > transactionLimitBytes())
       return tooLargeText(`${transactionLimitBytes()} bytes`);

@@ -22,8 +22,10 @@ export interface VisitRequest {
   /** The table that the connection was in when it subscribed. All clients of that table share MAX_VISIT_BYTES. */
   readonly home: TableView;
   /**
-   * The table to listen to, or `*` for all that the connection could enter.
-   * Undefined means all other tables for the administrator, and no table for anyone else.
+   * Which tables to listen to.
+   * - A name: that table.
+   * - "*": every table that the connection has access to.
+   * - Undefined (the subscription names no table): all other tables if this is the administrator, and otherwise none.
    */
   readonly tableName: string | undefined;
   readonly nameBytes: number;
@@ -90,7 +92,7 @@ export class Visitor {
     if (this.#requests.size === 0) this.#all.active.delete(this);
   }
 
-  /** Starts and ends visits to match the tables that the connection could enter now. */
+  /** Updates which other tables the connection listens to, after its rights or the set of tables have changed. */
   follow(): void {
     this.#fulfil([...this.#requests.keys()]);
   }

@@ -1,6 +1,7 @@
 /**
- * Collects tracking notices while commands run, and delivers them in a microtask afterwards. By then each reply has its place in
- * the output, but has not been sent. Consecutive notices of the same kind and origin are merged.
+ * Buffers CLIENT TRACKING events ("notices"), such as "these keys changed", while commands run. It delivers them in a microtask
+ * afterwards, when the commands' replies are queued but not yet sent.
+ * Consecutive notices of the same kind from the same client are merged.
  */
 
 import type { TrackingKind } from "../../wire/bus/tracking.ts";

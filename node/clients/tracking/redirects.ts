@@ -20,7 +20,7 @@ import { type Invalidation, pushInvalidation } from "./invalidation.ts";
 
 const FOUND = Buffer.of(1);
 /**
- * Sent in `names` of a `find` message if the requesting client is not the administrator.
+ * A flag in the `names` of a `find` message. It means that the client asking for REDIRECT is not the administrator.
  * Nodes before 0.4.0 neither send nor read it.
  */
 const BY_TABLE = "table";
@@ -30,7 +30,7 @@ export interface RedirectsDeps {
   readonly topic: Topic<TrackingMessage>;
 }
 
-/** A client of this node that trackers of a peer redirect to. */
+/** A local connection that is the CLIENT TRACKING REDIRECT target of clients on a peer. */
 interface Attachment {
   readonly table: TableId;
   readonly id: number;
@@ -39,7 +39,10 @@ interface Attachment {
 
 export class Redirects {
   readonly #deps: RedirectsDeps;
-  /** The local redirect targets of each peer, keyed by table id and client id. */
+  /**
+   * For each peer, the local connections to which that peer's clients redirect their invalidations.
+   * The inner key is the table id and client id.
+   */
   readonly #attached = new Map<NodeId, Map<string, Attachment>>();
   readonly #namedByAdmin = new WeakSet<Client>();
 
@@ -47,7 +50,11 @@ export class Redirects {
     this.#deps = deps;
   }
 
-  /** @param caller the access of the connection that wants to redirect. */
+  /**
+   * Looks for the REDIRECT target with client id `id`, first on this node and then on all peers.
+   * Gives undefined if there is none.
+   * @param caller The table and rights of the connection that sent CLIENT TRACKING.
+   */
   find(
     caller: { readonly table: { readonly id: TableId }; readonly isAdmin: boolean },
     id: number,

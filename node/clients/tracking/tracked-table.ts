@@ -25,9 +25,12 @@ export class TrackedTable {
   readonly view: TableView;
   readonly trackers = new Set<Listener>();
   readonly prefixes = new PrefixIndex<Set<Listener>>();
-  /** The routes that were used to register the tracked keys with their leaders. */
+  /**
+   * The routes by which the tracked keys were registered with their leaders.
+   * If newer routes have other leaders, all keys are invalidated.
+   */
   routes: RouteTable | undefined;
-  /** Resolves when the peers know the prefixes. */
+  /** Resolves once the peers have been informed of the BCAST prefixes that this node tracks in the table. */
   announced: Promise<unknown> = Promise.resolve();
   readerCount = 0;
   sizeBytes = 0;
@@ -129,7 +132,8 @@ export class TrackedTable {
     this.readerCount = 0;
     this.sizeBytes = 0;
     for (const tracker of this.trackers) {
-      // Each slot reports a flush separately. Skip the repeats for a client that has sent no command since the first report.
+      // A FLUSHALL is reported once per slot. `hasSpoken` suppresses the repeats: it is false if the client has sent no command
+      // since its last full invalidation.
       if (
         tracker instanceof Guest ||
         tracker.isBroadcast ||

@@ -17,13 +17,13 @@ import { type Invalidation, KEY_BYTES, pushBrokenRedirect, pushInvalidation } fr
 /** The limit on invalidations that wait for one connection's pending replies. Beyond it, the connection is closed. */
 const MAX_HELD_BYTES = 8 * 1024 * 1024;
 /**
- * How long an invalidation waits for a command that is blocked on its key.
- * After this time, the change evidently did not unblock the command, so the invalidation is sent first.
+ * If a client is blocked on a key that changes, the invalidation waits this long for the blocked command's reply.
+ * If none comes, the change has not unblocked the command, and the invalidation is sent without waiting further.
  */
 const PASS_BLOCKED_MS = 100;
 /**
- * How many recent lane numbers a tracker keeps. Leaders identify the client by lane number in their notices.
- * A command over many slots uses one lane per slot.
+ * How many of its client's recent lane numbers a tracker remembers. Leaders use these numbers to say which client caused a change
+ * or a read. Many are needed, because a command over many slots uses one lane per slot.
  */
 const MAX_LANES = 256;
 
@@ -108,7 +108,10 @@ export class Tracker implements TrackingState {
     return number;
   }
 
-  /** Forgets the lane numbers and any awaited script. Called when the client has no command in flight. */
+  /**
+   * Clears the state that is needed only while commands are in flight: the lane numbers and `awaitsScript`.
+   * Called when the client has no such command.
+   */
   noteIdle(): void {
     this.awaitsScript = false;
     while (this.#laneNumbers.length > 0) this.#deps.lanes.delete(this.#laneNumbers.pop() as number);
@@ -146,8 +149,8 @@ export class Tracker implements TrackingState {
   }
 
   /**
-   * Filters the keys by the user's ACL rules, and adds `prefix`. BCAST requires read access.
-   * Without BCAST, any access is enough, as for EXISTS.
+   * Returns the keys whose names the client's ACL user may see, each with `prefix` prepended.
+   * In BCAST mode, the user needs read access to a key. Otherwise any access to it is enough, as for EXISTS.
    */
   #shown({ session }: Client, keys: readonly string[], prefix: string): readonly string[] {
     const { user } = session.access;
@@ -175,7 +178,8 @@ export class Tracker implements TrackingState {
   #hold(client: Client, keys: Invalidation): void {
     const { queue } = client;
     const sizeBytes = keys === "all" ? KEY_BYTES : keys.reduce((sum, key) => sum + key.length + KEY_BYTES, 0);
-    // Only pushes can be queued behind a blocked command, so it is enough to wait for that one reply.
+    // Wait for all replies that are pending now. If the client is blocked, wait only for the blocked command's reply, because
+    // everything queued behind it is a push.
     const leftCount = queue.leftCount + (client.blocking?.isBlocked ? 1 : queue.length);
     this.#held.push({ keys, leftCount, sizeBytes, hasPassed: false });
     this.#heldBytes += sizeBytes;
@@ -208,7 +212,8 @@ export class Tracker implements TrackingState {
       this.#release(Number.POSITIVE_INFINITY);
       return;
     }
-    // The blocked read's reply may already be in flight. So send the invalidations now, and again after that reply.
+    // The blocked command is a read, and its reply may be in flight with an old value.
+    // So send the invalidations now, and repeat them after that reply.
     const { leftCount } = this.#held.at(-1) as Held;
     const due = this.#held.filter(({ hasPassed }) => !hasPassed);
     const isAll = this.#held.some(({ keys }) => keys === "all");

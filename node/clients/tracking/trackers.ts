@@ -1,4 +1,4 @@
-/** The connections that have tracking on: how they turn it on and off, and which of their commands are tracked reads. */
+/** Turns CLIENT TRACKING on and off for connections, and decides which of their commands count as tracked reads. */
 
 import type { Argv } from "../../base/argv.ts";
 import type { TableView } from "../../calls/tables.ts";
@@ -98,7 +98,8 @@ export class Trackers {
     const tracker = session.access.isAuthenticated ? this.#begin(session, former) : undefined;
     if (tracker === undefined) return;
     tracker.setOptions(former);
-    // The target is in the former table, so the next invalidation finds the redirection broken.
+    // Keep the REDIRECT target's id, although that connection is still in the old table.
+    // The next invalidation will not find it, and will report the redirect as broken.
     tracker.target = target && { id: target.id, peer: undefined };
     void this.#listen(session, tracker, prefixes);
   }

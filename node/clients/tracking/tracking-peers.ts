@@ -73,8 +73,8 @@ export class TrackingPeers {
       const isRead = interest.keys.has(name);
       if (!isRead && !interest.prefixes.covers(name)) continue;
       const lane = origin?.peer === interest.peer ? origin.lane : 0;
-      // Keep the key if the write came from a tracking client of this peer.
-      // With NOLOOP, the peer goes on tracking the key without registering it again.
+      // A changed key is normally unregistered. Keep it if one of this peer's tracking clients made the write (`lane` is not 0).
+      // That client may use NOLOOP, and would then keep the key cached without registering it again.
       if (isRead && lane === 0) this.#delete(interest, name);
       this.#notices.add(interest, { kind: "changed", by: lane }, name);
     }

@@ -94,7 +94,7 @@ export class Tracking implements KeyListener {
     };
   }
 
-  /** The counts for the clients of this node, for INFO. */
+  /** The numbers of keys, readers and prefixes that are tracked for this node's clients, for INFO. */
   get counts(): { readonly keys: number; readonly readers: number; readonly prefixes: number } {
     return {
       keys: this.#sum((table) => table.keyCount),
@@ -121,7 +121,7 @@ export class Tracking implements KeyListener {
     return table.announced;
   }
 
-  /** Resolves when the peers know the prefixes of all tables. */
+  /** Resolves once the peers have been informed of the BCAST prefixes that this node's clients track, in all tables. */
   announced(): Promise<unknown> {
     return Promise.all(this.#tables.values().map((table) => table.announced));
   }
@@ -161,7 +161,10 @@ export class Tracking implements KeyListener {
     else this.#addScriptReads(origin as Tracker, [name]);
   }
 
-  /** Keys beyond the limits are invalidated, as soon as the running command has ended. */
+  /**
+   * If the tracked keys exceed their count or memory limit, invalidates the oldest ones.
+   * That happens in a microtask, after the running command.
+   */
   checkLimits(): void {
     if (this.#isLimitDue || this.#excessKeys() <= 0) return;
     this.#isLimitDue = true;
@@ -179,7 +182,7 @@ export class Tracking implements KeyListener {
     return this.#tables.has(table) || this.#peers.has(table);
   }
 
-  /** Whether a client of any node listens to a prefix of the name. */
+  /** Whether a client on any node tracks, with BCAST, a prefix that matches the key `name`. */
   hasPrefixOf(table: TableId, name: string): boolean {
     return this.#tables.get(table)?.prefixes.covers(name) === true || this.#peers.hasPrefixOf(table, name);
   }

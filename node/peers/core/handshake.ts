@@ -39,7 +39,7 @@ export interface HandshakeOptions {
 export interface Handshake {
   /** Returns the steps to perform before any frame is received, such as sending the hello. */
   start(): readonly HandshakeStep[];
-  /** Takes a frame of the other side. */
+  /** Handles a frame from the other side, and returns the steps to perform next. */
   receive(type: number, payload: Buffer): readonly HandshakeStep[];
 }
 
@@ -235,7 +235,7 @@ function encode<T>(codec: MessageCodec<T>, message: T): Buffer {
   return Buffer.from(out.written());
 }
 
-/** Compares without revealing by its duration how many bytes agree. */
+/** Compares in constant time, so that timing does not reveal how many bytes match. */
 function isEqualInConstantTime(a: Buffer, b: Buffer): boolean {
   assert(b.length === PROOF_BYTES, "a proof is a SHA-256 HMAC");
   if (a.length !== b.length) return false;

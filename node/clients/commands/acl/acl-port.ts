@@ -1,4 +1,4 @@
-/** The port through which the ACL commands see and change users, and read the log of what was refused. */
+/** The interface through which the ACL commands list and change users, and read ACL LOG. */
 
 import type { Caller } from "../../../commands/table/permit.ts";
 
@@ -11,7 +11,7 @@ export interface UserDescription {
   readonly passwordHashes: readonly string[];
   /** May use the commands that are flagged `admin`. */
   readonly mayAdminister: boolean;
-  /** Only a user of a table has rules. */
+  /** The user's ACL rules. Absent for the administrator and for a table's own login, which have none. */
   readonly caller?: Caller;
 }
 
@@ -39,7 +39,10 @@ export interface AclLogEntry {
 export interface SessionAcl {
   /** Whether the connection's table uses the reply forms of Redis 7.4. */
   readonly isRedis74: boolean;
-  /** The logins that the connection may see: its own, and those of the tables whose clients it governs. */
+  /**
+   * Returns the logins that the connection may see: its own, and those of the tables whose clients it may manage
+   * (`Access.governs`).
+   */
   users(): readonly UserDescription[];
   /**
    * Runs ACL SETUSER. Returns undefined on success, or an error text. `words` may contain plaintext passwords.

@@ -28,7 +28,10 @@ export function addressFor({ isExternal, cluster }: Addressee, node: TopologyNod
   );
 }
 
-/** Where MOVED points to; undefined if the connection cannot reach the node, so that its command must be forwarded. */
+/**
+ * Returns the address of `node` for a MOVED reply. Returns undefined if the client is external and `node` has no external
+ * address. The command must then be forwarded instead.
+ */
 export function redirectionFor(to: Addressee, node: TopologyNode): ClientAddress | undefined {
   return to.isExternal
     ? findExternalAddress(to.cluster.current().external, node.name)

@@ -55,7 +55,8 @@ export function shardsOf(session: Session): readonly ClusterShard[] {
   if (table?.leaders !== "Together") return shards;
   const led = shards.filter(({ ranges }) => ranges.length > 0);
   const master = masterOfTogether(session);
-  // With `Redirect` routing, show every leader: MOVED names a slot's real leader, and clients must know that node.
+  // A `Together` table normally shows one master. With `Redirect` routing, show all current leaders instead, because MOVED can
+  // name any of them and clients must know that node.
   if (master === undefined || (table.clientRouting === "Redirect" && led.length > 1)) return led;
   const ranges = new Map<TopologyNode, SlotRange[]>();
   for (const range of led.flatMap((one) => one.ranges).sort((a, b) => a.first - b.first))

@@ -56,8 +56,8 @@ function slots(session: Session, _argv: Argv, reply: ReplyWriter): void {
 }
 
 /**
- * PKCLUSTER RANGES lists the ranges in key order, each with its first key and slot.
- * If the slot has a leader, the real leader and the followers are appended.
+ * PKCLUSTER RANGES. Lists the ranges in key order, each with its first key, slot, leader and followers.
+ * A slot without a leader lists no nodes. Unlike CLUSTER SLOTS, this shows each range's actual leader.
  */
 function keyRanges(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const all = session.access.table.ranges?.all ?? [];

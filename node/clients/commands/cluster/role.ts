@@ -1,7 +1,9 @@
 /**
- * The role that INFO, ROLE and HELLO report. A node normally reports `master`, because any node accepts writes and non-cluster
- * clients refuse a replica. It reports a replica only if the connection has sent READONLY and another node leads the connection's
- * `Together` table. A Standalone table reports `master` on every node.
+ * Decides which role INFO, ROLE and HELLO report. It is normally `master`, because any node accepts writes, and non-cluster
+ * clients refuse to use a replica. A node reports itself as a replica only if all of these hold:
+ * - the connection has sent READONLY;
+ * - its table is `Together`, and not `Standalone`;
+ * - another node leads the table.
  */
 
 import type { TopologyNode } from "../../../meta/topology/topology.ts";

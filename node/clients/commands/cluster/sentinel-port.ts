@@ -1,4 +1,7 @@
-/** The part of the port Session for SENTINEL: tables with `clientRouting: Standalone`, described as Sentinel's masters. */
+/**
+ * The part of the Session interface for SENTINEL. It presents each table with `clientRouting: Standalone` as a master that
+ * Sentinel monitors.
+ */
 
 import type { TopologyNode } from "../../../meta/topology/topology.ts";
 

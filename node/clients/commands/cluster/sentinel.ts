@@ -1,6 +1,7 @@
 /**
- * SENTINEL, for applications that find their Redis through Sentinel (docs/develop/standalone.md). Each Standalone table is a master
- * of its name, and each node is a Sentinel. The managers decide about failovers, so nothing can be changed here.
+ * The SENTINEL command, for applications that find their Redis through Sentinel (docs/develop/standalone.md). Every node acts as
+ * a Sentinel. Each Standalone table appears as a master with the table's name.
+ * Subcommands that would change anything are refused, because the managers decide failovers.
  * Source: redis.io/docs/latest/operate/oss_and_stack/management/sentinel.
  */
 
@@ -148,9 +149,8 @@ function ifAvailable(execute: Execute): Execute {
 type Subcommand = readonly [name: string, arity: number, execute: Execute, summary: string];
 
 /**
- * Defines SENTINEL subcommands in the ACL category `admin`, as in Redis. A user that loses INFO through `-@dangerous` must lose
- * SENTINEL too. Otherwise StackExchange.Redis would mistake the node for a Sentinel, which it does when SENTINEL MASTERS succeeds
- * and INFO does not correct it.
+ * Defines SENTINEL subcommands. As in Redis, they are in the ACL category `admin`, so `-@dangerous` denies them along with INFO.
+ * That matters for StackExchange.Redis: if SENTINEL MASTERS succeeds but INFO is denied, it mistakes the node for a Sentinel.
  */
 function define(subcommands: readonly Subcommand[]): SessionCommands {
   return defineSessionCommands(

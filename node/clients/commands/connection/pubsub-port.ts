@@ -6,13 +6,13 @@ import type { Publication } from "../../../shard/changes/announcer.ts";
 import type { SubscriptionKind } from "../../../wire/bus/pubsub.ts";
 
 export interface SessionPubSub {
-  /** Writes the whole reply. */
+  /** Subscribes to the given channels or patterns, and writes the whole reply. */
   subscribe(kind: SubscriptionKind, names: readonly Buffer[], reply: ReplyWriter): void | Promise<LaterReply>;
   /** Unsubscribes and writes the whole reply. Empty `names` means all subscriptions of that kind. */
   unsubscribe(kind: SubscriptionKind, names: readonly Buffer[], reply: ReplyWriter): void | Promise<LaterReply>;
   /** Publishes a message. Returns the number of subscribers, or an error text. */
   publish(publication: Publication): number | string | Promise<number | string>;
-  /** The classes of `notify-keyspace-events` (meta/event-classes.ts). */
+  /** The table's `notify-keyspace-events` setting, as a bit mask (meta/event-classes.ts). */
   readonly eventClasses: number;
   /** Sets `notify-keyspace-events`. Resolves to undefined once every live node has applied it, or to an error text. */
   setEventClasses(classes: number): Promise<string | undefined>;

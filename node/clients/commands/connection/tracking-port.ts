@@ -1,4 +1,4 @@
-/** The parts of the port Session for CLIENT TRACKING and MONITOR. */
+/** The parts of the Session interface for CLIENT TRACKING and MONITOR. */
 
 import type { NodeId } from "../../../meta/ids.ts";
 

@@ -1,5 +1,5 @@
 /**
- * MULTI, EXEC, DISCARD, WATCH, UNWATCH. What they do is behind the port SessionTransaction.
+ * The syntax of MULTI, EXEC, DISCARD, WATCH and UNWATCH. SessionTransaction does the work.
  * Source: redis.io/docs/latest/develop/interact/transactions.
  */
 

@@ -11,7 +11,7 @@ import { answerHelp } from "../help-reply.ts";
 import type { LatencySample, Session } from "../session.ts";
 import { ANY_TIME, defineSessionCommands } from "../session-rows.ts";
 
-/** LATENCY HISTOGRAM [command …]; a container stands for all its subcommands. */
+/** LATENCY HISTOGRAM [command …]. A name such as `client` selects all its subcommands. */
 function histogram(session: Session, argv: Argv, reply: ReplyWriter): void {
   const asked = new Set(readNames(argv, 2));
   const isAsked = (name: string) => asked.has(name) || asked.has(name.split("|")[0] as string);

@@ -69,7 +69,8 @@ async function stats(session: Session): Promise<LaterReply> {
   return (reply) => {
     reply.map(Object.keys(PARTS).length + 1 + figures.length);
     for (const [name, field] of Object.entries(PARTS)) replyFigure(reply, [name, Number(lines[field] ?? 0), "whole"]);
-    // The hash table overheads are 0. Keys are looked up in the cache's shared index, so no table has an index of its own.
+    // Report 0 for Redis's hash table overheads of `db.0`. Here a database has no hash table of its own, because all keys share
+    // the cache's index.
     reply.bulkText("db.0");
     reply.map(TABLE_PARTS.length);
     for (const name of TABLE_PARTS) replyFigure(reply, [name, 0, "whole"]);
