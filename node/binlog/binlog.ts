@@ -1,6 +1,6 @@
 /**
- * The node's log as a whole: recovery, then one writer, one syncer, one reader over one index.
- * Everything here runs on the main thread; only background syncs and the removal of segments do not.
+ * The node's write-ahead log. It runs recovery, and then sets up the writer, the syncer and the reader around one shared index.
+ * Everything runs on the main thread, except background fsyncs and the deletion of segment files.
  */
 
 import { Pace } from "../base/time/pace.ts";
@@ -19,7 +19,10 @@ import { type FsyncPolicy, LogSyncer, type SyncerDeps } from "./syncer.ts";
 import { LogTail } from "./tail.ts";
 import { LogWriter } from "./writer.ts";
 
-/** Large enough that a new segment is rarely needed, and small enough that one slot rarely pins much disk space. */
+/**
+ * The size at which the log starts a new segment file. Smaller segments would have to be created more often.
+ * Larger ones would waste disk space, because a whole segment is kept while any one slot still needs it.
+ */
 const DEFAULT_SEGMENT_BYTES = 64 * 1024 * 1024;
 /** The in-memory tail holds about ten milliseconds of full load, so followers that keep up never cause a file read. */
 const DEFAULT_TAIL_BYTES = 4 * 1024 * 1024;
@@ -113,7 +116,7 @@ export class Binlog {
   async dropBefore(segment: Segment): Promise<number> {
     const dropped = this.index.dropBefore(segment);
     if (dropped.length === 0) return 0;
-    // Files go one after the other, the oldest first, so that a crash in between leaves no gap in the log.
+    // Delete the files one at a time, oldest first, so that a crash in between leaves no gap in the log.
     this.#removals = this.#removals.then(async () => {
       for (const { path } of dropped) await this.#files.removeInBackground(path);
       await this.#files.syncDirectoryInBackground(this.#directory);

@@ -1,10 +1,12 @@
 /**
- * The codec of log entries (docs/formats/binlog.md): one fixed 48-byte header, then argument lists.
- * It writes straight from an Argv into a buffer and reads back as ranges of that buffer: no slices, no strings.
- * A body's bytes are the same on the leader, on followers and on disk.
- * Refuses (answers undefined or false) what is not well formed; what is read here has passed its CRC before.
+ * Encodes and decodes log entries (docs/formats/binlog.md). An entry is a fixed 48-byte header, followed by argument lists.
+ * An entry has the same bytes on the leader, on followers and on disk.
  *
- * Example: `SET k v`, table 1, slot 5, term 1, index 1, level 1 is the 69 bytes at the end of binlog.md.
+ * The encoder copies straight from an Argv into a buffer. The decoder returns byte ranges of that buffer, and creates no slices
+ * or strings.
+ * It returns undefined or false for a malformed entry. The caller must have checked the CRC already.
+ *
+ * Example: the end of binlog.md shows the 69 bytes of `SET k v` with table 1, slot 5, term 1, index 1 and level 1.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -13,7 +15,7 @@ import { GROUP_LINK_BYTES, type GroupLink, isGrouped } from "./group-link.ts";
 import { FLAG_SOURCED, SOURCE_TRAILER_BYTES } from "./source-trailer.ts";
 
 export const ENTRY_HEADER_BYTES = 48;
-/** A body of this size is worked on in steps, and lies in memory that is never reused. */
+/** An entry of at least this size is processed in steps. It gets its own buffer, which is never reused for other entries. */
 export const LARGE_ENTRY_BYTES = 512 * 1024;
 
 export const KIND_COMMANDS = 1;
@@ -21,13 +23,16 @@ export const KIND_RAFT_STATE = 2;
 const KIND_CONFIG = 3;
 export const KIND_NOOP = 4;
 
-/** `seed` marks the HDEL with which a leader removes expired hash fields. Every leader sets it from feature level `level` on. */
+/**
+ * Identifies the HDEL entries that a leader logs to remove expired hash fields, as opposed to a client's HDEL.
+ * Such an entry has `seed` as its random seed. From the feature level `level` on, every leader marks them this way.
+ */
 export const EXPIRY_MARK = { seed: 0xffff_ffff, level: 5 } as const;
 
 const U32 = 0x1_0000_0000;
 /**
- * The low bits of a command's first u32 hold its argument count. The other five bits hold its database, because the internal
- * database is number 16.
+ * An encoded command starts with a u32, whose low 27 bits are the argument count.
+ * The top five bits are the database number: 0 to 15, or 16 for the internal database.
  */
 const COUNT_BITS = 27;
 const COUNT_MASK = 2 ** COUNT_BITS - 1;
@@ -40,7 +45,7 @@ export class EntryHeader {
   slot = 0;
   table = 0;
   term = 0;
-  /** In a raft state entry, this is the commit index. */
+  /** The entry's index in its slot's log. In a Raft state entry, this field holds the commit index instead. */
   index = 0;
   nowMs = 0;
   seed = 0;
@@ -97,7 +102,7 @@ export function writeHeader(view: DataView, at: number, header: EntryHeader): nu
   return at + ENTRY_HEADER_BYTES;
 }
 
-/** Fills `header` from the body that starts at `at`; at least 48 bytes lie there. */
+/** Decodes the entry header at `at` into `header`. `view` must have at least ENTRY_HEADER_BYTES from there on. */
 export function readHeader(view: DataView, at: number, header: EntryHeader): void {
   header.kind = view.getUint8(at);
   header.slot = view.getUint16(at + 2);
@@ -111,7 +116,10 @@ export function readHeader(view: DataView, at: number, header: EntryHeader): voi
   header.count = view.getUint32(at + 44);
 }
 
-/** As `readHeader`, for a body in a buffer of its own. Making a view costs more than reading all of a small entry. */
+/**
+ * Like `readHeader`, but reads from a Buffer. For a small entry, creating a DataView would take longer than reading the whole
+ * entry.
+ */
 export function readHeaderOf(body: Buffer, header: EntryHeader): void {
   header.kind = body[0] as number;
   header.slot = readU16(body, 2);
@@ -125,12 +133,12 @@ export function readHeaderOf(body: Buffer, header: EntryHeader): void {
   header.count = readU32(body, 44);
 }
 
-/** The u32 with which a command begins. */
+/** Returns the first u32 of an encoded command, which combines its database number and its argument count. */
 export function commandWord(argv: Argv): number {
   return ((argv.database << COUNT_BITS) | argv.count) >>> 0;
 }
 
-/** Writes one command at `at` of `out`, which has room for it; returns the position behind it. */
+/** Encodes one command into `out` at `at`, and returns the position after it. `out` must have enough room. */
 export function writeCommand(out: Output, at: number, argv: Argv): number {
   const { buf, view } = out;
   const source = argv.buf;

@@ -1,7 +1,8 @@
 /**
- * The files of the binlog as a port: what the log needs of a file system and no more, so that a test can drop what was
- * not synced, fill the disk and tear writes. Implementations: NodeFileSystem here, and the tests' MemoryFileSystem;
- * one contract suite holds for both. Errors are those of node:fs (`code` ENOSPC, EIO, …), thrown or rejected.
+ * The file system interface that the binlog uses. It lets tests simulate a full disk, partial writes and the loss of unsynced
+ * data.
+ * NodeFileSystem, in this file, is the real implementation. Tests use MemoryFileSystem, and one test suite checks both.
+ * Methods throw or reject with the errors of node:fs, whose `code` is ENOSPC, EIO and so on.
  */
 
 import {

@@ -1,9 +1,12 @@
 /**
- * The entries that one transaction makes in several slots are a group. Each of them names the next one, and the last names
- * the first, so a follower can tell when it has them all (docs/formats/binlog.md, "Groups").
- * In a consistent table a noop may have a link, too. It names an entry without which it must not be kept.
+ * Encodes the link from a log entry to an entry in another slot (docs/formats/binlog.md, "Groups"). Links have two uses:
+ * - A transaction over several slots logs one entry in each. These entries form a group, and are linked in a ring.
+ *   By following the links, a follower can tell when it has them all.
+ * - In a consistent table, a no-op can link to an entry that it depends on.
+ *   A new leader keeps the no-op only if it has that entry.
  *
- * Grammar, behind the commands of an entry whose flags are 1: slot u16 · term u64 · index u64.
+ * The link follows the commands of an entry with FLAG_GROUPED.
+ * Grammar: slot u16 · term u64 · index u64.
  * Example: entry 7 of term 2 in slot 5 → 00 05  00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 07.
  */
 
@@ -13,7 +16,7 @@ export const GROUP_LINK_BYTES = 18;
 /** The flag, in an entry's second byte, that marks an entry with a group link. */
 export const FLAG_GROUPED = 1;
 
-/** An entry of another slot of the same table. */
+/** A reference from one log entry to an entry in another slot of the same table. */
 export interface GroupLink {
   readonly slot: number;
   readonly term: number;

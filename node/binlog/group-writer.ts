@@ -15,7 +15,8 @@ interface SlotCommands extends Omit<EntryCommands, "link"> {
 
 /** Appends an entry for each slot, and links the entries in a ring. A single entry is appended without a link. */
 export function appendGroup(writer: LogWriter, stamp: EntryStamp, members: readonly SlotCommands[]): void {
-  // Only the first member needs the dependency. The ring of links makes the other members depend on the first.
+  // In a consistent table, log that this transaction depends on the table's previous entry. Doing so in the first slot is enough.
+  // The transaction's entries link to each other in a ring, so none is kept without the first.
   if (members[0] !== undefined) writer.appendDependency(members[0].log, stamp);
   if (members.length <= 1) {
     for (const member of members) writer.appendAll(member.log, stamp, member);
@@ -30,7 +31,10 @@ export function appendGroup(writer: LogWriter, stamp: EntryStamp, members: reado
   });
 }
 
-/** Wraps the records of `append` in a begin and an end record. They must stay in one segment, so none may be staged (staging.ts). */
+/**
+ * Calls `append` between a begin and an end record, so that recovery keeps all of its records or none.
+ * The records must lie in one segment. So `append` must not add a staged entry (staging.ts), which would start a new segment.
+ */
 export function appendAsOne(writer: LogWriter, append: () => void): void {
   writer.appendFramed(BEGIN);
   try {

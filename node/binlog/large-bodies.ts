@@ -10,10 +10,13 @@ import type { FileSystem } from "./file-system.ts";
 import type { Segment } from "./log-index.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
 
-/** Bytes that are read and checked in one turn: one or two milliseconds, most of them for the first touch of the memory. */
+/** How much of a large entry is read and checksummed in one turn. That takes 1 to 2 ms, mostly for page faults in the new buffer. */
 const LOAD_STEP_BYTES = 512 * 1024;
 
-/** Joining so many bytes takes as long as one such step. */
+/**
+ * Up to this size, a body that was just written from several buffers is concatenated in memory instead of read from the file.
+ * Copying this much takes about as long as loading LOAD_STEP_BYTES.
+ */
 const MAX_JOINED_BYTES = 2 * 1024 * 1024;
 
 /** Where a record lies. */
@@ -44,8 +47,8 @@ export class LargeBodies {
   }
 
   /**
-   * Caches the body of a record that has just been written. A body in several pieces is kept only for the readers at the end of
-   * this turn.
+   * Caches the body of a record that has just been written, so that readers need not load it from the file.
+   * A body in several buffers is kept only until the end of this turn, and only if it is within MAX_JOINED_BYTES.
    */
   noteWritten(place: RecordPlace, pieces: readonly Buffer[]): void {
     if (pieces.length === 1) this.#remember(place, pieces[0] as Buffer);
@@ -71,8 +74,10 @@ export class LargeBodies {
   }
 
   /**
-   * Starts loading the body, unless a load is in progress. The promise resolves when the caller should try `find` again.
-   * Returns undefined if loading this body has failed. The caller then uses `readNow`, so that the error arises in its own stack.
+   * Starts loading the record's body in steps, unless some body is already being loaded.
+   * When the promise resolves, try `find` again.
+   * Returns undefined if an earlier load of this body has failed. The caller then uses `readNow`, to get the failure
+   * synchronously.
    */
   load(record: LargeRecord): Promise<void> | undefined {
     if (this.#failed?.segment === record.segment && this.#failed.offset === record.offset) return undefined;

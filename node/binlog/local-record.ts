@@ -1,7 +1,8 @@
 /**
- * The codec of the records that concern this node alone (docs/formats/binlog.md): checkpoint, durable, position,
- * and the raft state entry's vote. They are rare, so they are made as buffers of their own.
- * Refuses nothing: what is read here has passed its CRC, and its size is checked by the reader.
+ * Encodes and decodes the log records that are never sent to other nodes (docs/formats/binlog.md).
+ * These are the "checkpoint", "durable" and "position" records, and Raft states.
+ * They are rare, so each is encoded into a new buffer.
+ * The decoders validate nothing. The caller must have checked a record's CRC and size.
  */
 
 import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from "../base/bytes/bytes.ts";
@@ -26,12 +27,12 @@ export interface RaftState {
   readonly table: TableId;
   readonly slot: number;
   readonly term: number;
-  /** The replica that got this replica's vote in `term`, or 0 for none. */
+  /** The id of the candidate that this replica voted for in `term`, or 0 if it has not voted. */
   readonly vote: number;
   readonly commit: number;
 }
 
-/** A place in the log: a segment by its first sequence (0: before everything), and a byte offset in it. */
+/** A byte position in the log. `segment` is the file's `firstSequence`, or 0 for the position before all segments. */
 export interface LogPlace {
   readonly segment: number;
   readonly offset: number;
@@ -46,8 +47,8 @@ export interface SlotPositionRecord {
   readonly index: number;
   readonly crc: number;
   /**
-   * Set for a snapshot: the CRC of the last entry that the database had before the snapshot.
-   * A database that is still at that entry has not switched to the snapshot.
+   * Set when a snapshot is installed: the CRC of the last entry that the database had applied before.
+   * If recovery finds the database still at that entry, the installation did not complete.
    */
   readonly replacedCrc?: number;
 }
@@ -117,12 +118,12 @@ export function encodeDurable(place: LogPlace, seal: number): Buffer {
 }
 
 export function decodeDurable(body: Buffer): LogPlace {
-  // Recovery may also decode bytes of a client's value that look like a durable record.
-  // So a huge number must not fail an assertion.
+  // Do not use `readU64`, whose assertion fails for huge numbers.
+  // After damage, recovery may pass in bytes of a client's value that only look like a "durable" record.
   return { segment: Number(body.readBigUInt64BE(8)), offset: Number(body.readBigUInt64BE(16)) };
 }
 
-/** The seal of a durable record. */
+/** Reads the seal from the body of a "durable" record. In a genuine record, it equals `SegmentHeader.seal`. */
 export function sealOf(body: Buffer): number {
   return readU32(body, 4);
 }
@@ -152,7 +153,7 @@ export function decodePosition(body: Buffer): SlotPositionRecord {
   };
 }
 
-/** Whether a local record's body has the size that its kind wants. */
+/** Whether `body` is a local record of a known kind, and has the correct size for that kind. */
 export function isWellFormedLocal(body: Buffer): boolean {
   switch (body[0]) {
     case KIND_CHECKPOINT:

@@ -1,11 +1,15 @@
 /**
- * The sparse index of each slot's entries in the log. For each slot and segment, a range holds the first index, the last index
- * and marks. A mark is the file offset of one entry. Entries between two marks are found by reading record headers.
- * Marks are at least 2 KiB apart in the newest segments, which a restart replays and followers catch up from.
+ * The in-memory index that says where each slot's entries are in the log's files.
+ *
+ * There is one `SlotRange` per slot and segment. It holds the first and the last entry's index, and the file offsets of some
+ * entries, called "marks".
+ * A reader finds any other entry by reading record headers from the preceding mark on.
+ * Marks are at least 2 KiB apart in the newest segments, which restarts and lagging followers read.
  * In older segments, they are at least 64 KiB apart.
+ *
  * Invariants:
  * - A slot's ranges are in file order and in index order, without gaps or overlaps.
- * - An entry that a later entry has overridden is void, and is in no range.
+ * - An entry that a later entry has overridden is called void, and is in no range.
  * - A slot's `term`, `index` and `crc` are those of its last entry.
  */
 
@@ -14,13 +18,14 @@ import type { ReplicaId, TableId } from "../meta/ids.ts";
 import type { GroupLink } from "./group-link.ts";
 
 /**
- * In the newest segments, a reader skips at most this many bytes of other slots' records to find an entry, however many slots
- * there are.
+ * In the newest segments, the index stores an entry's file offset ("mark") if the slot's previous mark is at least this far back.
+ * So a reader scans at most this many bytes from a mark to an entry, however many slots share the segment.
  */
 export const MARK_EVERY_BYTES = 2 * 1024;
 /**
- * The least distance between marks in older segments. If many slots share a segment, each entry has a mark, and the marks need
- * memory of up to a tenth of the log's size. With thousands of slots, marks are already this far apart, so none is dropped.
+ * In all but the newest DENSE_SEGMENTS segments, a slot's indexed entry offsets ("marks") are thinned to at least this distance.
+ * That saves memory: with many slots, every entry gets a mark, and the marks can take up to a tenth of the log's size.
+ * It saves nothing with thousands of slots, whose entries are already this far apart.
  */
 const OLD_MARK_EVERY_BYTES = 64 * 1024;
 const DENSE_SEGMENTS = 4;
@@ -29,7 +34,7 @@ const DENSE_SEGMENTS = 4;
 export interface Segment {
   readonly firstSequence: number;
   readonly path: string;
-  /** Bytes that hold whole records; grows while it is written. */
+  /** The file's size up to the end of its last complete record. It grows as records are appended. */
   sizeBytes: number;
   recordCount: number;
 }
@@ -39,7 +44,10 @@ export interface SlotRange {
   readonly segment: Segment;
   readonly firstIndex: number;
   lastIndex: number;
-  /** Ascending: entry `markIndexes[i]` is the record at `markOffsets[i]`; the first is `firstIndex`. */
+  /**
+   * A sparse index into the segment: the entry with the log index `markIndexes[i]` starts at the file offset `markOffsets[i]`.
+   * The indexes are ascending, and begin with `firstIndex`.
+   */
   readonly markIndexes: number[];
   readonly markOffsets: number[];
   lastMarkOffset: number;
@@ -64,8 +72,9 @@ export class SlotLog {
   /** The term of the entries that this node makes while it leads. */
   leadTerm = 0;
   /**
-   * Set while this node leads this slot of a consistent table.
-   * Returns the entry of another slot, if any, without which this slot's next entry must not be kept.
+   * Returns the entry of another slot on which this slot's next entry depends, if any.
+   * A new leader keeps the next entry only if it also has that other entry.
+   * This callback is set only in a consistent table, while this node leads the slot.
    */
   findDependency: (() => GroupLink | undefined) | undefined = undefined;
   /** The total size of the entries appended since startup, including those that were rolled back. */
@@ -84,8 +93,9 @@ export class SlotLog {
    */
   hasVoidEntries = false;
   /**
-   * Set by `cutBehind`, so that the next entry starts a new range. The void entries stay in the file, and a read must not run
-   * through them.
+   * Whether the next entry must start a new `SlotRange`. `cutBehind` sets this, because the entries that it drops stay in the
+   * file.
+   * If the old range were extended across them, a reader could return them.
    */
   #startsRange = false;
 
@@ -143,8 +153,8 @@ export class SlotLog {
   }
 
   /**
-   * Makes all entries after `position` void, so that the next entry overrides them.
-   * `position` must be in the log, or be its very beginning.
+   * Removes the slot's entries after `position` from the index, so that new entries replace them. They stay in the file.
+   * `position` must be an entry in the log, or the log's very beginning.
    */
   cutBehind(position: SlotPosition): void {
     assert(position.index <= this.index, "a slot's log is cut at or before its end");
@@ -168,7 +178,7 @@ export class SlotLog {
     this.crc = position.crc;
   }
 
-  /** The first index that the log still holds; `index + 1` where it holds none. */
+  /** Returns the index of the slot's oldest entry that is still in the log, or `this.index + 1` if the log has none. */
   firstIndex(): number {
     return this.ranges[0]?.firstIndex ?? this.index + 1;
   }
@@ -215,7 +225,7 @@ function copyRange(range: SlotRange): SlotRange {
 /** All slots and segments of the node's log. */
 export class LogIndex {
   readonly #slots = new Map<number, SlotLog>();
-  /** In the order of their sequences; the last one is written to. */
+  /** The log's segments, oldest first. New records go to the last one. */
   readonly segments: Segment[] = [];
 
   find(table: number, slot: number): SlotLog | undefined {
@@ -234,7 +244,10 @@ export class LogIndex {
     return this.#slots.values();
   }
 
-  /** Adds the newest segment, and thins the marks of the segment that now counts as old. */
+  /**
+   * Adds a new segment at the log's end. Only the newest DENSE_SEGMENTS segments keep all their indexed entry offsets ("marks"),
+   * so this drops some marks of the next older segment.
+   */
   addSegment(segment: Segment): void {
     this.segments.push(segment);
     const old = this.segments.at(-1 - DENSE_SEGMENTS);
@@ -244,7 +257,7 @@ export class LogIndex {
     }
   }
 
-  /** Forgets the segments before `segment` and what lies in them; returns them. */
+  /** Removes the segments before `segment`, and their entries, from the index. Returns the removed segments. */
   dropBefore(segment: Segment): readonly Segment[] {
     const count = this.segments.indexOf(segment);
     const dropped = this.segments.splice(0, Math.max(0, count));

@@ -1,8 +1,10 @@
 /**
  * Reads the whole log once, in file order, and visits each slot's entries.
  * Recovery uses this scan, because reading slot by slot would read every segment once for each slot.
- * The oldest segments may be deleted between two calls. Their entries are in the database by then, so the scan skips them.
- * Slots with void entries are never visited, because only their ranges in the index show which entries count.
+ *
+ * The scan skips:
+ * - Old segments that are deleted while it is paused. Their entries are already in the database.
+ * - Slots whose log has overridden entries (`hasVoidEntries`). Only the index knows which of their entries are valid.
  */
 
 import { ENTRY_HEADER_BYTES, KIND_RAFT_STATE, readU64 } from "./entry.ts";
@@ -43,8 +45,8 @@ export class LogScan {
   }
 
   /**
-   * Runs this scan up to `distance` records ahead of the scan `other`, without visiting a record twice.
-   * It stops before a large record.
+   * Advances this scan until it is `distance` records ahead of the scan `other`, or reaches a large record.
+   * If this scan has fallen behind, it first skips to the position of `other`. It never visits a record twice.
    */
   lookAhead(other: LogScan, distance: number, visit: ScanVisitor): void {
     if (this.#passedCount < other.#passedCount) {

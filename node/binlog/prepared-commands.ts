@@ -1,7 +1,8 @@
 /**
- * The payload of a large entry, encoded and checksummed in steps before it is appended. Long arguments are not copied:
- * the log writes them from where they lie. The payload does not depend on the entry's place in the log, so other
- * entries may be appended between the steps. A very large one is also written ahead (staging.ts).
+ * Encodes and checksums the payload of a large log entry in steps, before the entry is appended.
+ * Other entries may be appended between the steps, because the payload does not depend on its position in the log.
+ * Long arguments are not copied, but later written straight from their buffers.
+ * A very large payload is also written to a temporary file during the steps (staging.ts).
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -12,15 +13,18 @@ import { commandWord, ENTRY_HEADER_BYTES } from "./entry.ts";
 import { GROUP_LINK_BYTES, type GroupLink, writeGroupLink } from "./group-link.ts";
 import { STAGED_FROM_BYTES, type StagedFile, type Staging } from "./staging.ts";
 
-/** Bytes that one step copies, checksums or writes: about a millisecond. */
+/** The number of bytes that one step copies, checksums or writes. That takes about a millisecond. */
 export const STEP_BYTES = 1024 * 1024;
-/** An argument costs as much time as this many bytes, beside its own. */
+/** The fixed cost of encoding one argument. It is added to the argument's length when counting a step's work against STEP_BYTES. */
 const ARGUMENT_COST_BYTES = 64;
-/** Shorter arguments are copied together, since each piece costs a write. */
+/**
+ * An argument of at least this size is written straight from its own buffer.
+ * Shorter arguments are copied into a shared buffer, because each buffer needs a separate write.
+ */
 const OWN_PIECE_BYTES = 64 * 1024;
 const PACK_BYTES = 256 * 1024;
 
-/** The staging area, to which a payload may be written before its entry is appended. */
+/** What is needed to write a large entry's payload to a temporary file before the entry is appended (staging.ts). */
 export interface Stage {
   readonly staging: Staging;
   /** Returns how many bytes the header and initial records of a new segment would take now. */
@@ -37,13 +41,14 @@ export class PreparedCommands {
   staged: StagedFile | undefined;
   #stage: Stage | undefined;
   readonly #steps: Generator<void>;
-  /** Lengths and short arguments gather in `#pack[0, #packedBytes)`. */
+  /** A buffer that collects length prefixes and short arguments, so that they need only one write. `#packedBytes` of it are used. */
   #pack = Buffer.alloc(0);
   #packedBytes = 0;
 
   /**
-   * @param source commands, or the body of an entry that a leader made. The `Argv` objects must not change before the last step.
-   * The underlying bytes must not change before the entry is written.
+   * @param source the commands to log or, on a follower, the body of an entry from the leader.
+   * The `Argv` objects must stay unchanged until `step` returns true.
+   * Their buffers must stay unchanged until the entry is written.
    */
   constructor(source: readonly Argv[] | Buffer, stage?: Stage) {
     this.count = Buffer.isBuffer(source) ? 0 : source.length;

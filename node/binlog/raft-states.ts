@@ -1,6 +1,6 @@
 /**
- * The raft state of every slot that has one: what a new segment's checkpoint says.
- * Invariant: a slot's term never goes back.
+ * Holds the latest Raft state (term, vote and commit index) of each slot. Every new segment begins with a copy of these states.
+ * Invariant: a slot's term never decreases.
  */
 
 import { assert } from "../base/assert.ts";

@@ -16,12 +16,15 @@ import type { Segment, SlotLog, SlotRange } from "./log-index.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
 import type { LogTail } from "./tail.ts";
 
-/** The largest read-ahead from a file, which is used while reads are close together. */
+/** The maximum read-ahead in a segment file. The reader uses this size while successive reads are close together. */
 const WINDOW_BYTES = 256 * 1024;
 /** The smallest read-ahead. It is used for the first read, and where a slot's entries are far apart. */
 const LEAST_WINDOW_BYTES = 16 * 1024;
 
-/** An entry's body: `buf[start, end)`, valid until the visitor returns. The bytes of a large one stay valid. */
+/**
+ * The bytes of one log entry, in `buf[start, end)`. The buffer may be reused once the visitor has returned, unless the entry has
+ * at least LARGE_ENTRY_BYTES.
+ */
 export class EntryBytes implements Output {
   buf: Buffer = Buffer.alloc(0);
   view: DataView = viewOf(this.buf);
@@ -39,8 +42,9 @@ export interface ReadSpan {
   readonly from: number;
   readonly to: number;
   /**
-   * With this, the read ends before a large entry that is not in memory, which is then loaded in steps.
-   * The caller reads again as soon as `loaded` resolves. It never rejects.
+   * If this is set, the read stops before a large entry that is not in memory, starts loading it in steps, and calls this
+   * function.
+   * The caller must read again as soon as `loaded` resolves. That promise never rejects.
    */
   readonly onLoading?: ((loaded: Promise<void>) => void) | undefined;
   /** The read ends before a large entry that is not in memory, and does not load it. */
@@ -68,8 +72,8 @@ export class LogReader {
   }
 
   /**
-   * Visits the entries of a slot from index `from` to index `to`, both included, in order.
-   * Returns false, without a visit, where the log does not hold `from` any more.
+   * Calls `visit` for the slot's entries from `span.from` to `span.to`, inclusive and in order.
+   * Returns false, without calling `visit`, if the log no longer has `span.from` or does not have `span.to` yet.
    */
   read(log: SlotLog, span: ReadSpan, visit: EntryVisitor): boolean {
     if (span.from > span.to) return true;
@@ -95,7 +99,8 @@ export class LogReader {
     if (index === log.index) return { term: log.term, index, crc: log.crc };
     if (index === 0) return { term: 0, index: 0, crc: 0 };
     let found: { term: number; index: number; crc: number } | undefined;
-    // The entry just before the oldest retained entry is not found. Its successor carries its CRC, but its term is unknown.
+    // The entry itself must still be in the log. Having only the next entry is not enough: that has this entry's CRC, but not its
+    // term.
     this.read(log, { from: index, to: index }, (entry) => {
       found = { term: readU64(entry.view, entry.start + 8), index, crc: entry.crc };
       return false;
@@ -112,7 +117,7 @@ export class LogReader {
     return this.#entry;
   }
 
-  /** As `readRecord`. Undefined for a large record that is not in memory. */
+  /** Like `readRecord`, but returns undefined for a large record that would have to be read from the file. */
   readSmallRecord(segment: Segment, offset: number): EntryBytes | undefined {
     const found = this.#point(segment, offset, { endsAtLarge: true });
     if (found === "unchecked") this.#check(segment, offset);
@@ -124,7 +129,10 @@ export class LogReader {
     this.#close();
   }
 
-  /** Reads one range; false when the visitor stopped, or an entry is being loaded. */
+  /**
+   * Visits the entries of `span` that lie in `range`.
+   * Returns false if it stopped early, because the visitor returned false or a large entry is not in memory yet.
+   */
   #readRange(log: SlotLog, range: SlotRange, span: ReadSpan & { readonly visit: EntryVisitor }): boolean {
     const { segment } = range;
     const { markIndexes, markOffsets } = range;
@@ -149,7 +157,7 @@ export class LogReader {
     return true;
   }
 
-  /** Points the entry at the record at `offset` of `segment`. */
+  /** Locates the record at `offset` of `segment`, in memory or in the file, and sets the reusable `#entry` to its bytes. */
   #point(segment: Segment, offset: number, large: LargeEntries = {}): Found {
     const entry = this.#entry;
     const chunk = this.#tail.find(segment, offset);
@@ -212,7 +220,7 @@ export class LogReader {
       offset + sizeBytes <= this.#windowOffset + this.#windowBytes;
     if (!isHeld) {
       if (offset + sizeBytes > segment.sizeBytes) throw this.#corrupt(segment.path, offset);
-      // Open the file before growing the window, because switching files frees an oversized window.
+      // Open the file before enlarging the read buffer. `#fileOf` frees an enlarged buffer when it switches to another file.
       const file = this.#fileOf(segment);
       if (this.#window.length < sizeBytes) this.#window = Buffer.allocUnsafeSlow(Math.max(WINDOW_BYTES, sizeBytes));
       const wantedBytes = Math.max(sizeBytes, this.#nextWindowBytes(segment, offset));
@@ -248,18 +256,18 @@ export class LogReader {
     this.#open?.file.close();
     this.#open = undefined;
     this.#windowSegment = undefined;
-    // A window that grew for one large entry is not kept.
+    // Free the read buffer if it was enlarged for a large entry.
     if (this.#window.length > WINDOW_BYTES) this.#window = Buffer.alloc(0);
     if (this.#entry.buf.length >= LARGE_ENTRY_BYTES) Object.assign(this.#entry, new EntryBytes());
   }
 }
 
-/** The last mark at or before an entry. */
+/** Finds the last entry at or before `index` whose file offset is indexed. Returns its position in `range.markIndexes`. */
 function markBefore(range: SlotRange, index: number): number {
   return findFirst(1, range.markIndexes.length, (at) => (range.markIndexes[at] as number) > index) - 1;
 }
 
-/** Whether the body is an entry of the slot's chain. */
+/** Whether the record `body` is a log entry of the slot `log`. Local records and Raft states do not count. */
 function isEntryOf(
   view: DataView,
   body: { readonly start: number; readonly end: number },

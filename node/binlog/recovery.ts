@@ -1,8 +1,13 @@
 /**
- * Reads the log at start: finds where each slot's entries lie, cuts a torn tail, and refuses what is damaged in the
- * middle (docs/formats/binlog.md, "Damage"). It executes nothing: the replay reads the log again through the index.
- * Refuses, with an OperatingError that names file and offset: corruption of what was durable, a missing segment, an
- * entry that does not fit its slot's log, a log that lies behind the database, another node's or a newer log.
+ * Scans the log at startup, and builds the index of where each slot's entries are stored.
+ * It truncates an incomplete write at the log's end (docs/formats/binlog.md, "Damage").
+ * It executes no entries. The replay does that later, using the index.
+ *
+ * It throws an OperatingError with the file and offset in these cases:
+ * - Data that had been synced is corrupt, or a segment is missing.
+ * - An entry does not continue its slot's log.
+ * - The database has applied entries beyond the log's end.
+ * - The log belongs to another node, or has a newer format.
  */
 
 import { crc32InView } from "../base/bytes/crc32.ts";
@@ -52,8 +57,8 @@ export interface RecoveryOptions {
   readonly directory: string;
   readonly identity: LogIdentity;
   /**
-   * The database's slot records. A replica that was never flushed has no slot record, and is known from its position record in
-   * the log.
+   * Each slot's replica id and last applied entry, as stored in the database.
+   * A replica that was never flushed is missing here. Recovery learns of it from its position record in the log.
    */
   readonly storedSlots: Iterable<readonly [{ readonly table: TableId; readonly slot: number }, StoredSlot]>;
 }
@@ -61,9 +66,9 @@ export interface RecoveryOptions {
 export interface RecoveredLog {
   readonly index: LogIndex;
   readonly raftStates: RaftStates;
-  /** The end of the log: all that was found has been made durable. */
+  /** The end of the recovered log. Recovery has synced everything up to this position. */
   readonly durable: LogPlace;
-  /** The number of bytes that were cut off as a torn tail. */
+  /** The number of bytes that recovery truncated from the log's end, because a crash had left them incomplete. */
   readonly cutBytes: number;
   readonly entryCount: number;
 }
@@ -75,15 +80,23 @@ export function recoverLog(options: RecoveryOptions, files: FileSystem): Recover
 
 interface SlotScan {
   readonly log: SlotLog;
-  /** The database's record of the slot. It may belong to a different replica than the log does. */
+  /**
+   * The slot's replica id and last applied entry in the database. That id can differ from `log.replica`, if the replica was
+   * replaced.
+   */
   readonly stored: StoredSlot | undefined;
   /** Whether any entry of this replica was found. */
   hasEntries: boolean;
-  /** The error for the first entry that does not fit the slot's log. It is cleared if another replica takes the slot over. */
+  /**
+   * The error for the first entry whose index or previous CRC does not continue the slot's log.
+   * It is thrown only after the scan, because a later position record, as for a new replica, makes the entry irrelevant and
+   * clears it.
+   */
   misfit: OperatingError | undefined;
   /**
-   * The scan's state before a snapshot's position record, kept until an entry follows that record.
-   * `undoPosition` restores it, together with `log.restore`.
+   * The values of these fields before the scan read a snapshot's position record.
+   * They are kept until an entry follows that record.
+   * If the snapshot turns out not to have been installed, `undoPosition` restores them and calls `log.restore`.
    */
   before: Pick<SlotScan, "hasEntries" | "misfit"> | undefined;
 }
@@ -120,8 +133,8 @@ class Recovery {
       const bytes = this.#readAll(path);
       const damage = this.#scanSegment(name, bytes);
       if (damage === undefined) continue;
-      // A segment's first record is durable before older segments are deleted.
-      // So if the only segment is empty, the file was truncated.
+      // The only segment has no valid header, so treat the log as missing. A crash while starting a further segment cannot cause
+      // this, because older segments are deleted only after the new one's first record is synced.
       if (names.length === 1 && damage === 0) this.#refuseLostLog();
       this.#refuseDurableDamage(
         { path, firstSequence: parseSegmentName(name) as number, offset: damage },
@@ -150,8 +163,8 @@ class Recovery {
   }
 
   /**
-   * Called when there is no log. Throws if the database has applied entries: the newest segment is never deleted, so the log has
-   * been lost.
+   * Called when the log is missing or empty. Throws BinlogMissing if the database has applied any entries.
+   * In that case a log existed and has been lost, because the node never deletes its newest segment.
    */
   #refuseLostLog(): void {
     for (const { stored } of this.#scans.values()) {
@@ -249,8 +262,8 @@ class Recovery {
       this.#takeEntry(place, body);
       return;
     }
-    // Entries before the first fitting entry are void. They are the rest of an overridden sequence that began in a deleted
-    // segment.
+    // If earlier entries of this slot did not fit its log, they have been overridden, and readers must skip them.
+    // They are the end of an overridden sequence whose beginning was in a deleted segment.
     log.hasVoidEntries ||= scan.misfit !== undefined;
     scan.misfit = misfit && (scan.misfit ?? misfit);
     if (misfit) return;
@@ -277,7 +290,9 @@ class Recovery {
     if (isSame && scan.hasEntries && scan.log.index === index && scan.log.crc === crc) return;
     const isSnapshot = index > 0 || replacedCrc !== 0;
     if (isSnapshot && !hasSwitched(scan.stored, position)) return;
-    // Undo the previous snapshot's position if no entry followed it and the database never switched to it.
+    // Check the previous snapshot, if no entry has followed its position record.
+    // `replacedCrc` says where the database was before the current record.
+    // If that is not the snapshot's position, the snapshot was never installed, so undo its record.
     if (scan.before && scan.log.crc !== replacedCrc) undoPosition(scan);
     scan.before = isSnapshot ? { hasEntries: scan.hasEntries, misfit: scan.misfit } : undefined;
     scan.log.save(0);
@@ -286,11 +301,14 @@ class Recovery {
     scan.misfit = undefined;
   }
 
-  /** Joins what the database and the log say of a slot. */
+  /**
+   * Finishes a slot after the scan, by checking its log against the position in the database.
+   * Throws if an entry does not continue the log, or if the database has applied an entry that the log lacks.
+   */
   #finishSlot(scan: SlotScan): void {
     const { log, stored } = scan;
-    // If no entry follows a snapshot's position, the database must be exactly at that position.
-    // Otherwise it never switched to the snapshot.
+    // `scan.before` is set if the slot's log ends with a snapshot's position record.
+    // Unless the database is exactly at that position, the snapshot was never installed, so undo the record.
     const isThere = stored?.index === log.index && stored.crc === log.crc;
     if (scan.before && !isThere) undoPosition(scan);
     const { hasEntries, misfit } = scan;
@@ -319,14 +337,20 @@ class Recovery {
     if (isBehind(place, this.#durable)) this.#durable = place;
   }
 
-  /** Advances `#durable` from a segment's header, and from durable records found at any byte offset after `from`. */
+  /**
+   * Searches a segment for proof of how far the log had been synced, and advances `#durable` to that position.
+   * It checks the header, and tries every byte offset from `from` on, because damage hides where records begin.
+   */
   #noteDurableIn(path: string, bytes: Buffer, from: number): void {
     const header = decodeSegmentHeader(bytes, path);
     if (header) this.#noteDurable(header.durable);
     for (const place of durablePlacesIn(bytes, from, header?.seal ?? 0)) this.#noteDurable(place);
   }
 
-  /** Throws BinlogCorrupt if a later header or record shows that the damaged part was durable. Such damage is not a torn tail. */
+  /**
+   * Throws BinlogCorrupt if a later header or record proves that the damaged bytes had been synced.
+   * A crash can only damage unsynced bytes, so this is corruption, and truncating the log would lose data.
+   */
   #refuseDurableDamage(
     damage: { readonly path: string; readonly firstSequence: number; readonly offset: number },
     bytes: Buffer,
@@ -360,8 +384,8 @@ class Recovery {
   }
 
   /**
-   * Syncs the segments that the previous process may have left in the page cache, because the database is about to depend on
-   * them.
+   * Syncs the segments that the previous process may have left unsynced in the page cache.
+   * Their entries are about to be replayed, and the database must never get ahead of the log on disk.
    */
   #syncAll(): void {
     for (const segment of this.#index.segments) {
@@ -389,7 +413,10 @@ class Recovery {
   }
 }
 
-/** Whether the database has switched to the snapshot of a position, as far as its slot record shows. */
+/**
+ * Whether the snapshot that a position record announces was actually installed.
+ * This is judged from `stored`, the slot's state in the database.
+ */
 function hasSwitched(stored: StoredSlot | undefined, snapshot: SlotPositionRecord): boolean {
   if (stored?.replica !== snapshot.replica || stored.index < snapshot.index) return false;
   return snapshot.replacedCrc === 0 || stored.crc !== snapshot.replacedCrc;
@@ -409,7 +436,7 @@ function misfitOf(
 ): OperatingError | undefined {
   const what = `entry ${index} of slot ${log.slot}, table ${log.table}`;
   if (place.isFirst) {
-    // The oldest entry that the log still holds: what comes before it must be in the database.
+    // This is the slot's oldest entry in the log, so the database must have applied all earlier entries.
     const known = stored?.replica === log.replica ? stored.index : 0;
     return index > known + 1
       ? misfit(place, `${what}; the database ends at ${known}: a segment is missing`)
@@ -422,7 +449,7 @@ function misfitOf(
   return undefined;
 }
 
-/** The end of the whole and valid record at `at`, or undefined. */
+/** Returns the end offset of the record that starts at `at`, or undefined if the record is incomplete or fails its CRC check. */
 function recordEnd(bytes: Buffer, view: DataView, at: number): number | undefined {
   if (at + RECORD_HEADER_BYTES > bytes.length) return undefined;
   const size = view.getUint32(at);
@@ -431,7 +458,10 @@ function recordEnd(bytes: Buffer, view: DataView, at: number): number | undefine
   return crc32InView(view, at + RECORD_HEADER_BYTES, end) === view.getUint32(at + 4) ? end : undefined;
 }
 
-/** Whether whole records lead from `from` to the end of a group. */
+/**
+ * Whether a "group end" record follows the offset `from`, with no damaged record before it.
+ * If not, the transaction is incomplete.
+ */
 function hasGroupEnd(bytes: Buffer, view: DataView, from: number): boolean {
   for (let at = from, end = recordEnd(bytes, view, at); end !== undefined; at = end, end = recordEnd(bytes, view, at)) {
     if (bytes[at + RECORD_HEADER_BYTES] === KIND_GROUP_END) return true;
@@ -440,10 +470,10 @@ function hasGroupEnd(bytes: Buffer, view: DataView, from: number): boolean {
 }
 
 /**
- * Returns the places named by valid durable records after `from`. It searches at every byte offset, because record boundaries are
- * unknown after damage.
- * A client's value may imitate such a record, but lacks the segment's seal.
- * If `seal` is 0, the segment has no seal, and all records count.
+ * Searches `bytes` from `from` on for "durable" records, and returns the log positions that they report as synced.
+ * It tries every byte offset, because record boundaries are unknown after damage.
+ * Bytes in a client's value could look like such a record, so a record counts only if it has the segment's random `seal`.
+ * If `seal` is 0, that check is skipped.
  */
 function durablePlacesIn(bytes: Buffer, from: number, seal: number): readonly LogPlace[] {
   const lengthBytes = Buffer.from([0, 0, 0, DURABLE_BODY_BYTES]);

@@ -1,10 +1,11 @@
 /**
- * Decides which segments of the log can be deleted. Pure.
- * - Recovery needs the entries above each slot's durable applied index.
- * - Followers need the entries that they have not acknowledged, up to a size limit. A follower that lags further gets a snapshot.
- * - A snapshot in flight is useless without the log that follows it, so that log has a larger limit.
- * - A lagging archive has the followers' limit, or a lower one on a small or full disk.
- * Only a prefix of the log can be deleted, and never the segment that is being written.
+ * Decides which segments of the log can be deleted. Pure. Entries are kept for:
+ * - Recovery, until their effects are safely on disk in the database.
+ * - Followers that have not acknowledged them, up to `followerBytes`. A follower that lags further gets a snapshot.
+ * - Followers that are receiving a snapshot, up to the larger `copyBytes`. The snapshot is useless without the entries after it.
+ * - The archive, up to `followerBytes`, or less on a small or full disk.
+ *
+ * Segments are deleted oldest first. The segment that is being written is never deleted.
  */
 
 import { assert } from "../base/assert.ts";
@@ -12,7 +13,7 @@ import type { Segment, SlotLog } from "./log-index.ts";
 
 export interface RetentionSlot {
   readonly log: SlotLog;
-  /** Applied index of the slot's last batch that is durable in the database. */
+  /** The index of the slot's last entry whose effects are safely on disk in the database. Recovery needs all later entries. */
   readonly durableIndex: number;
   /** The lowest index that a follower still needs; Infinity where none does. */
   readonly followersNeedFrom: number;
@@ -23,20 +24,23 @@ export interface RetentionSlot {
 }
 
 export interface RetentionLimits {
-  /** Bytes of log that are kept for followers at most. */
+  /** The maximum size of the log that is kept for followers that are behind. */
   readonly followerBytes: number;
   /** The most bytes of log that are kept for followers that are receiving a snapshot. */
   readonly copyBytes: number;
-  /** Bytes of log that the disk can spare for the archive. Absent: as many as for followers. */
+  /** The maximum size of the log that is kept for entries that are not archived yet. `followerBytes` is its default and cap. */
   readonly archiveBytes?: number | undefined;
-  /** A slot is flushed first if its unflushed entries pin a segment that is more than this many bytes from the log's end. */
+  /**
+   * A segment cannot be deleted while a slot has unflushed entries in it.
+   * Once such a segment is more than this many bytes before the log's end, the slot is listed in `flushFirst`.
+   */
   readonly pinnedBytes: number;
 }
 
 export interface RetentionDecision {
   /** The oldest segment to keep. */
   readonly keepFrom: Segment;
-  /** Slots to flush so that older segments can go, the oldest pin first. */
+  /** The slots to flush so that old segments can be deleted. The slot that needs the oldest segment comes first. */
   readonly flushFirst: readonly SlotLog[];
 }
 
@@ -72,7 +76,10 @@ export function decideRetention(
   };
 }
 
-/** First sequence of the oldest segment that holds an entry of the slot at or above `index`; Infinity: none does. */
+/**
+ * Finds the oldest segment that has an entry of the slot at or above `index`.
+ * Returns its `firstSequence`, or Infinity if there is no such segment.
+ */
 function oldestHolding(log: SlotLog, index: number): number {
   if (index > log.index) return Number.POSITIVE_INFINITY;
   return log.ranges.find((range) => range.lastIndex >= index)?.segment.firstSequence ?? Number.POSITIVE_INFINITY;

@@ -11,9 +11,10 @@ import { decodeSegmentHeader, RECORD_HEADER_BYTES, SEGMENT_HEADER_BYTES } from "
 const PART_BYTES = 256 * 1024;
 
 /**
- * Checks the records that the segment has now. A segment that is deleted meanwhile has no damage.
- * @param pause is awaited after each part, with its size.
- * @param pace gives the time to check each part.
+ * Reads a segment file and verifies its header and the CRC of each record. Records appended during the check are not covered.
+ * It is not an error if the file has been deleted.
+ * @param pause is awaited between reads, with the number of bytes last read.
+ * @param pace limits the time that the check takes on the main thread.
  * @throws OperatingError `BinlogCorrupt`, or the disk's error.
  */
 export async function checkSegment(

@@ -16,7 +16,7 @@ export interface SegmentFileDeps {
 }
 
 export class SegmentFile {
-  /** See SegmentHeader. */
+  /** The random number in the current segment's header. See `SegmentHeader.seal`. */
   seal = 0;
   readonly #directory: string;
   readonly #deps: SegmentFileDeps;
@@ -51,7 +51,7 @@ export class SegmentFile {
     return file;
   }
 
-  /** From now on the log is written to this segment. */
+  /** Makes `segment` the segment that is being written, and registers it with the index and the syncer. */
   enter({ segment, seal }: SegmentStart, file: LogFile): void {
     const { files, index, syncer } = this.#deps;
     this.#file = file;

@@ -1,6 +1,6 @@
 /**
- * Builds the start of a segment: its header, and the Raft states and positions that must be repeated so that older segments can
- * be deleted.
+ * Builds the first bytes of a new segment: its header, followed by copies of the current Raft states and position records.
+ * The copies allow the older segments, which hold the originals, to be deleted.
  */
 
 import { randomInt } from "node:crypto";
@@ -10,15 +10,18 @@ import type { RaftStates } from "./raft-states.ts";
 import { encodeSegmentHeader, frameRecord, type LogIdentity, segmentName } from "./segment.ts";
 
 /**
- * The padding record: an empty checkpoint, which has no effect. It has 16 bytes, and the size of every record at a segment's
- * start is a multiple of that.
+ * The record that pads a segment's start. It is an empty checkpoint, which has no effect.
+ * Its 16 bytes can fill any gap exactly, because the sizes of all records at a segment's start are multiples of 16.
  */
 const FILLER = frameRecord(encodeCheckpoint([]));
 
 export interface StartSource {
   readonly syncer: { readonly durable: LogPlace };
   readonly raftStates: RaftStates;
-  /** Returns the positions of replicas that have no record in the database, or none yet. Each new segment repeats them. */
+  /**
+   * Returns the log positions of the replicas that are not stored in the database.
+   * Only the log knows of these replicas, so each new segment repeats their positions.
+   */
   readonly unstoredPositions: () => Iterable<SlotPositionRecord>;
 }
 

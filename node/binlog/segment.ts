@@ -1,6 +1,6 @@
 /**
- * A segment's name, header and record framing (docs/formats/binlog.md).
- * Refuses a header of a newer format or of another cluster or node with an OperatingError that says which.
+ * Encodes and decodes a log segment's file name, header and record framing (docs/formats/binlog.md).
+ * Throws an OperatingError with the reason if a header has a newer format, or belongs to another cluster or node.
  */
 
 import { crc32 } from "../base/bytes/crc32.ts";
@@ -11,7 +11,10 @@ import type { LogPlace } from "./local-record.ts";
 
 export const SEGMENT_HEADER_BYTES = 80;
 export const RECORD_HEADER_BYTES = 8;
-/** Longest body: an EXEC with several of the largest values (512 MiB) is refused before it gets here. */
+/**
+ * The maximum size of a record's body. A larger write, such as an EXEC with several 512 MiB values, is refused before it is
+ * logged.
+ */
 export const MAX_BODY_BYTES = 1024 * 1024 * 1024;
 
 const MAGIC = Buffer.from("PIKABLOG", "latin1");
@@ -29,8 +32,9 @@ export interface SegmentHeader extends LogIdentity {
   /** The place up to which the log was durable when the header was written. */
   readonly durable: LogPlace;
   /**
-   * A random number that the segment's durable records repeat, so that a client's value cannot imitate such a record.
-   * It is 0 in segments of releases that had no seals.
+   * A random number that is copied into each of the segment's "durable" records, which log a completed fsync.
+   * Recovery checks the number, so that it cannot mistake bytes in a client's value for such a record.
+   * It is 0 in segments from releases that had no seals.
    */
   readonly seal: number;
 }
@@ -62,8 +66,8 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
 }
 
 /**
- * Reads the header at the start of a segment. Undefined where it is damaged.
- * @throws OperatingError BinlogNewerFormat, when a whole header says a version that this program does not know.
+ * Decodes the header at the start of a segment. Returns undefined if the header is damaged.
+ * @throws OperatingError BinlogNewerFormat if the header is intact but has an unknown format version.
  */
 export function decodeSegmentHeader(bytes: Buffer, path: string): SegmentHeader | undefined {
   if (bytes.length < SEGMENT_HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC)) return undefined;
@@ -104,7 +108,7 @@ export function checkIdentity(header: SegmentHeader, expected: LogIdentity, path
   );
 }
 
-/** Frames a body that lies in a buffer of its own. */
+/** Returns a new buffer with the complete record for `body`: its length, its CRC, and the body itself. */
 export function frameRecord(body: Buffer): Buffer {
   const out = Buffer.allocUnsafe(RECORD_HEADER_BYTES + body.length);
   out.writeUInt32BE(body.length, 0);

@@ -1,9 +1,12 @@
 /**
- * The trailer of an entry that a standby has made from an entry of its source (docs/formats/standby.md).
- * A replay stores the source's position in the same transaction as the entry's commands.
+ * The trailer that a standby adds to a log entry, to record which entry of the source table it came from
+ * (docs/formats/standby.md).
+ * When the entry is executed, that source position is stored in the same transaction as the commands' effects.
  *
- * Grammar, after the commands of an entry whose flags are 2: the standby's cluster id, 16 bytes · term u64 · index u64 · crc u32.
- * Example: entry 7 of term 2 with the CRC 0x8d2b38d4 → the id, then 00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 07  8d 2b 38 d4.
+ * The trailer follows the commands of an entry with FLAG_SOURCED.
+ * Grammar: the standby's cluster id, 16 bytes · term u64 · index u64 · crc u32.
+ * Example: entry 7 of term 2 with the CRC 0x8d2b38d4 → the id, then
+ * 00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 07  8d 2b 38 d4.
  */
 
 import { type BufferRange, writeU64 } from "../base/bytes/bytes.ts";

@@ -1,7 +1,11 @@
 /**
- * Staged files receive the payloads of very large entries in steps, before the entries are appended to the log.
- * A staged file leaves room in front for a segment's start and the entry's header. A rename makes it the next segment.
- * Until then it is not part of the log: recovery ignores it, and the next startup deletes it.
+ * Writes the payload of a very large entry to a temporary ("staged") file in steps, so that no single turn has to write all of
+ * it.
+ *
+ * Space for a segment's start and for the entry's header is reserved at the front of the file.
+ * When the entry is appended, these are filled in, and the file is renamed to become the next segment.
+ * Until then the file is not part of the log: recovery ignores it, and the next startup deletes it.
+ *
  * Staging is only an optimization. If it fails, the entry is written at the end of its turn like any other.
  */
 
@@ -12,20 +16,23 @@ import type { FileSystem, LogFile } from "./file-system.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
 
 /**
- * Payloads from this size on are staged. Writing one takes five to ten milliseconds.
- * A smaller payload is not worth a segment of its own.
+ * An entry's payload of at least this size is written to a staged file in steps. Writing it at once would block for 5 to 10 ms.
+ * The threshold is not lower, because each staged file becomes a new segment.
  */
 export const STAGED_FROM_BYTES = 8 * 1024 * 1024;
 /** Staged files are limited because each holds a file descriptor. */
 const MAX_STAGED_FILES = 16;
-/** A file that nobody has taken or discarded after this time is removed. */
+/** A staged file is deleted if, after this time, it has neither become a log segment nor been discarded. */
 const KEEP_MS = 60_000;
 const SUFFIX = ".staged";
 
 export interface StagedFile {
   readonly path: string;
   readonly file: LogFile;
-  /** Where the entry's record is to begin. */
+  /**
+   * The file offset at which the entry's record begins. The bytes before it are reserved for a segment's header and first
+   * records.
+   */
   readonly recordOffset: number;
   payloadBytes: number;
 }
@@ -83,7 +90,7 @@ export class Staging {
     return this.#open.delete(staged);
   }
 
-  /** Removes the file unless it was taken. */
+  /** Deletes the staged file, unless `take` has already handed it over to become a segment. */
   discard(staged: StagedFile): void {
     if (this.take(staged)) this.remove(staged);
   }

@@ -3,13 +3,15 @@
  *
  *   mark = state, padded with spaces to 127 bytes, "\n"
  *   state = "synced"              every acknowledged entry is on disk: a clean stop, or `fsync: always`
- *         | "unsynced " boot id   entries may be only in the page cache of that boot
+ *         | "unsynced " boot id   entries may be only in the page cache, and are lost if the machine reboots
  *         | "suspect"             entries may be lost or missing, and the replicas have not caught up since
  *
  * Example: `unsynced 0e9c2f4e-6b1d-4c57-9a55-0c1f6f1f7a42/2049`.
- * The mark is overwritten in place, so a full disk can take it. An unreadable mark means "suspect". Without a file nothing is
- * suspected: the directory is new, or an earlier release wrote it.
- * Invariant: the mark stops saying "synced" before the first entry is acknowledged without a sync.
+ *
+ * The file is overwritten in place, so that it can be updated on a full disk. An unreadable file counts as "suspect".
+ * A missing file does not, because it means that the directory is new or comes from an earlier release.
+ *
+ * Invariant: the node replaces the state "synced" before it acknowledges any unsynced entry.
  */
 
 import { join } from "node:path";
@@ -37,7 +39,7 @@ export class SyncMark {
   #isSynced = false;
   #isIncomplete = false;
 
-  /** Reads the mark. Nothing is written before `setSynced`. */
+  /** Reads the `sync-mark` file. The file is not written until `setSynced` is called. */
   constructor(options: SyncMarkOptions, deps: { readonly files: FileSystem; readonly logger: Logger }) {
     this.#directory = options.directory;
     this.#unsynced = `unsynced ${options.bootId}`;
@@ -52,7 +54,7 @@ export class SyncMark {
     return this.#isSuspect;
   }
 
-  /** @param isSynced every acknowledged entry is on disk, and that stays so until the next call. */
+  /** Updates the `sync-mark` file. Pass true only if all acknowledged entries are on disk, and that will hold until the next call. */
   setSynced(isSynced: boolean): void {
     this.#isSynced = isSynced;
     this.#store();
@@ -65,8 +67,9 @@ export class SyncMark {
   }
 
   /**
-   * While `isIncomplete` is set, the file says "suspect". Use it when replicas lack entries for a reason that a restart would
-   * forget.
+   * Keeps the state "suspect" in the file for as long as `isIncomplete` is true.
+   * Use this when the node knows only in memory that its replicas may lack entries, so that it still distrusts them after a
+   * restart.
    */
   setIncomplete(isIncomplete: boolean): void {
     if (isIncomplete === this.#isIncomplete) return;
@@ -117,8 +120,8 @@ export class SyncMark {
     try {
       file.write(Buffer.from(`${state.padEnd(SIZE_BYTES - 1)}\n`, "latin1"), { start: 0, end: SIZE_BYTES }, 0);
     } catch (error) {
-      // A copy-on-write file system needs free space even to overwrite.
-      // Empty the file: that reads as "suspect", whereas an outdated mark is unsafe.
+      // The overwrite can fail on a full copy-on-write file system. Leaving the old state in the file would be unsafe.
+      // So empty the file, which the next start reads as "suspect".
       file.truncate(0);
       throw error;
     } finally {

@@ -1,16 +1,18 @@
 /**
- * Syncs the log according to the node's fsync policy, and tracks how much of the log is durable.
+ * Syncs the log according to the node's fsync policy, and tracks up to which position it is synced (`durable`).
  * - `always`: each turn is synced before its replies are sent.
  * - `everysec`: the log is synced once a second, off the main thread. If a sync takes over two seconds, the next turn waits for
  *   the disk. So a power failure loses at most about two seconds. This is Redis's rule
  *   (redis.io/docs/latest/operate/oss_and_stack/management/persistence).
  * - `no`: the log is synced only when the database needs it.
+ *
  * Invariants
- * 1. `durable` never passes the written end of the log, never goes back, and covers all older segments.
- * 2. `durable` advances only after the log has recorded the sync. Every acknowledgement is derived from `durable`, so recovery
- *    never mistakes damage to acknowledged records for a torn write.
- * A failed sync ends the process through `fatal`. The kernel may have dropped the dirty pages, so a later successful sync proves
- * nothing.
+ * 1. `durable` never decreases, and never passes the end of what was written. All segments before it are synced too.
+ * 2. After a sync, a record of the sync is written to the log before `durable` advances. Only entries before `durable` are
+ *    acknowledged as synced. So if such an entry is later damaged, recovery reports corruption instead of truncating the log.
+ *
+ * A failed sync ends the process through `fatal`. Retrying is unsafe: the kernel may have dropped the dirty pages, and a later
+ * sync would then succeed without them.
  */
 
 import { assert } from "../base/assert.ts";
@@ -22,12 +24,15 @@ import { isBehind, type LogPlace } from "./local-record.ts";
 export type FsyncPolicy = "always" | "everysec" | "no";
 
 const SYNC_EVERY_MS = 1000;
-/** How long a background sync may take before the turn waits for the disk. */
+/** With the policy `everysec`: once a background fsync has run for this long, a turn that writes blocks on an fsync of its own. */
 const LATE_SYNC_MS = 2000;
 
 export interface SyncerDeps {
   readonly clock: Clock;
-  /** Ends the process; in tests it may throw or record. Never returns to normal work. */
+  /**
+   * Called when an fsync fails. It must end the process, because the log can no longer be trusted.
+   * Tests may throw or record instead.
+   */
   readonly fatal: (error: OperatingError) => void;
 }
 
@@ -35,7 +40,7 @@ interface DirtyFile {
   readonly segment: number;
   readonly path: string;
   readonly file: LogFile;
-  /** The file's directory, until the file's entry in it is durable. */
+  /** The directory of a new file. It must be synced once, so that the file's name survives a power failure. Undefined after that. */
   directory: Pick<LogFile, "sync" | "syncNow"> | undefined;
   writtenBytes: number;
 }
@@ -43,8 +48,8 @@ interface DirtyFile {
 export class LogSyncer {
   policy: FsyncPolicy;
   /**
-   * Writes a record that says that the log is durable up to `place`. Returns false, without writing, while a turn is open.
-   * The end of that turn then calls `publish`.
+   * Writes a record that says that the log is synced up to `place`. `LogWriter` sets this callback.
+   * It returns false and writes nothing while the current turn has unwritten records. `publish` retries at the end of that turn.
    */
   recordDurable: (place: LogPlace) => boolean = () => true;
   readonly #deps: SyncerDeps;
@@ -59,7 +64,7 @@ export class LogSyncer {
   #timer: Timer | undefined;
   #isStopped = false;
   #failure: OperatingError | undefined;
-  /** Syncs that a turn had to wait for because the background one was late. */
+  /** How many times a turn has blocked on an fsync because the background fsync took longer than LATE_SYNC_MS. */
   lateSyncCount = 0;
 
   constructor(policy: FsyncPolicy, durable: LogPlace, deps: SyncerDeps) {
@@ -69,21 +74,21 @@ export class LogSyncer {
     this.#deps = deps;
   }
 
-  /** Everything before this place survives a power failure. */
+  /** The position up to which the log is synced, and so survives a power failure. */
   get durable(): LogPlace {
     return this.#durable;
   }
 
   /**
-   * The place at which the last written turn ends. A durable record after that turn is excluded, because it needs no sync of its
-   * own.
+   * The log position at the end of the last written turn. This is how far a sync must reach.
+   * It excludes a "durable" record written after that turn. Otherwise each sync would add a record that needs another sync.
    */
   get written(): LogPlace {
     const last = this.#dirty.at(-1);
     return last ? { segment: last.segment, offset: last.writtenBytes } : this.#synced;
   }
 
-  /** From now on the log is written to `file`. Files before it are closed when they are durable. */
+  /** Registers the file of a new segment, to which the log is written from now on. Earlier files are closed once they are synced. */
   startFile(segment: number, path: string, target: Pick<DirtyFile, "file" | "directory">): void {
     this.#dirty.push({ segment, path, writtenBytes: 0, ...target });
   }
@@ -108,7 +113,10 @@ export class LogSyncer {
     this.publish();
   }
 
-  /** Advances `durable` to what was synced, unless a turn is open. */
+  /**
+   * Logs the last completed fsync, advances `durable` to its position, and wakes the callers of `sync`.
+   * Does nothing while the current turn has unwritten records. `afterWrite` then calls it again.
+   */
   publish(): void {
     if (this.#durable === this.#synced || !(this.#isStopped || this.recordDurable(this.#synced))) return;
     this.#durable = this.#synced;
@@ -126,9 +134,9 @@ export class LogSyncer {
   }
 
   /**
-   * Makes everything written so far durable, on another thread. If a turn is open when the fsync returns, the promise resolves
-   * only at the end of that turn.
-   * @throws OperatingError BinlogSyncFailed, after `fatal` was called with it.
+   * Syncs everything written so far, on another thread.
+   * If the current turn has unwritten records when the fsync returns, the promise resolves only at the end of that turn.
+   * @throws OperatingError BinlogSyncFailed. The `fatal` callback gets the error first.
    */
   async sync(): Promise<void> {
     const wanted = this.written;
@@ -152,7 +160,7 @@ export class LogSyncer {
     await this.#inFlight;
     if (!this.#failure) {
       this.syncNow();
-      // Sync once more, because no later sync would persist the final durable record.
+      // Append the record that logs the sync above. Then sync that record too, because no further sync will follow.
       if (this.recordDurable(this.#synced)) this.#syncFilesNow();
     }
     this.publish();

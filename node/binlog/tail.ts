@@ -9,14 +9,14 @@
 import { type Output, viewOf } from "./entry.ts";
 import type { Segment } from "./log-index.ts";
 
-/** Small enough to stay in the processor's cache while a turn is encoded, large enough for many turns. */
+/** The size of a buffer in the log's in-memory tail. It fits in the CPU cache, yet holds the records of many turns. */
 const CHUNK_BYTES = 256 * 1024;
 
 export interface Chunk extends Output {
   segment: Segment;
   /** Offset in the segment of the chunk's first byte. */
   baseOffset: number;
-  /** What was encoded lies in `buf[0, length)`. */
+  /** The number of bytes at the start of `buf` that hold encoded records. */
   length: number;
   /** `buf[0, writtenBytes)` is in the file. */
   writtenBytes: number;
@@ -29,7 +29,7 @@ export class LogTail {
   /** How many chunks were opened since the last write. Only they, and the one before them, can have unwritten bytes. */
   #openedCount = 0;
 
-  /** @param limitBytes memory for chunks that are in the file already. */
+  /** @param limitBytes the memory limit. Above it, the oldest chunks are dropped, but only if they have been written to the file. */
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
   }
@@ -42,7 +42,7 @@ export class LogTail {
     return this.#sizeBytes;
   }
 
-  /** A new chunk with room for `sizeBytes`, whose first byte lies at `baseOffset` of `segment`. */
+  /** Adds and returns an empty chunk with room for at least `sizeBytes`. It will hold the bytes of `segment` from `baseOffset` on. */
   open(segment: Segment, baseOffset: number, sizeBytes: number): Chunk {
     const chunk = this.#recycle(sizeBytes) ?? newChunk(segment, Math.max(CHUNK_BYTES, sizeBytes));
     chunk.segment = segment;
@@ -76,7 +76,7 @@ export class LogTail {
     return chunks;
   }
 
-  /** All bytes are in the file now. */
+  /** Marks all chunks as completely written to the file. */
   noteWritten(): void {
     for (let i = this.#firstOpenIndex; i < this.#chunks.length; i++) {
       const chunk = this.#chunks[i] as Chunk;

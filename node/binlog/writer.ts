@@ -1,17 +1,18 @@
 /**
- * Writes the log. Records are encoded into the turn's buffer as commands execute. The end of the turn writes the buffer with one
- * synchronous call, which measured cheaper than an asynchronous call, and applies the fsync policy.
- * A large entry is not copied into that buffer, but written from its own memory.
+ * Writes the log. As commands execute, their records are encoded into a buffer. A large entry stays in its own memory instead.
+ * At the end of the turn, the buffer is written and the fsync policy is applied.
+ * The write is one synchronous call, which was measured to be cheaper than an asynchronous one.
  *
  * Invariants
- * 1. A turn is in the file as a whole or not at all. After a failed write the file is truncated, and nothing more is written
- *    until that has succeeded.
+ * 1. Either all of a turn's records are in the file, or none. After a failed write the file is truncated, and nothing more is
+ *    written until the truncation has succeeded.
  * 2. A slot's `index` advances with each append, and is rolled back if the turn fails.
- * 3. A segment opens with its header and the checkpoint. A turn spans two segments only if an entry was staged (staging.ts).
- *    Renaming the staged file is the turn's last step, so a failed turn leaves no new segment.
- * 4. A durable record is written right after each sync. If a turn is open then, the record follows that turn.
- *    If the disk refuses the record, the next turn begins with it.
- * Callers keep a body within the limit of a record, MAX_BODY_BYTES.
+ * 3. A segment begins with its header and a checkpoint of the Raft states. A turn spans two segments only if an entry was staged
+ *    (staging.ts). Renaming the staged file is the turn's last step, so a failed turn leaves no new segment.
+ * 4. Each fsync is followed by a "durable" record that says how far the log is synced.
+ *    If the current turn has unwritten records, it comes after them. If writing it fails, the next turn begins with it.
+ *
+ * Callers must not append a body that is larger than MAX_BODY_BYTES.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -67,7 +68,7 @@ export interface WriterDeps extends StartSource, SegmentFileDeps {
   readonly staging: Staging;
 }
 
-/** Bytes of the current turn, and where they belong. */
+/** A pending file write of the current turn: `pieces` go to `segment`, one after the other, starting at `offset`. */
 interface Write {
   readonly segment: Segment;
   readonly offset: number;
@@ -82,7 +83,7 @@ interface NextSegment extends SegmentStart {
 }
 
 export class LogWriter {
-  /** See WriterOptions; a change holds from the next record on. */
+  /** The size at which a new segment is started. It is checked at the end of each turn, and may be changed at run time. */
   segmentBytes: number;
   /** The bytes of all records that this process has written. */
   writtenBytes = 0;
@@ -91,7 +92,11 @@ export class LogWriter {
   readonly #header = new EntryHeader();
   readonly #current: SegmentFile;
   #chunk: Chunk | undefined;
-  /** The turn's large entries, which are not copied into the tail. `body` lists the pieces of an entry's body. */
+  /**
+   * The pending writes for this turn's large entries, which stay in their own buffers instead of being copied into the in-memory
+   * tail.
+   * `body` lists the buffers that make up an entry's body.
+   */
   #outside: (Write & { readonly body?: readonly Buffer[] })[] = [];
   #next: NextSegment | undefined;
   /** Number of the turn, from 1. */
@@ -101,7 +106,7 @@ export class LogWriter {
   #touched: SlotLog[] = [];
   /** The slot logs that the previous turn touched. This array and `#touched` are swapped after each turn. */
   #written: SlotLog[] = [];
-  /** The latest durable place that has been recorded in the log. */
+  /** The synced position that was last written to the log, in a "durable" record or a segment header. */
   #recordedDurable: LogPlace = { segment: 0, offset: 0 };
 
   constructor(options: WriterOptions, deps: WriterDeps) {
@@ -134,8 +139,8 @@ export class LogWriter {
   }
 
   /**
-   * Appends one command as the slot's next entry, of the term `log.leadTerm`; `stamp` gives nowMs, seed and level.
-   * The position in `log` has moved when it returns.
+   * Appends one command as the slot's next entry, in the term `log.leadTerm`.
+   * It advances `log` to the new entry at once, although the entry is written only at the end of the turn.
    */
   append(log: SlotLog, stamp: EntryStamp, argv: Argv): void {
     if (log.findDependency !== undefined) this.appendDependency(log, stamp);
@@ -167,20 +172,23 @@ export class LogWriter {
     this.#finish(log, chunk, link ? writeGroupLink(chunk.buf, at, link) : at);
   }
 
-  /** Appends a local record that is framed already, such as the brackets of a group (group-writer.ts). */
+  /**
+   * Appends a record that already has its length and CRC (`frameRecord`), such as the begin or end record of a group
+   * (group-writer.ts).
+   */
   appendFramed(record: Buffer): void {
     const chunk = this.#room(record.length);
     chunk.length = copyRange(record, 0, record.length, chunk.buf, chunk.length);
     this.#turnRecordCount++;
   }
 
-  /** Begins the work that a large entry needs before `appendPrepared` or `appendBody`. */
+  /** Returns an object that encodes and checksums a large entry in steps. Afterwards, pass it to `appendPrepared` or `appendBody`. */
   prepare(source: readonly Argv[] | Buffer): PreparedCommands {
     const startBytes = () => this.#startOf(0).bytes.length;
     return new PreparedCommands(source, { staging: this.#deps.staging, startBytes });
   }
 
-  /** As `appendAll`, for commands that were encoded in steps. It does the steps that are left. */
+  /** Like `appendAll`, but for commands that `prepare` is encoding in steps. It finishes the encoding first, if necessary. */
   appendPrepared(log: SlotLog, stamp: EntryStamp, prepared: PreparedCommands): void {
     this.appendDependency(log, stamp);
     this.#appendCommandsOutside(log, stamp, { prepared, flags: 0 });
@@ -198,8 +206,9 @@ export class LogWriter {
   }
 
   /**
-   * If `log.findDependency` names an entry of another slot, appends a no-op that links to it.
-   * This slot's later entries are then kept only with that entry.
+   * If this slot's next entry depends on an entry of another slot (`log.findDependency`), appends a no-op that links to that
+   * entry.
+   * A new leader that lacks the linked entry drops the no-op, and with it this slot's later entries.
    */
   appendDependency(log: SlotLog, stamp: EntryStamp): void {
     const link = log.findDependency?.();
@@ -227,9 +236,9 @@ export class LogWriter {
   }
 
   /**
-   * Makes the entries after `position` void. The slot's next entry overrides them.
-   * That entry may never come, so a position record is written too. Without it, recovery would see a gap once the segment with
-   * the first void entries is deleted.
+   * Discards the slot's entries after `position`. They stay in the files, and a position record tells recovery to ignore them.
+   * The slot's next entry would override them too, but it may never come.
+   * Without the record, recovery would then see a gap once the segment with the first discarded entries is deleted.
    */
   cutBehind(log: SlotLog, position: SlotPosition): void {
     const { term, index, crc } = position;
@@ -240,8 +249,9 @@ export class LogWriter {
   }
 
   /**
-   * Records that the slot's log continues after `position`, for `replica`. Replica 0 means that this node no longer holds the
-   * slot. The caller must sync the log before it switches the database to the new position.
+   * Appends a position record. It says that the slot's log now belongs to `replica`, and continues after `position`.
+   * Pass replica 0 if this node no longer holds the slot.
+   * The caller must sync the log before it switches the database to the new position.
    */
   appendPosition(
     log: SlotLog,
@@ -313,7 +323,7 @@ export class LogWriter {
     this.#touched.push(log);
   }
 
-  /** Frames the body that ends at `end` and makes it the slot's last entry. */
+  /** Completes the entry that was just encoded into `chunk` up to `end`. Writes its length and CRC, and advances `log` to it. */
   #finish(log: SlotLog, chunk: Chunk, end: number): void {
     const at = chunk.length;
     const start = at + RECORD_HEADER_BYTES;
@@ -373,8 +383,10 @@ export class LogWriter {
   }
 
   /**
-   * Continues the turn, after the chunk `last`, in the staged file, and returns that file's segment.
-   * Returns undefined if the file cannot be used, as when the segment's start has outgrown the room left for it.
+   * Makes the staged file the next segment, so that the rest of this turn goes into it.
+   * `last` is the current segment's last chunk.
+   * Returns the new segment, or undefined if the file cannot be used.
+   * That happens, for example, if the segment's header and first records no longer fit into the space reserved for them.
    */
   #beginNext(staged: StagedFile, last: Chunk): Segment | undefined {
     if (this.#next !== undefined) return undefined;
@@ -387,7 +399,10 @@ export class LogWriter {
     return start.segment;
   }
 
-  /** The chunk to encode `sizeBytes` into. */
+  /**
+   * Returns a chunk with `sizeBytes` free for the next record. At the start of a turn, it first logs any fsync that is not logged
+   * yet.
+   */
   #room(sizeBytes: number): Chunk {
     if (this.#turnRecordCount === 0) this.#appendDurable(this.#deps.syncer.durable);
     return this.#chunkFor(sizeBytes);
@@ -403,8 +418,8 @@ export class LogWriter {
   }
 
   /**
-   * Implements `LogSyncer.recordDurable`. It cannot write during an open turn, whose records already own the offsets after the
-   * file's end.
+   * Implements `LogSyncer.recordDurable`. Returns false while the current turn has unwritten records.
+   * Their file offsets are already assigned, so no other record can be written before them.
    */
   #recordDurable(place: LogPlace): boolean {
     if (this.hasUnwritten) return false;
@@ -413,8 +428,8 @@ export class LogWriter {
       if (this.hasUnwritten) this.#writeRecords();
     } catch (thrown) {
       if (codeOf(thrown) === undefined) throw thrown;
-      // The sync counts even though its record could not be written. Otherwise the flushes that free a full disk would keep
-      // waiting.
+      // The record that logs the fsync could not be written. Drop it, but still report success, because the fsync itself worked.
+      // Otherwise, on a full disk, the flushes that would free space would wait for this fsync forever.
       this.#dropRecords();
     }
     return true;
@@ -449,7 +464,10 @@ export class LogWriter {
     this.#current.file.write(chunk.buf, range, chunk.baseOffset + chunk.writtenBytes);
   }
 
-  /** Writes the turn's chunks and the records between them, in the order of the file. */
+  /**
+   * Writes a turn that has large records, which are in their own buffers (`#outside`) instead of the tail's chunks.
+   * Both kinds of data are written in the order of their file offsets.
+   */
   #writeWithOutside(unwritten: readonly Chunk[]): void {
     const next = this.#next;
     const writes: Write[] = [...this.#outside];

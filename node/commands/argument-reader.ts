@@ -16,9 +16,10 @@ const NINE = 57;
 const SAFE_DIGITS = 15;
 const MAX_INT64 = 2n ** 63n - 1n;
 const MIN_INT64 = -(2n ** 63n);
-/** 10^k is exact as a double up to k = 22. */
+/** The divisors for `parsePlainDecimal`. They are all exact, because a double can represent every power of ten up to 10^22. */
 const POWERS_OF_TEN = Array.from({ length: SAFE_DIGITS + 1 }, (_, k) => 10 ** k);
-// These patterns are unambiguous. Otherwise backtracking would take quadratic time on a long text that fails at its end.
+// Each of these patterns must match a text in only one way. With a pattern such as `\d+\.?\d*`, backtracking would take quadratic
+// time on a long number that ends in an invalid character.
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const HEXADECIMAL = /^([+-]?)0x([0-9a-f]*)(?:\.([0-9a-f]*))?(?:p([+-]?\d+))?$/i;
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;
@@ -83,8 +84,9 @@ export function readDouble(argv: Argv, index: number): number | undefined {
 }
 
 /**
- * The fast path for an optional minus, up to 15 digits and at most one point. One division gives the exact result.
+ * Quickly parses a plain decimal such as `-12.5`, with at most SAFE_DIGITS characters after the sign.
  * Returns NaN for any other text.
+ * So few digits form a safe integer, and dividing it by a power of ten gives the correctly rounded result.
  */
 function parsePlainDecimal(buf: Uint8Array, start: number, end: number): number {
   let at = start;

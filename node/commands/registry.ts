@@ -1,7 +1,8 @@
 /**
- * All data commands, and how a command is found by the bytes of its name.
- * The table is open-addressed over a hash of the case-folded name, so a lookup allocates no string. A command with subcommands,
- * such as OBJECT, is a "container". A subcommand such as `object|encoding` is found by the first two arguments.
+ * The list of all data commands, and the registry that looks up a command by name.
+ * The registry is an open-addressing hash table. It hashes the name's bytes without regard to case, so a lookup allocates no
+ * string.
+ * A command with subcommands, such as OBJECT, is called a "container". Its subcommands are looked up by the first two arguments.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -70,7 +71,7 @@ const PIPE = 124;
 const SPREAD = 4;
 
 interface Entry<Session> {
-  /** Lower case, `container|sub` for a subcommand. */
+  /** The command's name in lower case. A subcommand's name includes its parent, as in `object|encoding`. */
   readonly name: Uint8Array;
   readonly command: Command<Session> | undefined;
   readonly isContainer: boolean;

@@ -25,7 +25,10 @@ function find(argv: Argv): readonly number[] | undefined {
   return positions;
 }
 
-/** A script that may write counts as a write, so it is sent to a leader at most once. */
+/**
+ * The key spec of scripts that may write, as with EVAL. Such a script counts as a write, so it is never forwarded to a leader
+ * twice.
+ */
 const WRITTEN_KEYS = searchedKeys({ find }, [{ access: READ_AND_UPDATE, first: FIRST_KEY - 1, search: "count" }]);
 const READ_KEYS = searchedKeys({ find }, [{ access: READ, first: FIRST_KEY - 1, search: "count" }]);
 

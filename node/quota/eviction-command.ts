@@ -1,6 +1,6 @@
 /**
- * How a leader deletes its victims. The log gets a plain DEL, so followers, archives and WATCH need to know nothing of eviction.
- * Only the keyspace events differ.
+ * The command with which a leader deletes the keys that it evicts. It differs from DEL in its keyspace events.
+ * It is logged as a plain DEL, so followers, archives and WATCH need no special handling for eviction.
  */
 
 import { Argv } from "../base/argv.ts";
@@ -53,8 +53,9 @@ export class EvictionCommand {
   }
 
   /**
-   * Deletes the keys, unless one of them has lost its expiry. It must delete all or none, because a replay of the logged DEL
-   * deletes all.
+   * Deletes the keys under a `volatile-*` policy. If any key no longer has an expiry, it adds that key to `#spared` and deletes
+   * nothing.
+   * It cannot delete just the other keys, because the logged DEL names all keys, and a replay would delete them all.
    */
   #deleteVolatile(context: DataContext): void {
     const { argv, tx, reply } = context;

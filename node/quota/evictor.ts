@@ -1,10 +1,10 @@
 /**
- * Evicts keys of one table from the slots that this node leads, while its ledger shows an excess.
+ * Evicts keys of one table from the slots that this node leads, for as long as `SizeLedger.excessBytes` is positive.
  *
  * Invariants
- * 1. It runs between commands, in slices of the node's time account, and reads the disk on other threads.
- * 2. It leaves alone a table that a long script holds, and keys that a command in steps has locked.
- * 3. Nodes with warmer keys wait for this one only while it makes progress.
+ * 1. Eviction runs between commands, within the time budget for background work. It reads the disk on other threads.
+ * 2. It evicts nothing while a long script holds the table, and skips keys that a long command has locked.
+ * 3. Other nodes leave the eviction to the node with the coldest keys, but only while that node makes progress.
  */
 
 import { assert } from "../base/assert.ts";
@@ -18,16 +18,19 @@ import type { KeyRanking } from "./key-ranking.ts";
 import type { QuotaWorld } from "./quota-world.ts";
 import { type SearchOwner, VictimSearch } from "./victim-search.ts";
 
-/** Victims are chosen again after this time, since other keys may be colder by then. */
+/** After this time, the keys chosen for eviction are sampled again, because other keys may be colder by then. */
 const SAMPLE_LIFE_MS = 1000;
 const BATCH_KEYS = 64;
-/** A DEL entry gets no more keys once they total this size. That keeps it far below the size of a long write. */
+/**
+ * Limits the total size of the keys in one DEL of an eviction. This keeps the DEL far below LONG_WRITE_BYTES, where writes run in
+ * steps.
+ */
 const ENTRY_KEY_BYTES = 64 * 1024;
 /** After this many samples in a row without a victim, the evictor pauses until the next tick. */
 const MAX_FRUITLESS_SAMPLES = 4;
 /** Once eviction has been failing for this long, writes are refused rather than kept waiting. */
 const STUCK_MS = 2000;
-/** Writes are also refused once a search for victims has run for this long without finding a key. */
+/** If a search for keys to evict has found none after this long, writes are refused instead of kept waiting. */
 const SEARCH_STUCK_MS = 10_000;
 /** If an eviction is overdue by this long, the other nodes stop waiting for this node. */
 const LATE_MS = 2000;
@@ -53,11 +56,14 @@ export class Evictor {
   /** The time at which an eviction became due. It is cleared when a key is evicted. */
   #dueSinceMs: number | undefined;
   /**
-   * Whether an eviction has been overdue for LATE_MS. It stays set until the next eviction, so that writers wait only once for a
-   * stalled node.
+   * Whether this node has failed for LATE_MS to evict when it should. Other nodes then evict in its place.
+   * It stays set until this node evicts a key, so that writers do not wait again and again for the same stalled node.
    */
   #isLate = false;
-  /** The number of evictable keys plus evicted keys at the last tick. The growth of this sum is the number of new keys. */
+  /**
+   * The evictable keys plus the keys evicted so far, as of the last `tick`.
+   * Eviction does not change this sum, so its growth between ticks is the number of new keys.
+   */
   #seenKeyCount = 0;
 
   constructor(ranking: KeyRanking, owner: EvictorOwner, world: QuotaWorld) {
@@ -69,12 +75,15 @@ export class Evictor {
     this.#command = new EvictionCommand(ranking.among !== "all");
   }
 
-  /** The coldness of its next victims, as `coldnessStep` gives it. 0 while it is not known. */
+  /** How cold the keys are that this node would evict next, on the scale of `coldnessStep`. Higher is colder, and 0 is unknown. */
   get coldness(): number {
     return this.#search.coldness;
   }
 
-  /** The coldness that the other nodes are sent. */
+  /**
+   * The coldness to report to the other nodes. If this node's eviction is overdue, it reports the minimum, so that the others
+   * evict.
+   */
   get reportedColdness(): number {
     return this.#isLate ? WARMEST_STEP : this.coldness;
   }
@@ -95,8 +104,8 @@ export class Evictor {
   }
 
   /**
-   * @param isNearLimit whether the table will soon need victims. The node then samples ahead, so that it can report their
-   * coldness.
+   * Called periodically. It detects whether eviction is late or stuck, and starts it if the table is too large.
+   * @param isNearLimit whether the table may soon need eviction. The node then samples keys in advance, to report their coldness.
    */
   tick(nowMs: number, isNearLimit: boolean): void {
     const { ledger, onColdness } = this.#owner;
@@ -125,8 +134,8 @@ export class Evictor {
   #start(): void {
     this.#running = this.#run()
       .catch((error: unknown) => {
-        // Operating errors are not fatal here. The database is closed for a while after a full disk, and the store reports damage
-        // itself.
+        // After an OperatingError, only note that eviction is failing, and do not stop the node.
+        // The database may just be closed for a while after a full disk. If it is damaged, the store reports that itself.
         if (error instanceof OperatingError) this.#noteFailure();
         else this.#world.fatal(error);
       })
@@ -160,7 +169,10 @@ export class Evictor {
     return this.#isStopped || this.#world.calls.scripting.holds.find(this.#owner.table) !== undefined;
   }
 
-  /** Notes that eviction is failing. Having no evictable keys does not count, and neither does a key lock, which is temporary. */
+  /**
+   * Records when eviction began to fail, so that writes are refused after STUCK_MS.
+   * It records nothing if this node has no evictable keys, or while a long command has locked keys, which is temporary.
+   */
   #noteFailure(): void {
     if (this.canEvict() && !this.#world.shards.changes.locks.isAny) {
       this.#failingSinceMs ??= this.#world.clock.monotonicMs();
@@ -226,7 +238,7 @@ export class Evictor {
   }
 }
 
-/** The keys of the first victims, as many as one log entry takes. */
+/** Returns the keys to evict with one log entry. It takes `victims` from the front until their keys reach ENTRY_KEY_BYTES. */
 function keysOfEntry(victims: readonly Victim[]): string[] {
   const keys: string[] = [];
   let sizeBytes = 0;

@@ -12,13 +12,13 @@ import { RecencySketch } from "./core/recency-sketch.ts";
 import type { UseSketch } from "./core/use-sketch.ts";
 import type { Candidate, Victim } from "./core/victim-pool.ts";
 
-/** Added to every TTL, so that smaller differences do not matter when nodes compare their keys. */
+/** Added to every TTL before nodes compare their keys. They compare by ratio, so otherwise 1 ms and 2 ms would be far apart. */
 const LEAST_TTL_MS = 100;
 /**
- * The differences of coldness that count as noise, in the steps of `coldnessStep`.
- * - `time` lets idle times and TTLs differ by 30 %.
- * - `frequency` is less than the difference between one use and two uses.
- * - `random` is large, because the random policies draw a coldness that varies widely.
+ * Two nodes' eviction candidates count as equally cold if they differ by at most this many steps of `coldnessStep`.
+ * - `time`, for the LRU and TTL policies: idle times or TTLs may differ by 30 %.
+ * - `frequency`, for LFU: the value is small enough to distinguish keys used once from keys used twice.
+ * - `random`: the value is large, because these policies use a random coldness that varies widely.
  */
 const TOLERANCE_STEPS = { time: 6, frequency: 8, random: 64 };
 
@@ -36,10 +36,13 @@ export function useHashOf(keyHash: number, database: number): number {
 
 export class KeyRanking {
   readonly among: SampleRequest["among"];
-  /** Present for the policies that rank keys by use. */
+  /** Tracks how recently or how often keys are used. It exists only for the LRU and LFU policies. */
   readonly sketch: UseSketch | undefined;
   readonly isRandom: boolean;
-  /** A node whose victims are warmer than another's by more than this evicts nothing. */
+  /**
+   * How much the nodes' eviction candidates may differ in coldness, on the scale of `coldnessStep`.
+   * If another node's candidates are colder than this node's by more than this, this node evicts nothing.
+   */
   readonly toleranceSteps: number;
   readonly #random: Prng;
 
@@ -66,7 +69,8 @@ export class KeyRanking {
   coldnessOf(rank: number, node: RankingNode): number {
     if (this.sketch !== undefined) return this.sketch.coldnessOf(rank, node.nowMs);
     if (this.among === "soonest") return 1 / (LEAST_TTL_MS + Math.max(0, rank - node.wallMs));
-    // Random policies draw the coldness, so that a node's chance of being the coldest is proportional to its key count.
+    // For the random policies, return a random coldness. With this distribution, a node's chance to be the coldest, and so to
+    // evict first, is proportional to its number of keys.
     return node.keyCount / -Math.log(Math.max(Number.EPSILON, this.#random.nextFloat()));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Enforces one table's quota on this node, and keeps its counters. Calls and slots reach the size and rate limits through
- * TableLimits and SlotQuota.
+ * Enforces one table's size and rate limits on this node, and keeps their counters.
+ * The code in calls/ uses it through the interface `TableLimits`, and the code in shard/ through `SlotQuota`.
  */
 
 import type { Argv } from "../base/argv.ts";
@@ -21,7 +21,10 @@ import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 import { SizeLimit } from "./size-limit.ts";
 import { Throttle } from "./throttle.ts";
 
-/** Only a restore gets this error, so it need not match Redis's OOM text. */
+/**
+ * The error for a table that fills up while a backup is restored into it.
+ * Ordinary clients never see it, so it need not match Redis's.
+ */
 const FULL_IN_RESTORE = "OOM the table has reached quota.maxBytes, and a restore never evicts keys: raise the quota";
 /** At most this many keys of one command are recorded as used. Hashing a million keys would stall the thread. */
 const MAX_USED_KEYS = 4096;
@@ -41,10 +44,13 @@ export class LimitedTable implements TableLimits, SlotQuota {
   readonly #peerEvictions = new Map<NodeId, number>();
   #otherEvictedKeys = 0;
   #reportedEvictedKeys = 0;
-  /** The hashes of keys that READONLY clients have read from followers here, by the leader to which they must be reported. */
+  /**
+   * The hashes of keys that READONLY clients have read from this node's followers, grouped by leader.
+   * They are reported to that leader, so that its eviction counts the keys as used.
+   */
   #followerReads = new Map<NodeId, Set<number>>();
   #stopping: Promise<unknown> = Promise.resolve();
-  /** The time of the last tick, which is exact enough for the sketches. */
+  /** The time of the last periodic `tick`. It is precise enough to record when a key was used, and saves reading the clock. */
   #nowMs: number;
   #hashKey: HashKey | undefined;
 
@@ -114,7 +120,8 @@ export class LimitedTable implements TableLimits, SlotQuota {
     this.size ??= new SizeLimit(this, this.#world);
     this.size.configure(maxBytes, this.view.isRestoring || this.view.isReadOnly ? "noeviction" : this.policy);
     this.size.tick(clock.monotonicMs());
-    // Count the leaders in a microtask, because the routes get a new topology only after the tables do.
+    // Counting the leaders needs the routing table, which gets a new topology only after this method has run.
+    // So defer it to a microtask.
     queueMicrotask(() => this.#countLeaders());
   }
 
@@ -123,7 +130,10 @@ export class LimitedTable implements TableLimits, SlotQuota {
     return table?.leaders(this.view.id).filter((node) => node !== self) ?? [];
   }
 
-  /** @param sketchBytes the memory limit for this table's sketch of key use. */
+  /**
+   * Does the periodic work of the table's rate limit and size limit.
+   * @param sketchBytes the memory that this table may use to track key accesses for LRU or LFU eviction.
+   */
   tick(nowMs: number, sketchBytes: number): void {
     const { size } = this;
     this.#nowMs = nowMs;
@@ -203,7 +213,10 @@ export class LimitedTable implements TableLimits, SlotQuota {
     return { table: this.view.id, evictedKeys, readKeys: [], ...limits };
   }
 
-  /** Returns a message for each leader whose keys were read on this node. The receiver uses only the field `readKeys`. */
+  /**
+   * Returns and clears the hashes of the keys that clients have read from this node's followers, as one message per leader.
+   * The leader counts the message's `readKeys` as used, for eviction, and ignores its other fields.
+   */
   takeFollowerReads(): ReadonlyMap<NodeId, QuotaMessage> | undefined {
     const reads = this.#followerReads;
     if (reads.size === 0) return undefined;

@@ -22,7 +22,7 @@ const CONFIRM_MS = 500;
 const VERIFY_PAUSE_MS = { usual: 1000, afterFailure: 60_000 };
 
 export interface QuotasOptions {
-  /** The memory limit for the sketches of key use, across all tables. */
+  /** The total memory that all tables may use to track key accesses for LRU or LFU eviction. */
   readonly sketchBytes: number;
 }
 
@@ -31,7 +31,7 @@ export class Quotas implements Service {
   readonly #world: QuotaWorld;
   readonly #topic: Topic<readonly QuotaMessage[]>;
   readonly #tables = new Map<TableId, LimitedTable>();
-  /** The tables whose report leaves at the end of this turn. */
+  /** The tables whose quota report will be sent to the other nodes at the end of this turn. */
   readonly #due = new Set<LimitedTable>();
   /** The tables that wait for the other leaders to confirm a report. */
   readonly #confirming = new Set<LimitedTable>();
@@ -151,8 +151,8 @@ export class Quotas implements Service {
   }
 
   /**
-   * Verifies the unverified replica sizes, one at a time. Returns the pause in milliseconds before the next pass, which retries
-   * any failures.
+   * Recounts the data of each replica whose size is not verified yet, one replica at a time.
+   * Returns how many milliseconds to wait before the next call, which retries any replica that failed.
    */
   async #verifySizes(): Promise<number> {
     const { shards, engine, fatal } = this.#world;

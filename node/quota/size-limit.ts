@@ -1,4 +1,7 @@
-/** A table's `maxBytes` on one node: it keeps the ledger up to date, and decides whether writes run, wait or are refused. */
+/**
+ * Enforces a table's `maxBytes` on one node. It tracks the table's size in a `SizeLedger`, and decides whether writes run, wait
+ * or fail.
+ */
 
 import type { TableView } from "../calls/tables.ts";
 import { DeadBytes } from "../engine/cleanup/dead-bytes.ts";
@@ -13,18 +16,22 @@ import { Evictor } from "./evictor.ts";
 import { KeyRanking } from "./key-ranking.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 
-/** From this share of the limit on, a table whose size changes keeps victims ready. */
+/** Above this fraction of `maxBytes`, a node chooses keys for eviction in advance, as long as the table's size is changing. */
 const NEAR_SHARE = 0.9;
 /**
- * The interval at which all slot sizes are reported again. That corrects a former leader's last report if it arrived after the
- * new leader's first.
+ * How often a leader reports all its slot sizes, even unchanged ones.
+ * After a change of leader, the old leader's last report can arrive late and overwrite a newer size.
+ * The repetition corrects that.
  */
 const REPEAT_MS = 5000;
-/** Above the limit, every leader reports at each tick. A leader that is silent for this many ticks is not relied on to evict. */
+/**
+ * While a table is above its limit, every leader that can evict reports at each tick.
+ * If a peer has not reported for this many ticks, this node stops expecting it to evict.
+ */
 const SILENT_TICKS = 20;
 /**
- * How long writers wait for a peer with colder keys to evict. That peer may not know that the table is full, if it misses a third
- * node's reports.
+ * How long this node lets writers wait for a peer with colder keys to evict, before it evicts its own keys.
+ * The peer may never start: if it misses a third node's size reports, it may not know that the table is full.
  */
 const STALL_MS = 5000;
 
@@ -43,7 +50,7 @@ interface PeerState {
 export class SizeLimit {
   readonly ledger: SizeLedger;
   evictor: Evictor | undefined;
-  /** The keys of the slots that this node leads, as of the last tick. */
+  /** The number of keys in the slots that this node leads, as of the last `tick`. */
   ledKeyCount = 0;
   readonly #owner: SizeLimitOwner;
   readonly #world: QuotaWorld;
@@ -61,9 +68,12 @@ export class SizeLimit {
   #tickUsedBytes = 0;
   /** The start of the current stall, in which writers wait for eviction and nothing is freed. */
   #stalledSinceMs: number | undefined;
-  /** Whether this node evicts even though peers have colder keys. It is set after a stall, until the table is within its limit. */
+  /**
+   * Whether this node evicts even though peers have colder keys.
+   * It is set when writers have waited too long for eviction to free space, and cleared once the table is within its limit.
+   */
   #ignoresColdPeers = false;
-  /** The callbacks of calls that wait for room. Each lane has at most one. */
+  /** Callbacks that resume the writes that the size limit has delayed. There is at most one per client lane. */
   #waiters: (() => void)[] = [];
 
   constructor(owner: SizeLimitOwner, world: QuotaWorld) {
@@ -158,7 +168,7 @@ export class SizeLimit {
     this.#react();
   }
 
-  /** The next report has the sizes of all slots that this node leads. */
+  /** Schedules a report to the other nodes with the sizes of all slots that this node leads, whether or not they have changed. */
   repeatAll(): void {
     for (const shard of this.#world.shards.leading(this.#owner.view.id))
       if (shard.isLeading) this.ledger.repeat(shard.slot);
@@ -192,13 +202,16 @@ export class SizeLimit {
     this.#react();
   }
 
-  /** Forgets a peer whose link has ended. Its slots keep their last sizes, unless this node has replicas whose sizes it can use. */
+  /**
+   * Forgets a peer after the link to it has closed. For each of its slots, the next `tick` uses the size of this node's replica.
+   * If this node has no replica with data, the last reported size stays.
+   */
   forget(peer: NodeId): void {
     this.#peers.delete(peer);
     for (const [slot, reporter] of this.#reporters) if (reporter === peer) this.#reporters.delete(slot);
   }
 
-  /** Resolves when no read for this limit is under way any more. */
+  /** Stops eviction, and wakes the waiting writes. Resolves once the evictor's disk reads have finished. */
   async stop(): Promise<void> {
     this.#stopEvictor();
     this.#wakeWaiters();
@@ -216,7 +229,7 @@ export class SizeLimit {
     if (this.evictor === undefined) return;
     const { coldness, reportedColdness, ranking } = this.evictor;
     let coldest = 0;
-    // A peer that has not sampled yet may have the coldest keys.
+    // A peer reports the coldness 0 until it has sampled its keys. They might be the coldest, so assume that they are.
     for (const peer of this.#peers.values())
       if (isEvicting(peer)) coldest = Math.max(coldest, peer.coldness || COLDEST_STEP);
     this.ledger.compareColdness(coldness, this.#ignoresColdPeers ? 0 : coldest, ranking.toleranceSteps);
@@ -236,7 +249,8 @@ export class SizeLimit {
     const waiters = this.#waiters;
     this.#waiters = [];
     setImmediate(() => {
-      // If room runs out again, the remaining waiters stay ahead of the lanes that have just run and queued again.
+      // Resume waiters until writes must wait again. Then queue the remaining waiters first, ahead of clients that were just
+      // resumed and are already waiting again.
       const count = waiters.findIndex((again) => {
         if (this.#owner.view.limits?.delaysGrowth) return true;
         again();
@@ -262,8 +276,8 @@ function measuredSpaceOf(shard: SlotShard): SlotSpace {
 }
 
 /**
- * Requests an immediate flush of a slot that has deleted data, for a table that refuses writes.
- * Until a flush, the freed size is only an estimate.
+ * Requests an immediate flush of the slot if it has deleted data that is not yet freed. Called while the table is full.
+ * Only a flush shows exactly how much space was freed, which may let writes run again.
  */
 function hastenCollection(shard: SlotShard): void {
   const space = spaceOf(shard);

@@ -1,9 +1,9 @@
 /**
- * Makes the connections of one table wait for their share of `maxOpsPerSecond`.
+ * Enforces a table's `maxOpsPerSecond` by making its connections wait.
  *
  * Invariants
- * 1. Connections that wait get equal grants in the order of their arrival, however long their pipelines are.
- * 2. A connection waits for one command at a time, so the number of clients bounds the queue.
+ * 1. Waiting connections are served in order of arrival. Each may run the same number of commands, however long its pipeline is.
+ * 2. A connection is in the queue at most once, so the queue is never longer than the number of clients.
  */
 
 import { assert } from "../base/assert.ts";
@@ -15,11 +15,11 @@ import { OpBudget } from "./core/op-budget.ts";
 
 /** The bounds of the pause between two rounds that grant tokens to waiting connections. */
 const ROUND_MS = { least: 4, most: 50 };
-/** Connections woken in one round, so that it takes a few milliseconds at most. */
+/** The maximum number of waiting connections to wake at a time. This keeps each round of wake-ups within a few milliseconds. */
 const ROUND_CLIENTS = 512;
 /** A node that has not reported for this long is assumed to have no waiting connections. */
 const SILENCE_MS = 500;
-/** A table counts as throttled for so long after a connection has waited. */
+/** `isThrottling` stays true for this long after the last time that a connection had to wait. */
 const THROTTLED_MS = 5000;
 const RATE_PERIOD_MS = 1000;
 const MAX_U32 = 2 ** 32 - 1;
@@ -37,20 +37,23 @@ export interface ThrottleDeps {
 }
 
 export class Throttle {
-  /** The rate of this node, in the last whole second. */
+  /** How many commands of this table ran on this node in the last full second. */
   opsPerSecond = 0;
   readonly #budget: OpBudget;
   readonly #deps: ThrottleDeps;
   readonly #waiting = new Set<ThrottledClient>();
-  /** Tokens that connections may still use, until the next tick. */
+  /** For each connection, how many more commands it has been allowed to run. Unused grants expire at the next `tick`. */
   readonly #grants = new Map<ThrottledClient, number>();
   readonly #peers = new Map<NodeId, { readonly waiting: number; readonly debtMs: number; readonly atMs: number }>();
   #timer: Timer | undefined;
   #roundMs = 0;
-  /** Set while a round wakes its connections. It keeps the first of them from taking the leftover tokens on top of its grant. */
+  /**
+   * True while waiting connections are being given their tokens and woken.
+   * Meanwhile, no connection may take extra tokens. Otherwise the first one to wake would get all the leftover tokens too.
+   */
   #isGranting = false;
   #tickMs: number;
-  /** The time that connections have waited since the last tick, all together. */
+  /** The sum of all connections' waiting times since the last `tick`. */
   #waitedMs = 0;
   #lastWaitMs = Number.NEGATIVE_INFINITY;
   #rateFrom: { readonly atMs: number; readonly opCount: number };
@@ -95,7 +98,10 @@ export class Throttle {
     this.spend(1);
   }
 
-  /** Counts commands that have run. The commands of a script run without tokens, so later commands wait to make up for them. */
+  /**
+   * Charges `count` executed commands to the budget. Commands inside a script never wait, so they can overdraw it.
+   * Later commands then wait until it has refilled.
+   */
   spend(count: number): void {
     this.#deps.counts.opCount += count;
     this.#budget.spend(count);

@@ -1,8 +1,9 @@
 /**
- * Finds the next victims of one table in the slots that this node leads, and how cold they are.
+ * Finds the next keys to evict ("victims") in the slots of one table that this node leads, and estimates how cold they are.
  *
- * A sample consists of a few runs of keys, and those can all be hot: the keys of one hash tag or range, or keys that expire together.
- * So a sample that is much warmer than the last one counts only after further samples have confirmed it.
+ * A sample reads consecutive keys at a few places. All of them can be hot by chance, because neighbours may share a hash tag, a
+ * range or an expiry time.
+ * So if a sample is much warmer than in the last search, the search takes more samples before it trusts the result.
  */
 
 import { Pace } from "../base/time/pace.ts";
@@ -15,13 +16,14 @@ import { type Candidate, typicalRankOf, type Victim, VictimPool } from "./core/v
 import type { KeyRanking, RankingNode } from "./key-ranking.ts";
 import { type QuotaWorld, spaceOf } from "./quota-world.ts";
 
-/** A sample reads this many slots side by side. */
+/** The number of slots that are read concurrently when keys are sampled for eviction. */
 const SLOTS_AT_ONCE = 4;
 /** A search takes at most this many samples. */
 const MAX_SAMPLES = 16;
 /**
- * How long a search may look for scarce evictable keys while the table is above its limit. After `first`, it settles for the keys
- * found so far. Later searches resume from there with the limit `later`, until one of them finishes.
+ * Time limits for finding keys to evict while the table is above its size limit. They matter if few keys are evictable.
+ * A search stops after `first` ms, and uses the keys found so far.
+ * The following searches continue where it stopped. Each of them gets `later` ms, until one finishes in time.
  */
 const PATIENCE_MS = { first: 1500, later: 50 };
 
@@ -37,7 +39,7 @@ interface SlotKeys {
 }
 
 export class VictimSearch {
-  /** The coldness of the median victim, as `coldnessStep` gives it. 0 until a search has had keys to sample. */
+  /** The median coldness of the keys chosen for eviction, on the scale of `coldnessStep`. It is 0 until a search has found keys. */
   coldness = 0;
   /** Whether the last search ran out of time. */
   isCutShort = false;
@@ -48,7 +50,7 @@ export class VictimSearch {
   /** This node's clocks and evictable key count, as of the last sample or tick. */
   #node: RankingNode = { nowMs: 0, wallMs: 0, keyCount: 0 };
   #typicalRank: number | undefined;
-  /** The coldness of the coldest sample of the last search. */
+  /** The highest coldness that any sample had in the last search. If a new sample is much warmer, the search takes more samples. */
   #expectedColdness = COLDEST_STEP;
   #untilMs: number | undefined;
   #hasRunOut = false;
@@ -70,12 +72,12 @@ export class VictimSearch {
     return false;
   }
 
-  /** The keys that the policy may evict, in the slots that this node leads. */
+  /** Counts the keys that the policy may evict, in the slots that this node leads. */
   countKeys(): number {
     return sumOf(Array.from(this.#world.shards.leading(this.#owner.table), (shard) => this.#countIn(shard)));
   }
 
-  /** Chooses new victims. False where there are no keys to choose from. */
+  /** Samples keys, and chooses the next ones to evict. Resolves to false if this node has no evictable keys. */
   async run(pace: Pace): Promise<boolean> {
     const { clock, random, shards } = this.#world;
     const { rankOf, sketch, isRandom } = this.#ranking;
@@ -90,7 +92,9 @@ export class VictimSearch {
     for (let round = 0; round < MAX_SAMPLES; round++) {
       const counts = drawSlots(keyCounts, this.#owner.hasRanges, random);
       const sample = await this.#sample(slots, counts, pace);
-      // Use the slot's time. If the wall clock is ahead, it would make the keys look expired, and none would be evicted.
+      // Take `wallMs` from the slot's clock, which decides when keys expire.
+      // The wall clock may be ahead of it. Keys would then look expired although they are still stored, and none would be
+      // evicted.
       this.#node = { nowMs: clock.monotonicMs(), wallMs: slots[0]?.shard.nowMs() ?? clock.wallMs(), keyCount };
       this.#pool.refill(sample, rankOf, sketch !== undefined || round > 0);
       drawnCount += sumOf(counts);
@@ -107,8 +111,8 @@ export class VictimSearch {
   }
 
   /**
-   * Updates `coldness` for the time since the sample. Nodes sample at different moments, so their values would otherwise not be
-   * comparable.
+   * Raises `coldness` to account for the time that has passed since the keys were sampled.
+   * Nodes sample at different moments, so without this they could not compare their coldness.
    */
   age(nowMs: number): void {
     if (this.#typicalRank === undefined || this.#ranking.isRandom) return;
@@ -118,8 +122,8 @@ export class VictimSearch {
   }
 
   /**
-   * Returns the coldest victims, until their sizes reach `sizeBytes` or their number reaches `maxCount`.
-   * It spares keys that are much warmer than the typical victim of this or another node.
+   * Returns the next keys to evict, coldest first, until their total size reaches `sizeBytes` or their number reaches `maxCount`.
+   * It skips keys that were used after they were sampled, and keys that are much warmer than any node's median candidate.
    */
   take(sizeBytes: number, maxCount: number): Victim[] {
     const ranking = this.#ranking;
@@ -128,7 +132,7 @@ export class VictimSearch {
     return this.#pool.take(sizeBytes, maxCount, (victim) => !ranking.wasUsed(victim) && isCold(victim));
   }
 
-  /** A search that is under way ends after its current reads. */
+  /** Makes a running search end once its current disk reads have finished. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -169,7 +173,8 @@ export class VictimSearch {
 
   /**
    * Returns the lowest coldness that still counts as similar to `coldness`.
-   * The tolerance is doubled, because single keys and samples vary more than the nodes' medians do.
+   * It allows twice `toleranceSteps`. That tolerance is meant for comparing nodes' medians, and single keys and samples vary
+   * more.
    */
   #leastAlike(coldness: number): number {
     return coldness - 2 * this.#ranking.toleranceSteps;

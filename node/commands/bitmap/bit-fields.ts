@@ -78,7 +78,7 @@ function readOperation(argv: Argv, at: number, overflow: Overflow): Operation | 
   const sign = argv.buf[argv.start(at + 1)];
   const width = parseInteger(argv.buf, argv.start(at + 1) + 1, argv.end(at + 1));
   const isSigned = sign === SIGNED;
-  // A reply cannot hold an unsigned integer of 64 bits.
+  // `u64` is not allowed, because RESP integers are signed 64-bit numbers.
   const maxWidth = isSigned ? 64 : 63;
   if ((!isSigned && sign !== UNSIGNED) || typeof width !== "number" || width < 1 || width > maxWidth) return BAD_TYPE;
   const offset = readFieldOffset(argv, at + 2, width);
@@ -99,7 +99,7 @@ function runOperations({ argv, reply, tx }: DataContext, operations: readonly Op
   const sizeBytes = Math.max(neededBytes, record.exists ? stringSize(record) : 0);
   requireMemory(reply, "bitfield", 2 * Math.min(sizeBytes, operations.length * LEAF_MAX_BYTES));
   const string = new StringEditor(tx, record);
-  // As in Redis, the string grows for a write that then fails by OVERFLOW FAIL, too.
+  // Extend the string for all writes first. As in Redis, it grows even if OVERFLOW FAIL then rejects a write.
   string.extend(neededBytes);
   reply.array(operations.length);
   for (const operation of operations) {

@@ -145,8 +145,8 @@ function chooseBits({ first, last, unitBits }: UnitRange): BitRange {
 }
 
 /**
- * Calls `visit` for the current step's pieces of `range` in `record`, until `visit` returns false.
- * Returns whether the scan is finished. If it is not, the next step continues it.
+ * Scans `range` of the string in `record`, and calls `visit` for each piece until it returns false.
+ * Returns true if the scan is finished. Returns false if this step's limit was reached, and the next step must continue.
  */
 function walkBits(context: DataContext, range: BitRange, visit: (piece: BitPiece) => boolean): boolean {
   const { argv, reply, tx, part = WHOLE_REPLY } = context;
@@ -156,7 +156,7 @@ function walkBits(context: DataContext, range: BitRange, visit: (piece: BitPiece
   let position = first + part.from;
   let measureAt = MEASURED_PIECES;
   for (let count = 0; position < end && count < maxPieces; ) {
-    // Most searches end in their first piece, so that is read alone.
+    // Load only one piece of the string at first, because most BITPOS searches end there. Load the later pieces in batches.
     const maxCount = position === first ? 1 : Math.min(BATCH_PIECES, maxPieces - count);
     const pieces = listPieces(tx, record, { from: position, to: end, maxCount });
     loadPieces(tx, record, pieces);
@@ -168,7 +168,8 @@ function walkBits(context: DataContext, range: BitRange, visit: (piece: BitPiece
     }
     count += pieces.length;
     if (count < measureAt) continue;
-    // A transaction keeps the pages that it has read, and copies them into the cache when it ends.
+    // Check that there is memory for the pages read so far, and for those up to the next check.
+    // The transaction holds all of them, and copies them into the cache when it ends.
     requireMemory(reply, argv.text(0).toLowerCase(), (count + MEASURED_PIECES) * LEAF_MAX_BYTES);
     measureAt += MEASURED_PIECES;
   }

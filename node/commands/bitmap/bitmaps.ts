@@ -1,6 +1,6 @@
 /**
- * The bitmap commands, which take a string as a row of bits: SETBIT, GETBIT and BITOP here, the others in bit-scans.ts
- * and bit-fields.ts. A SETBIT or BITFIELD that changes no bit and no length is not logged and does not disturb a WATCH.
+ * SETBIT, GETBIT and BITOP. The other bitmap commands are in bit-scans.ts and bit-fields.ts.
+ * A SETBIT or BITFIELD that leaves the string unchanged is not logged, and does not count as a change for WATCH.
  */
 
 import type { Steps } from "../../base/steps.ts";
@@ -89,7 +89,7 @@ function* executeBitop({ argv, reply, tx }: DataContext, target: LiveRecord): St
   reply.integer(combination.sizeBytes);
 }
 
-/** A BITFIELD that is well-formed and has only GETs writes nothing. */
+/** The ACL access of BITFIELD. It needs only read access if it consists of complete GET and OVERFLOW subcommands. */
 const BITFIELD_ACCESS = byArguments((argv) => {
   let at = 2;
   while (at < argv.count) {

@@ -1,10 +1,10 @@
-/** The timeout of blocking commands: seconds with fractions, 0 for ever. */
+/** Parses and replaces the timeout argument of blocking commands. It is in seconds and may have a fraction. 0 means no limit. */
 
 import { Argv } from "../../base/argv.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readDouble } from "../argument-reader.ts";
 
-/** Redis keeps a timeout as 64-bit milliseconds. Redis 7.0 reports a timeout that overflows as negative. */
+/** A timeout of this size overflows Redis's signed 64-bit milliseconds. Redis 7.0 then gives its error for a negative timeout. */
 const MAX_TIMEOUT_MS = 2 ** 63;
 
 /** Returns the timeout in argument `index`, rounded up to whole milliseconds, or an error text. */

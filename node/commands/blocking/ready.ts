@@ -32,7 +32,7 @@ const GROUP = 5;
 /** The answer of READY. */
 export interface Readiness {
   readonly count: number;
-  /** For a stream: the id after which it is read. */
+  /** For a stream: the id after which the entries were counted, with `$` resolved to an actual id. */
   readonly start?: string | undefined;
 }
 

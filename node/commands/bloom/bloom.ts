@@ -79,7 +79,7 @@ function executeCard(context: DataContext): void {
   context.reply.integer(filter.record.exists ? filter.open(context.tx).header.itemCount : 0);
 }
 
-/** Redis does not document this reply. Its lines are for people, and for the test of BF.SCANDUMP in redis-py. */
+/** BF.DEBUG. Redis does not document the reply's format. Ours is meant for people to read, and for redis-py's test of BF.SCANDUMP. */
 function executeDebug(context: DataContext): void {
   if (!openFilter(context, filter)) return;
   const { chain, subFilterCount, itemCount } = filter.header;

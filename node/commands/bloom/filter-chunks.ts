@@ -32,7 +32,7 @@ export function executeScandump(context: DataContext): void {
   reply.bulk(chunk?.data ?? NO_BYTES);
 }
 
-/** BF.LOADCHUNK. A chunk contains its own position in the filter, so the iterator only has to be positive. */
+/** BF.LOADCHUNK. The iterator argument must be positive but is otherwise ignored, because a chunk contains its own position. */
 export function executeLoadchunk(context: DataContext): void {
   const { argv, reply } = context;
   const data = argv.view(3);

@@ -69,7 +69,7 @@ function* addItems(context: DataContext, filter: BloomFilter, { parameters, firs
   filter.store();
 }
 
-/** Returns the size of the sub-filters that this many new items can go to. */
+/** Returns the total size of the sub-filters that adding `count` items can change: the newest one, and any that must be created. */
 function reachableBytes({ header }: BloomFilter, count: number): number {
   let sizeBytes = 0;
   for (let index = header.subFilterCount - 1; ; index++) {

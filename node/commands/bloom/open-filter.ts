@@ -1,4 +1,4 @@
-/** The first step of the commands over a Bloom filter. Each function that returns false has replied with an error. */
+/** Looks up, opens or creates the Bloom filter of a command. If a function here returns false, it has written an error reply. */
 
 import { type FilterParameters, MAX_FILTER_BYTES } from "../../datatypes/bloom/chain.ts";
 import type { BloomFilter } from "../../datatypes/bloom/filter.ts";

@@ -17,7 +17,7 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { readCursor, readScanOptions, type ScanOptions } from "../keys/scan-options.ts";
 import type { DataContext } from "../table/command.ts";
 
-/** The part of a collection that a scan uses. */
+/** The interface that a collection needs for HSCAN, SSCAN or ZSCAN. */
 export interface ScannedCollection {
   readonly isTree: boolean;
   readonly element: ByteRange;

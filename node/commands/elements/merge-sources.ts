@@ -6,8 +6,8 @@ import { GROWTH_BYTES, roomCheckOf } from "../steps/work-memory.ts";
 import type { DataContext } from "../table/command.ts";
 
 /**
- * A merge sorts the sources that it iterates over in a single step.
- * With more sources than this, `openMergeSources` sorts them in advance, because it can pause between them.
+ * With more source keys than this, `openMergeSources` sorts each one's members as it opens the key, and can pause in between.
+ * With fewer, the sorting is left to the merge, which sorts all the sources that it needs without a pause.
  */
 const SOURCES_IN_ONE_STEP = 8;
 

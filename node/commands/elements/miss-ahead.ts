@@ -1,6 +1,6 @@
 /**
- * Read-ahead for a command that names many elements of one collection. Each may lie in a page of its own, and the command
- * would otherwise wait for the disk and start again for each of them.
+ * Prefetches pages for a command that names many elements of one collection.
+ * Each element may be in a different page. Without prefetching, the command would wait for the disk and restart once per element.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -10,8 +10,9 @@ import { MISS } from "../../engine/transaction.ts";
 const AHEAD_ELEMENTS = 256;
 
 /**
- * Call this in a `catch` block. If `thrown` is MISS, it calls `missAlso` to prefetch the elements in the arguments `from`, `from
- * + step` and so on. Returns `thrown`, for the caller to rethrow.
+ * Prefetches the data for a command's next elements after a cache miss.
+ * Call it in a `catch` block, and rethrow its result, `thrown`.
+ * If `thrown` is MISS, it calls `missAlso` for every `step`-th argument, starting at `from`.
  */
 export function missAhead(
   thrown: unknown,

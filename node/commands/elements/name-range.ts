@@ -1,8 +1,9 @@
 /**
- * Pika's scans over a range of keys or fields in byte order: their arguments, and one page of their result.
- * A reply is `[next, [name…]]` or `[next, [name, value, …]]`. `next` starts the following page, and is empty after the last.
+ * Parses the arguments and builds the reply pages of Pika's range scans, such as PKSCANRANGE, which return keys or hash fields in
+ * byte order.
+ * A reply is `[next, [name…]]` or `[next, [name, value, …]]`. `next` starts the following page, and is empty on the last page.
  *
- * Names are stored in the order of their hashes, so a page is made by looking at all names and keeping the first ones.
+ * Keys and fields are stored in hash order. So each page requires reading all names, and keeping those that sort first.
  * Source: ScanxCmd, PKScanRangeCmd and related classes in Pika 3.5 and 4.0 (github.com/OpenAtomFoundation/pika).
  */
 
@@ -55,7 +56,7 @@ export function readNameRange(argv: Argv, syntax: RangeSyntax): NameRange | stri
   const [start, end] = [bytesAt(2), hasEnd ? bytesAt(3) : NO_BYTES];
   const range = { isReverse, start, end, pattern, limit };
   const isInverted = !isEmpty(start) && !isEmpty(end) && compareInOrder(range, start, end) > 0;
-  // Pika answers an empty page where the bounds of PKHRSCANRANGE are the wrong way round.
+  // Bounds in the wrong order are an error, except in PKHRSCANRANGE, for which Pika returns an empty page.
   return isInverted && syntax !== "hashReverse" ? "ERR Invalid argument: error in given range" : range;
 }
 

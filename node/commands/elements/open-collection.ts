@@ -1,4 +1,4 @@
-/** The first step of most commands over a list, hash, set or sorted set. */
+/** Opens a command's key as a list, hash, set or sorted set, and replies WRONGTYPE if the key has another type. */
 
 import type { Collection } from "../../datatypes/collections/collection.ts";
 import { WRITE_BUFFER_LEVEL } from "../../engine/trees/buffer-page.ts";
@@ -15,8 +15,8 @@ export function openCollection(context: DataContext, collection: Collection, ind
     return false;
   }
   collection.useLevel(levelOf(context));
-  // A long write must not fold the tree back into the inline form. One replica may run the write in slices and another as a
-  // whole, and both must store the same form.
+  // Allow a tree that has become small to be converted back to an inline value, except in a long write.
+  // One replica may run a long write in slices and another in one go, and they would then convert at different points.
   if (collection.isTree && context.isSlice !== true && !isLongWrite(argv)) collection.allowFolding();
   return true;
 }

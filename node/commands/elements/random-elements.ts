@@ -16,7 +16,7 @@ import { openCollection } from "./open-collection.ts";
 const MAX_DRAWS = 2 ** 20;
 const MAX_COUNT = 2n ** 63n - 1n;
 
-/** The part of a collection that a random pick uses. */
+/** The interface that a set, hash or sorted set needs for picking random elements. */
 interface PickedCollection extends Collection {
   readonly element: ByteRange;
   seek(index: number): void;
@@ -27,7 +27,10 @@ interface PickedCollection extends Collection {
 interface PickedValues {
   readonly word: Uint8Array;
   readonly reply: (reply: ReplyWriter) => void;
-  /** Picks the positions if some must be skipped, such as those of expired hash fields. Returns undefined if any position will do. */
+  /**
+   * Picks `count` random positions in a collection where some positions must not be picked, such as those of expired hash fields.
+   * Returns undefined if all positions are allowed. The caller then picks them itself.
+   */
   readonly choose?: (count: number) => Steps<Iterable<number>> | undefined;
 }
 

@@ -34,8 +34,8 @@ export function when(condition: Condition, letter: EventClass, event: string): E
 }
 
 /**
- * Returns the rule for a command that stores a result. The rule emits `event`, or `del` if an empty result deleted the
- * destination.
+ * Returns the event rule for a command that stores its result in a key, such as SUNIONSTORE.
+ * The rule emits `event` for that key. If the result was empty and the key was deleted, it emits `del` instead.
  */
 export function storeEvents(letter: EventClass, event: string): EventRule {
   return (run) => {

@@ -1,6 +1,7 @@
 /**
- * Collects the keyspace events of one finished command, and offers the rules (event-rules.ts) the facts about its execution.
- * The events `expired`, `hexpired`, `keymiss` and `new` work alike for all commands, and are derived here.
+ * Collects the keyspace events of a command after it has run.
+ * The command's own rule (event-rules.ts) uses this file's `CommandEvents` to see what the command did, and to add events.
+ * The events `expired`, `hexpired`, `keymiss` and `new` need no rule. They are derived here for all commands.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -60,7 +61,10 @@ export class CommandEvents {
     for (const story of this.stories) if (story.isWritten) this.#noteExpiries(story);
   }
 
-  /** Emits the events for an expired record or field that this write removed. If no write removes it, the expirer emits them. */
+  /**
+   * Emits the expiry events for a key or hash field that had already expired when this write removed it.
+   * Background expiry normally emits them, but it will no longer find the key or field.
+   */
   #noteExpiries(story: KeyStory): void {
     if (story.wasEmptied || story.fieldChanges?.has("expired")) this.emit("h", "hexpired", story);
     if (story.wasEmptied) this.emit("g", "del", story);
@@ -86,7 +90,7 @@ export class CommandEvents {
     return this.#finished.journal.find(this.argv.database, this.argv.text(index));
   }
 
-  /** Returns the stories of all arguments that are keys, with repetitions. */
+  /** Returns the `KeyStory` of each key argument. A key that is given twice appears twice. */
   keys(): (KeyStory | undefined)[] {
     return (findKeyPositions(this.#finished.command.keys, this.argv) ?? []).map((index) => this.at(index));
   }

@@ -36,7 +36,10 @@ export class KeyStory {
   isLive: boolean;
   /** Whether the command wrote or deleted the key's record. */
   isWritten = false;
-  /** The counters of `streamFacts` that grew while this key was the most recent one looked up. */
+  /**
+   * The stream changes that the command made to this key, such as `createdConsumers`.
+   * When a counter of `streamFacts` grows, the change is attributed to the key that was looked up last.
+   */
   facts: (keyof typeof streamFacts)[] | undefined;
   fieldChanges: Set<FieldChange> | undefined;
 
@@ -88,7 +91,7 @@ export class KeyJournal implements Transaction {
     this.#tx.database = database;
   }
 
-  /** Ends the journal after the command has run. Returns a `KeyStory` for each key that was looked up. */
+  /** Call this after the command has run. Returns what happened to each key that the command looked up. */
   close(): readonly KeyStory[] {
     this.#noteFacts();
     return [...this.#stories.values()];

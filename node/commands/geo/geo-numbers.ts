@@ -22,7 +22,7 @@ export function readPoint(argv: Argv, index: number): GeoPoint | string {
   return `ERR invalid longitude,latitude pair ${formatFixed(longitude, 6)},${formatFixed(latitude, 6)}`;
 }
 
-/** Returns the meters in the unit at argument `index`, or the error text. */
+/** Parses the unit in argument `index`. Returns its length in meters, such as 1000 for KM, or an error text. */
 export function readUnit(argv: Argv, index: number): number | string {
   const unit = UNITS.find(({ word }) => isWord(argv, index, word));
   return unit?.meters ?? "ERR unsupported unit provided. please use M, KM, FT, MI";
@@ -56,7 +56,10 @@ export function replyPoint(reply: ReplyWriter, { longitude, latitude }: GeoPoint
   for (const degrees of [longitude, latitude]) reply.double(degrees, formatFixed(degrees, 17).replace(/\.?0+$/, ""));
 }
 
-/** Writes a distance with four decimals, as a string even in RESP3. The distance is scaled first, and then rounded half to even. */
+/**
+ * Writes a distance with four decimals, as a string even in RESP3.
+ * It multiplies by 10,000 and rounds to an integer, with ties going to the even one.
+ */
 export function replyDistance(reply: ReplyWriter, distance: number): void {
   const scaled = distance * 10_000;
   const rounded = Math.round(scaled);

@@ -1,6 +1,7 @@
 /**
- * The arguments of GEOSEARCH, GEOSEARCHSTORE and the four forms of GEORADIUS. They are checked from left to right, so that the
- * first error is the same as in Redis. This order includes the lookup of a member that names the centre.
+ * Parses the arguments of GEOSEARCH, GEOSEARCHSTORE and the four forms of GEORADIUS.
+ * Arguments are checked from left to right, so that a command with several errors reports the same one as in Redis.
+ * For the same reason, a member that is given as the centre is looked up as soon as its argument is reached.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -18,8 +19,9 @@ export interface SearchForm {
   /** What follows the key: `longitude latitude radius unit`, `member radius unit`, or options alone. */
   readonly head: "point" | "member" | "none";
   /**
-   * Where the command stores its result. `option`: in the key after STORE or STOREDIST.
-   * `first`: in argument 1, and the key to search is then argument 2.
+   * Where the command stores its result:
+   * - `option`: in the key after STORE or STOREDIST, as with GEORADIUS.
+   * - `first`: in the key in argument 1, as with GEOSEARCHSTORE. The key to search is then argument 2.
    */
   readonly stores: "never" | "option" | "first";
 }

@@ -24,8 +24,8 @@ import { replyDistance, replyPoint } from "./geo-numbers.ts";
 import { GeoRequest, radiusKeys, type SearchForm } from "./geo-request.ts";
 
 /**
- * The `Zset` that all read-only searches share. They run from a snapshot of the key (gathering.ts), so writes need not wait for
- * them.
+ * The reusable `Zset` object for all geo searches that store no result.
+ * A long search reads from a snapshot of its key (gathering.ts), so it does not block writes.
  */
 const shared = new Zset();
 

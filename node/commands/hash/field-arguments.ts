@@ -1,7 +1,8 @@
 /**
- * The arguments of the commands that take `FIELDS count field…`. HEXPIRE and its family have the fixed order and the error
- * texts of Redis 7.4. HGETEX and HSETEX have those of Redis 8, where options may also follow the fields.
- * Each reader returns the error text where the arguments are wrong.
+ * Parses the arguments of the hash commands that take `FIELDS count field…`.
+ * For invalid arguments, a parser returns an error text.
+ * - The HEXPIRE family follows Redis 7.4, in its error texts and its fixed order of arguments.
+ * - HGETEX and HSETEX follow Redis 8, which also allows options after the fields.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -61,7 +62,7 @@ export interface ExpireRequest extends FieldList {
   readonly condition: ExpireCondition;
 }
 
-/** `HEXPIRE key time [NX | XX | GT | LT] FIELDS count field…` */
+/** Parses `HEXPIRE key time [NX | XX | GT | LT] FIELDS count field…`. Returns the request or an error text. */
 export function readExpireRequest(argv: Argv, unit: TimeUnit, nowMs: number): ExpireRequest | string {
   const atMs = readTime(argv, 2, { unit, nowMs });
   if (typeof atMs === "string") return atMs;
@@ -87,7 +88,7 @@ export class FieldOptions implements FieldList {
 export interface FieldSyntax {
   /** The number of arguments per field. */
   readonly width: 1 | 2;
-  /** The option that stands in place of a time. */
+  /** The option that may be given instead of EX, PX, EXAT or PXAT: PERSIST for HGETEX, and KEEPTTL for HSETEX. */
   readonly timeWord: "persist" | "keepttl";
   readonly hasConditions: boolean;
 }

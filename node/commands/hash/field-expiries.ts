@@ -43,7 +43,10 @@ const NO_EXPIRY = -1;
 const NOT_CHANGED = 0;
 const CHANGED = 1;
 const DELETED = 2;
-/** The cost of changing one expiry (three writes to a tree), expressed as the equivalent number of copied bytes. */
+/**
+ * The work that `isPauseDue` is charged for changing one field's expiry.
+ * Its three tree writes take as long as copying this many bytes.
+ */
 const CHANGE_BYTES = 768;
 
 const makeHash = (): Hash => new Hash();
@@ -207,8 +210,8 @@ const EVENTS: readonly (readonly [FieldChange, string])[] = [
 
 const fieldEvents: EventRule = (run) => {
   const story = run.at(1);
-  // HSETEX on a missing key stores nothing if its time has passed. Redis creates the hash and deletes it again, so emit those
-  // events.
+  // An HSETEX with an expiry in the past stores nothing if the key is missing.
+  // Redis instead creates the hash and deletes it again. Emit `new` and `del` to match its events.
   const isPassing = story?.fieldChanges?.has("set") === true && !story.wasLive && !story.isLive;
   if (isPassing) run.made(story);
   for (const [change, event] of EVENTS) if (story?.fieldChanges?.has(change)) run.change("h", event, story);

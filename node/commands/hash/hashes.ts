@@ -180,7 +180,7 @@ function executeHincrbyfloat(context: DataContext): void {
   reply.bulkText(text);
 }
 
-/** Gives the field of argument 2 a text as its value, and stores the hash. */
+/** Sets the field named in argument 2 to `text`, and stores the hash. */
 function putText({ argv }: DataContext, text: string, expireAtMs: number): void {
   const buf = Buffer.from(text, "latin1");
   hash.store({ buf: argv.buf, start: argv.start(2), end: argv.end(2) }, { buf, start: 0, end: buf.length }, expireAtMs);

@@ -1,6 +1,7 @@
 /**
- * Iteration and random picks over a hash that may hold any number of expired fields. Positions include the expired fields.
- * Skipping an expired field therefore counts as work, and many of them cannot make a step too long.
+ * Iterates over a hash, or picks random fields, while the hash may still store any number of expired fields.
+ * Expired fields have positions like live ones, and count against a step's work limit.
+ * So skipping many of them cannot block the thread.
  */
 
 import type { Prng } from "../../base/prng.ts";

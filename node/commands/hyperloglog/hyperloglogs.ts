@@ -1,6 +1,7 @@
 /**
- * PFADD, PFCOUNT and PFMERGE. Unlike in Redis, PFCOUNT does not write its result into the value: a read makes no log
- * entry here. It takes a valid cached count as Redis does, and otherwise computes the same number each time.
+ * PFADD, PFCOUNT and PFMERGE.
+ * Redis's PFCOUNT caches its result in the value. This PFCOUNT does not, because a read must not create a log entry.
+ * It uses a cached count if the value already has a valid one, and otherwise computes the count on every call.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -20,15 +21,15 @@ import { allKeys, joinKeys, oneKey } from "../table/keys.ts";
 const NOT_HYPERLOGLOG = "WRONGTYPE Key is not a valid HyperLogLog string value.";
 const CORRUPT = "INVALIDOBJ Corrupted HLL object detected";
 /**
- * With at least this many arguments, PFADD remembers the highest rank tried for each register and skips useless updates.
- * Each update would scan a sparse value.
+ * With at least this many arguments, PFADD remembers the highest value that it has tried for each register, and skips lower ones.
+ * That saves time in the sparse encoding, where every attempted update scans the HyperLogLog.
  */
 const MANY_ARGUMENTS = 256;
 
 const record = new LiveRecord();
 const value = new HyperLogLog();
 const histogram = new RankHistogram();
-/** One byte for each register, for the command at hand. */
+/** Scratch space for the running command, with one byte for the value of each HyperLogLog register. */
 const ranks = new Uint8Array(REGISTER_COUNT);
 
 /** Opens the key in argument `index` as `value`. Returns false after an error reply. */
@@ -39,7 +40,10 @@ function openArgument({ argv, reply, tx }: DataContext, index: number): boolean 
   return false;
 }
 
-/** Fills `ranks` with the union of all keys. Returns whether any key is dense, or undefined after an error reply. */
+/**
+ * Merges the HyperLogLogs of all key arguments into the registers in `ranks`.
+ * Returns whether any of them has the dense encoding, or undefined after an error reply.
+ */
 function mergeArguments(context: DataContext): { readonly hasDense: boolean } | undefined {
   let hasDense = false;
   ranks.fill(0);

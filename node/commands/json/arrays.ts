@@ -38,7 +38,7 @@ function readIndex(context: DataContext, at: number, fallback = 0): number | und
   return readClampedInteger(context.argv, at) ?? refuse(context, ERRORS.notInteger);
 }
 
-/** Returns the position that an index names, raised to 0 if it lies before the array. */
+/** Converts an array index to a position. A negative index counts from the end, and the result is never below 0. */
 function resolveIndex(index: number, length: number): number {
   return index < 0 ? Math.max(0, length + index) : index;
 }
@@ -77,7 +77,11 @@ function* insertValues(
   });
 }
 
-/** Returns the arguments from `first` on, with commas between them, and their greatest depth, or undefined after an error reply. */
+/**
+ * Parses the JSON values in the arguments from `first` on. Returns them as one comma-separated text, with their maximum nesting
+ * depth.
+ * Returns undefined after an error reply.
+ */
 function* readValues(context: DataContext, first: number): Steps<CompactJson | undefined> {
   const { argv } = context;
   if (argv.count === first + 1) return yield* readJsonArgument(context, first);
@@ -99,7 +103,7 @@ function* readValues(context: DataContext, first: number): Steps<CompactJson | u
 /** An index beyond either end pops the element at that end. */
 export function* executeArrpop(context: DataContext, record: LiveRecord): Steps {
   const { argv } = context;
-  // If an integer follows the word FORMAT, that word is a legacy path and not the option.
+  // In `JSON.ARRPOP key FORMAT 0`, FORMAT is a legacy path and 0 is the index. So FORMAT is an option only if no integer follows.
   const hasFormat = isFormatOption(argv, 2) && readClampedInteger(argv, 3) === undefined;
   const format = hasFormat ? readPopFormat(context) : "STRINGS";
   if (format === undefined) return;
@@ -131,8 +135,8 @@ function readPopFormat(context: DataContext): ReplyFormat | undefined {
   if (format === undefined || format === "STRING") return refuse(context, wrongFormatText("STRINGS"));
   if (!hasCorrections(levelOf(context)))
     return refuse(context, levelTooLowText("json.arrpop format", JSON_CORRECTIONS_LEVEL));
-  // Refuse a RESP2 client only if the command can be left out of the log.
-  // The log does not record the protocol, so a replay always pops.
+  // FORMAT needs RESP3, so refuse a RESP2 client, and keep the refused command out of the log.
+  // The log does not record the client's protocol, so a replay could not repeat the refusal and would pop.
   return reply.protocol === 2 && leaveUnlogged(context) ? refuse(context, needsResp3Text(format)) : format;
 }
 
@@ -161,7 +165,10 @@ export function* executeArrtrim(context: DataContext, record: LiveRecord): Steps
   });
 }
 
-/** The stop is exclusive, and 0 means the end. A start beyond the end means the last element. */
+/**
+ * `JSON.ARRINDEX key path value [start [stop]]`. `stop` is exclusive, and a `stop` of 0 means the end of the array.
+ * A `start` beyond the end is treated as the last element.
+ */
 export function* executeArrindex(context: DataContext, record: LiveRecord): Steps {
   const start = readIndex(context, 4);
   const stop = start === undefined ? undefined : readIndex(context, 5);

@@ -1,4 +1,4 @@
-/** The rows of the JSON commands that store and return whole values. */
+/** The command table rows for the JSON commands that store or return whole values, such as JSON.SET and JSON.GET. */
 
 import { LiveRecord } from "../../datatypes/record.ts";
 import { when, written } from "../events/event-rules.ts";

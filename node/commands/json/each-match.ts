@@ -1,9 +1,11 @@
 /**
  * Shared code of the commands that apply one operation to each value that a path matches, such as JSON.ARRLEN and JSON.TOGGLE.
  *
- * With a JSONPath, the reply has one entry for each match, which is null for a value of another type. With a legacy path, a read
- * answers for the first match. A write changes all matches of its type, and answers for the last.
- * All results are computed from the old text before anything is written, so a command that fails changes nothing.
+ * - With a JSONPath (`$.a`), the reply has one result per match. The result is null if the value has the wrong JSON type.
+ * - With a legacy path (`.a`), the reply is a single result. A read returns that of the first match.
+ *   A write changes all matches of the right type, and returns the result of the last.
+ *
+ * All results are computed before anything is written, so a command that fails changes nothing.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -39,7 +41,7 @@ export interface Found {
 export interface Operation<Result> {
   /** The JSON type that the operation applies to. */
   readonly kind: JsonKind;
-  /** Computes the result for one match. A write adds its edits, unless the value stays as it is. */
+  /** Computes the result for one matched value. To change the value, a write command appends to `edits`. */
   readonly apply: (text: Buffer, match: Match, edits: Edit[]) => Steps<Result | JsonFault>;
   readonly reply: (reply: ReplyWriter, result: Result) => Steps | void;
 }
@@ -86,7 +88,10 @@ export function refuseMissingPath(target: Target): undefined {
   return refuse(target.context, missingPathText(pathTextOf(target)));
 }
 
-/** When a read with a legacy path replies null instead of an error: never, for a missing key, or for a missing key or path. */
+/**
+ * What may be missing for a read with a legacy path to reply null instead of an error.
+ * `nothing`: it is always an error. `key`: a missing key gives null. `keyOrPath`: a path without a match gives null too.
+ */
 export type AllowedAbsence = "nothing" | "key" | "keyOrPath";
 
 export function* readEach<Result>(target: Target, operation: Operation<Result>, allowed: AllowedAbsence): Steps {
@@ -103,7 +108,10 @@ export function* readEach<Result>(target: Target, operation: Operation<Result>, 
   if (outcome !== undefined) yield* replyResults(target, outcome, operation);
 }
 
-/** Runs a write. `replyAll` takes the place of the usual reply. */
+/**
+ * Applies `operation` to each value that the path matches, replies, and stores the edited document.
+ * @param replyAll writes the reply, for a command that does not use the default format.
+ */
 export function* editEach<Result>(
   target: Target,
   operation: Operation<Result>,
@@ -117,7 +125,7 @@ export function* editEach<Result>(
   const { offset, text, edits } = dropUnchangedPages(record, outcome.found.text, outcome.edits);
   const edited = yield* spliceToStore(context.reply, text, edits);
   if (edited === undefined || offset + edited.length > MAX_DOCUMENT_BYTES) return refuse(context, JSON_ERRORS.tooLarge);
-  // Results may point into the old text, which is valid only until the write.
+  // Reply before writing the document. The results may point into the old text, which the write invalidates.
   yield* replyAll(target, outcome, operation);
   yield* offset === 0
     ? writeDocument(context.tx, record, edited)

@@ -1,6 +1,8 @@
 /**
- * The memory checks of commands that edit a document. A short command can name a large document, match many values, or
- * multiply its argument. Each check comes before the reply and the write, and throws as `requireMemory` does.
+ * Memory checks for the commands that edit a JSON document.
+ * Even a short command can need much memory: the document may be large, the path may match many values, or the argument may be
+ * copied to every match.
+ * Each check runs before the command replies or writes, and throws as `requireMemory` does.
  */
 
 import type { Steps } from "../../base/steps.ts";
@@ -14,8 +16,8 @@ import { requireMemory } from "../steps/work-memory.ts";
 const EDIT_BYTES = 320;
 
 /**
- * Checks that there is memory to work on a document. The document is held both in its pages and in one buffer, and a write makes
- * a second version of each.
+ * Aborts the command unless there is memory for three times the document's size.
+ * A document is in memory both as pages and as one contiguous buffer, and a write creates a new version of each.
  */
 export function requireDocumentMemory(reply: ReplyWriter, record: LiveRecord): void {
   requireMemory(reply, "json", 3 * stringSize(record));

@@ -1,6 +1,7 @@
 /**
- * The rows of the JSON commands that inspect or change a value in place.
- * The reads all need the right to read the key, even for a length, because a path's filter can reveal any value.
+ * The command table rows for the JSON commands that inspect a value or change it in place.
+ * Even a command that only returns a length needs ACL read access, because a filter in its path can test, and so reveal, any
+ * value.
  */
 
 import type { Steps } from "../../base/steps.ts";

@@ -3,7 +3,7 @@
 import type { JsonKind } from "../../datatypes/json/paths/scanner.ts";
 import { TOO_DEEP, TOO_LARGE } from "../../datatypes/json/text/fault.ts";
 
-/** The most JSON text that a reply takes from one document. A path may match the same bytes many times. */
+/** The limit on the JSON text in a reply for one document. A reply can be larger than the document, because matches can overlap. */
 export const MAX_REPLY_TEXT_BYTES = 512 * 1024 * 1024;
 /** An error message shows at most this many bytes of a path. */
 const MAX_SHOWN_BYTES = 256;

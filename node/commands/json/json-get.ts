@@ -141,8 +141,10 @@ function* replyRoot({ reply, tx }: DataContext, record: LiveRecord, isLegacy: bo
 }
 
 /**
- * Replies with an object that has a member for each path. The values are arrays unless all paths are legacy paths.
- * An expanded reply is an array, which has an array of values for each path.
+ * Replies to a JSON.GET that has several paths or an EXPAND format.
+ * - With FORMAT STRING, the reply is a JSON object that maps each path to an array of its matches.
+ *   If all paths are legacy paths, each maps to a single value instead.
+ * - With an EXPAND format, the reply is a RESP array that holds one array of matches per path.
  */
 function* replySeveral(context: DataContext, record: LiveRecord, request: GetRequest): Steps {
   const { argv, reply } = context;
@@ -169,7 +171,8 @@ function* replySeveral(context: DataContext, record: LiveRecord, request: GetReq
   let valueCount = 0;
   let computedBytes = 0;
   for (const index of distinct) {
-    // Parsing again is cheaper than keeping thousands of long paths.
+    // Parse the path a second time. Keeping the results of the first loop would cost more, as there can be thousands of long
+    // paths.
     const path = readPathArgument(context, index) as JsonPath;
     const found = yield* findValues(text, path, budget);
     if (found instanceof PathFault) return reply.error(faultText(found));

@@ -1,6 +1,8 @@
 /**
- * JSON.SET and JSON.MSET. They compute every new text before the first write, so an error changes nothing.
- * As in Redis, a value that cannot be set at its path is skipped. The other values are still set, and the reply is null.
+ * JSON.SET and JSON.MSET. They compute all new documents before the first write, so a command that returns an error changes
+ * nothing.
+ * A path at which nothing can be set is not an error, as in Redis. That value is skipped, the others are set, and the reply is
+ * null.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -170,7 +172,7 @@ export function* executeJsonMset(context: DataContext, record: LiveRecord): Step
     const before = earlier?.text ?? (yield* readDocument(tx, record));
     budget.noteDocument(key, before.length);
     let assigned = yield* assign(context, before, { path, value, condition: undefined, budget });
-    // An earlier triple may have removed the element.
+    // An earlier `key path value` of this command may have shortened the array. Skip this value instead of failing.
     if (assigned === OUT_OF_BOUNDS && earlier !== undefined && maySkip) assigned = NOT_ASSIGNED;
     if (typeof assigned === "string") return reply.error(assigned);
     if (!assigned.isComplete && !maySkip) return reply.error(missingPathText(argv.text(index + 1)));
@@ -178,7 +180,8 @@ export function* executeJsonMset(context: DataContext, record: LiveRecord): Step
     const { text } = assigned;
     if (text === undefined) continue;
     writes.set(key, { index, text, isEdit: earlier?.isEdit ?? true });
-    // A short command can name many large documents, and all their texts are kept until the end.
+    // Check the memory as the new documents accumulate. All of them are kept until the end, and even a short command can name
+    // many.
     unmeasuredBytes += text.length;
     requireMemory(reply, "json.mset", unmeasuredBytes);
     if (unmeasuredBytes > UNMEASURED_BYTES) unmeasuredBytes = 0;
@@ -193,8 +196,8 @@ export function* executeJsonMset(context: DataContext, record: LiveRecord): Step
 }
 
 /**
- * Splits a JSON.MSET into one command per key. Several triples for the same key stay in one JSON.MSET, because JSON.SET could
- * fail on a triple that JSON.MSET skips.
+ * Splits a JSON.MSET into one command per key. A key that occurs once gets a JSON.SET.
+ * A key that occurs several times gets one JSON.MSET, because a separate JSON.SET could fail on a path that JSON.MSET only skips.
  */
 export const jsonMsetEffects: EffectRule = ({ argv }) => {
   const indexesByKey = Map.groupBy(

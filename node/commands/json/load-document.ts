@@ -1,6 +1,6 @@
 /**
- * Loads a document for a read, after checking that the node has memory for it.
- * The check does not cover the path's matches: they grow step by step, and the cache shrinks to make room.
+ * Loads a JSON document for a read, after checking that the node has memory for it.
+ * The list of the path's matches needs no such check. It grows gradually, so the cache has time to shrink.
  */
 
 import type { Steps } from "../../base/steps.ts";

@@ -1,4 +1,7 @@
-/** The first steps of most JSON commands. Each function that fails has written the error reply. */
+/**
+ * Helpers with which JSON commands look up their key and parse their arguments.
+ * On failure, they write the error reply themselves.
+ */
 
 import type { Steps } from "../../base/steps.ts";
 import { hasCorrections, JSON_CORRECTIONS_LEVEL } from "../../datatypes/json/levels.ts";
@@ -17,8 +20,8 @@ import { faultText } from "./json-errors.ts";
 const LEGACY_ROOT = parsePath(Buffer.from("."), { start: 0, end: 1 }) as JsonPath;
 
 /**
- * Returns the path in argument `index`, or undefined if it is invalid. An omitted path is `.`, also in RESP3: Redis's
- * documentation says `$` there, but the client libraries expect the replies for `.`.
+ * Parses the path in argument `index`. Returns undefined after an error reply.
+ * An omitted path defaults to `.`. Redis documents `$` as the default for RESP3, but client libraries expect the replies of `.`.
  */
 export function readPathArgument(context: DataContext, index: number): JsonPath | undefined {
   const path = index < context.argv.count ? parsePathArgument(context, index) : LEGACY_ROOT;

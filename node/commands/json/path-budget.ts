@@ -1,8 +1,9 @@
 /**
  * Limits the total work for all paths of one JSON.GET, JSON.MGET or JSON.MSET.
  *
- * Earlier releases have logged commands that exceed this budget, so a replay ignores it. For the same reason, a refusal ends the
- * whole transaction or script: a logged transaction must not contain a command that only the leader refused.
+ * A replay ignores the limit, because earlier releases have logged commands that exceed it.
+ * So a refused command must never reach the log, or replicas would execute it.
+ * A refusal therefore aborts the whole transaction or script.
  */
 
 import { MAX_WORK, type SharedWork } from "../../datatypes/json/paths/meter.ts";
@@ -13,7 +14,10 @@ const TOO_MUCH_WORK =
   "ERR the JSON paths of this command need too much work together; send fewer paths or keys at once";
 /** Copying this many bytes costs one unit of work. Copying a document is much cheaper than scanning it. */
 const COPIED_BYTES_PER_UNIT = 32;
-/** Each distinct document raises the budget by this much per byte, so that simple paths work on any number of documents. */
+/**
+ * The units of work that a command's budget gains for each byte of each distinct document that it reads.
+ * So a command with simple paths never exceeds its budget, however many documents it reads.
+ */
 const WORK_PER_DOCUMENT_BYTE = 8;
 
 export class PathBudget implements SharedWork {
@@ -32,8 +36,9 @@ export class PathBudget implements SharedWork {
   }
 
   /**
-   * Call this before a multi-key command copies a document. The first use of a key raises the budget, and later uses are charged
-   * for the copy. @throws as `spend` does.
+   * Call this before a multi-key command copies a document. The first call for a key increases the budget.
+   * If the command names the same key again, each further copy is charged to the budget.
+   * @throws as `spend` does.
    */
   noteDocument(key: string, sizeBytes: number): void {
     this.#keys ??= new Set();

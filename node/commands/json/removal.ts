@@ -1,4 +1,4 @@
-/** JSON.DEL and JSON.CLEAR. They do not count a match that is repeated or lies inside another one. */
+/** JSON.DEL and JSON.CLEAR. Their replies count each matched value once, and do not count values that are nested in another match. */
 
 import { assert } from "../../base/assert.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";

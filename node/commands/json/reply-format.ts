@@ -9,7 +9,13 @@ import { isWord, optionWord } from "../argument-reader.ts";
 import { replyBytes } from "./each-match.ts";
 import { replyValue } from "./value-reply.ts";
 
-/** STRING is one text for the whole reply, and STRINGS one for each value. EXPAND1 expands only scalars. */
+/**
+ * The values of the FORMAT option:
+ * - STRING: the whole reply is one JSON text.
+ * - STRINGS: each value is a JSON text.
+ * - EXPAND1: scalars are RESP3 values, while arrays and objects stay JSON text.
+ * - EXPAND: all values are RESP3 values.
+ */
 const FORMATS = ["STRING", "STRINGS", "EXPAND1", "EXPAND"] as const;
 export type ReplyFormat = (typeof FORMATS)[number];
 

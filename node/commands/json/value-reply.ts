@@ -22,8 +22,9 @@ const CLOSE_OBJECT = 0x7d;
 const COPY_STEP_BYTES = 256 * 1024;
 
 /**
- * `bracketed` is the form of JSON.RESP: a container is an array that begins with its opening bracket, and a boolean is a word.
- * `native` uses the arrays, maps and booleans of RESP3.
+ * How a JSON value is written as RESP.
+ * - `bracketed`, for JSON.RESP: a JSON array or object becomes an array whose first item is `[` or `{`. Booleans become strings.
+ * - `native`: the arrays, maps and booleans of RESP3 are used.
  */
 type Style = "bracketed" | "native";
 

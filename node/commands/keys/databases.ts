@@ -1,4 +1,4 @@
-/** The commands over whole databases of a slot, and MOVE, which takes a key from one to another. */
+/** Commands that act on whole numbered databases within one slot, such as FLUSHDB. Also MOVE, which moves a key between databases. */
 
 import type { Argv } from "../../base/argv.ts";
 import { giveValue } from "../../datatypes/move-value.ts";

@@ -52,7 +52,7 @@ export interface DumpedKey {
   readonly tx: Transaction;
   readonly argv: Argv;
   readonly record: LiveRecord;
-  /** Whether the active times of a stream's consumers are dumped, or restored. */
+  /** Whether DUMP and RESTORE include each stream consumer's active time, which is the time of its last successful read or claim. */
   readonly hasActiveTimes?: boolean;
   /** The feature level at which a RESTORE runs. Defaults to the highest level. */
   readonly level?: number | undefined;
@@ -122,7 +122,10 @@ const FORMS: Readonly<Record<number, () => CollectionForm>> = {
   }),
 };
 
-/** One reusable `CollectionForm` per record type, left by the last RESTORE. Creating a form costs more than storing a small value. */
+/**
+ * The `CollectionForm` objects of earlier RESTOREs, by record type.
+ * They are reused, because creating one takes longer than restoring a small value.
+ */
 const spareForms = new Map<number, CollectionForm | undefined>();
 
 function writeNext(writer: RdbWriter, collection: RedisSet | Hash | Zset, position: number): void {
@@ -233,8 +236,9 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
     throw new RefusedPayload(levelTooLowText("restore", FIELD_EXPIRY_LEVEL));
   }
   return function* (expireAtMs) {
-    // Delete the key only if all fields have expired. Otherwise store the expired fields too, so that the stored value does not
-    // depend on the time. They are removed in the background.
+    // If all fields of a restored hash have expired, delete the key. Otherwise store all fields, even the expired ones, so that
+    // the stored value does not depend on the time.
+    // Background expiry removes those fields later.
     if (isPast(endMs, tx.nowMs)) return record.delete(tx);
     const form = spareForms.get(encoding.type) ?? present(FORMS[encoding.type], "a way to restore a collection")();
     spareForms.set(encoding.type, undefined);
@@ -246,7 +250,8 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
     yield* fill?.(collection) ?? encoding.walk(reader, element, () => add(element));
     form.finishAdding?.();
     collection.closeReplacing();
-    // Reuse the form only after a small value. A large value's form would keep its payload and pages in memory.
+    // Keep `form` for the next RESTORE only if the value was small. It still refers to the payload and pages, which could not be
+    // freed.
     if (!collection.isTree) spareForms.set(encoding.type, form);
   };
 }

@@ -1,6 +1,7 @@
 /**
- * Limits the unpacked size of a value in RESTORE. A command is admitted by the size of its arguments, but a payload can hold far
- * more than that: LZF unpacks to 88 times its size, and the entries of a stream share the names of their fields.
+ * Limits the unpacked size of a value in RESTORE. The usual memory check looks only at the size of a command's arguments, but a
+ * payload can unpack to far more.
+ * LZF data can expand 88 times, and a dumped stream stores field names only once for many entries.
  */
 
 import { type AdmitSize, RefusedPayload } from "../../datatypes/dump/rdb-reader.ts";
@@ -17,8 +18,8 @@ const UNCHECKED_BYTES = 64 * 1024;
 const COPIES = 4;
 
 /**
- * Returns a function that checks a payload's unpacked size as it grows.
- * If memory is short, the command ends as described at `refuseWork`. A replay is never refused for lack of memory.
+ * Returns a function that RESTORE calls with the size unpacked so far. The function rejects a payload above MAX_RESTORED_BYTES.
+ * It also aborts the command if memory is short, except when the command is replayed from the log.
  */
 export function createSizeGuard(payloadBytes: number, reply: ReplyWriter): AdmitSize {
   let admittedBytes = payloadBytes + UNCHECKED_BYTES;

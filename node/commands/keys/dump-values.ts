@@ -1,7 +1,7 @@
 /**
- * DUMP and RESTORE in this project's own, older payload format (the "first format"). It stores elements in the inline layout of
- * docs/formats/keys.md. A payload is read whole and checked before anything is changed, because a command that fails changes
- * nothing.
+ * DUMP and RESTORE in this project's own, older payload format (the "first format").
+ * Its elements are encoded like those of inline values (docs/formats/keys.md).
+ * RESTORE validates the whole payload before it writes, because a command that fails must change nothing.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -20,7 +20,7 @@ import type { Transaction } from "../../engine/transaction.ts";
 
 /** How the values of one type are dumped and restored. */
 interface ValueDump {
-  /** Writes the live value of the command's key. */
+  /** Serializes the value of the command's key into `writer`. The key must exist. */
   dump(tx: Transaction, argv: Argv, writer: ByteWriter): void;
   /** Whether the rest of the payload is a value of this type. */
   isValid(reader: DumpReader): boolean;

@@ -51,8 +51,9 @@ function* executeDump(context: DataContext, record: LiveRecord): Steps {
     reply.nil();
     return;
   }
-  // Streams and field expiries always use Redis's format, because the first format cannot represent them.
-  // A leader can hold such a value briefly before it learns that the feature level has risen.
+  // Use this project's older DUMP format only until all nodes can restore Redis's.
+  // Streams and field expiries always need Redis's format. They can exist here at a low feature level if this leader has not yet
+  // learned that the level has risen.
   const value = isRdbKnownToAll(context) || record.firstFieldExpiryMs !== 0 ? undefined : valueDumpOf(record.type);
   const payload =
     value === undefined
@@ -122,7 +123,8 @@ function* executeRestore(context: DataContext, record: LiveRecord): Steps<AtComm
   if (expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs)) record.delete(tx);
   else yield* store(expireAtMs);
   reply.ok();
-  // A relative expiry counts from the time of the log entry.
+  // If RESTORE ran in steps, its log entry has a later time than `tx`. A replay counts a relative TTL from the entry's time.
+  // So return a hook that recomputes the expiry at the commit.
   return (later) => {
     const laterMs = expiryFrom(later.nowMs);
     if (laterMs !== expireAtMs && record.findArgument(later, argv, 1)) record.writeExpiry(later, laterMs);

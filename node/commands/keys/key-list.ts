@@ -1,4 +1,4 @@
-/** KeyList: the keys of a reply, collected in steps. It keeps them as RESP bytes, which take a third of the room of strings. */
+/** Collects the keys of a reply over several steps. It stores them encoded as RESP, which takes a third of the memory of strings. */
 
 import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
@@ -25,7 +25,7 @@ export class KeyList {
     this.#memory = memory;
   }
 
-  /** @throws OperatingError `CommandRefused` */
+  /** Adds a key. @throws OperatingError `CommandRefused` if there is no room for a reply of this size. */
   push(key: string): void {
     if (this.sizeBytes - this.#chunkedBytes >= CHUNK_BYTES) this.#closeChunk();
     this.#newest.push(key);

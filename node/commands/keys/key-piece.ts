@@ -1,11 +1,13 @@
 /**
- * KEYPIECE reads the next keys of a search from the ordered index. Nodes send it to their own slots and to each other.
- * No client can send it.
+ * KEYPIECE, an internal command that reads the next keys of a search from the ordered index. No client can send it.
  *
- *     KEYPIECE FORWARD|REVERSE low high type count maxSkipped slots [pattern]      [next | nil, skipped, [key…]]
+ *     request: KEYPIECE FORWARD|REVERSE low high type count maxSkipped slots [pattern]
+ *     reply:   [next | nil, skipped, [key…]]
  *
- * An empty `high` or `type` means none. Sent to a slot, it looks at `count` keys and `slots` is empty.
- * Sent to a leader, it merges the slots that `slots` lists as u16, until it has `count` keys or has skipped `maxSkipped`.
+ * An empty `high` means no upper bound, and an empty `type` means any type. A node sends the command in two ways:
+ * - To one of its own slots, with `slots` empty. The slot examines `count` keys.
+ * - To another leader, with `slots` as a list of u16. The leader merges the keys of these slots, until it has found `count` keys
+ *   or skipped `maxSkipped`.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -27,7 +29,10 @@ export const NO_INDEX = "NOINDEX the slot's ordered index is not complete";
 export const SLOT_PIECE = { keys: 512, bytes: 32 * 1024 };
 /** The limits for one KEYPIECE reply from a leader, which merges several slots. */
 export const LEADER_PIECE = { keys: 16_384, bytes: 2 * 1024 * 1024, skipped: 65_536 };
-/** If the engine ends a scan early, it may have passed many deleted keys. Such a stop counts as this many skipped keys. */
+/**
+ * The engine may stop a scan early, for example after passing many deleted keys.
+ * To count that work against `maxSkipped`, each such stop counts as this many skipped keys.
+ */
 const EARLY_STOP_KEYS = 250;
 const REVERSE = optionWord("reverse");
 const [LOW, HIGH, TYPE, COUNT, MAX_SKIPPED, SLOTS, PATTERN] = [2, 3, 4, 5, 6, 7, 8] as const;
@@ -38,7 +43,7 @@ export interface PieceRequest {
   readonly maxSkipped: number;
 }
 
-/** All keys of a search before the position `next`, in the order of the search. */
+/** One batch of a search's results, in the search's order. It has all matching keys from where the request started up to `next`. */
 export interface KeyPiece<Keys = readonly string[]> {
   readonly keys: Keys;
   /** The position at which the search continues. Undefined at its end. */

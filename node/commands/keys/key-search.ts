@@ -59,7 +59,11 @@ export function slotsOfSearch(layout: SlotLayout, search: KeySearch): number[] {
   return search.isReverse ? slots.reverse() : slots;
 }
 
-/** Like `slotOfCommand`, for a command in a transaction or script. If an ordered scan covers only one slot, returns that slot. */
+/**
+ * Like `slotOfCommand`, but for a command in a transaction or script.
+ * If a KEYS, SCAN or range command on the ordered index can match keys of only one slot, it returns that slot instead of
+ * ALL_SLOTS.
+ */
 export function slotInTransaction(command: DataCommand, argv: Argv, reach: TableReach): number {
   const slot = slotOfCommand(command, argv, reach);
   const scan = slot === ALL_SLOTS && !reach.isTogether ? readOrderedScan(command, argv, reach) : undefined;
@@ -126,8 +130,8 @@ export function searchOfPattern(pattern: ByteRange | undefined): KeySearch {
 }
 
 /**
- * Returns an argument as a bound, cut to one byte more than the longest key.
- * The cut does not change how any key compares with it.
+ * Converts an argument to a bound for a key search. It is truncated to MAX_USER_KEY_BYTES + 1 bytes.
+ * No key is that long, so the truncation does not change the result of any comparison.
  */
 function boundOf({ buf, start, end }: BufferRange): string {
   return buf.toString("latin1", start, Math.min(end, start + MAX_USER_KEY_BYTES + 1));
@@ -141,6 +145,7 @@ function findOnlySlot(layout: SlotLayout, { low, high }: KeySearch): number | un
   if (high === `${low}\0`) return slotOf(bytesOf(low), 0, low.length, layout);
   const open = low.indexOf("{");
   const tagged = low.slice(0, open < 0 ? 0 : low.indexOf("}", open) + 1);
-  // `~` is the byte after `}`.
+  // `tagged` is `low` up to the end of its hash tag, such as `a{b}`. `~` is the byte after `}`.
+  // So if `high` is at most `a{b~`, all keys in the range start with `a{b}` and are in one slot.
   return tagged !== "" && high <= `${tagged.slice(0, -1)}~` ? slotOfPrefix(layout, bytesOf(tagged)) : undefined;
 }

@@ -17,8 +17,8 @@ import { typeName } from "./type-name.ts";
 
 const record = new LiveRecord();
 /**
- * RANDOMKEY picks among this many consecutive live keys: enough to even out the gaps between hashes, and few enough to read at
- * once.
+ * RANDOMKEY reads this many live keys after a random hash, and picks one. That is few enough to read at once.
+ * Taking just the first key would favour keys that follow a wide gap between hashes.
  */
 const RANDOM_CANDIDATES = 32;
 
@@ -43,9 +43,9 @@ function executeType({ argv, reply, tx }: DataContext): void {
 }
 
 /**
- * Reads up to RANDOM_CANDIDATES live keys in hash order, and picks one. It starts at a random hash and wraps around at the slot's
- * end. In a small slot, all keys are equally likely. In a large slot, a wide gap before a key's hash favours that key only a
- * little.
+ * RANDOMKEY within one slot. It reads up to RANDOM_CANDIDATES live keys from a random hash on, and picks one of them.
+ * The read wraps around at the slot's end, so in a small slot all keys are equally likely.
+ * In a large slot, a key that follows a wide gap between hashes is slightly more likely.
  */
 function executeRandomkey({ reply, tx }: DataContext): void {
   const keys: Buffer[] = [];

@@ -42,8 +42,9 @@ function executeUsage({ argv, reply, tx }: DataContext): void {
     const { buf, payloadStart, payloadEnd, type } = record;
     for (let at = payloadStart + descriptorsOffset(type); at + DESCRIPTOR_BYTES <= payloadEnd; at += DESCRIPTOR_BYTES) {
       const treeBytes = readU48(buf, at + SIZE_OFFSET);
-      // Estimate the page count from the size if the next page number would overstate it.
-      // A capped stream has freed most of its pages, and a tree's write buffers reserve page numbers.
+      // The next unused page number normally gives the page count. It is too high for a trimmed stream, which has freed old
+      // pages, and for a tree with write buffers, which reserve page numbers.
+      // For those, estimate the count from the size.
       const pageCount =
         type === RECORD_STREAM || treeMayHaveBuffers(buf, at)
           ? 1 + Math.floor(treeBytes / LEAF_MAX_BYTES)

@@ -1,7 +1,9 @@
 /**
- * OBJECT reports a value's internals as Redis would. Encodings are not stored, but computed from the value with Redis's default
- * thresholds. For example, a string can be `embstr` or `int` after APPEND, where Redis says `raw`. The reference count is always
- * 1, and the idle time always 0. clients/dispatch/object-freq.ts turns some calls of OBJECT FREQ into PIKA FREQ.
+ * The OBJECT subcommands, which imitate Redis's replies.
+ * - ENCODING is computed from the current value, with Redis's default thresholds. It can differ where Redis's encoding depends on
+ *   history: after APPEND, Redis says `raw`, while this may say `embstr` or `int`.
+ * - REFCOUNT is always 1, and IDLETIME is always 0.
+ * - For FREQ, see clients/dispatch/object-freq.ts, which turns some calls into PIKA FREQ.
  */
 
 import { LiveRecord } from "../../datatypes/record.ts";

@@ -1,11 +1,13 @@
 /**
- * The syntax of Pika's PKPATTERNMATCHDEL, and the command by which it deletes keys of one type in a slot.
- * calls/multi-slot/pattern-walk.ts runs it. The log gets only plain DELs.
+ * Parses Pika's PKPATTERNMATCHDEL, which calls/multi-slot/pattern-walk.ts executes.
+ * This file also defines the internal command DELOFTYPE, which deletes those of the given keys in one slot that have a given
+ * type.
+ * The deletions are logged as plain DELs.
  *
  *     PKPATTERNMATCHDEL pattern [type] [max]
  *     DELOFTYPE recordType key [key …]           only between nodes
  *
- * Source: PKPatternMatchDelCmd in Pika 3.5.5, which takes a type, and 4.0.1, which takes `max` (github.com/OpenAtomFoundation/pika).
+ * Source: PKPatternMatchDelCmd (github.com/OpenAtomFoundation/pika). It takes `type` in Pika 3.5.5, and `max` in 4.0.1.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -99,7 +101,8 @@ function deleteOfType(run: CommandRunner, argv: Argv, reply: ReplyWriter): void 
   const mark = reply.length;
   run.call(typeFilter, argv, reply);
   const keys = selected.splice(0);
-  // The filter replies only if it was refused, which happens while this node has not yet learned the cluster's feature level.
+  // `typeFilter` writes no reply when it succeeds, so a reply is an error, which is passed on.
+  // That happens while this node has not yet learned the cluster's feature level.
   if (reply.length > mark) return;
   if (keys.length === 0) reply.integer(0);
   else assert(run.call(DEL, argv.derive("DEL", ...keys), reply), "the keys of DELOFTYPE are in its slot");

@@ -1,9 +1,9 @@
 /**
- * The fast path of RESTORE for a large set, hash or sorted set. It sorts the elements and builds full pages, instead of
- * descending the tree for each element. The sort also finds duplicates.
+ * The fast path of RESTORE for a large set, hash or sorted set. It sorts the elements and builds full pages, instead of inserting
+ * them into the tree one by one. The sort also finds duplicates.
  *
- * The resulting pages and slot size differ from those of single inserts.
- * Therefore only log entries of FULL_PAGES_LEVEL and above use this path.
+ * This gives different pages, and a different slot size, than single inserts do.
+ * All replicas must store the same pages, so only log entries of the feature level FULL_PAGES_LEVEL or higher use this path.
  */
 
 import { assert, present } from "../../base/assert.ts";
@@ -19,7 +19,10 @@ import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_ZSET } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 
-/** The minimum element count for the fast path. So many elements never fit the inline form. FULL_PAGES_LEVEL fixes this value. */
+/**
+ * RESTORE uses `sortLarge` for a collection with at least this many elements. Such a collection is always stored as a tree.
+ * This value is part of the feature level FULL_PAGES_LEVEL, so changing it needs a new level.
+ */
 const MIN_COUNT = 1024;
 /** The memory overhead per element of a set or hash: first for the sort, and later for the sorted order and the pages. */
 const ELEMENT_BYTES = 24;
@@ -48,8 +51,9 @@ export interface CheckedCollection extends PayloadCollection {
 export type FillCollection = (collection: Collection) => Steps;
 
 /**
- * Whether to restore the collection with `sortLarge`. This excludes packed encodings, which hold small values, and lists, which
- * need no sort. @throws RefusedPayload
+ * Whether RESTORE should sort the collection with `sortLarge` before storing it.
+ * False for lists, which need no sort, and for packed encodings such as listpack, which hold only small values.
+ * @throws RefusedPayload
  */
 export function isRestoredAsLarge({ encoding, reader }: PayloadCollection, level: number = FULL_PAGES_LEVEL): boolean {
   return level >= FULL_PAGES_LEVEL && encoding.readOne !== undefined && reader.fork().length() >= MIN_COUNT;
@@ -67,7 +71,8 @@ function* sortMembers({ tx, checkRoom }: RestoreTarget, checked: CheckedCollecti
   yield* checked.encoding.walk(checked.reader, element, () =>
     members.add(name.buf, name.start, name.end, element.score),
   );
-  // Check the memory for the trees now, so that a refusal comes before the sort. The sort itself needs less.
+  // Check now that there is memory for the sorted set's trees, so that no time is spent on sorting if the command is refused.
+  // This check also covers the sort, which needs less memory.
   members.checkRoomForTrees();
   const order = yield* orderByHash(tx.hashKey, members);
   refuseUnless(order !== undefined);
@@ -106,7 +111,7 @@ class PayloadElements implements ValuedElements {
     this.value = this.#read.value;
     this.#encoding = encoding;
     this.#readOne = present(encoding.readOne, "a way to read one element");
-    // This reader has no size guard. Validation has already admitted the value's size, and a second read must not count again.
+    // Pass a size check that does nothing. The value's size was checked during validation, and must not be counted twice.
     this.#reader = new RdbReader({ buf: reader.buf, start: reader.at, end: reader.end }, () => {});
     this.#offsets = new Uint32Array(count + 1);
   }

@@ -1,15 +1,18 @@
 /**
- * The cursors of a SCAN on the ordered index (docs/decisions/0046-ordered-scan-cursors.md). A cursor is a number and cannot hold
- * a key. It therefore identifies a "place": a scan position that the issuing node keeps in memory.
+ * The cursors of a SCAN on the ordered index (docs/decisions/0046-ordered-scan-cursors.md).
+ * The scan must continue at a key, but a cursor is only a number. So the node that issues a cursor keeps that key in memory, as a
+ * "place".
  *
  *     cursor = 2^46 + 1 + (tag × SERIALS + serial) × 8 + restarts
  *
- * `tag` comes from the node's id, `serial` counts on from a random start, and `restarts` says how often the scan has restarted.
+ * `tag` comes from the node's id, `serial` counts up from a random start, and `restarts` says how often the scan has restarted.
  *
  * Invariants
- * 1. A cursor is greater than every hash cursor. It has 14 digits, so Lua's `tostring` does not round it.
- * 2. A place never changes, and is found only for its table, database and prefix.
- * 3. A used place moves to a separate pool, in case the client repeats the call. So each scan has only one open place.
+ * 1. These cursors are greater than all cursors of scans in hash order.
+ *    They have 14 digits, so Lua's `tostring` does not round them.
+ * 2. A place never changes. It is found only by a SCAN with the same table, database and key prefix.
+ * 3. When a client uses a cursor, its place moves from the pool `open` to the pool `used`, in case the client repeats the call.
+ *    So each scan has only one place in `open`.
  * 4. When a pool is full, the table that uses the most memory loses its oldest places.
  */
 
@@ -18,12 +21,18 @@ import type { NodeId } from "../../meta/ids.ts";
 const FIRST_CURSOR = 2 ** 46 + 1;
 const END_OF_CURSORS = 1e14;
 const TAGS = 64;
-/** How often a scan may restart after losing its place. After that it continues with hash cursors, which need no state. */
+/**
+ * How many times a SCAN of the ordered index may start over because the position saved for its cursor was lost.
+ * After that, it scans in hash order, whose cursors need no state on the node.
+ */
 export const MAX_RESTARTS = 7;
 const SERIALS = Math.floor((END_OF_CURSORS - FIRST_CURSOR) / TAGS / (MAX_RESTARTS + 1));
 /** The memory charged for each place in addition to its key. This also limits the number of places. */
 export const PLACE_BYTES = 256;
-/** The memory limits for the places of cursors that are not used yet (`open`), and of those already used. */
+/**
+ * The memory limits for the scan positions that the node remembers for SCAN cursors.
+ * `open` is for cursors that no client has sent back yet, and `used` is for cursors that a client has sent back.
+ */
 export const ROOM_BYTES = { open: 16 * 1024 * 1024, used: 1024 * 1024 };
 
 /** The set of keys that a scan covers. */
@@ -51,14 +60,17 @@ export function isOrderedCursor(cursor: number): boolean {
 }
 
 /**
- * Returns the cursor for continuing a scan without the ordered index.
- * An ordered cursor becomes 0 and restarts the scan, because key order and hash order are unrelated.
+ * Converts a client's SCAN cursor for a scan in hash order, which does not use the ordered index.
+ * A cursor that came from the ordered index has no meaning in hash order. It becomes 0, which restarts the scan.
  */
 export function hashCursorOf(cursor: number): number {
   return isOrderedCursor(cursor) ? 0 : cursor;
 }
 
-/** Whether the cursor has the tag of `node`. A few nodes may share a tag, but only the issuing node knows the cursor. */
+/**
+ * Whether `node` could have issued the cursor, judged by the tag in it, which is derived from the issuing node's id.
+ * Several nodes can have the same tag, so this can be true for a node that does not know the cursor.
+ */
 export function mayHaveIssued(node: NodeId, cursor: number): boolean {
   return Math.floor((cursor - FIRST_CURSOR) / (MAX_RESTARTS + 1) / SERIALS) === tagOf(node);
 }
@@ -118,7 +130,10 @@ interface TablePlaces {
   sizeBytes: number;
 }
 
-/** A pool of places with a memory limit. When it is full, it evicts from the table that uses the most. */
+/**
+ * The saved positions of SCAN cursors, within a memory limit. At the limit, the table that uses the most memory loses its oldest
+ * ones.
+ */
 class Places {
   readonly #tables = new Map<number, TablePlaces>();
   readonly #roomBytes: number;
@@ -148,7 +163,10 @@ class Places {
     if (own.byCursor.size === 0) this.#tables.delete(table);
   }
 
-  /** Evicts the oldest 1/64 of the places of the table that uses the most memory. Batching keeps the search for that table rare. */
+  /**
+   * Finds the table whose cursors use the most memory, and drops the oldest 1/64 of them.
+   * Dropping many at once avoids a search through all tables for every new cursor.
+   */
   #shrinkLargest(): void {
     const [table, { byCursor }] = [...this.#tables].reduce((a, b) => (b[1].sizeBytes > a[1].sizeBytes ? b : a));
     for (const cursor of byCursor.keys().take(Math.ceil(byCursor.size / 64))) this.remove(table, cursor);

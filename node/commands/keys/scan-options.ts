@@ -57,7 +57,10 @@ export function readScanOptions(argv: Argv, syntax: ScanSyntax): ScanOptions | s
   return { count, pattern, type, omitsValues };
 }
 
-/** Returns the cursor in argument `index`, or undefined if it is not an unsigned 64-bit integer. It need not have been issued. */
+/**
+ * Parses the cursor in argument `index`. Returns undefined unless it is an unsigned 64-bit integer.
+ * It does not check that an earlier scan returned this cursor.
+ */
 export function readCursor(argv: Argv, index: number): number | undefined {
   const usual = parseInteger(argv.buf, argv.start(index), argv.end(index));
   if (typeof usual === "number" && usual >= 0) return usual;

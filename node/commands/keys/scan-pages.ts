@@ -1,4 +1,4 @@
-/** How much one call of KEYS, SCAN or a range command reads from the ordered index, within a transaction and outside. */
+/** Decides how many keys one KEYS, SCAN or range command reads from the ordered index. The same rules apply inside a transaction. */
 
 import type { Argv } from "../../base/argv.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
@@ -9,15 +9,19 @@ import type { ScanScope } from "./scan-cursors.ts";
 
 type Scan = Extract<OrderedScan, { kind: "scan" }>;
 
-/** A SCAN ends its page once it has skipped so many keys, or ten times its COUNT if that is more. */
+/** A SCAN call returns once it has skipped max(SCAN_SKIPPED_KEYS, 10 × COUNT) keys. */
 export const SCAN_SKIPPED_KEYS = 1000;
 /**
- * The minimum page size with a hash layout, where each SCAN call seeks in every slot.
- * Above `fromSlots` slots, a page has at least one key per `slotsPerKey` slots. Otherwise the seeks would dominate the scan.
+ * Raises a small COUNT for a SCAN of the ordered index in a hash-partitioned table.
+ * Each such call must seek in every slot, which would take most of the time if it returned few keys.
+ * With more than `fromSlots` slots, COUNT is at least the number of slots divided by `slotsPerKey`.
  */
 const LEAST_PAGE = { fromSlots: 64, slotsPerKey: 8 };
 
-/** KEYS reads all keys. A range command reads its page, and the key that starts the next one. */
+/**
+ * Returns the request to the ordered index for KEYS or a range command. KEYS has no limit.
+ * A range command asks for one key more than its limit, to learn where the next page starts.
+ */
 export function requestOf(scan: Exclude<OrderedScan, Scan>): PieceRequest {
   const count = scan.kind === "keys" ? Number.POSITIVE_INFINITY : scan.count + 1;
   return { search: scan.search, count, maxSkipped: Number.POSITIVE_INFINITY };

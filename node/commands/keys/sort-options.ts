@@ -18,7 +18,7 @@ const GET = optionWord("get");
 export class SortOptions {
   isDescending = false;
   isAlpha = false;
-  /** False after any BY without a `*`, even where another BY follows. */
+  /** Whether to sort at all. A BY pattern without `*`, such as `BY nosort`, turns sorting off, and no later BY turns it on again. */
   isSorted = true;
   offset = 0;
   /** The count of LIMIT. A negative count means no limit. */

@@ -69,7 +69,7 @@ function* executeSort(context: DataContext, tools: ReturnType<typeof makeTools>,
   else yield* replySelection(context, selection, options);
 }
 
-/** Returns the positions of the ordered elements that LIMIT leaves. */
+/** Converts `LIMIT offset count` to the range [from, to) of positions in the sorted result. */
 function windowOf(source: Source, { offset, count }: SortOptions): PositionRange {
   const size = source.count();
   const from = Math.min(Math.max(offset, 0), size);
@@ -114,7 +114,10 @@ function isByText({ isAlpha, by }: SortOptions): boolean {
   return isAlpha && by.kind === "key";
 }
 
-/** Builds the row by which an element is sorted. A missing weight counts as 0 in a numeric sort, and sorts first with ALPHA. */
+/**
+ * Builds an element's sort key from its weight. Returns undefined if the sort is numeric and the weight is not a number.
+ * A missing weight counts as 0 in a numeric sort, and sorts first with ALPHA.
+ */
 function makeRow(
   options: SortOptions,
   element: BufferRange,
@@ -136,7 +139,10 @@ function parseWeight({ buf, start, end }: BufferRange): number | undefined {
   return value && Math.abs(value) < MIN_NORMAL ? undefined : value;
 }
 
-/** Returns a function that gives one element after the other, as long as there is one. A set is walked forward only. */
+/**
+ * Returns a function that returns the next element of `source` on each call. The caller must not read past the end.
+ * `isBackward` is ignored for a set.
+ */
 function walk(
   source: Source,
   { skippedCount, isBackward }: { skippedCount: number; isBackward: boolean },
@@ -195,7 +201,8 @@ function* storeSelection(
     const element = selection.next();
     for (const pattern of patterns) {
       const { buf, start, end } = lookUp(context, pattern, element) ?? NO_BYTES;
-      // GET can name one large value any number of times, so the result may be far larger than all that is stored.
+      // Check the result's size each time it doubles. GET patterns can fetch the same large value any number of times, so the
+      // result may be far larger than the stored data.
       sizeBytes += end - start + ELEMENT_BYTES;
       if (sizeBytes > 2 * checkedBytes) {
         reply.checkRoom(sizeBytes);

@@ -38,8 +38,9 @@ export interface OpenValue extends DumpedKey {
 }
 
 /**
- * A transaction that returns the same record for every key. Its default time is 0, so nothing has expired.
- * It caches no pages, so it can read a value that is larger than memory.
+ * A stub transaction for reading one stored value outside a slot. It returns that value's record for any key.
+ * Its clock defaults to 0, so that nothing counts as expired. It caches no pages, so it can read a value that is larger than
+ * memory.
  */
 class RecordTransaction extends ReadOnlyTransaction {
   readonly #value: Buffer;
@@ -68,7 +69,10 @@ export function openStoredKey({ key, value }: StoredRecord, pages: PageSource): 
   return { key, tx, argv, record, readAt: (nowMs) => new RecordTransaction(value, pages, nowMs) };
 }
 
-/** Returns the total size of the value's trees, including the holes of a byte tree. Returns 0 for an inline value. */
+/**
+ * Returns the total size of the trees that store a large value. Unwritten gaps in a sparse string count too.
+ * Returns 0 for a value that is stored in its record.
+ */
 export function treeBytesOf(record: LiveRecord): number {
   if (!record.isTree) return 0;
   let sizeBytes = 0;

@@ -27,7 +27,7 @@ interface PopRequest {
   readonly firstKey: number;
   readonly keyCount: number;
   readonly isLeft: boolean;
-  /** The maximum number of elements to pop, which are replied as an array. 0 means one element, without an array. */
+  /** The maximum number of elements to pop and return as an array. 0 stands for BLPOP and BRPOP, which return a single element. */
   readonly count: number;
 }
 

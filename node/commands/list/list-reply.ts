@@ -29,7 +29,7 @@ export function popLastElements(reply: ReplyWriter, list: List, count: number): 
   list.close();
 }
 
-/** A visitor that replies with `count` elements. */
+/** Returns a list visitor that writes each visited element to the reply, and stops after `count` elements. */
 function replyUpTo(reply: ReplyWriter, list: List, count: number): () => boolean {
   let rest = count;
   return () => {

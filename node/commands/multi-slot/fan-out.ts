@@ -1,7 +1,7 @@
 /**
- * Splits a command whose keys lie in several slots into one command a slot, and joins replies. Pure.
- * Invariant: if a part fails, the joined reply is the first error. The other parts have still run, because a split
- * command is not atomic.
+ * Splits a multi-key command such as MGET into one command per slot, and joins their replies. Pure.
+ * Invariant: if a slot's command fails, the joined reply is the error that `chooseError` picks.
+ * The other slots' commands have still run, because a split command is not atomic.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -62,7 +62,7 @@ export function splitCommand({ keys }: DataCommand, argv: Argv, layout: SlotLayo
 
 const SIMPLE_STRING = 0x2b;
 
-/** A part's reply, and which of the command's keys it is about. */
+/** One slot's reply to a split command. `places` are the positions of that slot's keys among the keys of the whole command. */
 export interface AnsweredPart {
   readonly places: readonly number[];
   readonly reply: Buffer;

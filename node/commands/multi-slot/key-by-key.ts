@@ -1,8 +1,8 @@
 /**
  * Splits a blocking pop or a stream read over several keys into single-key commands. Pure.
  *
- * A single-key command that consumes elements keeps its blocking form, with the shortest timeout. Its reply can therefore go to
- * the client unchanged. After a change of leader, it also continues just as a single-slot blocking command would.
+ * A command that consumes elements stays a blocking command, with the shortest timeout: `BLPOP a b 0` becomes `BLPOP a 0.001`.
+ * So its reply has the right format for the client. It also survives a change of leader like any other blocking command.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -23,7 +23,7 @@ const SHORTEST_MS = 1;
 export interface KeyPart {
   /** Where the key is in the arguments. */
   readonly position: number;
-  /** For a stream: the id after which it is read, once a leader has resolved it. */
+  /** For a stream read: the id after which to read. It is set once the key's leader has resolved an id such as `$`. */
   start?: string | undefined;
 }
 
@@ -67,7 +67,8 @@ function splitPop({ name, group }: DataCommand, argv: Argv): KeyByKey {
         : argv.derive(name, argv.view(position), SHORTEST_SECONDS),
     putBack: (reply) => {
       const [key, ...popped] = readTexts(reply) as [Buffer, ...Buffer[]];
-      // Reversing the popped items restores a list's original order. For ZADD, it puts each score before its member.
+      // Pass the popped items in reverse. For a list, that restores the original order.
+      // For a sorted set, it turns the reply's `member score` pairs into the `score member` pairs that ZADD takes.
       const head = group === "list" ? [isLeft ? "LPUSH" : "RPUSH", key] : ["ZADD", key, "NX"];
       const write = Argv.join([...head.map((word) => Buffer.from(word)), ...popped.reverse()]);
       write.database = argv.database;

@@ -1,11 +1,12 @@
 /**
- * Merges the keys of an ordered search from several sources, which are slots or leaders. Each source returns its keys in order,
- * one piece at a time. Pure: the merge is a generator that yields requests and receives their answers.
+ * Merges sorted keys from several sources into one page of results.
+ * A source is a slot or a leader node, and returns its keys in batches (`KeyPiece`).
+ * Pure: the merge is a generator that yields requests and receives their answers.
  *
  * Invariants
- * 1. The result is itself a piece: it has every key of every source before its `next`. So one merge can feed another.
- * 2. The first request to a source asks for about its share of the page. Each further request asks for twice as many keys.
- * 3. The slots of a Range table are read one after the other, each only once the page has reached it.
+ * 1. The result is a `KeyPiece` too, with all sources' keys up to its position `next`. So one merge can be a source of another.
+ * 2. A source is first asked for about its expected share of the page. Each further request asks for twice as many keys.
+ * 3. The slots of a Range table are read one after the other. A slot is not read if earlier slots fill the page.
  * 4. The merge handles a bounded number of keys between two yields.
  */
 
@@ -16,11 +17,11 @@ import { KeyList } from "../keys/key-list.ts";
 import { type KeyPiece, LEADER_PIECE, type PieceRequest, SLOT_PIECE } from "../keys/key-piece.ts";
 import { END, type KeySearch, searchFrom } from "../keys/key-search.ts";
 
-/** The limits on how much one step requests from slots or merges, before it lets other work run. */
+/** Limits one step of a merge, after which other work may run: the keys and bytes that it handles, and the slots that it reads. */
 const STEP = { keys: 2048, bytes: 1024 * 1024, slots: 128 };
-/** The size of the first request to a slot at which one step can cover 64 slots. */
+/** In a merge of 64 or more slots, the first request to each slot asks for at most this many keys. One step then covers 64 slots. */
 const FIRST_SLOT_KEYS = STEP.keys / 64;
-/** The limit on the keys that all slots of a merge read ahead together. Each slot may still read at least four. */
+/** The total number of keys that a merge may read ahead. It is divided among the slots, but each slot gets at least four. */
 const READ_AHEAD_KEYS = 65_536;
 
 export interface MergeRequest extends PieceRequest {
@@ -35,7 +36,10 @@ export interface PieceQuestion extends PieceRequest {
   readonly slots: readonly number[];
 }
 
-/** A merge in progress. It yields requests, and expects their pieces back in the same order. An empty yield is only a pause. */
+/**
+ * A generator that merges sorted keys from several slots or leaders. It yields a list of requests for more keys.
+ * The caller resumes it with one answer per request, in the same order. An empty list only lets the caller pause.
+ */
 export type KeyMerge = Generator<readonly PieceQuestion[], KeyPiece<KeyList>, readonly KeyPiece[]>;
 
 /** Merges the keys of single slots. @param slots in the order that `slotsOfSearch` returns. */
@@ -43,7 +47,8 @@ export function mergeSlots(request: MergeRequest, slots: readonly number[]): Key
   const atOnce = request.layout.ranges === undefined ? Math.max(1, slots.length) : 1;
   const mostKeys = Math.min(SLOT_PIECE.keys, Math.max(4, Math.floor(READ_AHEAD_KEYS / atOnce)));
   const mostAtFirst = Math.min(mostKeys, Math.max(FIRST_SLOT_KEYS, Math.floor(STEP.keys / atOnce)));
-  // Keys fall into slots at random, so three standard deviations above the mean are nearly always enough.
+  // Ask each slot for its expected number of keys plus three standard deviations.
+  // Keys are spread randomly over the slots, so a second request is rarely needed.
   const firstCount = (share: number) => Math.min(mostAtFirst, Math.ceil(share + 3 * Math.sqrt(share)) + 2);
   const shares = slots.map((slot) => [slot]);
   return new Merge(request, shares, { firstCount, mostKeys, areSlots: true }).run();
@@ -63,8 +68,9 @@ interface Sizing {
   readonly firstCount: (share: number) => number;
   readonly mostKeys: number;
   /**
-   * Whether the sources are slots rather than leaders. A slot runs within the merge's step, and its `count` limits the keys
-   * examined. A leader's `count` limits the keys returned.
+   * Whether the merge reads from single slots instead of from leader nodes.
+   * A slot is read within the merge's own step, and a request's `count` limits how many keys the slot examines.
+   * For a leader, `count` limits how many keys it returns.
    */
   readonly areSlots: boolean;
 }
@@ -93,9 +99,9 @@ class Merge {
   readonly #request: MergeRequest;
   readonly #sizing: Sizing;
   readonly #keys: KeyList;
-  /** The source with the first `head` is on top. */
+  /** A binary heap of the sources. On top is the source whose `head` comes first in the order of the search. */
   readonly #heap: Source[];
-  /** The sources to read in the next rounds. Always empty for a Range table. */
+  /** The sources that are running low on keys, and will be asked for more next. A merge of a Range table does not use this queue. */
   readonly #queue: Source[];
   readonly #areRanges: boolean;
   readonly #slotCount: number;
@@ -108,7 +114,7 @@ class Merge {
     this.#keys = new KeyList(request.memory);
     this.#areRanges = layout.ranges !== undefined;
     this.#slotCount = shares.reduce((sum, { length }) => sum + length, 0);
-    // The starts are equal or in order, so this is a heap already.
+    // The sources are already sorted by their start positions, so the array is a valid heap.
     this.#heap = shares.map((slots) => new Source(slots, startOf(search, layout.ranges, slots[0] as number)));
     this.#queue = this.#areRanges ? [] : [...this.#heap];
     for (const source of this.#queue) source.isQueued = true;
@@ -132,8 +138,9 @@ class Merge {
         continue;
       }
       if (key !== undefined) yield [];
-      // End the page after too many skipped keys, but only if the position has advanced.
-      // That requires a piece from every source that overlaps the start.
+      // End the page once too many keys were skipped, unless the top source has never been read.
+      // Such a source is still at the start position, so the next page would start there again and the scan would make no
+      // progress.
       else if (this.#skippedCount >= maxSkipped && (this.#areRanges || top.askedCount > 0)) break;
       else yield* this.#ask(this.#areRanges ? [top] : this.#takeQueued());
       [stepCount, stepBytes] = [0, 0];
@@ -190,8 +197,8 @@ class Merge {
   }
 
   /**
-   * Returns the source that has the next key or must be read next. A source's `head` is updated lazily, when it is on top of the
-   * heap.
+   * Returns the source that comes first in the merge order. Either it has the next key, or it must be asked for more keys first.
+   * The top source's `head` may be outdated, so this updates it and restores the heap until the top is current.
    */
   #findTop(): Source | undefined {
     const heap = this.#heap;
@@ -210,8 +217,10 @@ class Merge {
 }
 
 /**
- * Returns the start of the next page, or undefined at the end of the search. This is normally `head`. But a source may have
- * stopped just before the key `last`, which another source supplied. The next page must then skip that key.
+ * Returns the position at which the next page starts, or undefined if the search is finished.
+ * This is normally `head`, the first position that some source has not covered yet.
+ * But `head` can point at `last`, the page's last key, if a different source supplied that key.
+ * The next page then starts after `last`, so that the key is not returned twice.
  */
 function findNext({ low, high, isReverse }: KeySearch, head: string, last: string | undefined): string | undefined {
   if (last === undefined || head !== (isReverse ? `${last}\0` : last)) return head;

@@ -1,6 +1,6 @@
 /**
- * KeyPage: one page of a key range, collected from the replies of SCANs or from the pages of other nodes.
- * Pure: calls/multi-slot/key-range-walk.ts asks the slots and the leaders.
+ * Collects one page of results for a command such as PKSCANRANGE. The keys come from SCAN replies, or from other nodes' pages.
+ * Pure: calls/multi-slot/key-range-walk.ts sends the requests.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -12,7 +12,7 @@ import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { createPage, isInRange, replyPage } from "../elements/name-range.ts";
 import type { KeyRange } from "../keys/key-ranges.ts";
 
-/** The number of records that one SCAN examines. They fit into one batch of 1,024 that the engine reads from the database. */
+/** The COUNT of each SCAN that is sent to a slot. The engine reads 1,024 records at a time, so one read is enough for each SCAN. */
 export const STEP_RECORDS = 1000;
 
 export class KeyPage {
@@ -36,7 +36,7 @@ export class KeyPage {
     return viewOf(this.#addKeys(reply)).toString("latin1");
   }
 
-  /** Adds the keys of a page that `write` produced for other slots, including the key that starts their next page. */
+  /** Merges in another leader's result, in the format of `write`. Its next-page key is a matching key too, so it is added as well. */
   addPage(reply: Buffer): void {
     const next = this.#addKeys(reply);
     if (next.start < next.end) this.#offer(next);

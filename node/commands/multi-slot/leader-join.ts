@@ -1,4 +1,7 @@
-/** Joins the replies that the slots or the leaders of a table gave to one command. The first error among them is the reply. */
+/**
+ * Joins the replies to a command that ran on all slots or leaders of a table, such as DBSIZE.
+ * If any of them is an error, the client gets the error that `chooseError` picks.
+ */
 
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { chooseError, headerNumber, isNilReply, lineEnd } from "../../resp/reply-scan.ts";

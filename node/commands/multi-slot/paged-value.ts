@@ -1,7 +1,7 @@
 /**
- * PagedValue splits a large value into the commands of staged-pages.ts, one piece at a time. The value comes from the trial run
- * of a multi-slot command, and must not change meanwhile. PagedValue copies pages without parsing their elements, and holds only
- * the current piece in memory.
+ * Turns a large value into the PUTPAGES and SETPAGES commands (staged-pages.ts) that recreate it in a slot's log.
+ * The value is the result of a multi-slot command's trial run, and must not change until the last command is built.
+ * Its pages are copied without being parsed, and only one PUTPAGES is held in memory at a time.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -17,7 +17,7 @@ import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 import { type DatabaseKey, INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import { PAGE_HEADER_BYTES } from "./staged-pages.ts";
 
-/** A piece ends with the page that takes it past this size. */
+/** The target size of one PUTPAGES command. Pages are added until it is reached, so the last page may exceed it. */
 export const PIECE_BYTES = 256 * 1024;
 
 /** Estimates the total size of the pages of a record's value. Inline values and holes have no pages. */
@@ -35,8 +35,8 @@ export interface PieceSink {
   /** Called before memory is allocated for a page that is larger than PIECE_BYTES. */
   readonly admitPage?: (sizeBytes: number) => void;
   /**
-   * Receives each PUTPAGES command, which owns its buffer. No View of the transaction is in use during the call, and `cut` pauses
-   * after it.
+   * Receives each PUTPAGES command. The command has its own buffer, so it may be kept.
+   * The callback may use the transaction, because `cut` needs none of its Views at this point. `cut` yields after each call.
    */
   readonly put: (piece: Argv) => void;
 }
@@ -56,7 +56,11 @@ export class PagedValue {
     this.#value = value;
   }
 
-  /** Gives all pieces to the sink, and returns the SETPAGES that must follow them. @throws MISS */
+  /**
+   * Splits the value's pages into PUTPAGES commands, and passes each to `put`.
+   * Returns the SETPAGES command that must follow them.
+   * @throws MISS
+   */
   *cut({ stage, admitPage, put }: PieceSink): Steps<Argv> {
     const buf = this.#value;
     const record = Buffer.from(buf);
@@ -87,7 +91,7 @@ export class PagedValue {
   }
 }
 
-/** A PUTPAGES whose last argument is being written. */
+/** Builds one PUTPAGES command, by appending pages to its last argument. */
 class Piece {
   readonly #argv: Argv;
   readonly #start: number;

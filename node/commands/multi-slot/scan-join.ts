@@ -1,14 +1,15 @@
 /**
- * Runs a SCAN over a table's slots, one slot after the other. It builds the request for each slot, and joins their replies.
- * Pure: the dispatcher asks the slots, here or at a peer.
+ * Runs a SCAN over a table's slots, one after the other. It builds the request for each slot, and joins the replies.
+ * Pure: the caller sends the requests.
  *
  *   const join = new ScanJoin(argv, table.slots);
  *   while (!join.isDone) { run `join.question()` on `join.slot`; join.add(its reply's bytes); }
  *   join.write(reply);
  *
- * `stop` can end the call after any reply, so that another node's slots wait for the client's next call. A slot's error becomes
- * the reply. Any cursor is accepted, even if it was never issued. A cursor beyond the last slot ends the scan, and a cursor of
- * the ordered index restarts it.
+ * - The caller may call `stop` after any reply, for example to leave another node's slots to the client's next SCAN.
+ * - If a slot replies with an error, the client gets that error.
+ * - Any cursor is accepted, even one that was never issued. A cursor beyond the last slot ends the scan.
+ *   A cursor from the ordered index restarts it.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -79,7 +80,7 @@ export class ScanJoin {
       this.isDone = true;
       return;
     }
-    // *2 LF, $n LF, cursor LF, *count LF, keys
+    // The reply has the lines `*2`, `$<length>`, `<cursor>` and `*<count>`, followed by the keys.
     const cursorAt = lineEnd(reply, lineEnd(reply, 0));
     const countAt = lineEnd(reply, cursorAt);
     const keysAt = lineEnd(reply, countAt);

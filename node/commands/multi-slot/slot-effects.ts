@@ -1,10 +1,10 @@
 /**
- * Expresses the effects of a multi-slot command as single-key commands. Those commands are executed and logged, because each
- * slot's log is replayed independently. The original command first runs in a trial, which yields its reply and the keys that it
- * changes.
+ * Turns a write over several slots into single-key commands. This is needed because each slot's log is replayed on its own.
+ * The original command first runs as a trial, which is not committed. The trial gives the reply and the changed keys.
+ * The single-key commands then make the same changes, and only they are logged.
  *
- * By default, a changed value is written whole: with RESTORE, or as its stored pages if it is large (staged-pages.ts). A command
- * that changes only part of a collection needs an `effects` rule in its row. Otherwise its cost would grow with the collection.
+ * By default, each changed value is logged whole: as a RESTORE or, if it is large, as its pages (staged-pages.ts).
+ * That is expensive for a small change to a large collection. So a command such as SMOVE needs an `effects` rule in its row.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -41,24 +41,34 @@ export const numberedPopEffects: EffectRule = ({ argv, tx }) =>
 export interface Effects {
   /** The single-key commands. Each owns its buffer. */
   readonly commands: readonly Argv[];
-  /** A large value whose commands are not built yet. Building them reads the trial's state, so they must come before `commands`. */
+  /**
+   * A large value that is logged as pages, and whose PUTPAGES and SETPAGES commands are not built yet.
+   * They must come before `commands`, because building them reads the data as the trial run left it.
+   */
   readonly paged?: PagedValue | undefined;
 }
 
-/** Returns the commands that reproduce the trial's changes. @throws MISS, LONG, or `CommandRefused` if memory is short. */
+/**
+ * Returns single-key commands that make the same changes as the trial run of a multi-slot command.
+ * @throws MISS if data is not cached, LONG if the work needs several turns, or `CommandRefused` if memory is short.
+ */
 export function findEffects(trial: Trial): Effects {
   const commands = trial.command.effects?.(trial);
   return commands === undefined ? finishUnlessLong(replaceValues(trial)) : { commands };
 }
 
-/** Returns the default effects, for a command without an `effects` rule: staged pages, a DEL or a RESTORE for each changed key. */
+/**
+ * Returns commands that replace each key that the trial run changed. This is the default for a command without an `effects` rule.
+ * A deleted key gets a DEL, and any other key a RESTORE. One large value may be logged as pages instead (`paged`).
+ */
 export function* replaceValues(trial: Omit<Trial, "mark">): Steps<Effects> {
   const mayPage = (trial.stamp?.level ?? STAGED_PAGES_LEVEL) >= STAGED_PAGES_LEVEL;
   const commands: Argv[] = [];
   let paged: PagedValue | undefined;
   for (const change of trial.tx.changes) {
     const { value } = change;
-    // Stage at most one value per command, so that two commands can never wait for each other's stage.
+    // Transfer at most one value per command as pages. Each slot has only one stage to receive pages, so two commands that each
+    // needed two stages could deadlock.
     if (mayPage && paged === undefined && value !== undefined && pageBytesOf(value) >= PIECE_BYTES) {
       paged = new PagedValue(trial.tx, { ...change, value });
     } else commands.push(yield* replaceValue(trial, change));
@@ -70,12 +80,12 @@ function* replaceValue(trial: Omit<Trial, "mark">, { database, key }: TrialChang
   const { command, argv, tx, reply, stamp } = trial;
   const record = new LiveRecord();
   const removal = argv.derive("DEL", key);
-  // COPY may write to another database than its own.
+  // Use the changed key's database. With COPY … DB, it is not the database that the client has selected.
   removal.database = database;
   tx.database = database;
   if (!record.findArgument(tx, removal, 1)) return removal;
-  // A new leader can briefly hold a value whose feature level it has not yet learned of.
-  // Refuse the command, as the RESTORE would fail.
+  // Refuse the command if the RESTORE would fail because the value needs a higher feature level.
+  // That can happen briefly on a new leader that has not yet learned that the cluster's level has risen.
   const level = restoreLevelOf(record);
   if (level > (stamp?.level ?? level)) refuseWork(reply, levelTooLowText(command.name, level));
   requireMemory(reply, command.name, COPIES * estimateBytes(record));
@@ -91,8 +101,8 @@ function* replaceValue(trial: Omit<Trial, "mark">, { database, key }: TrialChang
 }
 
 /**
- * Estimates the size of the DUMP payload of `record`. For a string, the tree's count includes the holes, which the payload spells
- * out.
+ * Estimates the size of the DUMP payload of `record`.
+ * A sparse string is dumped with all its zero bytes, so its length (the tree's count) is used where that exceeds its stored size.
  */
 function estimateBytes(record: LiveRecord): number {
   if (!record.isTree) return record.payloadSize;

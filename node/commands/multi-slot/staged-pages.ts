@@ -1,6 +1,7 @@
 /**
- * PUTPAGES and SETPAGES: how a large value enters a slot's log as its stored pages (docs/formats/staged-pages.md).
- * Only logs hold these commands. No client or script can send them.
+ * PUTPAGES and SETPAGES, which log a large value as the raw pages of its trees (docs/formats/staged-pages.md).
+ * The pages are collected in a temporary record, the stage, and then become the value of a key.
+ * These commands occur only in logs. No client or script can send them.
  *
  *     PUTPAGES stage offset tree pages     in the internal database: adds pages to one of the stage's trees
  *     SETPAGES key stage size record       makes the stage's trees the value of the key, and removes the stage
@@ -9,11 +10,11 @@
  * Example: page 1 with the chunk "hi" → 00000001 00000000000e 03 00 0000 0000000e 00000000 68 69.
  *
  * Invariants
- * 1. A stage is a record of the internal database that owns trees. They are flushed, copied and collected like any others.
- *    A stage is not a value: its trees are incomplete, and nothing may read them.
+ * 1. A stage is a record in the internal database. Its trees are flushed, copied and garbage-collected like any others.
+ *    They are incomplete, so nothing may read them as a value.
  * 2. Neither command depends on the clock.
- * 3. `offset` and `size` count the bytes of all earlier `pages`. If the log lacks a piece, an assertion fails and no value is
- *    created.
+ * 3. `offset` and `size` are the total size of the `pages` of all earlier PUTPAGES for this value.
+ *    So if the log lacks a PUTPAGES, an assertion fails and no value is created.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -38,8 +39,8 @@ export const RUN_STAGE = Buffer.from("stage:run");
 /** The key of the stage for a transaction. This stage never outlives the transaction's log entry. */
 export const ENTRY_STAGE = Buffer.from("stage:entry");
 /**
- * The size of a page's header in PUTPAGES. It equals the size of a page's key, so a piece is as large as the data it adds to the
- * slot.
+ * The size of the header before each page in a PUTPAGES command.
+ * A stored page's key has the same size, so the command's payload is exactly as large as the data that it adds to the slot.
  */
 export const PAGE_HEADER_BYTES = 10;
 /** The offsets of two fields in a tree descriptor: its kind, and the low 48 bits of its size (docs/formats/keys.md). */
@@ -54,14 +55,14 @@ export function isStage(database: number, key: Buffer): boolean {
   return database === INTERNAL_DATABASE && key.equals(RUN_STAGE);
 }
 
-/** Returns the bytes of all pieces so far, given the payload of a stage. */
+/** Returns the total size of the pages that a stage has received so far. `descriptors` is the payload of the stage's record. */
 export function stagedBytesOf(descriptors: Buffer): number {
   let sizeBytes = 0;
   for (let at = 0; at < descriptors.length; at += DESCRIPTOR_BYTES) sizeBytes += treeSizeBytes(descriptors, at);
   return sizeBytes;
 }
 
-/** Returns a copy of the payload of the stage that argument `index` names. It is empty if there is none. */
+/** Returns a copy of the tree descriptors of the stage named in argument `index`, or an empty buffer if the stage does not exist. */
 function readStage(tx: Transaction, argv: Argv, index: number): Buffer {
   stage.findArgument(tx, argv, index);
   return Buffer.from(stage.buf.subarray(stage.payloadStart, stage.payloadEnd));
@@ -104,7 +105,8 @@ function executePutPages({ argv, reply, tx }: DataContext): void {
 
 function executeSetPages({ argv, reply, tx, forgetPolls }: DataContext): void {
   const sizeBytes = Number(argv.text(3));
-  // Check the memory, because the commit copies all pieces of this log entry into the cache, also in a replay.
+  // With ENTRY_STAGE, all of the value's pages are in this one log entry, and its commit copies them into the cache at once.
+  // Make room for them first. A replay needs that room too.
   if (argv.view(2).equals(ENTRY_STAGE)) requireMemory(reply, "setpages", sizeBytes);
   tx.database = INTERNAL_DATABASE;
   const staged = readStage(tx, argv, 2);

@@ -1,6 +1,7 @@
 /**
- * SINTER, SUNION, SDIFF, their STORE forms and SINTERCARD. Members come in the order of (hash, member), one at a
- * time, so that results of any size are replied or stored without being gathered first.
+ * SINTER, SUNION, SDIFF, their STORE forms and SINTERCARD.
+ * The sets are merged in the order of (hash of the member, member).
+ * Each resulting member is written straight to the reply or the destination, so the result need not be collected first.
  */
 
 import type { Steps } from "../../base/steps.ts";

@@ -1,9 +1,11 @@
 /**
  * Reorders the elements of a large write to a hash, set or sorted set.
- * They are sorted by the hashes of their names, like the tree, so that each leaf gets all its changes together.
+ * The collection's tree is ordered by the hashes of the fields or members.
+ * Applying the elements in that order gives each leaf page all its changes at once.
  *
- * Equal names keep their relative order, so reordering changes neither the reply nor the content. It does change the page layout.
- * A command must therefore use the same order whether it runs whole or in slices (write-slices.ts).
+ * Elements with the same name keep their order, so the reply and the resulting contents stay the same.
+ * The page layout does depend on the order. So a command must use the same order whether it runs whole or in slices
+ * (write-slices.ts).
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -16,11 +18,19 @@ import type { DataCommand, DataContext, ElementSlicing } from "../table/command.
 import { levelOf } from "../table/levels.ts";
 import { UNMEASURED_BYTES } from "./work-memory.ts";
 
-/** A write is reordered only if it has more arguments than this. FULL_PAGES_LEVEL fixes this constant and the next two. */
+/**
+ * A write is reordered only if it has more arguments than this.
+ * This constant and the next two affect the stored pages. They are part of FULL_PAGES_LEVEL, so changing them needs a new feature
+ * level.
+ */
 const MAX_UNORDERED_ARGUMENTS = 2048;
 /** Elements are sorted in separate windows of this size, which bounds the sort's memory. */
 const WINDOW_ELEMENTS = 2 ** 21;
-/** A window with fewer distinct hashes is not reordered. Its fields might fit an inline hash, which keeps the insertion order. */
+/**
+ * A batch of elements is reordered only if their names have at least this many distinct hash values.
+ * With fewer, the result might be small enough to be stored inline, and an inline Redis hash must keep its fields in insertion
+ * order.
+ */
 const MIN_DIFFERENT_HASHES = 1024;
 /** The memory per element during the sort, and the memory per argument of the reordered command. */
 const SORT_BYTES = 20;
@@ -86,7 +96,10 @@ function* orderWindow(key: HashKey, { argv, slicing, first, count }: Elements, o
   for (let i = 0; i < count; i++) order[i] = first + width * (isSorted ? (indexes[i] as number) : i);
 }
 
-/** Returns `execute` and `slicing` for the row of a write such as HSET or SADD. A large command's elements are reordered first. */
+/**
+ * Builds the `execute` and `slicing` fields of a command row, for a write such as HSET or SADD.
+ * If the command has many arguments, the returned `execute` first sorts the elements by the hashes of their names.
+ */
 export function byNames(
   execute: (context: DataContext) => void,
   slicing: ElementSlicing & { readonly nameOffset: number },
@@ -107,13 +120,13 @@ function reorder(context: DataContext, slicing: ElementSlicing): DataContext {
   ordered.database = argv.database;
   for (let i = 0; i < elements.first; i++) ordered.push(argv.start(i), argv.end(i));
   for (const at of order) for (let i = at; i < at + slicing.width; i++) ordered.push(argv.start(i), argv.end(i));
-  // An invalid element that was sorted to the front could be mistaken for an option. Keep the original order in that case.
+  // Keep the original order if the new first element would be parsed as an option, such as an invalid ZADD score of `NX`.
   return firstElement(slicing, ordered) === elements.first ? { ...context, argv: ordered, isReordered: true } : context;
 }
 
 /**
- * Shrinks the cache to make room. It never refuses, because the need is proportional to a command that the node has already
- * accepted.
+ * Shrinks the cache to free `sizeBytes` for the sort.
+ * It never refuses the command, because the node has already accepted it, and the sort's memory is proportional to its size.
  */
 function reserve(memory: WorkingMemory, sizeBytes: number): void {
   if (sizeBytes > UNMEASURED_BYTES) memory.makeRoom(sizeBytes);

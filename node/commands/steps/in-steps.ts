@@ -1,9 +1,11 @@
 /**
- * Commands whose work grows with their data are written as generators (base/steps.ts). The same code then runs in one go, or over
- * many event-loop iterations (shard/long-runs/stepped-run.ts), with the same reply and effect.
+ * Supports commands whose work grows with their data. They are written as generators (base/steps.ts).
+ * The same code can then run in one go, or in steps over many event-loop iterations (shard/long-runs/stepped-run.ts).
+ * The reply and the effect are the same either way.
  *
- * Such a command keeps nothing in a module's variables across a `yield`, because other commands run there. It gets its
- * collections and records as `tools`: one shared set while it runs in one go, and a set of its own in steps.
+ * Other commands may run at each `yield`, so a generator must not keep state in module-level variables.
+ * Instead it receives its reusable objects, such as collections and records, as `tools`.
+ * Executions in one go share the same tools. Each execution in steps gets new ones.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -12,22 +14,26 @@ import type { Transaction } from "../../engine/transaction.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { LONG } from "./reply-part.ts";
 
-/** A command that can run in steps is tried in one go for this many pauses: about 4,096 elements, or 1 MiB. */
+/**
+ * A command that can run in steps is first tried in one go. The try is abandoned after this many yields, which is about 4,096
+ * elements or 1 MiB of work.
+ */
 const SHORT_PAUSES = 64;
 
 /**
- * A hook that runs in the transaction that commits a command prepared earlier.
- * It corrects time-dependent results, such as an expiry.
+ * A hook that a write in steps can return. It runs in the transaction that finally commits the write.
+ * Time has passed since the first step, so the hook corrects results that depend on the clock, such as an expiry.
  */
 export type AtCommit = (tx: Transaction) => void;
 
 export interface Stepping {
   readonly begin: (context: DataContext) => Steps<AtCommit | void>;
-  /** The command writes the header of its reply last, so no part of the reply may leave before the end. */
+  /** Whether the whole reply must be held back until the last step. Set it if the command writes the reply's header last. */
   readonly keepsReply: boolean;
   /**
-   * Rewrites a command's relative time as an absolute time. The rewritten command is logged, because the log entry has the time
-   * of the last step. A write needs this if it stores the time in too many places for an `AtCommit` to correct.
+   * Rewrites the command's relative expiry as an absolute time. The rewritten command is the one that is logged.
+   * The log entry has the time of the last step, so a replay of the original would compute a later expiry.
+   * Set this for a write that stores the expiry in too many places for an `AtCommit` hook to correct.
    */
   readonly pinTime?: ((argv: Argv, nowMs: number) => Argv) | undefined;
 }
@@ -36,7 +42,10 @@ type SteppedExecute = DataCommand["execute"] & { readonly stepping?: Stepping };
 
 let pausesLeft = Number.POSITIVE_INFINITY;
 
-/** Begins a short try: until `endShortTry`, `finishUnlessLong` throws LONG once the work exceeds SHORT_PAUSES pauses. */
+/**
+ * Starts an attempt to run a command in one go. Until `endShortTry` is called, `finishUnlessLong` gives up after SHORT_PAUSES
+ * yields and throws LONG.
+ */
 export function beginShortTry(): void {
   pausesLeft = SHORT_PAUSES;
 }
@@ -45,7 +54,10 @@ export function endShortTry(): void {
   pausesLeft = Number.POSITIVE_INFINITY;
 }
 
-/** Runs `steps` to the end without pausing. @throws LONG if a short try (`beginShortTry`) has used up its pauses. */
+/**
+ * Runs the generator `steps` to its end without pausing.
+ * @throws LONG if there have been more than SHORT_PAUSES yields since `beginShortTry`. After `endShortTry`, there is no limit.
+ */
 export function finishUnlessLong<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const next = steps.next();

@@ -32,7 +32,12 @@ export class ReplyPart {
   #reply: { readonly length: number } = [];
   #maxLength = 0;
 
-  /** @param mode `whole` writes any reply, `short` throws LONG for a long one, `steps` writes a part from `from` on. */
+  /**
+   * @param mode how to handle a long reply:
+   * - `whole`: write all of it.
+   * - `short`: throw LONG.
+   * - `steps`: write one part of it, starting at the element `from`.
+   */
   constructor(mode: keyof typeof LIMITS) {
     this.#limits = LIMITS[mode];
   }
@@ -56,24 +61,27 @@ export class ReplyPart {
     return this;
   }
 
-  /** Whether the command may throw LONG. */
+  /** Whether the command is trying to finish within one turn. If its reply is too long for that, it throws LONG. */
   get isShort(): boolean {
     return this.#limits === LIMITS.short;
   }
 
-  /** The most bytes that an execution should read. */
+  /** The maximum number of bytes that the command should read for this part of the reply. */
   get maxBytes(): number {
     return this.#limits.bytes;
   }
 
-  /** Ends this part at `position` out of `count`, for a command that limits its own work. */
+  /**
+   * Ends this part of the reply at element `position`, out of `count` in total.
+   * It is for commands that choose the end themselves.
+   */
   chooseUpTo(position: number, count: number): this {
     this.count = count;
     this.#endAt(position);
     return this;
   }
 
-  /** Whether the next element, which has this position in the reply, belongs to the part. */
+  /** Whether the element at `position` still fits in this part of the reply. Call this before writing each element. */
   has(position: number): boolean {
     if (this.#reply.length > this.#maxLength) this.#endAt(position);
     return position < this.to;

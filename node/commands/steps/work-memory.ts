@@ -1,8 +1,10 @@
 /**
- * Refuses short commands that would need more memory than the node has, such as BITOP NOT of a 512 MiB hole.
+ * Refuses commands that need more memory than the node has free.
+ * Even a short command can do so, such as BITOP NOT on a sparse string of 512 MiB.
  *
- * Free memory differs between replicas, so the refusal must not be an ordinary error reply inside a logged EXEC.
- * Instead it aborts the whole transaction, as an oversized reply does. A replay is never refused.
+ * A refusal aborts the whole transaction, as an oversized reply does.
+ * If it failed just one command of a logged EXEC, a replica with more free memory would run that command and diverge.
+ * A command that is replayed from the log is never refused.
  */
 
 import { getHeapStatistics } from "node:v8";
@@ -28,7 +30,7 @@ export const MAX_KEY_OBJECT_BYTES = Math.floor(0.7 * getHeapStatistics().heap_si
 
 /** Estimates the heap that a command holds for its keys until it ends, excluding the keys' own bytes. */
 export function countKeyObjectBytes({ keys, fanOut, isWrite, program }: DataCommand, argv: Argv): number {
-  // A script's keys are only arguments. Its writes are counted as it makes them.
+  // Count a script as one key, because its KEYS are only passed to it. Each write that it makes is counted separately.
   const count = program === undefined ? countKeys(keys, argv) : 1;
   if (count > 1 && fanOut === undefined) return KEY_OBJECT_BYTES.held * count;
   return isWrite ? KEY_OBJECT_BYTES.written * count : 0;
@@ -54,7 +56,10 @@ export function requireMemory(reply: ReplyWriter, name: string, sizeBytes: numbe
   else if (!reply.memory.tryMakeRoom(sizeBytes)) throw lackOfMemory(reply.memory, `'${name}'`, sizeBytes);
 }
 
-/** Returns `requireMemory` bound to the running command, as a callback for data types, which know only sizes. */
+/**
+ * Returns a callback that calls `requireMemory` for the running command.
+ * It is for the code in datatypes/, which has no command context.
+ */
 export function roomCheckOf({ argv, reply }: Pick<DataContext, "argv" | "reply">): (sizeBytes: number) => void {
   return (sizeBytes) => requireMemory(reply, argv.text(0).toLowerCase(), sizeBytes);
 }

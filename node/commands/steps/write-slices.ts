@@ -23,7 +23,10 @@ import { WHOLE_REPLY } from "./reply-part.ts";
 /** A write counts as long if its arguments exceed this count or LONG_WRITE_BYTES. Such a write takes several milliseconds. */
 export const LONG_WRITE_ARGUMENTS = 2048;
 export const LONG_WRITE_BYTES = 512 * 1024;
-/** Slices are small, because a slice restarts after each cache miss. SLICE_BYTES is a whole number of string pages. */
+/**
+ * The size of one slice of a long write. It is small, because a slice runs again from its start after each cache miss.
+ * SLICE_BYTES is a multiple of a string page's size.
+ */
 const SLICE_ELEMENTS = 64;
 const SLICE_BYTES = 16 * CHUNK_MAX_BYTES;
 /** While the elements are being sorted, one call of `executeNext` runs this many steps of the sort. */
@@ -38,7 +41,7 @@ export interface SlicedValue {
   /** The record's value; undefined where the key was deleted. */
   readonly value: Buffer | undefined;
   readonly isChanged: boolean;
-  /** Transfers the value's trees to the slot, and returns their new descriptors. */
+  /** Moves the trees that the slices have built outside the slot into the slot. Returns the trees' new descriptors. */
   readonly adoptTrees: (descriptors: Buffer) => Buffer;
 }
 
@@ -56,14 +59,15 @@ export interface WriteSlices {
 }
 
 /**
- * Whether a write exceeds either limit for long writes. LONG_RECORDS_LEVEL fixes both limits, because they affect the stored
- * form: a long write never folds a tree back into the inline form.
+ * Whether a write has more than LONG_WRITE_ARGUMENTS arguments or LONG_WRITE_BYTES bytes.
+ * The answer affects how the value is stored, because a long write never converts a tree back to an inline value.
+ * So both limits are part of the feature level LONG_RECORDS_LEVEL, and changing them needs a new level.
  */
 export function isLongWrite(argv: Argv): boolean {
   return argv.count > LONG_WRITE_ARGUMENTS || argv.sizeBytes() > LONG_WRITE_BYTES;
 }
 
-/** Returns the slices of a command, or undefined where it is small or cannot be cut. */
+/** Splits a large write into slices, which run one after the other. Returns undefined if the write is small or cannot be split. */
 export function sliceWrite(command: DataCommand, argv: Argv): WriteSlices | undefined {
   const { slicing } = command;
   if (slicing === undefined) return undefined;
@@ -102,7 +106,10 @@ class StringSlices implements WriteSlices {
     return true;
   }
 
-  /** Runs the original command with the prepared string, so that its options decide whether the string is stored. */
+  /**
+   * Runs the original command, using the string that the slices have built as its value.
+   * So options such as NX still decide whether the string is stored.
+   */
   finish(context: DataContext, { value, adoptTrees }: SlicedValue): void {
     withPreparedString(
       () => adoptTrees(payloadOf(present(value, "the string that was appended to"))),
@@ -192,7 +199,9 @@ class ElementSlices implements WriteSlices {
         sizeBytes += argv.lengthOf(at);
       }
     }
-    // Prefetch the elements, which reordering scatters over a large buffer. In so short a loop, the CPU's cache misses overlap.
+    // Read one byte of each argument to load it into the CPU cache. After reordering, the arguments are scattered over a large
+    // buffer.
+    // In a tight loop like this one, the CPU can wait for many cache misses in parallel.
     for (let i = first; i < slice.count; i++) this.touched ^= argv.buf[slice.start(i)] ?? 0;
     return next;
   }

@@ -1,19 +1,24 @@
 /**
- * Keeps the time of each stream consumer's last empty poll in the leader's memory, so that most empty polls need no log entry.
+ * Avoids a log entry for most empty polls, which are reads by a stream consumer that find no entries.
+ * Such a poll changes only the consumer's last-seen time. The leader remembers the new time in memory instead of storing it.
  *
  * Invariants
- * 1. A remembered time is less than UNLOGGED_MS after the consumer's stored time. Losing it causes at most that much error.
+ * 1. A remembered time is less than UNLOGGED_MS after the stored time.
+ *    So if it is lost, the time shown is off by at most that much.
  * 2. A remembered time is used only while the stored time is unchanged. No write depends on it, so all replicas stay equal.
- * 3. A key's polls are forgotten when another value moves to the key.
- *    A consumer of the new stream could have the same stored time.
+ * 3. A key's remembered times are dropped when another stream moves to the key.
+ *    Invariant 2 is not enough there, because the new stream's consumer could have the same stored time.
  */
 
 import { present } from "../../base/assert.ts";
 import { SharedLimit } from "../../base/shared-limit.ts";
 
-/** An empty poll is logged if the consumer's stored time is at least this old. */
+/** A stream read that finds no entries is written to the log if the consumer's stored last-seen time is at least this old. */
 export const UNLOGGED_MS = 10_000;
-/** The memory for remembered polls, enough for about 20,000 consumers with short names. Polls beyond a table's share are logged. */
+/**
+ * The memory limit for consumers' last-poll times, enough for about 20,000 consumers with short names.
+ * Once a table has used its share, further polls are written to the log instead.
+ */
 export const MAX_POLL_BYTES = 4 * 1024 * 1024;
 /** The memory charged per consumer, in addition to its name. */
 const POLL_BYTES = 150;
@@ -34,13 +39,17 @@ function databaseNameOf({ table, database }: Place): string {
 }
 
 export class EmptyPolls {
-  /** The last empty poll of each consumer, oldest first. */
+  /** For each stream consumer, its last read that found no entries. The map is ordered from oldest to newest. */
   readonly #polls = new Map<string, Poll>();
-  /** The names in `#polls`, by table and database, and then by key. */
+  /** An index into `#polls` for `forgetKeys`: "table database" → stream key → the names of that stream's polls. */
   readonly #names = new Map<string, Map<string, Set<string>>>();
   readonly #room = new SharedLimit(MAX_POLL_BYTES);
 
-  /** Remembers a poll. Returns false if it has to be logged instead. @param name identifies the consumer on this node. */
+  /**
+   * Records in memory that a consumer's read found no entries.
+   * Returns false if the caller must log the read instead, for example because the stored time is too old or memory is full.
+   * @param name identifies the consumer on this node.
+   */
   note(name: string, poll: Poll): boolean {
     const ageMs = poll.polledMs - poll.storedMs;
     if (ageMs < 0 || ageMs >= UNLOGGED_MS) return false;
@@ -61,7 +70,10 @@ export class EmptyPolls {
     for (const names of sets) for (const name of names) this.#forget(name);
   }
 
-  /** Returns the time of the consumer's last poll: the remembered time if it is still valid, and otherwise `storedMs`. */
+  /**
+   * Returns the time of the consumer's last poll. `storedMs` is the time that the stream has stored for the consumer.
+   * A later poll that is recorded only in memory takes precedence, unless the stored time has changed since that poll.
+   */
   lastAttemptMs(name: string, storedMs: number): number {
     const poll = this.#polls.get(name);
     return poll?.storedMs === storedMs ? poll.polledMs : storedMs;

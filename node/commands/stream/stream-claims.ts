@@ -54,7 +54,10 @@ class Claims {
   isIdOnly = false;
   isForced = false;
   deliveredMs: number;
-  /** The RETRYCOUNT option. If it is negative, each entry continues its own delivery count. */
+  /**
+   * The RETRYCOUNT option, which sets the delivery count of every claimed entry.
+   * If it is negative, each entry's count is incremented instead, except with JUSTID.
+   */
   deliveryCount = -1n;
   lastId: StreamId = 0n;
   readonly #context: DataContext;
@@ -80,7 +83,10 @@ class Claims {
     else replyEntryOf(reply, stream.entries, id);
   }
 
-  /** Saves the stream's groups. If nothing was claimed, it first records the consumer's empty attempt. */
+  /**
+   * Ends the command by saving the stream's consumer groups. If nothing was claimed, it may still update the consumer's last-seen
+   * time.
+   */
   finish(group: StreamGroup): void {
     const context = this.#context;
     if (this.#owner === undefined && levelOf(context) >= VISIT_LEVEL) {
@@ -153,7 +159,7 @@ function executeXclaim(context: DataContext): string | void {
 
 interface Sweep {
   readonly first: StreamId;
-  /** The limit for claimed and deleted entries together. */
+  /** The COUNT of XAUTOCLAIM. Pending entries that were deleted from the stream count towards it, just like claimed entries. */
   readonly maxCount: number;
 }
 

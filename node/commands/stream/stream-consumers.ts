@@ -1,8 +1,8 @@
 /**
- * Records a consumer's attempts to read or claim. Even an attempt that gets no entries creates the consumer.
+ * Records when a stream consumer tries to read or claim entries. An attempt creates the consumer even if it finds no entries.
  *
- * Only Redis 7.4's replies show when an existing consumer last tried.
- * So its empty polls are written only in tables that act as Redis 7.4, and even there only rarely (empty-polls.ts).
+ * For an existing consumer, the time of such an empty attempt is visible only in the replies of Redis 7.4.
+ * So it is stored only in tables that act as Redis 7.4. Even they usually keep it just in memory (empty-polls.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -38,8 +38,9 @@ interface ConsumerArguments {
 }
 
 /**
- * Whether an empty attempt must be written, because clients would notice its absence.
- * If only the times in XINFO are affected, it tries to remember the attempt in `emptyPolls` instead.
+ * Whether a consumer's read or claim that found no entries must still be stored and logged. It must if it creates the consumer.
+ * Otherwise it only changes a time that XINFO shows in Redis 7.4. This function then tries to record the time in `emptyPolls`,
+ * and returns true only if that fails.
  */
 export function showsEmptyVisit(context: DataContext, group: StreamGroup, at: ConsumerArguments): boolean {
   const { argv, reply, tx, emptyPolls } = context;
@@ -61,7 +62,10 @@ function pollNameOf({ table, argv }: DataContext, keyIndex: number, names: reado
   return [table, argv.database, ...texts.map(({ length }) => length), ...texts].join(" ");
 }
 
-/** Builds the write that records an empty XREADGROUP on one key. It is an XCLAIM of the id 0-0, which no entry has. */
+/**
+ * Builds the command that is logged when an XREADGROUP finds no entries in a stream.
+ * It is an XCLAIM of the id 0-0, which cannot exist. So it claims nothing, and only records that the consumer was seen.
+ */
 export function emptyClaimOf(argv: Argv, groupIndex: number, keyIndex: number): Argv {
   return argv.derive("XCLAIM", argv.view(keyIndex), argv.view(groupIndex), argv.view(groupIndex + 1), 0, "0-0");
 }

@@ -1,6 +1,6 @@
 /**
  * Delivers one stream's entries for XREADGROUP: either entries that are new to the group, or the consumer's own pending entries.
- * All entries are read before the first is marked as pending, because a command starts again when it misses the cache.
+ * A cache miss restarts the command. To repeat as little work as possible, all entries are read before any is marked as pending.
  */
 
 import type { Pending, StreamGroup } from "../../datatypes/stream/consumer-group.ts";
@@ -13,7 +13,7 @@ import { type Positions, replyEntries, replyEntryOf } from "./stream-reply.ts";
 interface Recipient {
   readonly stream: Stream;
   readonly group: StreamGroup;
-  /** The consumer's number. */
+  /** The numeric id of the consumer that receives the entries. */
   readonly owner: number;
 }
 
@@ -33,7 +33,8 @@ export function deliverNew(
     else cursor.next();
     const id = readId(cursor.key.buf, cursor.key.start);
     advance(stream, group, { id, rank });
-    // After XGROUP SETID the entry may be pending already, also for another consumer.
+    // If XGROUP SETID has moved the group back, these entries may already be pending, even for another consumer.
+    // If nothing is pending from the first id on, skip the lookup for each entry.
     if (rank === from && to - from > 1) mayBePending &&= !group.pending(id).next().done;
     const before = mayBePending ? group.findPending(id) : undefined;
     if (!isAcknowledged) group.putPending({ id, owner, deliveredMs: tx.nowMs, deliveryCount: 1n }, before);

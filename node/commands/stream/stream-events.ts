@@ -1,4 +1,4 @@
-/** The keyspace events of the stream commands whose events depend on what they found. */
+/** Keyspace event rules for side effects of stream commands, such as `xtrim` if an XADD has trimmed the stream. */
 
 import type { EventRule } from "../events/key-events.ts";
 

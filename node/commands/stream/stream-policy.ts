@@ -4,8 +4,10 @@ import type { Argv } from "../../base/argv.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
 
 /**
- * `keepref` leaves a deleted entry in the groups' pending lists, and `delref` removes it there too.
- * `acked` deletes only entries that no group refers to.
+ * What happens when a stream entry is deleted while consumer groups still refer to it:
+ * - `keepref`: the entry is deleted, and its id stays in the groups' pending lists.
+ * - `delref`: the entry is deleted, and its id is removed from those lists.
+ * - `acked`: the entry is not deleted.
  */
 export type DeletionPolicy = "keepref" | "delref" | "acked";
 

@@ -11,7 +11,10 @@ const BLOCK = optionWord("block");
 const COUNT = optionWord("count");
 const GROUP = optionWord("group");
 const NOACK = optionWord("noack");
-/** An internal option that marks a blocked XREAD when it is sent again. With it, a key of another type counts as missing. */
+/**
+ * An internal option that the node adds when it retries a blocked XREAD.
+ * With this option, a key that is not a stream counts as missing instead of causing an error.
+ */
 export const RESUMED = Buffer.from("resumed");
 const STREAMS = optionWord("streams");
 

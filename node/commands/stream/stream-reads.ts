@@ -1,8 +1,8 @@
 /**
- * XREAD and XREADGROUP. A blocking read that finds no entries returns BLOCK and changes nothing.
- * Separate writes record its consumer's attempt (`takeNotes`).
+ * XREAD and XREADGROUP. A blocking read that finds no entries returns BLOCK, and changes nothing.
+ * To record that the consumer has polled, the caller then runs the separate writes that `takeNotes` returns.
  *
- * When one of the read's keys is written, the read runs again for that key alone. XREADGROUP is logged in this single-key form.
+ * When a key of a blocked read is written, the read runs again for that key alone. XREADGROUP is logged in this single-key form.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -31,7 +31,7 @@ import { replyEntries } from "./stream-reply.ts";
 const stream = new Stream();
 /** The id that represents `>`. Redis also uses the largest id for this. */
 const UNDELIVERED = MAX_ID;
-/** A reader without COUNT that had to wait gets at most so many entries, as in Redis. */
+/** The default COUNT for a stream read that has blocked and is then woken, as in Redis. */
 export const WOKEN_COUNT = 1000;
 const NO_KEYS: ReadonlySet<number> = new Set();
 
@@ -44,11 +44,14 @@ const UNDELIVERED_WITHOUT_GROUP =
 
 /** The resolved start ids of the last read that returned BLOCK. Undefined unless that read used `$` or `+`. */
 let blockedStart: string | undefined;
-/** The writes that record the empty attempt of the last read that returned BLOCK. `takeNotes` clears them. */
+/**
+ * The write commands which record that a consumer has polled, left by the last read that returned BLOCK.
+ * `takeNotes` returns and clears them.
+ */
 let blockedNotes: readonly Argv[] = [];
 /**
- * The positions of the keys in which the last XREADGROUP only recorded an empty attempt that clients cannot see.
- * These keys need no effect in the log.
+ * The argument indexes of the keys in which the last XREADGROUP found no entries, and changed nothing that clients can see.
+ * When a read over several slots is logged as single-key commands, these keys are left out.
  */
 let unshownKeys: ReadonlySet<number> = NO_KEYS;
 
@@ -96,8 +99,8 @@ function serveStream(context: DataContext, request: ReadRequest, key: { index: n
 }
 
 /**
- * Writes the reply, or returns BLOCK if there is nothing to read, or an error text.
- * It checks all keys before it changes any group.
+ * Executes an XREAD or XREADGROUP. Returns undefined if it has replied, BLOCK if there is nothing to read, or an error text.
+ * All keys are validated first, so an error leaves every consumer group unchanged.
  */
 function serve(context: DataContext, request: ReadRequest): typeof BLOCK | string | undefined {
   const { argv, reply, tx } = context;
@@ -206,8 +209,9 @@ function lostGroupText(): string {
 }
 
 /**
- * Returns how many entries a read would find in the key at `keyIndex`, and its resolved start id, or an error text.
- * The argument after the key is the id. A read of a consumer's pending entries never blocks, so its count is 1.
+ * Counts the entries that a read of the stream in argument `keyIndex` would find. The next argument is the id to read after.
+ * Returns the count and the resolved id, or an error text.
+ * A read of a consumer's own pending entries must never block, so its count is always 1.
  */
 export function countReadable(
   context: DataContext,
@@ -276,7 +280,8 @@ const readGroupsEffects: EffectRule = ({ argv, tx }) => {
   if (typeof request === "string") return [];
   const { firstKey, keyCount } = request;
   const changed = new Set(tx.changes.map(({ key }) => key.toString("latin1")));
-  // Omit BLOCK, because an effect that finds no entries must still record the empty attempt.
+  // Leave out the BLOCK option. With it, a read that finds no entries would change nothing, but it must record that the consumer
+  // polled.
   const head = [argv.view(0), ...optionsOf(argv, request), "COUNT", request.maxCount, "STREAMS"];
   return viewsOf(argv, firstKey, firstKey + keyCount).flatMap((key, i) =>
     changed.has(key.toString("latin1")) && !unshownKeys.has(firstKey + i)

@@ -25,7 +25,10 @@ export class Trimming {
   #limit: number | undefined;
   readonly #knowsPolicies: boolean;
 
-  /** @param level the log entry's feature level. Version 0.2.0 rejects deletion policies, so entries of its level must too. */
+  /**
+   * @param level the log entry's feature level. At the level of version 0.2.0, KEEPREF, DELREF and ACKED must be rejected, as
+   * that version does.
+   */
   constructor(level: number) {
     this.#knowsPolicies = level >= AFTER_REDIS_7_0_LEVEL;
   }
@@ -80,7 +83,7 @@ export class Trimming {
     const limit = this.#isApproximate ? (this.#limit ?? DEFAULT_LIMIT) : 0;
     const count = limit === 0 ? excess : Math.min(excess, limit);
     if (count === 0 || (this.policy ?? "keepref") === "keepref") return stream.trim(count, this.#isApproximate);
-    // As in Redis, DELREF and ACKED trim entry by entry. For them, `~` only enables the LIMIT.
+    // As in Redis, trimming with DELREF or ACKED is exact, even with `~`. The only effect of `~` is that LIMIT applies.
     const references = new StreamReferences(stream);
     if (this.policy === "acked")
       return references.trimFree(count, this.#maxLength === undefined ? excess : stream.length);

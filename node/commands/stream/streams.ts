@@ -1,5 +1,5 @@
 /**
- * The stream commands. XLEN, XRANGE and XREVRANGE are here, and the others in the files that this one joins.
+ * Implements XLEN, XRANGE and XREVRANGE, and collects the other stream commands from this folder into one list.
  * Source: redis.io/docs/latest/develop/data-types/streams.
  */
 

@@ -1,4 +1,4 @@
-/** LCS: the longest common subsequence of two strings. It refuses the lengths that Redis refuses, before it reads a page. */
+/** LCS, the longest common subsequence of two strings. Strings that are too long for Redis's LCS are refused before they are read. */
 
 import type { Argv } from "../../base/argv.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
@@ -17,8 +17,9 @@ import { READ } from "../table/key-access.ts";
 import { keyRange } from "../table/keys.ts";
 
 /**
- * The limit on the cells of the LCS table, as in Redis, whose 4-byte cells must fit the maximum string size.
- * Here it bounds the time.
+ * The maximum number of cells in the LCS table. Redis has the same limit, because its table of 4-byte cells must not exceed the
+ * maximum string size.
+ * In this implementation, the limit mainly bounds the running time.
  */
 const MAX_CELLS = MAX_STRING_BYTES / 4;
 
@@ -57,7 +58,7 @@ function executeLcs({ argv, reply, tx }: DataContext): void {
   }
   // If one string is empty, the other need not be read.
   if (firstSize === 0 || secondSize === 0) firstSize = secondSize = 0;
-  // LEN keeps no table, only a row for each different byte.
+  // With LEN, the full LCS table is not built. It needs only one row per distinct byte value, so at most 256.
   const rowCount = options.hasLen ? Math.min(firstSize, 256) : firstSize;
   // Each string is in memory three times: in its pages, in the cache, and as one contiguous copy.
   requireMemory(reply, "lcs", 3 * (firstSize + secondSize) + tableBytes(rowCount, secondSize));

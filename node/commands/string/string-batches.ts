@@ -1,4 +1,7 @@
-/** The string commands over several keys: MGET, MSET, MSETNX, MSETEX. The first two are split when their slots differ. */
+/**
+ * The multi-key string commands MGET, MSET, MSETNX and MSETEX. If their keys are in several slots, MGET and MSET are split by
+ * slot.
+ */
 
 import type { Argv } from "../../base/argv.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";

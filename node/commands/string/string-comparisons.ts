@@ -1,4 +1,7 @@
-/** Deletions that compare first, and the digest to compare with: DELEX and DIGEST of Redis 8.4, and DELIFEQ of Valkey 9. */
+/**
+ * The compare-and-delete commands DELEX (Redis 8.4) and DELIFEQ (Valkey 9).
+ * Also DIGEST (Redis 8.4), which returns a hash of a string for use in such a comparison.
+ */
 
 import type { Steps } from "../../base/steps.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
@@ -57,7 +60,7 @@ export const stringComparisonCommands = defineCommands(
       name: "delex",
       arity: -2,
       flags: ["write", "fast"],
-      // A condition reveals something of the value, so it needs the right to read.
+      // With a condition such as IFEQ, the reply reveals something about the value, so the user also needs read access.
       keys: oneKey(byArguments((argv) => (argv.count > 2 ? READ_AND_DELETE : REMOVE), DELETE_FROM)),
       execute: deleting(decideDelex),
       events: removeEvents,

@@ -10,8 +10,8 @@ import type { Transaction } from "../../engine/transaction.ts";
 export const DIGEST_LENGTH = 16;
 
 /**
- * Load only XXH3, because the index of hash-wasm would load two dozen other hashes.
- * All commands share one hasher, because creating one is asynchronous.
+ * The XXH3 module of hash-wasm. It is loaded directly, because the package's main module would load two dozen other hashes.
+ * All commands share one hasher, because creating one is asynchronous and commands cannot await.
  */
 const xxh3: { createXXHash3: typeof createXXHash3 } = createRequire(import.meta.url)(
   "hash-wasm/dist/xxhash3.umd.min.js",

@@ -12,7 +12,8 @@ export function emitSet(run: CommandEvents, expire: "first" | "last" | "never", 
   if (expire === "first") run.emit("g", "expire", story);
   run.emit("$", "set", story);
   if (expire === "last") run.emit("g", "expire", story);
-  // Emit `expired` here for a value whose time has already passed. It is never stored, so the expirer will not see it.
+  // If the given expiry is already in the past, the value was never stored.
+  // Background expiry will not find it, so emit its `expired` event here.
   if (story?.isLive === false) run.emit("x", "expired", story);
 }
 

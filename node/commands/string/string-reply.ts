@@ -1,4 +1,7 @@
-/** Replies with string values: inline ones straight from the record, long ones page by page without a copy between. */
+/**
+ * Writes string values to a reply. A short string is copied from its record, and a long one page by page, with no intermediate
+ * buffer.
+ */
 
 import type { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize, visitString } from "../../datatypes/string/string.ts";

@@ -138,8 +138,9 @@ function setOnCondition(context: DataContext, condition: ValueCondition, expireA
 }
 
 /**
- * Whether the log entry's feature level supports SET … VX. Version 0.1.0 treats VX as a syntax error, so entries of its level
- * must too. Such a node forwards the command unchecked, and its log can hold an EXEC in which the command failed.
+ * Whether the log entry's feature level supports SET … VX. At lower levels, VX must be a syntax error, as in version 0.1.0.
+ * This case occurs because a 0.1.0 node forwards SET without checking its options.
+ * Its log can also hold an EXEC in which SET … VX failed, and the replay must fail in the same way.
  */
 function knowsVx({ stamp }: DataContext): boolean {
   return stamp === undefined || stamp.level >= SET_VX.level;
@@ -267,7 +268,7 @@ function executeStrlen({ argv, reply, tx }: DataContext): void {
   else reply.integer(stringSize(record));
 }
 
-/** SET reads its key only with GET or a condition on the value. */
+/** The ACL access of SET. It needs read access only with GET, or with an option that compares the old value, such as IFEQ. */
 const SET_ACCESS = byArguments((argv) => {
   for (let i = 3; i < argv.count; i++) if (/^(get|vx|ifd?(eq|ne))$/i.test(argv.text(i))) return READ_AND_UPDATE;
   return OVERWRITE;

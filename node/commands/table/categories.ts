@@ -32,7 +32,10 @@ const OF_GROUP: Readonly<Record<CommandGroup, Category | undefined>> = {
 interface Classified {
   readonly group: CommandGroup;
   readonly flags: readonly CommandFlag[];
-  /** The categories that the command's row adds. If they include a data type, the group's own category (`keyspace`) is dropped. */
+  /**
+   * The extra ACL categories that the command's row lists.
+   * If one of them is a data type, such as `list`, the command does not get its group's default category (`keyspace`).
+   */
   readonly added: readonly Category[];
 }
 
@@ -42,7 +45,7 @@ const DATA_TYPES: readonly Category[] = ["set", "sortedset", "list", "hash", "st
 export function findCategories({ group, flags, added }: Classified): readonly Category[] {
   const isAdmin = flags.includes("admin") || added.includes("admin");
   const has: Partial<Record<Category, boolean>> = {
-    // A command that runs a script is in neither `read` nor `write`. That depends on the commands that the script calls.
+    // Commands such as EVAL get neither `read` nor `write`, because only the commands that the script calls determine that.
     read: flags.includes("readonly") && group !== "scripting",
     write: flags.includes("write") && !(group === "scripting" && flags.includes("movablekeys")),
     admin: isAdmin,

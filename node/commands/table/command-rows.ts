@@ -44,7 +44,7 @@ export interface Row<Execute> {
   readonly execute: Execute;
   readonly docs: CommandDocs;
   readonly traits?: readonly CommandTrait[];
-  /** The ACL categories that do not follow from its group and flags. */
+  /** Extra ACL categories of the command, in addition to those that its group and flags imply. */
   readonly categories?: readonly Category[];
 }
 
@@ -76,8 +76,9 @@ interface RowFacts<Scope> {
 }
 
 /**
- * Returns the record of a row. Every record comes from this one literal and has every field, so V8 gives them all the same hidden
- * class, and the code that reads them for each request stays monomorphic.
+ * Builds a command object from its row in the command table.
+ * All command objects come from the one literal below, so V8 gives them the same hidden class.
+ * That keeps their property reads, which happen on every request, monomorphic.
  */
 export function createRecord<const Scope extends "data" | "session", Execute>(
   row: Row<Execute> & CommandExtras & Pick<DataCommand, "events">,

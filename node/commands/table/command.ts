@@ -1,6 +1,7 @@
 /**
- * The types that describe a command. Each command is one declarative record that the dispatcher, the router, COMMAND and the
- * generated reference all read. A family's file makes a list of these from rows (command-rows.ts); registry.ts joins the lists.
+ * The types that describe a command. Each command is one object, which the dispatcher, the router, COMMAND and the generated
+ * reference all read.
+ * A file such as set/sets.ts builds these objects from rows (command-rows.ts), and registry.ts collects them.
  * Syntax, options and error texts are those of Redis 7 (redis.io/docs/latest/commands).
  */
 
@@ -17,22 +18,28 @@ import type { Category } from "./categories.ts";
 import type { CommandFlag, CommandGroup, CommandTrait } from "./flags.ts";
 import type { KeySpec } from "./keys.ts";
 
-/** How a command whose keys lie in several slots, or that has none, is split over leaders and joined. */
+/**
+ * How a command is sent to several leaders, and how their replies are joined.
+ * It applies to commands with keys in several slots, such as MGET, and to commands without keys, such as DBSIZE.
+ */
 export type FanOut =
-  /** The command is split by key. Each key keeps the `step - 1` arguments that follow it. */
+  /** The command is split by key. A key's own arguments, such as its value in MSET, stay with it (`step` in the key spec). */
   | { readonly over: "keys"; readonly join: "array" | "ok"; readonly neverFails?: false }
   /** The command is split by key, and cannot fail for any key. A transaction can therefore run its parts without a trial run. */
   | { readonly over: "keys"; readonly join: "sum" | "ok"; readonly neverFails: true }
-  /** Sent to every leader of the table, run on each slot that it leads. `arrays` joins lists of keys, and `rows` other lists. */
+  /**
+   * The command is sent to every leader of the table, which runs it on each slot that it leads. leader-join.ts joins the replies.
+   * Both `arrays` and `rows` concatenate lists: `arrays` is for lists of keys, and `rows` for any other list.
+   */
   | { readonly over: "leaders"; readonly join: "arrays" | "rows" | "sum" | "sums" | "ok" | "anyValue" }
-  /** Keys in byte order: every leader walks its slots in steps, see key-page.ts. */
+  /** For commands that return keys in byte order, such as PKSCANRANGE. Every leader scans its slots in steps (key-page.ts). */
   | { readonly over: "leaders"; readonly join: "keyRange" }
   /** PKPATTERNMATCHDEL: the client's node finds and deletes keys in steps, so no transaction can contain it. */
   | { readonly over: "matches" }
   /** SCAN: sent to one slot after the other, see scan-join.ts. */
   | { readonly over: "cursor" };
 
-/** The end of a slot's log, and how many entries of each kind of housekeeping this replica has made as the leader. */
+/** A slot's last log index, and counts of the entries that this replica has logged as the leader without a client's write. */
 export interface LogCounts {
   /** The term in which this replica leads the slot. */
   readonly term: number;
@@ -50,8 +57,8 @@ export interface DataContext {
   /** The part of a long reply to write in this execution. If it is absent, the whole reply is written. */
   readonly part?: ReplyPart;
   /**
-   * The feature level of the log entry that is being made or replayed. If it is absent, the highest level applies.
-   * It is absent in the steps of a long read, which must not depend on it.
+   * The feature level of the log entry that is being created or replayed. Without a stamp, the highest level applies.
+   * A long read that replies in parts gets no stamp, so its result must not depend on the level.
    */
   readonly stamp?: { readonly level: number };
   /** True if the elements were sorted into tree order (element-order.ts). The tree's write buffers would then gain nothing. */
@@ -63,14 +70,14 @@ export interface DataContext {
   /** Returns a slot's log counters, for PIKA LOGS. Absent if commands run without a log. */
   readonly logCountsOf?: (slot: number) => LogCounts | undefined;
   /**
-   * `table` is the id of the transaction's table. `emptyPolls` holds the node's unlogged polls of stream consumers.
-   * Both are absent if every poll is logged.
+   * `emptyPolls` records in memory the stream reads that found no entries, so that they need not be logged.
+   * `table` is the table id under which to record them. If both are absent, every such read is logged.
    */
   readonly table?: number;
   readonly emptyPolls?: EmptyPolls;
   /**
-   * Forgets the unlogged polls of stream consumers for a key. Call it when a value moves to that key.
-   * Call it without a key when the whole database is replaced.
+   * Drops the last-poll times of a stream's consumers that are kept only in memory (empty-polls.ts).
+   * Call it when another value moves to `key`, as with RENAME. Omit `key` when the whole database is replaced.
    */
   readonly forgetPolls?: ((database: number, key?: Buffer) => void) | undefined;
   /**
@@ -81,7 +88,7 @@ export interface DataContext {
   readonly checkCeiling?: (wouldGrow: () => boolean) => void;
 }
 
-/** The node's scripts and functions: the programs of the commands in scripts.ts, by their names. */
+/** The implementations of EVAL, FCALL and the other commands in scripts.ts, by command name. node/scripts provides them. */
 export type ScriptHost = Readonly<
   Record<
     | `${"eval" | "evalsha" | "fcall"}${"" | "_ro"}`
@@ -122,7 +129,7 @@ export interface CommandRunner {
 
 /** An option that needs a higher feature level than its command. */
 export interface LaterOption {
-  /** The command and the option, for the error. */
+  /** The names of the command and the option, as shown in the error when the feature level is too low. */
   readonly name: string;
   readonly level: number;
   readonly isUsed: (argv: Argv) => boolean;
@@ -132,49 +139,78 @@ export interface LaterOption {
 export interface ElementSlicing {
   /** The number of arguments per element. */
   readonly width: 1 | 2 | 3;
-  /** The command's reply: the sum of the slices' integers, the last of them, or OK. */
+  /** How the slices' replies become the command's reply: their sum (SADD), the last one (RPUSH), or just OK (HMSET). */
   readonly reply: "sum" | "last" | "ok";
   /** Returns the index of the first element's argument, or `argv.count` if the command cannot be sliced. The default is 2. */
   readonly findFirst?: (argv: Argv) => number;
-  /** The offset of the name among an element's arguments. `byNames` sets it for writes whose elements may be reordered by name. */
+  /**
+   * Which of an element's arguments is the field or member name: 0 in `field value`, and 1 in `score member`.
+   * `byNames` sets this for writes whose elements may be reordered by name.
+   */
   readonly nameOffset?: number;
 }
 
-/** How a large write to the key in argument 1 is spread over turns: by its elements, or by the string that it stores. */
+/**
+ * How a large write to the key in argument 1 is split over several turns.
+ * A collection write is split into batches of elements. For a string write, `valueIndex` is the argument to store in pieces.
+ */
 export type Slicing = ElementSlicing | { readonly valueIndex: number };
 
 /** Returned by a blocking command that found nothing to serve: no reply was written, nothing was changed. */
 export const BLOCK: unique symbol = Symbol("block");
 
 /**
- * Thrown by a runner that stays open over many event-loop iterations: the command has done a part of its work, and has written
- * no reply. The program pauses, and then makes the same call again.
+ * Thrown by `CommandRunner.call` in a script or other program that runs over many event-loop iterations.
+ * The called command has done only part of its work, and has not replied. The program must pause, and then repeat the same call.
  */
 export const UNFINISHED: unique symbol = Symbol("unfinished");
 
-/** The blocking hooks of a stream read. Unlike with a pop, a key can have nothing for one waiter and still serve the next waiter. */
+/**
+ * The hooks that a blocking stream read needs in addition to those of a blocking pop.
+ * If one pop finds a key empty, all pops do. But stream readers start at different ids, so a stream can have entries for one and
+ * none for another.
+ */
 export interface BlockingRead {
   /** Whether these arguments ask to wait at all. */
   readonly asksToWait: (argv: Argv) => boolean;
-  /** Runs the single-key command from `overKey` when a waiter's key has changed. It has the same effects as the original command. */
+  /**
+   * Retries a blocked read after one of its keys has changed.
+   * It gets the command as `overKey` has rewritten it for that key alone, and has the same effects as the original command.
+   */
   readonly executeWoken: DataCommand["execute"];
-  /** Returns a queue name for the single-key command from `overKey`. If one waiter finds nothing in a key, so do all in its queue. */
+  /**
+   * Returns a name that groups the blocked reads of one key, given a read's single-key form from `overKey`.
+   * Reads may have the same name only if, whenever one of them finds no entries, the others would find none either.
+   */
   readonly queueOf: (argv: Argv) => string;
-  /** Set for XREAD, whose start can be relative, such as `$`. The start must resolve to the same id when the command runs again. */
+  /**
+   * Set for XREAD. These hooks replace a relative id such as `$` with an actual id when the command blocks.
+   * Otherwise a retry would resolve `$` again, and miss the entries that were added meanwhile.
+   */
   readonly start: OpenStart | undefined;
   /**
-   * Whether the waiter consumes nothing itself, but will send a command that does.
-   * The other waiters in its queue then keep waiting.
+   * True for a blocked command that only reports that data is available (READY), and whose sender will then consume that data.
+   * The other clients in its queue then stay blocked.
    */
   readonly announcesTaker?: (argv: Argv) => boolean;
-  /** Returns the writes that record the empty attempt of the read that just returned BLOCK. They run once, without a reply. */
+  /**
+   * Call this right after a stream read has returned BLOCK. It returns write commands which record that the consumer has polled.
+   * The caller runs them once, and sends no reply for them.
+   */
   readonly takeNotes?: () => readonly Argv[];
-  /** Whether the wait must end when its key disappears, even though the command is not a write. */
+  /**
+   * Whether the blocked command must be woken when its key is deleted or expires, as when it waits for a consumer group.
+   * Only read-only commands need this hook. A write such as XREADGROUP is always woken then.
+   */
   readonly needsKey?: (argv: Argv) => boolean;
 }
 
 export interface OpenStart {
-  /** Returns the resolved start ids of the read that just returned BLOCK, as one line. Returns undefined if none was relative. */
+  /**
+   * Call this right after a stream read has returned BLOCK. It returns the read's start ids in one string, with relative ids such
+   * as `$` replaced by actual ids.
+   * Returns undefined if no id was relative.
+   */
   readonly resolved: () => string | undefined;
   /** Returns the command with its start ids replaced by `resolved`. */
   readonly apply: (argv: Argv, resolved: string) => Argv;
@@ -184,14 +220,14 @@ export interface OpenStart {
 export type CommandDocs = `${number}.${number}.${number} | ${string} | ${string}`;
 
 interface CommandBase {
-  /** Lower case; a subcommand's is `container|sub`. */
+  /** The command's name in lower case. A subcommand's name includes its parent, as in `object|encoding`. */
   readonly name: string;
   /** The number of arguments including the name, as in COMMAND INFO: `n` means exactly n, and `-n` at least n. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   readonly keys: KeySpec;
   readonly group: CommandGroup;
-  /** The cluster's feature level from which clients may send it. */
+  /** The lowest feature level of the cluster at which clients may send this command. */
   readonly level: number;
   readonly since: string;
   readonly summary: string;
@@ -200,7 +236,10 @@ interface CommandBase {
   readonly categories: readonly Category[];
 
   // The remaining fields are derived from those above. They are precomputed, because every request reads them.
-  /** The number that identifies this command as an activity (base/activity.ts). */
+  /**
+   * A number for the command's name. It is put in shared memory while the command runs, so that the HTTP thread can report which
+   * command blocks the node (base/activity.ts).
+   */
   readonly activityCode: number;
   readonly isWrite: boolean;
   readonly isBlocking: boolean;
@@ -213,15 +252,15 @@ interface CommandBase {
   readonly isWaiting: boolean;
   readonly isTransactionControl: boolean;
   /**
-   * Whether the command can enter SLOWLOG directly. False for commands that may carry passwords.
-   * Also false for EXEC, which is logged by the code that knows its queued commands.
+   * Whether a slow execution of the command is added to SLOWLOG. False for commands that may carry passwords.
+   * Also false for EXEC, whose SLOWLOG entry is added separately, by the code that has the queued commands.
    */
   readonly isSlowLogged: boolean;
   /** Whether MONITOR shows the command. As in Redis, it omits administrative commands. */
   readonly isMonitored: boolean;
 }
 
-/** The result of a trial run of a multi-slot command that changed at least one key. */
+/** The result of running a multi-slot write without committing it, to learn its reply and changes. At least one key was changed. */
 export interface Trial {
   readonly command: DataCommand;
   readonly argv: Argv;
@@ -237,14 +276,19 @@ export interface Trial {
 export type EffectRule = (trial: Trial) => Argv[];
 
 /**
- * A command over the data of one slot: synchronous, restartable, deterministic (Transaction's invariants).
- * A client's mistake is written with `reply.error`; nothing is thrown but MISS, LONG and assertion failures.
+ * A command that works on the data of one slot. It must be synchronous and deterministic, and safe to run again after a cache
+ * miss (see the invariants of `Transaction`).
+ * It reports a client's mistake with `reply.error`.
+ * It throws only MISS, LONG, assertion failures, and refusals that abort the whole transaction (steps/work-memory.ts).
  */
 export interface DataCommand extends CommandBase {
   readonly scope: "data";
   readonly fanOut?: FanOut | undefined;
   readonly execute: (context: DataContext) => typeof BLOCK | void;
-  /** Runs in place of `execute`. The log gets the writes that it calls, and never the command itself. */
+  /**
+   * Set for a command that runs other commands, such as EVAL. It is called instead of `execute`.
+   * Only the write commands that it runs are logged, never the command itself.
+   */
   readonly program?: ((run: CommandRunner, argv: Argv, reply: ReplyWriter) => void) | undefined;
   /** How a large write is cut into small ones. See write-slices.ts. */
   readonly slicing?: Slicing | undefined;
@@ -254,8 +298,8 @@ export interface DataCommand extends CommandBase {
   /** Returns a copy of a valid blocking command with a new timeout. `timeoutMs` must be a positive integer. */
   readonly withTimeout?: ((argv: Argv, timeoutMs: number) => Argv) | undefined;
   /**
-   * Narrows a blocking command with several keys to the key that has data now. A command
-   * without this waits for its first key.
+   * Rewrites a blocking command with several keys so that it uses only `key`, which now has data.
+   * A blocking command without this hook waits only for its first key.
    */
   readonly overKey?: ((argv: Argv, key: Buffer) => Argv) | undefined;
   /** Writes a blocking command's timeout reply. EXEC uses it too, because a command cannot block there. */
@@ -266,8 +310,8 @@ export interface DataCommand extends CommandBase {
   /** Selects the keys that get a `keymiss` event if they are missing. The default is all keys for a read, and none for a write. */
   readonly misses?: MissRule | undefined;
   /**
-   * Splits a write into single-key commands when its keys are in different slots.
-   * Without this rule, changed values are logged whole.
+   * Used when a write's keys are in different slots. It returns the single-key commands to log in each slot instead of the write.
+   * If it is absent, the whole new value of each changed key is logged.
    */
   readonly effects?: EffectRule | undefined;
 
@@ -276,7 +320,10 @@ export interface DataCommand extends CommandBase {
   readonly isProgram: boolean;
   /** Whether the command's work is independent of the size of a collection. */
   readonly isQuick: boolean;
-  /** Whether the command scans all keys of the table in steps. It then runs as a task, even if the table has only one slot. */
+  /**
+   * Whether the command scans all keys of the table in steps, as PKSCANRANGE does.
+   * It then runs as a task that makes many small calls, even if the table has only one slot.
+   */
   readonly isWalk: boolean;
   readonly hasOneKey: boolean;
   /** Whether the command may draw random numbers from the log entry's seed. */

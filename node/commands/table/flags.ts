@@ -29,8 +29,8 @@ export type CommandFlag =
 /** Internal properties of a command for which Redis has no flag. Clients do not see them. */
 export type CommandTrait =
   /**
-   * A command without Redis's flag `fast` whose work does not grow with the data here, because values are freed in the
-   * background.
+   * The command's work does not grow with the size of the data, although Redis does not flag it as `fast`.
+   * The difference is that this server frees deleted values in the background.
    */
   | "quick"
   /** A write that returns the old value, so its lookups count as keyspace hits and misses. */
@@ -41,17 +41,26 @@ export type CommandTrait =
   | "noTouch"
   /** A read that no follower answers, even after READONLY. */
   | "leaderOnly"
-  /** In a table that acts as Redis 7.4, the reply shows when consumers last polled. Only the leader knows those times exactly. */
+  /**
+   * The reply shows when stream consumers last polled, if the table acts as Redis 7.4.
+   * Only the leader has the exact times, because most polls that find no entries are not logged.
+   */
   | "showsPolls"
   /** The command may write a key outside the selected database. */
   | "acrossDatabases"
-  /** A write without `denyoom` that can grow a table without bound. It is refused above the table's hard ceiling. */
+  /**
+   * A write that can grow a table without bound, but has no `denyoom` flag and so still runs when the quota is full.
+   * It is refused above the hard ceiling, which is at least twice the quota.
+   */
   | "grows"
   /** The command creates its stream consumer if that is missing. Above the table's hard ceiling, new consumers are refused. */
   | "addsConsumer"
   /** The command empties databases, so clients that use CLIENT TRACKING are notified. */
   | "flush"
-  /** A blocking command that may not be sent to a new leader again, as it would move a second element. */
+  /**
+   * A blocking command, such as BLMOVE, that must not be retried at a new leader.
+   * The old leader may have executed it, and a retry would then move a second element.
+   */
   | "unrepeatable"
   /** The command runs a script, so only the executing node knows which keys it reads. */
   | "script"
@@ -61,24 +70,27 @@ export type CommandTrait =
   | "inScripts"
   /** A session command that scripts may call. It gets a session of its own in the script's table. */
   | "inScriptsWithTable"
-  /** A session command that reads keys or functions, so it is refused during a restore. */
+  /** A session command that reads the table's keys or functions. It is refused while the table is being restored. */
   | "usesData"
   /** A session command that makes other nodes or the managers work, so it counts against `maxOpsPerSecond`. */
   | "counted"
-  /** CLIENT PAUSE WRITE delays the command, because Redis may propagate it to replicas. */
+  /** CLIENT PAUSE WRITE delays this command like a write. Redis does so for every command that it may propagate to replicas. */
   | "pausedAsWrite"
   /** Allowed while a connection of RESP2 has subscriptions. */
   | "forSubscribers"
-  /** The command waits for as long as its client asks. That time does not count as work. */
+  /** The command, such as WAIT, can wait before it replies. The command statistics do not count that as execution time. */
   | "waits"
   /** Inside MULTI, the command runs at once instead of being queued. */
   | "transactionControl"
   /**
-   * A handshake command, with which a connection identifies itself. A connection counts as a table's client only after another
-   * command.
+   * A handshake command, such as HELLO. A connection that has sent only such commands is not yet counted as a client of its
+   * table.
    */
   | "introduction"
-  /** Allowed after the connection's table is gone: the command enters an open table, or ends a transaction or watch. */
+  /**
+   * The command is allowed even after the connection's table has been deleted.
+   * SELECT needs this to switch to another table, and EXEC, DISCARD and UNWATCH need it to end a transaction or watch.
+   */
   | "withoutTable"
   /** Allowed while a script is busy, like a command with the flag `allowBusy`. */
   | "whileBusy"
@@ -88,7 +100,7 @@ export type CommandTrait =
   | "usesChannels"
   /** All arguments are channel patterns. Each must appear literally in the user's ACL rules. */
   | "usesChannelPatterns"
-  /** A session command that shows keys which it does not name, so a user needs the right to read all keys. */
+  /** A session command whose reply can reveal keys that are not among its arguments. The user needs read access to all keys. */
   | "showsAnyKey"
   /** The command deletes keys that it does not name, so a user needs the right to write all keys. */
   | "deletesAnyKey"

@@ -1,7 +1,8 @@
 /**
- * What a command does to a key, in the words of redis.io/docs/latest/develop/reference/key-specs. RO, RW, OW and RM say whether
- * a value is read, changed, overwritten or removed. `access`, `update`, `insert` and `delete` say what becomes of the user's data,
- * and decide which rights an ACL rule must give.
+ * Describes what a command does to a key, with Redis's key spec flags (redis.io/docs/latest/develop/reference/key-specs).
+ * - RO, RW, OW and RM say whether the value is read, changed, overwritten or removed.
+ * - `access` means that the command needs ACL read permission. `update`, `insert` and `delete` mean that it needs write
+ *   permission.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -12,11 +13,11 @@ type KeyFlag = "RO" | "RW" | "OW" | "RM" | "not_key" | "variable_flags" | DataFl
 export interface KeyAccess<ForWrite extends boolean = boolean> {
   /** The key's flags, as COMMAND INFO shows them. */
   readonly flags: readonly KeyFlag[];
-  /** The user's data is returned or copied, which needs `%R`. */
+  /** Whether the command returns or copies the key's value, and so needs the ACL read permission (`%R`). */
   readonly needsRead: boolean;
-  /** The user's data is changed, which needs `%W`. */
+  /** Whether the command changes the key's value, and so needs the ACL write permission (`%W`). */
   readonly needsWrite: boolean;
-  /** Whether this access is reserved for write commands. The row of every write must have such an access. */
+  /** Whether this kind of access belongs to write commands. A write command's row must declare its keys with such an access. */
   readonly isForWrite: ForWrite;
   /** Returns the actual access for these arguments. Undefined if the access does not depend on them. */
   readonly narrow: ((argv: Argv) => KeyAccess) | undefined;
@@ -34,7 +35,7 @@ export const INSPECT = define(false, "RO");
 export const READ_AND_CACHE = define(false, "RW", "access");
 /** A shard channel, which is routed like a key. */
 export const CHANNEL = define(false, "not_key");
-/** XREADGROUP changes the group, but Redis asks only for the right to read. */
+/** The key access of XREADGROUP. The command changes the consumer group, but Redis's ACL requires only read permission for it. */
 export const READ_IN_GROUP = define(true, "RO", "access");
 export const CREATE = define(true, "OW", "insert");
 export const OVERWRITE = define(true, "OW", "update");
@@ -47,7 +48,11 @@ export const READ_AND_INSERT = define(true, "RW", "access", "insert");
 export const READ_AND_UPDATE = define(true, "RW", "access", "update");
 export const READ_AND_DELETE = define(true, "RW", "access", "delete");
 
-/** Returns a write access that depends on the command's arguments. @param shown the fixed access that COMMAND INFO reports. */
+/**
+ * Returns the key access for a write command whose ACL requirements depend on its arguments, such as SET with or without GET.
+ * @param narrow returns the access that one call needs.
+ * @param shown the fixed access that COMMAND INFO reports.
+ */
 export function byArguments(narrow: (argv: Argv) => KeyAccess, shown = READ_AND_UPDATE): KeyAccess<true> {
   return { ...shown, flags: [...shown.flags, "variable_flags"], narrow };
 }

@@ -1,4 +1,4 @@
-/** Which slots the keys of a command lie in. */
+/** Finds the slot of a command's keys, and detects commands whose keys are in several slots. */
 
 import type { Argv } from "../../base/argv.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
@@ -74,8 +74,8 @@ export function mayRunTogether(reach: TableReach, home: number, slot: number): b
 }
 
 /**
- * Returns the slot of the key in argument `index`. Keys of the internal database are always in slot 0.
- * With a hash layout, their hash tag ensures that.
+ * Returns the slot of the key in argument `index`. Keys of the internal database must be in slot 0.
+ * Only a Range table needs a special case for that. In other tables, these keys have a hash tag that maps to slot 0.
  */
 function slotOfArgument(argv: Argv, index: number, layout: SlotLayout): number {
   if (layout.ranges !== undefined && argv.database === INTERNAL_DATABASE) return 0;

@@ -13,8 +13,9 @@ import type { KeyAccess } from "./key-access.ts";
 export interface KeyGroup {
   readonly access: KeyAccess;
   /**
-   * The position of the first key. If `search` is "count", it is the position of `numkeys`.
-   * For a keyword, the search begins here.
+   * The argument index of the first key, with two exceptions.
+   * If `search` is "count", this is the index of `numkeys`. If `search` is a keyword, clients look for that word from this index
+   * on.
    */
   readonly first: number;
   /** The position of the last key, relative to the first. A negative value counts from the end of the command. */
@@ -105,7 +106,7 @@ export function joinKeys(head: KeySpec, rest: KeySpec): KeySpec<true> {
   return { kind: "find", find, groups, isForWrite: true };
 }
 
-/** A group of `searchedKeys`. Without `last` it is one key. */
+/** Describes one group of a command's keys to `searchedKeys`, as in `KeyGroup`. If `last` is omitted, the group is a single key. */
 interface SearchedGroup<W extends boolean> extends Pick<KeyGroup, "first" | "search"> {
   readonly access: KeyAccess<W>;
   readonly last?: number;

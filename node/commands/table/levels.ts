@@ -1,4 +1,4 @@
-/** The feature level that a command runs at. */
+/** Lets a command find the feature level that it runs at, so that an old log entry replays with its original behaviour. */
 
 import { MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
 import type { DataContext } from "./command.ts";

@@ -2,9 +2,10 @@
  * The ACL check for a table's users. The dispatcher, EXEC, scripts and ACL DRYRUN all use it. Pure.
  *
  * Invariants
- * 1. A command is allowed if one selector allows it with all its keys and channels. Selectors do not add up.
+ * 1. A single selector must allow the command with all its keys and channels.
+ *    The permissions of several selectors are not combined.
  * 2. No rule allows an admin command, a change of users, or access to another table.
- * 3. A key or channel that takes too long to match is refused.
+ * 3. A key or channel is denied if matching it against the user's patterns takes too long.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -19,11 +20,11 @@ import type { Command } from "./command.ts";
 import { CHANNEL } from "./key-access.ts";
 import { keyUses } from "./keys.ts";
 
-/** The limit on glob steps for matching one key or channel against all patterns of a selector. It equals a few milliseconds. */
+/** Limits the work of matching one key or channel against all glob patterns of an ACL selector. This many steps take a few ms. */
 const MAX_MATCH_STEPS = 1_000_000;
 
 export interface Caller {
-  /** `<table>_<user>`. */
+  /** The user's login name, in the form `<table>_<user>`. */
   readonly login: string;
   readonly permissions: Permissions;
 }
@@ -32,11 +33,14 @@ export type Denial =
   | { readonly reason: "command" }
   /** `position` is the index of the argument with the denied key or channel. */
   | { readonly reason: "key" | "channel"; readonly position: number }
-  /** The option returns values of keys that the command does not name, so it needs the right to read all keys. */
+  /** An option such as SORT's GET was denied. It reads keys that are not arguments, so it needs read access to all keys. */
   | { readonly reason: "option"; readonly option: string };
 
 const COMMAND_DENIED: Denial = { reason: "command" };
-/** The order of the checks. As in Redis, the reported denial is that of the selector that passed the most checks. */
+/**
+ * The order in which a selector's checks run. If all selectors deny a command, the error comes from the one that got furthest, as
+ * in Redis.
+ */
 const PROGRESS: Readonly<Record<Denial["reason"], number>> = { command: 0, key: 1, channel: 2, option: 3 };
 
 /** Returns the reason why the user may not run the command, or undefined if it may. The arity must have been checked. */
@@ -55,7 +59,7 @@ export function permit(caller: Caller, command: Command<never>, argv: Argv): Den
 
 /**
  * Whether the command needs an administrator, because it changes or stops the node.
- * A CONFIG SET of only EVENTS_PARAMETER does not, because that parameter belongs to the table.
+ * The exception is a CONFIG SET that sets only `notify-keyspace-events`, which is a setting of the table.
  */
 export function needsAdministrator(command: Command<never>, argv: Argv): boolean {
   if (!command.isAdmin || command.name !== "config|set") return command.isAdmin;
@@ -63,7 +67,7 @@ export function needsAdministrator(command: Command<never>, argv: Argv): boolean
   return false;
 }
 
-/** Whether any selector gives this access to the key. With an access of 0, any pattern that matches will do. */
+/** Whether any of the user's selectors grants `access` to `key`. If `access` is 0, the key only has to match a key pattern. */
 export function permitsKey({ permissions }: Caller, key: Buffer, access: number): boolean {
   const name = { buf: key, start: 0, end: key.length };
   return permissions.selectors.some(({ keys }) => keys === undefined || matchesAny(keys, name, access));
@@ -109,7 +113,7 @@ function coversAll(keys: readonly Pattern[], access: number): boolean {
   return keys.some((pattern) => (pattern.access & access) !== 0 && matchesAll(pattern));
 }
 
-/** Returns the name of the option with which the command reads keys that it does not name, or undefined. */
+/** Finds an option, such as SORT's BY, that makes the command read keys which are not arguments. Returns its name, or undefined. */
 function findUnboundedRead(command: Command<never>, argv: Argv): string | undefined {
   const { keys } = command;
   if (keys.kind === "find" && keys.findPrefixes !== undefined && keys.findPrefixes(argv).length > 0) {

@@ -1,6 +1,6 @@
 /**
- * The commands over ranges of a sorted set: ZRANGE in all its forms and older names, ZRANGESTORE, ZCOUNT, ZLEXCOUNT
- * and ZREMRANGEBY…. Each range is found as positions first (O(log n)), then counted, read or removed.
+ * The range commands of sorted sets: ZRANGE and its older variants, ZRANGESTORE, ZCOUNT, ZLEXCOUNT and ZREMRANGEBY….
+ * Each first converts its bounds to ranks, in O(log n). It then counts, reads or removes the members between those ranks.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -30,7 +30,7 @@ import { DELETE_FROM, OVERWRITE, READ } from "../table/key-access.ts";
 import { joinKeys, oneKey } from "../table/keys.ts";
 import { levelOf } from "../table/levels.ts";
 
-/** The `Zset` shared by the commands that never yield. */
+/** A reusable `Zset` object. Only commands that never yield may use it, because another command could change it during a pause. */
 const shared = new Zset();
 const WITHSCORES = optionWord("withscores");
 const LIMIT = optionWord("limit");
@@ -144,7 +144,8 @@ function readRange(
     return undefined;
   }
   const { by, isReverse } = request;
-  // A reverse range by score or name has its upper bound first. A reverse range by index instead counts from the end of the set.
+  // In a reverse range BYSCORE or BYLEX, the client sends `max min`, so swap the bounds.
+  // A reverse range by index keeps the order `start stop`, and counts from the end of the set instead.
   const isSwapped = isReverse && by !== "index";
   const low = keyIndex + (isSwapped ? 2 : 1);
   const bounds = readBounds(argv, by, { low, high: 2 * keyIndex + 3 - low });

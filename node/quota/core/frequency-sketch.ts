@@ -1,8 +1,7 @@
 /**
- * Estimates how often each key is used, in fixed memory. It is a count-min sketch that raises only the lower of a key's two
- * counters.
- * A gradual sweep halves all counters, so keys that were once popular fade.
- * One sweep takes sixteen times as many uses as there are keys. Pure.
+ * Estimates how often each key is used, for LFU eviction, in a fixed amount of memory. Pure.
+ * It is a count-min sketch: each key hashes to two counters, and a use raises only the lower one, or both if they are equal.
+ * All counters are gradually halved, so that past popularity fades. With N keys, each counter is halved once in 16 × N uses.
  */
 
 import { SketchCells, type UseSketch } from "./use-sketch.ts";
@@ -13,7 +12,10 @@ const MIN_KEYS = 256;
 
 export class FrequencySketch implements UseSketch {
   #cells = new SketchCells();
-  /** The cells from before a resize, kept until the next sweep ends. A key's first use copies its count from them. */
+  /**
+   * The counters from before the last resize. A key's first use after the resize continues from its count there.
+   * They are dropped once all the new counters have been halved once.
+   */
   #former: SketchCells | undefined;
   #sweepStep = this.#stepFor(0);
   #sweepDue = 0;
@@ -52,7 +54,7 @@ export class FrequencySketch implements UseSketch {
     this.#sweepStep = this.#stepFor(keyCount);
   }
 
-  /** Returns how many cells the sweep halves per use of a key. */
+  /** Returns how many counters to halve on each key access. This gradual halving makes old accesses count less. */
   #stepFor(keyCount: number): number {
     const { length } = this.#cells.bytes;
     return length / (USES_A_KEY * Math.max(MIN_KEYS, Math.min(keyCount, length / 4)));

@@ -1,37 +1,45 @@
 /**
- * One node's part of a table's `maxOpsPerSecond` (docs/decisions/0040-quotas.md). Pure.
+ * Computes how many commands one node may run under a table's `maxOpsPerSecond` (docs/decisions/0040-quotas.md). Pure.
  *
- * Every node keeps a copy of one balance: the limit fills it, and the commands of all nodes drain it. A node gets tokens at a
- * rate that is proportional to the balance and to its share of the waiting connections. So the balance settles where the
- * cluster's rate equals the limit, wherever the load is.
+ * The table has one budget of commands, the balance, of which every node keeps a copy.
+ * The balance grows by `limit` per second, and each command on any node reduces it by one.
+ * A node needs a token to run a command. It gains tokens at a rate proportional to the balance and to its share of all waiting
+ * connections.
+ * So if the cluster runs too many commands, the balance falls and all nodes slow down, until their total rate equals the limit.
  */
 
 import { assert } from "../../base/assert.ts";
 
 /**
- * In the steady state, the balance holds this many seconds of commands.
- * Reports between nodes must arrive much faster, or the rate would oscillate.
+ * Under steady load at the limit, the shared command budget settles at `limit * SETTLE_SECONDS` commands.
+ * Reports between nodes must take much less than this time, or the command rate would oscillate.
  */
 const SETTLE_SECONDS = 0.25;
-/** Small limits need a balance of a few commands. */
+/** The minimum steady balance, in commands. With a very low limit, `limit * SETTLE_SECONDS` could be less than one command. */
 const LEAST_BALANCE = 4;
-/** Lets busy nodes make up for the shares that others leave unused. */
+/** The balance may grow to this multiple of its steady value. Busy nodes then get more tokens when other nodes do not use theirs. */
 const HEADROOM = 1.25;
 /** After an idle period, this many seconds' worth of commands may run in one burst. */
 const BURST_SECONDS = 0.05;
 const LEAST_BURST = 2;
-/** Caps the debt, so that the commands of one script cannot block the table's clients for longer than this. */
+/**
+ * Limits how far the balance can go below zero, in seconds' worth of commands.
+ * A script can run far more commands than the budget has left. The table's clients then wait at most this long for it to recover.
+ */
 const MAX_DEBT_SECONDS = 5;
-/** Nodes compare their copies of the balance by its mean over this period. That evens out the effect of reports in flight. */
+/**
+ * Each node averages its remaining command budget over this period, and the nodes compare those averages.
+ * The momentary values would differ merely because reports are in flight.
+ */
 const MEAN_SECONDS = 1;
-/** The fraction of the difference from the other nodes' balance that one call of `converge` removes. */
+/** Each call of `converge` closes this fraction of the gap between this node's balance and the other nodes' balance. */
 const CONVERGENCE = 0.1;
-/** A report is due as soon as the unreported commands amount to this many seconds of the limit. */
+/** A node reports its command count to the other nodes once it has `limit * REPORT_SECONDS` unreported commands. */
 const REPORT_SECONDS = 0.02;
 
 export class OpBudget {
   readonly limit: number;
-  /** The mean number of throttled connections here, and at all other nodes together. */
+  /** The average number of connections that wait for the rate limit: `ownWaiting` on this node, and `otherWaiting` on all others. */
   ownWaiting = 0;
   otherWaiting = 0;
   readonly #settleSeconds: number;
@@ -58,7 +66,7 @@ export class OpBudget {
     return this.#balance <= 0;
   }
 
-  /** Whole tokens that can be taken, as of the last `advance`. */
+  /** How many commands may run now, at one token each. Call `advance` first to refill the tokens. */
   get available(): number {
     return this.isInDebt ? 0 : Math.floor(this.#tokens);
   }
@@ -71,7 +79,10 @@ export class OpBudget {
     return this.#unreportedCount >= REPORT_SECONDS * this.limit;
   }
 
-  /** How far the mean balance is below its maximum, as the milliseconds that it takes to refill at the limit's rate. */
+  /**
+   * How long the average balance would take to refill to its maximum if no commands ran.
+   * Nodes exchange this to compare their balances.
+   */
   get debtMs(): number {
     return Math.max(0, Math.round((1000 * (this.#maxBalance - this.#meanBalance)) / this.limit));
   }
@@ -105,7 +116,8 @@ export class OpBudget {
   }
 
   /**
-   * Moves this node's balance towards that of the other nodes. The copies drift apart when a node starts or stalls.
+   * Moves this node's `#balance` towards the other nodes' values.
+   * Each node keeps its own copy of the table's command budget, and the copies drift apart when a node starts or stalls.
    * @param debtMs the mean `debtMs` of the other busy nodes.
    */
   converge(debtMs: number): void {

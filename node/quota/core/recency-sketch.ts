@@ -1,8 +1,12 @@
 /**
- * Estimates when each key was last used, in fixed memory. Time is counted in epochs, and an epoch ends when a sixteenth of the
- * keys have been used. A use writes the current epoch into the key's two cells. The older of the two cells is the estimate. Pure.
+ * Estimates when each key was last used, for LRU eviction, in a fixed amount of memory. Pure.
  *
- * Invariant: epoch numbers wrap around, so a sweep clears each cell before its number is reused.
+ * Time is counted in epochs, which are unrelated to the topology's epoch.
+ * An epoch ends when a sixteenth of the keys have been used.
+ * Each key hashes to two one-byte cells, and a use of the key writes the current epoch into both.
+ * Other keys may overwrite either cell, so the older of the two is the estimate.
+ *
+ * Invariant: epoch numbers wrap around, but a sweep clears each cell before the number in it is used again.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -12,15 +16,18 @@ import { SketchCells, type UseSketch } from "./use-sketch.ts";
 const EPOCHS = 255;
 const EPOCHS_A_TURNOVER = 16;
 const MIN_EPOCH_KEYS = 8;
-/** The sweep clears cells that are HORIZON_EPOCHS old. It visits each cell at least once in SWEEP_EPOCHS. */
+/**
+ * A gradual sweep clears each cell whose last use is HORIZON_EPOCHS or more ago, so that epoch numbers can be reused.
+ * One pass over all cells takes at most SWEEP_EPOCHS.
+ */
 const HORIZON_EPOCHS = 160;
 const SWEEP_EPOCHS = 64;
-/** For this many epochs after a resize, the old cells are consulted for keys that the new cells do not know. */
+/** A resized sketch starts empty. For this many epochs, a key with no recorded use is therefore also looked up in the old cells. */
 const FORMER_EPOCHS = 28;
 /** `noteEvictable` sweeps at most this many cells at once. */
 const MAX_SWEPT_CELLS = 256 * 1024;
 const UNKNOWN_RANK = -1;
-/** Added to every idle time, so that smaller differences do not matter when nodes compare their keys. */
+/** Added to every idle time before nodes compare their keys. They compare by ratio, so otherwise 1 ms and 2 ms would be far apart. */
 const LEAST_IDLE_MS = 20;
 
 export class RecencySketch implements UseSketch {
@@ -30,7 +37,10 @@ export class RecencySketch implements UseSketch {
   #epoch = 1;
   /** The start time of each epoch. The times are strictly increasing, so that they can serve as ranks. */
   readonly #startsMs = new Float64Array(EPOCHS + 1);
-  /** The time of the last use in each epoch. An epoch lasts long if the same few keys are used repeatedly. */
+  /**
+   * The time of the last key access in each epoch. It can be long after the epoch's start, because repeated accesses to the same
+   * keys do not end an epoch.
+   */
   readonly #endsMs = new Float64Array(EPOCHS + 1);
   #epochKeys = MIN_EPOCH_KEYS;
   #usedKeys = 0;
@@ -53,8 +63,10 @@ export class RecencySketch implements UseSketch {
   }
 
   /**
-   * Advances the epochs under a policy that may evict only some keys. An epoch then also ends when a sixteenth of the evictable
-   * keys are new. Otherwise a small set of evictable keys could all be replaced within one epoch, and have the same rank.
+   * Speeds up the sketch's epochs under `volatile-lru`, where only keys with an expiry are evictable.
+   * An epoch normally ends after a sixteenth of all keys were used. If few keys are evictable, they could all be written within
+   * one epoch, and would look equally old.
+   * With this method, an epoch also ends once a sixteenth of the evictable keys are new.
    */
   noteEvictable(newCount: number, evictableCount: number, nowMs: number): void {
     const usesAKey = (EPOCHS_A_TURNOVER * this.#epochKeys) / evictableCount - 1;
@@ -69,7 +81,7 @@ export class RecencySketch implements UseSketch {
     return epoch === 0 ? UNKNOWN_RANK : (this.#startsMs[epoch] as number);
   }
 
-  /** The least time for which keys of this rank have been idle. */
+  /** Returns how long keys of this rank have been idle at least, in milliseconds, plus LEAST_IDLE_MS. */
   coldnessOf(rank: number, nowMs: number): number {
     let epoch = this.#epoch;
     for (let age = 1; age < EPOCHS && (this.#startsMs[epoch] as number) > rank; age++) epoch = epoch - 1 || EPOCHS;
@@ -84,7 +96,8 @@ export class RecencySketch implements UseSketch {
       this.#cells = resized;
       this.#sweepAt = 0;
     }
-    // With more keys than cells, the sketch tells only the most recent ones apart.
+    // Each key uses two cells, which limits how many keys the sketch can track.
+    // Beyond that, it ranks only the most recently used keys.
     const knownKeys = Math.min(keyCount, this.#cells.bytes.length / 2);
     const epochKeys = Math.max(MIN_EPOCH_KEYS, Math.floor(knownKeys / EPOCHS_A_TURNOVER));
     this.#usedKeys = Math.floor((this.#usedKeys * epochKeys) / this.#epochKeys);

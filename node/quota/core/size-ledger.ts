@@ -1,13 +1,16 @@
 /**
- * One node's account of a table's size, and the rules that follow from it (docs/decisions/0040-quotas.md). Pure.
+ * Tracks a table's total size on one node, and decides from it when to evict and when writes wait
+ * (docs/decisions/0040-quotas.md). Pure.
  *
  * Invariants
  * 1. Each slot counts once, with its last reported size. So a failover neither doubles nor loses that size.
- * 2. The growth that other leaders have not confirmed is limited, so they underestimate the size by at most 3 % of the limit.
- * 3. Above the limit, the node with the coldest keys evicts first. Nodes with similarly cold keys join before the table is 2 %
+ * 2. A leader's writes wait if its slots have grown too much since the last report that the other leaders confirmed.
+ *    So no leader underestimates the size by more than 3 % of the limit.
+ * 3. Above the limit, the node with the coldest keys evicts first. Nodes with similarly cold keys start before the table is 2 %
  *    above the limit. Nodes with much warmer keys do not evict.
- * 4. From 4 % above the limit, writers may add half of what eviction frees.
- * 5. An unverified size may be too high. It can cause writes to be refused, but never causes an eviction.
+ * 4. From 4 % above the limit, writers may add only one byte for every two that eviction frees.
+ * 5. A slot's size is unverified until its data has been recounted, and may be too high until then.
+ *    Such a size can cause writes to be refused, but never causes an eviction.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -15,23 +18,31 @@ import { assert } from "../../base/assert.ts";
 const UNCONFIRMED_SHARE = 0.03;
 const EVICTION_BAND = 0.02;
 const SLOWDOWN_SHARE = 1.04;
-/** The hard ceiling is twice the limit, and at least this far above it. */
+/** The minimum distance from `maxBytes` to the hard ceiling. The ceiling is `maxBytes + max(maxBytes, LEAST_HEADROOM_BYTES)`. */
 const LEAST_HEADROOM_BYTES = 64 * 1024 * 1024;
 /**
- * A size change of this share of the limit is reported at once. The same share caps the credit that slowed writers earn from
- * eviction.
+ * This fraction of `maxBytes` has two uses:
+ * - A size change this large is reported to the other nodes at once.
+ * - It caps `#creditBytes`, the bytes that throttled writers may add in return for space that eviction has freed.
  */
 const STEP_SHARE = 0.005;
-/** Coldness is sent on a logarithmic scale, with this many steps for a factor of two. */
+/** Nodes report the coldness of their eviction candidates on a logarithmic scale. Twice as cold is this many steps higher. */
 const STEPS_AN_OCTAVE = 16;
 const MIDDLE_STEP = 2 ** 15;
-/** A node whose keys are this many steps warmer than the coldest node's starts to evict at half of EVICTION_BAND above the limit. */
+/**
+ * The warmer a node's keys are, the further above the limit it starts to evict.
+ * If they are this many steps of `coldnessStep` warmer than the coldest node's, it starts at
+ * `maxBytes * (1 + EVICTION_BAND / 2)`.
+ */
 const HALF_BAND_STEPS = 4;
 
 export const WARMEST_STEP = 1;
 export const COLDEST_STEP = 2 * MIDDLE_STEP - 1;
 
-/** Converts a positive coldness to the logarithmic step, from 1 to 65,535, that nodes send and compare. */
+/**
+ * Converts a coldness to a step from 1 to 65,535 on a logarithmic scale, which nodes exchange and compare.
+ * Coldness is a positive number, such as the idle time under LRU. The colder a key is, the sooner it should be evicted.
+ */
 export function coldnessStep(coldness: number): number {
   return Math.max(
     WARMEST_STEP,
@@ -42,14 +53,14 @@ export function coldnessStep(coldness: number): number {
 export class SizeLedger {
   maxBytes: number;
   usedBytes = 0;
-  /** The nodes that lead slots of the table, without this one. */
+  /** The number of other nodes that lead slots of the table. */
   otherLeaderCount = 0;
-  /** What this node has added since the report that all other leaders have confirmed. */
+  /** How much this node's slots have grown since the last size report that all other leaders have confirmed. */
   unconfirmedBytes = 0;
-  /** Keys that are warmer than this stay, because another node has much colder ones. */
+  /** This node evicts no key whose `coldnessStep` is below this value, because another node has much colder keys to evict. */
   leastColdness = 0;
   readonly #sizes: Float64Array;
-  /** By slot: 1 where the size is not verified. */
+  /** For each slot, 1 if its size has not been verified by a recount and may be too high (invariant 5). */
   readonly #isUnverified: Uint8Array;
   #verifiedBytes = 0;
   /** Whether a peer has reported sizes so large that the sums exceed the safe integers, and are inexact. */
@@ -77,7 +88,10 @@ export class SizeLedger {
     return this.maxBytes + Math.max(this.maxBytes, LEAST_HEADROOM_BYTES);
   }
 
-  /** Whether the verified sizes alone exceed the hard ceiling. */
+  /**
+   * Whether the table is larger than `ceilingBytes`. Slot sizes that no recount has verified are left out, as they may be too
+   * high.
+   */
   get exceedsCeiling(): boolean {
     return this.#verifiedBytes > this.ceilingBytes;
   }
@@ -97,7 +111,7 @@ export class SizeLedger {
     return this.unconfirmedBytes > this.#windowBytes;
   }
 
-  /** Whether writers of a table that can evict must wait. */
+  /** Whether writes must wait until eviction has freed more space (invariant 4). This applies only to a table that can evict. */
   get awaitsEviction(): boolean {
     return this.#creditBytes <= 0 && this.#isFarOver;
   }
@@ -107,7 +121,10 @@ export class SizeLedger {
     return this.#verifiedBytes - this.maxBytes * (1 + EVICTION_BAND * this.#deference);
   }
 
-  /** Whether the verified sizes alone exceed the limit. Nothing is evicted otherwise. */
+  /**
+   * Whether the table exceeds `maxBytes` even without the slots whose sizes are unverified and may be too high.
+   * Keys are evicted only while this is true.
+   */
   get isSurelyOver(): boolean {
     return this.#verifiedBytes > this.maxBytes;
   }
@@ -166,8 +183,10 @@ export class SizeLedger {
   }
 
   /**
-   * Decides how far this node leaves eviction to nodes with colder keys. All arguments are in the steps of `coldnessStep`.
-   * `coldest` is the highest coldness among the other nodes, or 0 if none of them can evict.
+   * Sets how far above the limit this node starts to evict, so that nodes with colder keys evict first (invariant 3).
+   * All arguments are on the scale of `coldnessStep`.
+   * @param own the coldness of this node's eviction candidates.
+   * @param coldest the highest coldness among the other nodes, or 0 if none of them can evict.
    */
   compareColdness(own: number, coldest: number, toleranceSteps: number): void {
     this.leastColdness = coldest - toleranceSteps;
@@ -176,7 +195,7 @@ export class SizeLedger {
     assert(own < coldest || this.#deference === 0, "the node with the coldest keys evicts from the limit on");
   }
 
-  /** The slot is part of the next report, even if it has not changed. */
+  /** Includes the slot's size in the next report to the other nodes, even if it has not changed. */
   repeat(slot: number): void {
     this.#changed.add(slot);
   }

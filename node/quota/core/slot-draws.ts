@@ -1,9 +1,10 @@
 /**
- * Which slots an eviction sample is taken from. Pure.
+ * Chooses the slots from which keys are sampled for eviction. Pure.
  *
  * Invariants
- * 1. All keys have the same chance, however the slots differ in size.
- * 2. A slot with a large share of the keys is in every sample. Otherwise the few keys of the other slots would compete only among themselves.
+ * 1. Every key has the same chance to be sampled, whatever the size of its slot.
+ * 2. A slot with a large share of the keys is in every sample. Otherwise a sample could consist of small slots only, and their
+ *    keys would be evicted without being compared to most other keys.
  */
 
 import type { Prng } from "../../base/prng.ts";
@@ -11,13 +12,14 @@ import type { Prng } from "../../base/prng.ts";
 /** One sample takes about this many records. */
 const SAMPLE_RECORDS = 640;
 /**
- * A sample reads large slots in about `runs` runs of consecutive keys.
- * It reads at most about `wholeSlots` small slots completely.
+ * How an eviction sample is spread over the slots of a hash-partitioned table.
+ * If the slots are large, it reads consecutive keys at about `runs` places.
+ * If they are small, it reads up to about `wholeSlots` whole slots.
  */
 const HASH_RUNS = { runs: 5, wholeSlots: 16 };
 /**
- * Range tables get more runs. The keys of a range tend to be all hot or all cold, so a sample of few ranges would often have no
- * cold key.
+ * Like HASH_RUNS, but for Range tables, which are sampled at more places.
+ * The keys of one range tend to be all hot or all cold, so a sample from only a few ranges would often have no cold key.
  */
 const RANGE_RUNS = { runs: 20, wholeSlots: 64 };
 
@@ -27,7 +29,7 @@ export function drawSlots(keyCounts: readonly number[], areRanges: boolean, rand
   const total = keyCounts.reduce((sum, keyCount) => sum + keyCount, 0);
   const keyChance = Math.min(1, SAMPLE_RECORDS / total, wholeSlots / keyCounts.length);
   const counts = keyCounts.map(() => 0);
-  // The chances of the slots are laid end to end, and a slot is drawn where their sum passes a whole number.
+  // Systematic sampling: add up the slots' probabilities from a random start, and pick a slot each time the sum reaches 1.
   let sum = random.nextFloat();
   for (const at of shuffledIndexes(keyCounts.length, random)) {
     const keyCount = keyCounts[at] as number;

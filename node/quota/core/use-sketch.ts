@@ -1,6 +1,7 @@
 /**
- * The common parts of the recency and frequency sketches. A cell is one byte, and each key maps to two cells. The number of cells
- * follows the number of keys, up to a limit. A collision can only make a key look more used than it is. Pure.
+ * The parts that the LRU and LFU sketches share. A sketch tracks key accesses approximately, without storing the keys. Pure.
+ * It is an array of one-byte cells, and each key hashes to two of them. The array grows with the number of keys, up to a limit.
+ * If keys share a cell, a key can look more used than it is, but never less.
  */
 
 const CELLS_A_KEY = 8;
@@ -37,8 +38,8 @@ export class SketchCells {
   }
 
   /**
-   * Returns new, empty cells if the size should change, and otherwise undefined.
-   * A resize loses history, so a small mismatch is tolerated.
+   * Returns new, empty cells that are sized for `keyCount` keys, or undefined if the current size is close enough.
+   * Small differences are ignored, because a resize loses the recorded key accesses.
    */
   resized(keyCount: number, limitBytes: number): SketchCells | undefined {
     const { length } = this.bytes;

@@ -1,6 +1,7 @@
 /**
- * Chooses victims from samples: the coldest fifth of each, as Redis evicts one key for five that it samples. The runners-up
- * compete again with the next sample. Pure.
+ * Chooses the keys to evict ("victims") from samples of keys. Pure.
+ * The coldest fifth of each sample is chosen, just as Redis samples five keys to evict one.
+ * The next coldest keys are kept as runners-up, and compete with the keys of the next sample.
  */
 
 import type { SampledRecord } from "../../engine/reads/record-sampler.ts";
@@ -17,7 +18,10 @@ export interface Victim extends Candidate {
   readonly rank: number;
 }
 
-/** The rank of the median victim of this sample alone, or undefined if it is empty. */
+/**
+ * Returns the median rank of the keys that would be evicted from `sample`, which are its lowest-ranked 1/SAMPLES_A_VICTIM.
+ * Candidates from earlier samples are not considered. Returns undefined for an empty sample.
+ */
 export function typicalRankOf(
   sample: readonly Candidate[],
   rankOf: (candidate: Candidate) => number,
@@ -34,14 +38,15 @@ export class VictimPool {
     return this.#victims.length === 0;
   }
 
-  /** The rank of the median victim, or undefined without any. */
+  /** The median rank of the keys chosen for eviction, or undefined if there are none. */
   get typicalRank(): number | undefined {
     return this.#victims[this.#victims.length >> 1]?.rank;
   }
 
   /**
-   * Chooses new victims from `sample`.
-   * @param keepsRunnersUp whether earlier candidates compete again. Pass false if a rank is meaningful only within one sample.
+   * Chooses the next keys to evict from `sample`.
+   * @param keepsRunnersUp whether to also consider the candidates that are left from earlier samples.
+   * Pass false if ranks from different samples cannot be compared.
    */
   refill(sample: readonly Candidate[], rankOf: (candidate: Candidate) => number, keepsRunnersUp: boolean): void {
     const earlier = keepsRunnersUp ? [...this.#runnersUp, ...this.#victims] : [];
@@ -51,7 +56,8 @@ export class VictimPool {
       victim.rank = rankOf(victim);
       return victim;
     });
-    // The low bits of the hash break ties, so that the order of sampling does not.
+    // Break ties by the low bits of the key's hash. Otherwise, among keys of equal rank, those sampled first would always be
+    // evicted.
     ranked.sort((one, other) => one.rank - other.rank || (one.hash & 0xffff) - (other.hash & 0xffff));
     const count = Math.ceil(sample.length / SAMPLES_A_VICTIM);
     this.#runnersUp = ranked.slice(count, count + MAX_RUNNERS_UP);
