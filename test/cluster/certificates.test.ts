@@ -36,7 +36,7 @@ request.once("timeout", () => request.destroy(new Error("no answer")));
 request.once("error", (error) => { console.log(error.code ?? error.message); process.exit(0); });`;
 
 /** The fingerprint of what a port shows. */
-const LOOK = (host: string, port: number): string => `
+const PRINT_FINGERPRINT = (host: string, port: number): string => `
 const socket = require("node:tls").connect({ host: "${host}", port: ${port}, rejectUnauthorized: false }, () => {
   console.log(socket.getPeerCertificate().fingerprint256);
   process.exit(0);
@@ -103,7 +103,7 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
   const isShown = async (role: "etcd" | "manager", port: number): Promise<void> => {
     const wanted = await fingerprintOf(role);
     for (const index of [0, 1, 2]) {
-      const shown = () => runIn("demo-manager-0", LOOK(host(role, index), port));
+      const shown = () => runIn("demo-manager-0", PRINT_FINGERPRINT(host(role, index), port));
       await waitFor(async () => (await shown()) === wanted, {
         timeoutMs: 150_000,
         what: `${role} ${index} to show it`,
@@ -150,7 +150,7 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
     ] as const) {
       expect(await runIn(pod, ASK(at, port, undefined))).not.toMatch(/^2\d\d$/);
     }
-    const shown = async (pod: string, at: string, port: number) => runIn(pod, LOOK(at, port));
+    const shown = async (pod: string, at: string, port: number) => runIn(pod, PRINT_FINGERPRINT(at, port));
     expect(await shown("demo-manager-0", host("manager", 1), 9230)).toBe(await fingerprintOf("manager"));
     expect(await shown("demo-nodes-0", host("nodes", 1), 9222)).toBe(await fingerprintOf("node"));
     expect(await shown("demo-nodes-0", host("manager", 1), 9230)).toBe(await fingerprintOf("manager"));

@@ -23,7 +23,7 @@ describe.runIf(hasCluster())("while clients write", () => {
   afterAll(() => shop?.close());
 
   /** The operator's writes so far, without its Lease and with those to tables and clusters apart, and its reconciles. */
-  const countRequests = async (): Promise<Record<"writes" | "clusterWrites" | "tableWrites" | "looks", number>> => {
+  const countRequests = async (): Promise<Record<"writes" | "clusterWrites" | "tableWrites" | "reconciles", number>> => {
     const url = `http://${shop.operator.status.podIP}:9240/metrics`;
     const script = `fetch("${url}").then((answer) => answer.text()).then(console.log)`;
     const lines = (await shop.stage.cluster.tree.run([process.execPath, "-e", script])).split("\n");
@@ -35,7 +35,7 @@ describe.runIf(hasCluster())("while clients write", () => {
       writes: sum(/^pika_operator_api_requests_total\{/, /verb="(get|list|watch)"|resource="(leases|pika)/),
       clusterWrites: sum(/^pika_operator_api_requests_total\{.*resource="pikaclusters/, /verb="(get|list|watch)"/),
       tableWrites: sum(/^pika_operator_api_requests_total\{.*resource="pikatables/, /verb="(get|list|watch)"/),
-      looks: sum(/^controller_runtime_reconcile_total\{/),
+      reconciles: sum(/^controller_runtime_reconcile_total\{/),
     };
   };
 
@@ -61,7 +61,7 @@ describe.runIf(hasCluster())("while clients write", () => {
       expect(after.writes, events).toBe(before.writes);
       expect(after.clusterWrites - before.clusterWrites, events).toBeLessThanOrEqual(MAX_KEY_WRITES);
       expect(after.tableWrites - before.tableWrites).toBeOneOf([1, 2, 3, MAX_KEY_WRITES]);
-      expect(after.looks).toBeGreaterThan(before.looks);
+      expect(after.reconciles).toBeGreaterThan(before.reconciles);
     });
     expect(report.errors).toEqual({});
   }, 480_000);

@@ -16,7 +16,7 @@ import { fillOrders, sendTraffic } from "./shop-load.ts";
 
 const OUT = process.env.OUT ?? join(ROOT, "dist/screenshots");
 const CHART_SAMPLES = 50;
-const LOOKS = [
+const VARIANTS = [
   { suffix: "light", colorScheme: "light", width: 1280 },
   { suffix: "dark", colorScheme: "dark", width: 1280 },
   { suffix: "narrow", colorScheme: "light", width: 390 },
@@ -35,9 +35,9 @@ const TENANTS = Array.from({ length: 200 - Object.keys(NAMED).length }, (_, inde
   { slots: 1 },
 ]);
 
-async function settle(page: Page, look: { colorScheme: "light" | "dark"; width: number }): Promise<void> {
-  await page.setViewportSize({ width: look.width, height: 800 });
-  await page.emulateMedia({ colorScheme: look.colorScheme });
+async function settle(page: Page, variant: { colorScheme: "light" | "dark"; width: number }): Promise<void> {
+  await page.setViewportSize({ width: variant.width, height: 800 });
+  await page.emulateMedia({ colorScheme: variant.colorScheme });
   await page.mouse.move(0, 0);
   await page.evaluate("scrollTo(0, 0)");
   // The canvases follow within a few frames.
@@ -46,9 +46,9 @@ async function settle(page: Page, look: { colorScheme: "light" | "dark"; width: 
 
 /** Takes the page in each look. A picture of a view is as tall as the view. */
 async function shoot(page: Page, name: string, fullPage = true): Promise<void> {
-  for (const look of LOOKS.toReversed()) {
-    await settle(page, look);
-    await page.screenshot({ path: join(OUT, `${name}-${look.suffix}.png`), fullPage, animations: "disabled" });
+  for (const variant of VARIANTS.toReversed()) {
+    await settle(page, variant);
+    await page.screenshot({ path: join(OUT, `${name}-${variant.suffix}.png`), fullPage, animations: "disabled" });
   }
   process.stdout.write(`${join(OUT, name)}-*.png\n`);
 }
@@ -59,7 +59,7 @@ async function shootForManual(
   name: string,
   { card, isDark = false }: { card: string; isDark?: boolean },
 ): Promise<void> {
-  await settle(page, LOOKS[isDark ? 1 : 0]);
+  await settle(page, VARIANTS[isDark ? 1 : 0]);
   const { y = 0, height = 0 } = (await cardOf(page, card).boundingBox()) ?? {};
   const clip = { x: 0, y: 0, width: 1280, height: y + height + 15 };
   await page.screenshot({ path: join(OUT, `console-${name}.png`), fullPage: true, clip });

@@ -108,7 +108,7 @@ describe("a local cluster", { timeout: 180_000 }, () => {
     try {
       for (const node of NODES) {
         const redis = client(node);
-        for (let i = 0; i < 30; i++) expect(await redis.set(`away:${i}`, node)).toBe("OK");
+        for (let i = 0; i < 30; i++) expect(await redis.set(`down:${i}`, node)).toBe("OK");
       }
     } finally {
       resume();

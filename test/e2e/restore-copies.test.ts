@@ -202,7 +202,7 @@ async function interrupt(name: string, spec: object = {}): Promise<() => void> {
   const { id } = await cluster.askManagers((client) => client.table("orders"));
   const parts = globSync(`${fileURLToPath(cluster.archiveUrl)}/*/${id}-*/**/000000`).sort();
   const part = present(parts.at(-1), "a part of the last slot");
-  renameSync(part, `${part}.away`);
+  renameSync(part, `${part}.moved`);
   await declare(name, spec);
   await waitFor(
     () => cluster.pidOf(`restore-${name}`) === undefined && cluster.log(`restore-${name}`).includes("not finished"),
@@ -210,7 +210,7 @@ async function interrupt(name: string, spec: object = {}): Promise<() => void> {
   );
   expect(cluster.log(`restore-${name}`)).toContain(COPIES);
   await expect(connect(name).get("filler-1")).rejects.toThrow(/^LOADING/);
-  return () => renameSync(`${part}.away`, part);
+  return () => renameSync(`${part}.moved`, part);
 }
 
 test("an interrupted restore resumes with whole slots after the table's leader was killed", async () => {

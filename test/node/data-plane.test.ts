@@ -375,19 +375,19 @@ test("a follower applies entries no faster than its database can flush them", as
   const [from, to] = [leader.replica(0), node.replica(0)];
   to.becomeFollower(to.term);
   let mostBytes = 0;
-  const look = () => {
+  const sampleDirtyBytes = () => {
     mostBytes = Math.max(mostBytes, node.plane.engine.stats.dirtyBytes);
   };
   node.disk.store.faults.beforeWrite = async () => {
     for (let turn = 0; turn < 20; turn++) {
       await new Promise((resolve) => setImmediate(resolve));
-      look();
+      sampleDirtyBytes();
     }
   };
   while (to.last.index < from.last.index) {
     to.appendFromLeader(from.entriesFrom(to.last.index + 1, 50_000) ?? []);
     await node.endTurn();
-    look();
+    sampleDirtyBytes();
   }
   await to.becomeLeader(to.term + 1);
   expect(to.applied).toEqual(from.last);

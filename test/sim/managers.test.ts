@@ -62,7 +62,7 @@ class Run {
     else if (action === 5) this.replaceManager();
     else if (action < 8) node?.restart();
     else if (action === 8 && random.nextBelow(4) === 0) node?.wipe();
-    else this.wish();
+    else this.changeDesiredState();
   }
 
   replaceManager(): void {
@@ -72,7 +72,7 @@ class Run {
   }
 
   /** Somebody wants something of a manager that believes that it leads, standing still or not. */
-  wish(): void {
+  changeDesiredState(): void {
     const { random } = this.world;
     const session = this.pick(this.leaders)?.session;
     if (!session) return;

@@ -32,7 +32,7 @@ class Run {
     return list[this.world.random.nextBelow(list.length)] as T;
   }
 
-  async wish(name: string): Promise<void> {
+  async declareTable(name: string): Promise<void> {
     const spec = tableSpec({ slots: SLOTS, replicas: 1 + this.world.random.nextBelow(2) });
     const { status } = await this.world.session.putTable(name, { owner: "o", generation: this.#generation++, spec });
     expect(status).toBe(200);
@@ -56,7 +56,7 @@ class Run {
     const { world } = this;
     if (world.random.nextBelow(3) === 0) this.takeDown();
     const action = world.random.nextBelow(10);
-    if (action < 4) await this.wish(this.pick(NAMES));
+    if (action < 4) await this.declareTable(this.pick(NAMES));
     else if (action < 6) await this.delete(this.pick(NAMES));
     else if (action < 7) await world.elect();
     else if (action < 8) this.pick(world.nodes).restart();
@@ -151,7 +151,7 @@ describe("after the metadata store is restored from an older copy", () => {
         await world.restore();
         run.takeDown();
         if (world.random.nextBelow(2) === 0) for (const node of world.nodes) node.restart();
-        for (let i = world.random.nextBelow(4); i > 0; i--) await run.wish(run.pick(NAMES));
+        for (let i = world.random.nextBelow(4); i > 0; i--) await run.declareTable(run.pick(NAMES));
         await world.pass(12_000);
         for (const node of world.nodes) node.isDown = false;
         await world.pass(12_000);
@@ -169,14 +169,14 @@ test("a table that only a late node has is recovered as NAME-lost-ID if a new ta
   const { world } = run;
   await run.start();
   world.copy();
-  await run.wish("alpha");
+  await run.declareTable("alpha");
   await world.pass(2000);
   const old = findTable(run.state, "alpha")?.table;
   await world.restore();
   const [late, ...others] = world.nodes;
   // Nobody who knows the table is there.
   for (const node of others) node.wipe();
-  await run.wish("alpha");
+  await run.declareTable("alpha");
   await world.pass(20_000, others);
   const renewed = findTable(run.state, "alpha")?.table;
   expect(renewed?.hashSeed).not.toBe(old?.hashSeed);
@@ -193,12 +193,12 @@ test("nodes that are too old to report their topology keep it, and do not block 
   const { world } = run;
   await run.start();
   world.copy();
-  await run.wish("alpha");
+  await run.declareTable("alpha");
   await world.pass(2000);
   for (const node of world.nodes) node.canReport = false;
   const known = world.nodes.map(({ topology }) => topology);
   await world.restore();
-  await run.wish("beta");
+  await run.declareTable("beta");
   await world.pass(20_000);
   expect(world.nodes.map(({ topology }) => topology)).toEqual(known);
   expect(run.state.assignments.has(findTable(run.state, "beta")?.table.id as never)).toBe(true);
@@ -218,11 +218,11 @@ test("30 tables that are declared again at once regain their original ids, even 
   world.copy();
   // More than one a second: the next manager's ids begin among theirs.
   const names = Array.from({ length: 30 }, (_, i) => `t${i}`);
-  for (const name of names) await run.wish(name);
+  for (const name of names) await run.declareTable(name);
   await world.pass(2000);
   const before = names.map((name) => findTable(run.state, name)?.table);
   await world.restore();
-  for (const name of names.toReversed()) await run.wish(name);
+  for (const name of names.toReversed()) await run.declareTable(name);
   const ids = new Set(before.map((table) => table?.id));
   expect([...run.state.tables.keys()].some((id) => ids.has(id))).toBe(true);
   await world.pass(12_000);
@@ -239,13 +239,13 @@ test("reused table ids never expose another table's data, and restoring the copy
   world.clock.jumpWall(-3 * 365 * 24 * 3600 * 1000);
   await run.start();
   world.copy();
-  for (const name of ["alpha", "beta"]) await run.wish(name);
+  for (const name of ["alpha", "beta"]) await run.declareTable(name);
   await world.pass(9000);
   const before = run.newest as Topology;
   const whole = run.listWhole(before);
   expect(whole).toHaveLength(2 * SLOTS);
   await world.restore();
-  for (const name of ["beta", "alpha"]) await run.wish(name);
+  for (const name of ["beta", "alpha"]) await run.declareTable(name);
   await world.pass(9000, []);
   expect([...run.state.assignments.keys()].toSorted()).toEqual([...before.assignments.keys()].toSorted());
   expect(findTable(run.state, "beta")?.table.id).toBe(

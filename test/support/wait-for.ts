@@ -41,10 +41,10 @@ export async function eventually<T>(
   isGood: (answer: T) => boolean,
   deadlineMs = 30_000,
 ): Promise<T> {
-  const look = async () => {
+  const poll = async () => {
     const answer = await ask();
     if (!isGood(answer)) throw new Error(`the last answer was ${JSON.stringify(answer)}`);
     return { answer };
   };
-  return (await waitFor(look, { timeoutMs: deadlineMs, what: `${isGood}` })).answer;
+  return (await waitFor(poll, { timeoutMs: deadlineMs, what: `${isGood}` })).answer;
 }

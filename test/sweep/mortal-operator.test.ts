@@ -12,7 +12,7 @@ async function mortal(send: () => Promise<never>, ...moments: ("before" | "after
   const start = ({ wrapTransport, wrapManager }: OperatorWraps) => {
     transport = wrapTransport?.({ send } as unknown as Transport);
     wrapManager?.({} as ManagerPort);
-    return { looks: () => 0, stop: async () => {} };
+    return { polls: () => 0, stop: async () => {} };
   };
   const operator = await MortalOperator.start({
     namespace: "team",

@@ -66,8 +66,8 @@ export class MortalOperator {
     return [...this.#course.awaited];
   }
 
-  get looks(): number {
-    return this.#running?.looks() ?? 0;
+  get polls(): number {
+    return this.#running?.polls() ?? 0;
   }
 
   /** Counts writes from here on, and dies at the first of these that comes. */
@@ -147,7 +147,7 @@ export class MortalOperator {
             return call(...sent);
           }
           const what = typeof sent[0] === "string" ? ` ${sent[0].replace(NODE_ID, "a node")}` : "";
-          return this.#write(`tell ${name}${what}`, async () => call(...sent));
+          return this.#write(`call ${name}${what}`, async () => call(...sent));
         };
       },
     });

@@ -109,9 +109,9 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     await edit(place, { ...renews("localhost/pika:next"), nodes: { replicas: 2 } });
     await place.ready("pikaclusters", "demo");
     // The old one looks, and finds that the manager was told something newer than it knows: that it says, and is refused.
-    const looked = old.looks();
+    const pollsBefore = old.polls();
     const isRefused = () => deceived.attempts.slice(before).some(({ refusal }) => refusal === "409");
-    await waitFor(() => old.looks() >= looked + 2 && isRefused(), { timeoutMs: LONG_MS, what: "it to speak up" });
+    await waitFor(() => old.polls() >= pollsBefore + 2 && isRefused(), { timeoutMs: LONG_MS, what: "it to speak up" });
     expect(old.operator.runtime.isLeading).toBe(true);
     expect(reported.slice(reportedBefore).filter((call) => call.endsWith("done"))).toEqual([]);
     expect(carriedOut()).toEqual([]);
@@ -138,7 +138,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     await place.ready("pikatables", "default");
     const pods = await uidsOf(place);
     const second = await place.operator({ leaseNamespace: elsewhere.namespace });
-    await waitFor(() => second.looks() >= 3, { timeoutMs: LONG_MS, what: "looks of the second one" });
+    await waitFor(() => second.polls() >= 3, { timeoutMs: LONG_MS, what: "polls of the second one" });
     expect(second.writes().filter(isOfChild)).toEqual([]);
     expect(await uidsOf(place)).toEqual(pods);
     await edit(place, renews("localhost/pika:next"));
@@ -199,7 +199,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     await died.stop();
     const pods = await uidsOf(place);
     const again = await place.operator({ leaseNamespace: elsewhere.namespace });
-    await waitFor(() => again.looks() >= 2, { timeoutMs: LONG_MS, what: "looks" });
+    await waitFor(() => again.polls() >= 2, { timeoutMs: LONG_MS, what: "polls" });
     expect(again.writes().filter(isOfChild)).toEqual([]);
     await edit(place, { nodes: { replicas: 3 } });
     await place.ready("pikaclusters", "demo");
@@ -227,7 +227,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       deceived.attempts.slice(wrote).filter(({ write, refusal }) => refusal === "" && isOfChild(write));
     // It sees that all is gone, and asks what it was not told.
     const hasAsked = () => deceived.asked.slice(asked).filter((path) => path.endsWith("/pikaclusters/demo")).length > 1;
-    await waitFor(() => hasAsked() || made().length > 0, { timeoutMs: LONG_MS, what: "it to look" });
+    await waitFor(() => hasAsked() || made().length > 0, { timeoutMs: LONG_MS, what: "it to poll" });
     expect(made()).toEqual([]);
     deceived.frozenResource = undefined;
     const areNone = async () => (await volumes()).length === 0;
@@ -284,7 +284,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       await waitFor(() => late.deceived.attempts.length > 0, { timeoutMs: LONG_MS, what: "an attempt" });
       expect(late.deceived.attempts.filter(({ refusal }) => refusal === "")).toEqual([]);
       late.thaw();
-      await waitFor(() => late.operator.looks() >= 2, { timeoutMs: LONG_MS, what: "looks" });
+      await waitFor(() => late.operator.polls() >= 2, { timeoutMs: LONG_MS, what: "polls" });
       const now = await place.ready("pikaclusters", "demo");
       expect(now.status?.clusterID).toBe(status?.clusterID);
       expect(late.done()).toEqual([]);
@@ -302,13 +302,13 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       await first.stop();
       const pods = await uidsOf(place);
       const late = await startWith(place, old);
-      await waitFor(() => late.operator.looks() >= 2, { timeoutMs: LONG_MS, what: "looks at what is old" });
+      await waitFor(() => late.operator.polls() >= 2, { timeoutMs: LONG_MS, what: "polls with a stale cache" });
       expect(late.reported.filter((call) => call.endsWith("done"))).toEqual([]);
       expect(late.done()).toEqual([]);
       expect(await manager(place)).toMatchObject({ generation: 2, spec: { nodes: 3 } });
       late.thaw();
-      const looked = late.operator.looks();
-      await waitFor(() => late.operator.looks() >= looked + 3, { timeoutMs: LONG_MS, what: "looks" });
+      const pollsBefore = late.operator.polls();
+      await waitFor(() => late.operator.polls() >= pollsBefore + 3, { timeoutMs: LONG_MS, what: "polls" });
       const now = await place.ready("pikaclusters", "demo");
       expect(now.status?.clusterID).toBe(status?.clusterID);
       expect(conditionOf(now, "Updating")).toBeUndefined();

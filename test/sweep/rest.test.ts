@@ -30,25 +30,25 @@ describe.runIf(hasControlPlane())("over several idle minutes, the operator", () 
   ])(
     "writes nothing while it %s",
     async (what, isListed, ownClock) => {
-      const { place, operator, deception, looks, listAgain } = await restingPlace(ground, ownClock);
+      const { place, operator, deception, reconciles, listAgain } = await restingPlace(ground, ownClock);
       // What waits in vain is called stalled after its deadline, once.
       const stalled = { type: "Stalled", status: "True" };
       if (ownClock) for (const table of ["wide", "lonely"]) await place.until("pikatables", table, stalled);
-      const [written, looked, lists] = [operator.writes().length, await looks(), deception.listCount];
+      const [written, reconcilesBefore, lists] = [operator.writes().length, await reconciles(), deception.listCount];
       const untilMs = clock.monotonicMs() + WATCHED_MS;
       while (clock.monotonicMs() < untilMs) {
         if (isListed) await listAgain();
         else deception.endWatches();
         await delay(clock, LIST_EVERY_MS);
       }
-      const now = await looks();
+      const now = await reconciles();
       process.stdout.write(
         `at rest, ${what}: ${operator.writes().length - written} writes; ${WATCHED_MS / 1000} s, ` +
-          `${now.pikacluster - looked.pikacluster} looks at clusters, ${now.pikatable - looked.pikatable} at tables, ` +
+          `${now.pikacluster - reconcilesBefore.pikacluster} reconciles of clusters, ${now.pikatable - reconcilesBefore.pikatable} of tables, ` +
           `${deception.listCount - lists} lists\n`,
       );
       expect(operator.writes().slice(written)).toEqual([]);
-      expect(now.pikacluster - looked.pikacluster).toBeGreaterThan(10);
+      expect(now.pikacluster - reconcilesBefore.pikacluster).toBeGreaterThan(10);
       expect(deception.listCount - lists).toBeGreaterThanOrEqual(deception.watchCount);
     },
     400_000,

@@ -35,7 +35,7 @@ export interface RestingPlace {
   readonly operator: RunningOperator;
   readonly deception: Deception;
   /** How often each controller looked at something. */
-  looks(): Promise<Readonly<Record<"pikacluster" | "pikatable", number>>>;
+  reconciles(): Promise<Readonly<Record<"pikacluster" | "pikatable", number>>>;
   /** Waits until everything was listed again. */
   listAgain(): Promise<void>;
 }
@@ -54,7 +54,7 @@ export async function restingPlace(ground: OperatorGround, fastClock?: Clock): P
   const wrapTransport = deception.wrap.bind(deception);
   const operator = await place.operator({ wrapTransport, ...(fastClock && { clock: fastClock }) });
   const count = (controller: string) => sumOf(operator.metrics, "controller_runtime_reconcile_total", { controller });
-  const looks = async () => ({ pikacluster: await count("pikacluster"), pikatable: await count("pikatable") });
+  const reconciles = async () => ({ pikacluster: await count("pikacluster"), pikatable: await count("pikatable") });
   const listAgain = async (): Promise<void> => {
     const before = deception.listCount;
     deception.expire();
@@ -70,5 +70,5 @@ export async function restingPlace(ground: OperatorGround, fastClock?: Clock): P
   await place.until("pikatables", "lonely", { type: "Ready", status, reason: "ClusterNotFound" });
   await place.until("pikaclusters", "refused", { type: "Stalled", status: "True", reason: "NotSupported" });
   await untilRest(operator);
-  return { place, operator, deception, looks, listAgain };
+  return { place, operator, deception, reconciles, listAgain };
 }

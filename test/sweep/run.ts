@@ -31,7 +31,7 @@ const END_MS = 300_000;
 /** Between looks at a cluster by the test: many runs share a machine. */
 const POLL_EVERY_MS = 400;
 /** The manager is asked so often by an operator at rest: then it was not only between two writes. */
-const QUIET_LOOKS = 2;
+const QUIET_POLLS = 2;
 
 async function eventually<T>(what: string, ask: () => Promise<T | undefined>): Promise<T> {
   const deadlineMs = clock.monotonicMs() + END_MS;
@@ -66,15 +66,15 @@ export async function recordScenario(ground: OperatorGround, scenario: Scenario)
 /** No write in the time of some looks, or of some seconds where there is nothing to look at. */
 async function becomeQuiet(operator: MortalOperator, phase: Phase): Promise<void> {
   const isAnyLeft = !phase.name.startsWith("delete");
-  let { looks, writes } = { looks: operator.looks, writes: operator.writes.length };
+  let { polls, writes } = { polls: operator.polls, writes: operator.writes.length };
   let sinceMs = clock.monotonicMs();
   await eventually(`rest after "${phase.name}"`, async () => {
     if (operator.writes.length > writes) {
-      ({ looks, writes } = { looks: operator.looks, writes: operator.writes.length });
+      ({ polls, writes } = { polls: operator.polls, writes: operator.writes.length });
       sinceMs = clock.monotonicMs();
     }
-    const isLooked = isAnyLeft && operator.looks >= looks + QUIET_LOOKS;
-    return isLooked || clock.monotonicMs() > sinceMs + 12_000 || undefined;
+    const hasPolled = isAnyLeft && operator.polls >= polls + QUIET_POLLS;
+    return hasPolled || clock.monotonicMs() > sinceMs + 12_000 || undefined;
   });
 }
 

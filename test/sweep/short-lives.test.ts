@@ -78,7 +78,7 @@ describe.runIf(hasControlPlane())("operators that are killed at each write", () 
     expect((await place.custom("pikaclusters", "demo")).status?.clusterID).toBe(status?.clusterID);
     expect(await secretsOf(place)).toEqual(secrets);
     const last = await place.operator();
-    await waitFor(() => last.looks() >= 2, { timeoutMs: 30_000 });
+    await waitFor(() => last.polls() >= 2, { timeoutMs: 30_000 });
     // The event that the renewed node is back: who has just started cannot know that it was told.
     expect(last.writes().filter((write) => !write.endsWith("/events"))).toEqual([]);
   }, 240_000);

@@ -29,8 +29,8 @@ function Listing<T>(props: {
         <table class="grid stacked">
           <thead>
             <tr>
-              {props.columns.map(([heading, look]) => (
-                <th key={heading} scope="col" class={look}>
+              {props.columns.map(([heading, className]) => (
+                <th key={heading} scope="col" class={className}>
                   {heading}
                 </th>
               ))}

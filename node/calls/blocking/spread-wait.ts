@@ -71,7 +71,7 @@ export class SpreadWait {
   readonly #deps: SpreadWaitDeps;
   readonly #outcome = Promise.withResolvers<Buffer>();
   readonly #places: { readonly lookout: Lookout; readonly waiter: KeyWaiter }[] = [];
-  #state: "new" | "looking" | "waiting" | "woken" | "done" = "new";
+  #state: "new" | "checking" | "waiting" | "woken" | "done" = "new";
   #released: Release | undefined;
   /** Whether the client's connection is fully closed, as opposed to half-closed. */
   #isGone = false;
@@ -157,7 +157,7 @@ export class SpreadWait {
     const { command, argv } = this.#what;
     const timeoutMs = command.timeoutMs?.(argv) ?? 0;
     const positions = findKeyPositions(command.keys, argv) ?? [];
-    this.#state = "looking";
+    this.#state = "checking";
     if (typeof timeoutMs === "string") this.#end(errorReply(timeoutMs));
     else if (positions.length > MAX_SPREAD_KEYS) this.#end(errorReply(TOO_MANY_KEYS));
     else {

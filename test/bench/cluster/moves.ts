@@ -235,11 +235,11 @@ function cpuOf({ nodes }: BenchCluster): number {
 
 /** Idle: for a second no SST file has changed, and the nodes have taken less than a quarter of a core. */
 export async function untilIdle(cluster: BenchCluster): Promise<void> {
-  const look = () => ({ cpuSeconds: cpuOf(cluster), tableBytes: cluster.tableBytes() });
-  let last = look();
+  const readUsage = () => ({ cpuSeconds: cpuOf(cluster), tableBytes: cluster.tableBytes() });
+  let last = readUsage();
   await until(1000, async () => {
     const before = last;
-    last = look();
+    last = readUsage();
     return last.cpuSeconds - before.cpuSeconds < 0.25 && last.tableBytes === before.tableBytes;
   });
 }

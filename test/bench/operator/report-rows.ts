@@ -39,7 +39,7 @@ const LINES: readonly (readonly [what: string, text: (row: OperatorRow) => strin
   ],
   ["in the storm, p50 / p99", (row) => latency(row.stormEditMs)],
   ["restart: caches synced", (row) => `${(row.syncMs / 1000).toFixed(1)} s`],
-  ["restart: every cluster and table looked at", (row) => `${(row.lookedMs / 1000).toFixed(1)} s`],
+  ["restart: every cluster and table reconciled", (row) => `${(row.reconciledMs / 1000).toFixed(1)} s`],
   ["restart: writes to the API", (row) => `${row.restartWrites}`],
   ["restart: resident memory", (row) => memory(row.afterRestart)],
 ];

@@ -37,7 +37,7 @@ export interface OperatorRow {
   /** From the process's start until its caches have synced, ms. */
   readonly syncMs: number;
   /** … until it has looked at every cluster and table once. */
-  readonly lookedMs: number;
+  readonly reconciledMs: number;
   readonly restartWrites: number;
   readonly afterRestart: Footprint;
 }
@@ -246,16 +246,16 @@ export class BenchScene {
     this.#operator = new MeasuredOperator(this.#options);
     const startMs = performance.now();
     const syncMs = await this.#operator.start();
-    const looks = (controller: string) =>
+    const reconciles = (controller: string) =>
       this.#operator.metric("controller_runtime_reconcile_time_seconds_count", controller);
-    const hasLooked = async () =>
-      (await looks("pikacluster")) >= this.#count && (await looks("pikatable")) >= this.#count;
-    await waitFor(hasLooked, { timeoutMs: 300_000, what: "a look at each cluster" });
-    const lookedMs = performance.now() - startMs;
+    const hasReconciled = async () =>
+      (await reconciles("pikacluster")) >= this.#count && (await reconciles("pikatable")) >= this.#count;
+    await waitFor(hasReconciled, { timeoutMs: 300_000, what: "a reconcile of each cluster" });
+    const reconciledMs = performance.now() - startMs;
     await pass(15_000);
     const restartWrites = this.#operator.writes.length;
     for (const { verb, path } of this.#operator.writes.slice(0, 5)) this.#say({ written: `${verb} ${path}` });
-    return { syncMs, lookedMs, restartWrites, afterRestart: await this.#operator.footprint() };
+    return { syncMs, reconciledMs, restartWrites, afterRestart: await this.#operator.footprint() };
   }
 }
 

@@ -69,12 +69,12 @@ export class ConsoleClient {
 
   /** The first view that is wanted. */
   until<T = Overview>(isWanted: (view: T) => unknown, path = "/api/overview"): Promise<T & {}> {
-    const look = async () => {
+    const poll = async () => {
       const view = await this.ask<T>(path);
       if (!isWanted(view)) throw new Error(JSON.stringify({ ...view, history: undefined }));
       return view;
     };
-    return waitFor(look, { what: `${isWanted}` });
+    return waitFor(poll, { what: `${isWanted}` });
   }
 
   preview(action: Action): Promise<Preview> {

@@ -1,5 +1,5 @@
 /**
- * One control plane that many test files share. A keeper process (keeper.ts) owns it and lives while somebody holds a
+ * One control plane that many test files share. A daemon process (daemon.ts) owns it and lives while somebody holds a
  * connection to its abstract Unix socket, and a little longer: no lock file can be left behind, and a test that
  * crashes lets go by ending. Where KUBECONFIG is set, that cluster is used instead and nothing is started.
  */
@@ -20,16 +20,16 @@ export interface SharedCluster {
   release(): void;
 }
 
-/** What the keeper says to each that connects, as one line of JSON: one of both. */
-export interface KeeperWord {
+/** What the daemon says to each that connects, as one line of JSON: one of both. */
+export interface DaemonMessage {
   readonly kubeconfig?: string;
   readonly failure?: string;
 }
 
 const START_TIMEOUT_MS = 60_000;
 
-/** One keeper for a user and a checkout. The leading zero byte makes the name abstract: it goes with its process. */
-export const KEEPER_ADDRESS = `\0pika-control-plane-${process.getuid?.()}-${createHash("sha256")
+/** One daemon for a user and a checkout. The leading zero byte makes the name abstract: it goes with its process. */
+export const DAEMON_ADDRESS = `\0pika-control-plane-${process.getuid?.()}-${createHash("sha256")
   .update(`${import.meta.dirname}:${KUBERNETES.version}:${ETCD.version}`)
   .digest("hex")
   .slice(0, 16)}`;
@@ -60,7 +60,7 @@ export async function shareControlPlane(): Promise<SharedCluster> {
 async function hold(): Promise<SharedCluster | undefined> {
   const socket = await reach();
   if (socket === undefined) {
-    await startKeeper();
+    await startDaemon();
     return undefined;
   }
   let said = "";
@@ -69,9 +69,9 @@ async function hold(): Promise<SharedCluster | undefined> {
     if (said.endsWith("\n")) break;
   }
   if (!said.endsWith("\n")) return undefined;
-  const { kubeconfig, failure } = JSON.parse(said) as KeeperWord;
+  const { kubeconfig, failure } = JSON.parse(said) as DaemonMessage;
   if (kubeconfig === undefined) throw new Error(failure);
-  // It must not keep the test process alive, nor fail it when the keeper is killed.
+  // It must not keep the test process alive, nor fail it when the daemon is killed.
   socket.on("error", () => undefined);
   socket.unref();
   return { kubeconfig, release: () => socket.destroy() };
@@ -79,20 +79,20 @@ async function hold(): Promise<SharedCluster | undefined> {
 
 function reach(): Promise<Socket | undefined> {
   return new Promise((resolve) => {
-    const socket = connect(KEEPER_ADDRESS);
+    const socket = connect(DAEMON_ADDRESS);
     socket.once("connect", () => resolve(socket));
     socket.once("error", () => resolve(undefined));
   });
 }
 
-/** Resolves when the keeper listens, or has ended because another one does. */
-async function startKeeper(): Promise<void> {
-  const keeper = spawn(process.execPath, [join(import.meta.dirname, "keeper.ts")], {
+/** Resolves when the daemon listens, or has ended because another one does. */
+async function startDaemon(): Promise<void> {
+  const daemon = spawn(process.execPath, [join(import.meta.dirname, "daemon.ts")], {
     detached: true,
     stdio: ["ignore", "pipe", "ignore"],
     cwd: "/",
   });
-  await Promise.race([once(keeper.stdout, "data"), once(keeper, "exit")]);
-  keeper.stdout.destroy();
-  keeper.unref();
+  await Promise.race([once(daemon.stdout, "data"), once(daemon, "exit")]);
+  daemon.stdout.destroy();
+  daemon.unref();
 }

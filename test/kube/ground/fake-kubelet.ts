@@ -188,7 +188,7 @@ export class FakeKubelet {
   async #work(): Promise<void> {
     while (!this.#isStopping) {
       try {
-        await this.#look();
+        await this.#poll();
       } catch (error) {
         this.fault = error;
       }
@@ -210,7 +210,7 @@ export class FakeKubelet {
     return kept;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     for (const cluster of this.#managers.keys()) this.#readSecrets(cluster);
     const pods = this.#pods.all;
     for (const [name, { uid, volume, node }] of this.#nodes) {

@@ -64,7 +64,7 @@ export class FakeVolumes {
   async #work(): Promise<void> {
     while (!this.#isStopping) {
       try {
-        await this.#look();
+        await this.#poll();
       } catch (error) {
         this.fault = error;
       }
@@ -72,7 +72,7 @@ export class FakeVolumes {
     }
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const all = this.#claims.all;
     const claims = all.filter(({ spec }) => spec.storageClassName?.startsWith(GROWING_CLASS));
     for (const [uid, name] of this.#made) {

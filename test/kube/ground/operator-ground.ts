@@ -108,7 +108,7 @@ export interface RunningOperator {
   /** What it sent that changes something, `apply /apis/apps/v1/…`, in order; its Lease left out. */
   readonly writes: () => readonly string[];
   /** How often it asked a manager for the status: each is a look at a whole cluster. */
-  readonly looks: () => number;
+  readonly polls: () => number;
   stop(): Promise<void>;
 }
 
@@ -175,14 +175,14 @@ export class OperatorGround {
 class FollowingClient implements ManagerPort {
   readonly #findUrl: () => string;
   readonly #secret: string;
-  readonly #onLook: () => void;
+  readonly #onPoll: () => void;
   #url = "";
   #client: ManagerClient | undefined;
 
-  constructor(findUrl: () => string, secret: string, onLook: () => void) {
+  constructor(findUrl: () => string, secret: string, onPoll: () => void) {
     this.#findUrl = findUrl;
     this.#secret = secret;
-    this.#onLook = onLook;
+    this.#onPoll = onPoll;
   }
 
   get #now(): ManagerClient {
@@ -198,7 +198,7 @@ class FollowingClient implements ManagerPort {
   }
 
   status() {
-    this.#onLook();
+    this.#onPoll();
     return this.#now.status();
   }
   cluster = () => this.#now.cluster();
@@ -251,10 +251,10 @@ export class OperatorPlace {
   ): Promise<RunningOperator> {
     const metrics = new Metrics();
     const sent: string[] = [];
-    let lookCount = 0;
+    let pollCount = 0;
     const wrapManager = over.wrapManager ?? ((port) => port);
     const connect = (managers: readonly string[], secret: string): ManagerPort =>
-      wrapManager(this.#connect(managers, secret, () => lookCount++));
+      wrapManager(this.#connect(managers, secret, () => pollCount++));
     const operator = new PikaOperator(
       {
         watchNamespaces: [this.namespace],
@@ -284,7 +284,7 @@ export class OperatorPlace {
       operator,
       metrics,
       writes: () => [...sent],
-      looks: () => lookCount,
+      polls: () => pollCount,
       stop: () => operator.stop(),
     };
     this.#operators.push(running);
@@ -297,9 +297,9 @@ export class OperatorPlace {
   }
 
   /** The manager that the kubelet runs for the cluster in these URLs. */
-  #connect(urls: readonly string[], secret: string, onLook: () => void): ManagerPort {
+  #connect(urls: readonly string[], secret: string, onPoll: () => void): ManagerPort {
     const cluster = /^https:\/\/(.*)-manager-0\./.exec(urls[0] ?? "")?.[1] ?? "";
-    return new FollowingClient(() => this.kubelet.manager(cluster)?.url ?? "http://127.0.0.1:1", secret, onLook);
+    return new FollowingClient(() => this.kubelet.manager(cluster)?.url ?? "http://127.0.0.1:1", secret, onPoll);
   }
 
   async apply(manifests: readonly Manifest[]): Promise<void> {
@@ -334,7 +334,7 @@ export class OperatorPlace {
     wanted: { readonly type: string; readonly status: string; readonly reason?: string },
   ): Promise<Custom> {
     let last: Custom | undefined;
-    const look = async () => {
+    const poll = async () => {
       last = await this.custom(plural, name);
       const { type, status, reason } = wanted;
       const found = conditionOf(last, type);
@@ -343,7 +343,7 @@ export class OperatorPlace {
       return isPresent && isSo ? last : undefined;
     };
     const what = `${plural} ${name}: ${JSON.stringify(wanted)}`;
-    return await waitFor(look, { timeoutMs: READY_MS, what }).catch((error) => {
+    return await waitFor(poll, { timeoutMs: READY_MS, what }).catch((error) => {
       const fault = this.kubelet.fault === undefined ? "" : `; the kubelet: ${this.kubelet.fault}`;
       throw new Error(
         `${error instanceof Error ? error.message : error}; it has ${JSON.stringify(last?.status)}${fault}`,

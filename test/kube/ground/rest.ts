@@ -4,21 +4,21 @@ import { waitFor } from "../../support/wait-for.ts";
 import type { RunningOperator } from "./operator-ground.ts";
 
 /** Looks for each operator in a row in which nothing may be written. */
-const QUIET_LOOKS = 3;
+const QUIET_POLLS = 3;
 const WAIT_MS = 60_000;
 
 /** Waits until a few looks in a row bring no write. @throws Error with the last writes where that never comes. */
 export async function untilRest(...operators: readonly RunningOperator[]): Promise<void> {
-  const looks = () => operators.reduce((sum, operator) => sum + operator.looks(), 0);
+  const polls = () => operators.reduce((sum, operator) => sum + operator.polls(), 0);
   let last: readonly string[] = [];
   const isQuiet = async (): Promise<boolean> => {
     const before = operators.map((operator) => operator.writes().length);
-    const wanted = looks() + QUIET_LOOKS * operators.length;
-    await waitFor(() => looks() >= wanted, { timeoutMs: WAIT_MS, what: "looks" });
+    const wanted = polls() + QUIET_POLLS * operators.length;
+    await waitFor(() => polls() >= wanted, { timeoutMs: WAIT_MS, what: "polls" });
     last = operators.flatMap((operator, i) => operator.writes().slice(before[i]));
     return last.length === 0;
   };
   await waitFor(isQuiet, { timeoutMs: WAIT_MS, what: "rest" }).catch((error: unknown) => {
-    throw new Error(`no rest: ${last.join(", ") || "no looks"}`, { cause: error });
+    throw new Error(`no rest: ${last.join(", ") || "no polls"}`, { cause: error });
   });
 }

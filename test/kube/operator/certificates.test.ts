@@ -91,8 +91,8 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
     await renewed(before);
     expect((await certificate("demo-ca", "ca.crt")).serialNumber).toBe(authority.serialNumber);
     // Nobody is restarted for a new certificate, and nobody is told that the cluster is not ready.
-    const looked = operator.looks();
-    await waitFor(() => operator.looks() >= looked + 2, { timeoutMs: 60_000, what: "more looks" });
+    const pollsBefore = operator.polls();
+    await waitFor(() => operator.polls() >= pollsBefore + 2, { timeoutMs: 60_000, what: "more polls" });
     expect(await sets()).toEqual(hashes);
     expect(conditionOf(await place.custom("pikaclusters", "demo"), "Ready")?.status).toBe("True");
     const events = () => place.list<KubeObject & { reason: string; note: string }>("events.k8s.io/v1", "events");
@@ -161,7 +161,7 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
     await place.api.delete(place.path("v1", "secrets", "demo-ca"));
     const written = () => deceived.attempts.slice(wrote).filter(({ write }) => write.includes("/secrets"));
     const hasAskedTwice = () => deceived.asked.slice(asked).filter((one) => one === path).length > 1;
-    await waitFor(() => hasAskedTwice() || written().length > 0, { timeoutMs: 30_000, what: "the operator to look" });
+    await waitFor(() => hasAskedTwice() || written().length > 0, { timeoutMs: 30_000, what: "the operator to poll" });
     const made = written();
     deceived.frozenResource = undefined;
     await place.api.patch(path, { metadata: { finalizers: null } });

@@ -152,7 +152,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     expect(held.sort()).toEqual(["0 of 0", "0 of 8", "8 of 8"]);
     const isReported = async () =>
       (await place.list<KubeObject & { reason: string }>("v1", "events")).some(({ reason }) => reason === "MovesEnded");
-    await waitFor(isReported, { timeoutMs: REST_MS, what: "the end to be told" });
+    await waitFor(isReported, { timeoutMs: REST_MS, what: "the end to be reported" });
     expect(await members()).toEqual(before);
   }, 600_000);
 

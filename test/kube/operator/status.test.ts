@@ -38,7 +38,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   let areManagersDown = false;
   /** Another manager was elected, and no node said how it is since then. */
   let isSettling = false;
-  let vainLooks = 0;
+  let failedPolls = 0;
   const unknown = (reply: StatusReply): StatusReply => ({
     ...reply,
     nodes: { ...reply.nodes, alive: 0, ready: 0 },
@@ -54,11 +54,11 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
         if (typeof value !== "function") return value;
         const call = value.bind(target) as (...input: unknown[]) => unknown;
         if (isSettling && name === "status") {
-          vainLooks++;
+          failedPolls++;
           return async () => unknown(await target.status());
         }
         if (!areManagersDown || name === "close") return call;
-        if (name === "status") vainLooks++;
+        if (name === "status") failedPolls++;
         return () => Promise.reject(new OperatingError("ManagerUnavailable", "no manager answered (in this test)"));
       },
     });
@@ -92,9 +92,9 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
       ...pods.map(({ metadata }) => `${metadata.name} ${metadata.uid}`),
     ].sort();
   };
-  const looksAgain = async (count: number): Promise<void> => {
-    const before = operator.looks();
-    await waitFor(() => operator.looks() >= before + count, { timeoutMs: 60_000, what: `${count} more looks` });
+  const waitForPolls = async (count: number): Promise<void> => {
+    const before = operator.polls();
+    await waitFor(() => operator.polls() >= before + count, { timeoutMs: 60_000, what: `${count} more polls` });
   };
   /** Without events, which are sent behind the rest. */
   const writes = () => operator.writes().filter((write) => !write.includes("/events"));
@@ -177,7 +177,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     place.kubelet.load = load;
     const isReported = async (name: string) => Number((await place.custom("pikatables", name)).status?.keys) > 0;
     await waitFor(async () => (await isReported("default")) && (await isReported("orders")), {
-      what: "the first data to be told",
+      what: "the first data to be reported",
     });
     // The cluster may have been Ready since before it had tables, and its status follows theirs.
     const tableCounts = async () => (await place.custom("pikaclusters", "demo")).status?.tables;
@@ -193,7 +193,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
       return objects.map(({ metadata }) => metadata.resourceVersion);
     };
     const known = await versions();
-    await looksAgain(3);
+    await waitForPolls(3);
     expect(round).toBeGreaterThan(20);
     expect(writes().slice(before)).toEqual([]);
     expect(await versions()).toEqual(known);
@@ -208,12 +208,12 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   }, 120_000);
 
   test("reports unreachable managers only after the outage has lasted a few seconds", async () => {
-    await looksAgain(2);
+    await waitForPolls(2);
     const written = writes();
     areManagersDown = true;
-    await waitFor(() => vainLooks >= 3, { timeoutMs: 60_000, what: "looks in vain" });
+    await waitFor(() => failedPolls >= 3, { timeoutMs: 60_000, what: "failed polls" });
     areManagersDown = false;
-    await looksAgain(2);
+    await waitForPolls(2);
     expect(writes()).toEqual(written);
     areManagersDown = true;
     const lost = { type: "Ready", status: "False", reason: "ManagerUnavailable" } as const;
@@ -229,16 +229,16 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   }, 200_000);
 
   test("writes no status based on a newly elected manager that has not heard from the nodes yet", async () => {
-    await looksAgain(2);
+    await waitForPolls(2);
     const bad = async () => {
       const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");
       return events.filter(({ reason }) => /Unavailable|WithoutLeader|Behind|WaitingForNodes|Risk/.test(reason)).length;
     };
-    const [written, reportedBad, before] = [writes(), await bad(), vainLooks];
+    const [written, reportedBad, before] = [writes(), await bad(), failedPolls];
     isSettling = true;
-    await waitFor(() => vainLooks >= before + 5, { timeoutMs: 60_000, what: "looks in vain" });
+    await waitFor(() => failedPolls >= before + 5, { timeoutMs: 60_000, what: "failed polls" });
     isSettling = false;
-    await looksAgain(2);
+    await waitForPolls(2);
     expect(writes()).toEqual(written);
     expect(await bad()).toBe(reportedBad);
   }, 120_000);
@@ -256,12 +256,12 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
       const counts = lines.filter((line) => /^controller_runtime_reconcile_total\{.*pikatable/.test(line));
       return counts.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
     };
-    await looksAgain(2);
-    const [looks, tablesSeen] = [operator.looks(), await reconciles()];
-    await looksAgain(3);
+    await waitForPolls(2);
+    const [polls, tablesSeen] = [operator.polls(), await reconciles()];
+    await waitForPolls(3);
     // The tables of the last look are still being looked at.
-    const isShared = async () => (await reconciles()) - tablesSeen > 10 * (operator.looks() - looks);
-    await waitFor(isShared, { timeoutMs: 60_000, what: "a look to serve more than ten tables" });
+    const isShared = async () => (await reconciles()) - tablesSeen > 10 * (operator.polls() - polls);
+    await waitFor(isShared, { timeoutMs: 60_000, what: "a poll to serve more than ten tables" });
     const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");
     const reported = (kind: string, name: string) =>
       events.filter(({ regarding }) => regarding.kind === kind && regarding.name === name).map(({ reason }) => reason);

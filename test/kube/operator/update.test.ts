@@ -80,7 +80,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     throw new Error(`the watch ended before ${name} was made again`);
   };
   /** Has the operator look again, twice: it opens a StatefulSet in one look and takes a pod in the next. */
-  const looked = async (): Promise<void> => {
+  const reconcileTwice = async (): Promise<void> => {
     for (let i = 0; i < 2; i++) {
       await edit({ progressDeadlineSeconds: 1000 + ++editCount });
       const isSeen = async () => {
@@ -107,7 +107,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
 
     await operator.stop();
     operator = await place.operator({ release: NEXT });
-    await looked();
+    await reconcileTwice();
     const kept = await place.ready("pikaclusters", "shop");
     expect(kept.status).toMatchObject({ version: "0.1.0", images });
     // One that is refused for something else is not gone to either, and taken back it leaves nothing behind.
@@ -158,7 +158,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     await operator.stop();
     operator = await place.operator({ release });
     await untilRolledOut(place);
-    await looked();
+    await reconcileTwice();
     expect(await uidsOf()).toEqual({ ...upgraded, "shop-etcd-0": before["shop-etcd-0"] });
     const [relabelled] = await podsOf("etcd");
     expect(relabelled?.metadata.annotations).toMatchObject({
@@ -172,7 +172,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     await edit({ update: { paused: true, allowInterruption: false }, nodes: { config: { cacheBytes: "65Mi" } } });
     const paused = await place.until("pikaclusters", "shop", { type: "Updating", status: "True", reason: "Paused" });
     expect(conditionOf(paused, "Updating")?.message).toContain("spec.update.paused is true");
-    await looked();
+    await reconcileTwice();
     expect(await uidsOf()).toEqual(before);
 
     await edit({ update: { paused: false } });
@@ -182,7 +182,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
       reason: "RestartUnsafe",
     });
     expect(conditionOf(unsafe, "Reconciling")?.message).toMatch(/^shop-nodes-0: 4 slots would refuse writes \(orders /);
-    await looked();
+    await reconcileTwice();
     expect(await uidsOf()).toEqual(before);
     // Made again by others meanwhile, as where its Kubernetes node is drained, it keeps the old revision.
     const node = async () => (await podsOf("node"))[0]?.metadata;
@@ -216,7 +216,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     await waitFor(isRenewed, { timeoutMs: 60_000, what: "both nodes to be renewed" });
     await place.until("pikaclusters", "shop", { type: "Ready", status: "True" });
     const after = await uidsOf();
-    await looked();
+    await reconcileTwice();
     expect(await uidsOf()).toEqual(after);
     expect(after).toMatchObject({ "shop-etcd-0": before["shop-etcd-0"], "shop-manager-0": before["shop-manager-0"] });
   }, 200_000);
@@ -239,7 +239,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     };
     for (const wanted of [[c1], [b0, b1], [a0, a1], [c0]]) {
       await waitFor(async () => (await listDown()).length >= wanted.length, { timeoutMs: 30_000, what: `${wanted}` });
-      await looked();
+      await reconcileTwice();
       expect((await listDown()).toSorted()).toEqual(wanted);
       const name = names.find((one) => !wanted.includes(one));
       const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace: place.namespace } };
@@ -270,7 +270,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     while (order.length < names.length) {
       await waitFor(async () => (await renewed()).length > order.length, { timeoutMs: 30_000, what: "the next pod" });
       // It does not get ready: nobody else goes, of its zone or another.
-      await looked();
+      await reconcileTwice();
       const now = await renewed();
       expect(now).toHaveLength(order.length + 1);
       const [name = ""] = now.filter((one) => !order.includes(one));

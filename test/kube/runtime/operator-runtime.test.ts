@@ -197,8 +197,8 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
 
   test("a recorded event can be read back, and repeats are merged into one Event", async () => {
     const { runtime } = ground.runtime(namespace);
-    const object = await api.client.create<KubeObject>(CONFIG_MAPS, configMap(namespace, "told"));
-    const news = {
+    const object = await api.client.create<KubeObject>(CONFIG_MAPS, configMap(namespace, "reported"));
+    const event = {
       resource: CONFIG_MAPS,
       object,
       type: "Warning",
@@ -206,12 +206,12 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
       action: "Wait",
       message: "x",
     } as const;
-    for (let i = 0; i < 5; i++) runtime.events.record(news);
+    for (let i = 0; i < 5; i++) runtime.events.record(event);
     await runtime.events.flush();
-    const parameters = { fieldSelector: "regarding.name=told" };
+    const parameters = { fieldSelector: "regarding.name=reported" };
     const { items } = await api.client.listPage(EVENTS, { namespace, parameters });
     expect(items).toHaveLength(1);
-    expect(items[0]).toMatchObject({ reason: "Blocked", note: "x", regarding: { kind: "ConfigMap", name: "told" } });
+    expect(items[0]).toMatchObject({ reason: "Blocked", note: "x", regarding: { kind: "ConfigMap", name: "reported" } });
     await runtime.start();
   });
 

@@ -122,13 +122,13 @@ export class StageNamespace {
   async startedAgain(before: StagePod): Promise<StagePod> {
     const { name, uid } = before.metadata;
     const restartCount = before.status.containerStatuses?.[0]?.restartCount ?? 0;
-    const look = async (): Promise<StagePod | undefined> => {
+    const poll = async (): Promise<StagePod | undefined> => {
       const last = await this.pod(name);
       const [container] = last.status.containerStatuses ?? [];
       if (!container?.ready) return undefined;
       return last.metadata.uid !== uid || container.restartCount > restartCount ? last : undefined;
     };
-    return await this.wait(`${name} to be started again`, look);
+    return await this.wait(`${name} to be started again`, poll);
   }
 
   /** Waits until a cluster's Service answers: kube-proxy may learn of ready pods later than the operator. */
@@ -174,13 +174,13 @@ export class StageNamespace {
 
   /** Waits until a condition of the present generation is as wanted. */
   async until(name: string, wanted: Wanted, plural = "pikaclusters"): Promise<Condition> {
-    const look = async (): Promise<Condition | undefined> => {
+    const poll = async (): Promise<Condition | undefined> => {
       const { metadata, status } = await this.#stage.get<Custom>(this.#path(plural, name));
       const last = status?.conditions?.find(({ type }) => type === (wanted.type ?? "Ready"));
       if (status?.observedGeneration !== metadata.generation || last?.status !== wanted.status) return undefined;
       return wanted.reason === undefined || wanted.reason === last.reason ? last : undefined;
     };
-    return await this.wait(`${this.name}/${name} to be ${Object.values({ type: "Ready", ...wanted }).join("/")}`, look);
+    return await this.wait(`${this.name}/${name} to be ${Object.values({ type: "Ready", ...wanted }).join("/")}`, poll);
   }
 
   async ready(name: string, tables: readonly string[] = []): Promise<void> {

@@ -38,8 +38,8 @@ test("a lasting excess of buffer memory forces one GC, and further GCs are rare 
 });
 
 test("a short peak of buffer memory forces no GC", async () => {
-  let lookCount = 0;
-  const { countAfter } = await watch(() => (lookCount++ % 2 === 0 ? 1300 : 1000) * MIB);
+  let pollCount = 0;
+  const { countAfter } = await watch(() => (pollCount++ % 2 === 0 ? 1300 : 1000) * MIB);
   expect(countAfter(60_000)).toBe(0);
 });
 

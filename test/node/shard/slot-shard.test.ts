@@ -139,7 +139,7 @@ test("a slot's time never goes back when the wall clock does", async () => {
   expect(again.shard(0).state.nowMs).toBe(before);
 });
 
-test.each(["keeps running", "starts anew"])(
+test.each(["keeps running", "restarts"])(
   "keys still expire after the wall clock is set back, on a node that %s",
   async (how) => {
     const hourMs = 3_600_000;
@@ -152,7 +152,7 @@ test.each(["keeps running", "starts anew"])(
     node.execute(0, "SET", "a", "1", "PX", 1000);
     node.plane.executors.endTurn();
     node.clock.jumpWall(-hourMs);
-    if (how === "starts anew") node = await (await node.restart()).leadAll();
+    if (how === "restarts") node = await (await node.restart()).leadAll();
     expect(node.execute(0, "GET", "a").reply).toBe("$1\r\n1\r\n");
     node.execute(0, "SET", "b", "1", "PX", 3000);
     pass(1000);

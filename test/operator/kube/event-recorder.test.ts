@@ -111,7 +111,7 @@ test("if an Event object was deleted, a repeat of that event creates a new Event
 test("a failed event write is dropped and does not affect later events", async () => {
   let failures = 3;
   api.before = () => {
-    if (failures-- > 0) throw new Error("away");
+    if (failures-- > 0) throw new Error("unavailable");
   };
   for (let i = 0; i < 5; i++) recorder.record(eventInput(`x${i}`));
   await recorder.flush();

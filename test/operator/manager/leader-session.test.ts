@@ -300,11 +300,11 @@ test("the feature level rises only after all nodes have supported the new level 
   await passMinutes(6);
   await passMinutes(1, [0]);
   await passMinutes(9);
-  expect(levelOf(), "a node was away six minutes after the last had come").toBe(1);
+  expect(levelOf(), "a node was down six minutes after the last had come").toBe(1);
   const epoch = session.state?.epoch ?? 0;
   await passMinutes(2);
   expect(levelOf()).toBe(2);
-  expect(session.state?.epoch, "nodes are told").toBeGreaterThan(epoch);
+  expect(session.state?.epoch, "nodes are notified").toBeGreaterThan(epoch);
   expect(await register(2, 1, "6")).toMatchObject({
     status: 426,
     body: { error: { code: "ProtocolVersion", message: expect.stringContaining("feature level 2") } },

@@ -81,7 +81,7 @@ describe("one manager on the embedded store", () => {
     };
     const changes: string[] = [];
     const leader = { prefix: "/pika/test/demo/leader", afterRevision: (await store.list("/")).revision };
-    const onChanges: MetadataWatchListener["onChanges"] = (news) => changes.push(...news.map(({ kind }) => kind));
+    const onChanges: MetadataWatchListener["onChanges"] = (updates) => changes.push(...updates.map(({ kind }) => kind));
     store.watch(leader, { onChanges, onLost: () => undefined });
     const { manager } = await play.manager(store);
     await waitForLeader([manager]);

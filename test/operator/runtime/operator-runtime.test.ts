@@ -64,8 +64,8 @@ test("an operator without permissions is live but not ready, reports why, and re
 
 test("the runtime stops even while the API server is unresponsive and events are unsent", async () => {
   isMute = true;
-  const news = { type: "Normal", reason: "R", action: "A", message: "m" } as const;
-  for (let i = 0; i < 10; i++) runtime.events.record({ ...news, resource, object, message: `m${i}` });
+  const event = { type: "Normal", reason: "R", action: "A", message: "m" } as const;
+  for (let i = 0; i < 10; i++) runtime.events.record({ ...event, resource, object, message: `m${i}` });
   await runtime.stop();
   await runtime.stop();
   await expect(ask("/healthz")).rejects.toThrow();

@@ -83,9 +83,9 @@ async function serveWithoutManagers(cluster: Cluster, durationMs?: number): Prom
   await inflict(cluster, world.pick(["killManagers", "storeDown", "pauseManager"]));
   await world.pass(durationMs ?? world.pick([4000, 4000, 8000, 20_000]));
   await finishUnnoticed(cluster);
-  if (JSON.stringify(cluster.slots) !== before) world.fail("managers away: the slots have changed");
+  if (JSON.stringify(cluster.slots) !== before) world.fail("managers down: the slots have changed");
   if (clients.commands.some(({ sentMs, repliedMs }) => repliedMs - sentMs > 100))
-    world.fail("managers away: a client waited");
+    world.fail("managers down: a client waited");
 }
 
 async function managersDownForHours(cluster: Cluster): Promise<void> {
@@ -192,7 +192,7 @@ async function cutThenDeath(cluster: Cluster): Promise<void> {
   const { session } = cluster.managers;
   const notes = session?.state ? session.leadership.findings(session.state).map(describeFinding).join() : "";
   if (!isReplaced && (isIdle || cutMs < LOSS_WINDOW_MS)) world.fail("late: a follower that lacks little does not lead");
-  if (!isReplaced && !notes.includes("--accept-data-loss")) world.fail("silent: nobody is told that a slot waits");
+  if (!isReplaced && !notes.includes("--accept-data-loss")) world.fail("silent: nothing reports that a slot waits");
   world.count(isReplaced ? "followers promoted after a cut" : "slots that waited for their leader");
   await cluster.finish();
 }
@@ -227,7 +227,7 @@ async function powerCutBesideDeath(cluster: Cluster): Promise<void> {
   const isSilent = !hasSucceeded(read) && !notes.includes("--accept-data-loss");
   if (!hasSucceeded(read)) world.count("slots that waited after a power cut");
   await cluster.finish();
-  if (isSilent) world.fail("silent: nobody is told that a slot waits");
+  if (isSilent) world.fail("silent: nothing reports that a slot waits");
 }
 
 async function deathDuringCopy(cluster: Cluster): Promise<void> {

@@ -198,7 +198,7 @@ export async function stopOfEverything(cluster: Cluster, seed: number): Promise<
   const isReported =
     session?.state && session.leadership.findings(session.state).map(describeFinding).join().includes(absent.host);
   if (isHealed && isWaiting()) world.fail(`late: the slots of ${absent.host} wait after ${name}`);
-  if (isWaiting() && !isReported) world.fail("silent: nobody is told that a slot waits");
+  if (isWaiting() && !isReported) world.fail("silent: nothing reports that a slot waits");
   world.count(`slots ${isWaiting() ? "that waited" : "taken over"} after ${name}`);
   const node = present(world.pick(others).node, "a running node");
   const writes = isWaiting() ? [] : cluster.slots.map((_, slot) => clients.send(node, slot, true));

@@ -21,11 +21,11 @@ export const ALL_WELL: MoveView = {
 };
 
 export function placedCluster(zones: readonly string[], tables: readonly Partial<TableSpec>[]): ClusterState {
-  const wished = tables.reduce(
+  const declared = tables.reduce(
     (state: ClusterState, spec, i) => withTable(state, `t${i}`, spec),
     withLevel(clusterWith(zones), 2),
   );
-  return planState(wished, planContext({ nowMs: 1e6 }));
+  return planState(declared, planContext({ nowMs: 1e6 }));
 }
 
 export function withNodes(state: ClusterState, zones: readonly string[]): ClusterState {

@@ -14,8 +14,8 @@ import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { LOCAL, ON_KUBERNETES } from "../served-console.ts";
 import { tableReply } from "./snapshots.ts";
 
-const change = (wish: TableChange, spec: Partial<TableSpec> = {}) =>
-  writeTableChange(wish, { table: tableReply(1, { spec: tableSpec(spec) }), resource: { name: "t1" } }, LOCAL);
+const change = (requested: TableChange, spec: Partial<TableSpec> = {}) =>
+  writeTableChange(requested, { table: tableReply(1, { spec: tableSpec(spec) }), resource: { name: "t1" } }, LOCAL);
 
 test("a generated PikaBackup is a complete resource, and names such as 'no' stay strings in YAML 1.1", () => {
   const { yaml } = writeBackup("2026-01-01", ["no", "on"], ON_KUBERNETES);

@@ -56,11 +56,11 @@ function make(material: TlsMaterial): Followed {
     () => directory.remove(),
   );
   const until = async (isTrue: () => boolean, what: string): Promise<void> => {
-    const look = () => {
+    const poll = () => {
       clock.advance(1000);
       return isTrue();
     };
-    await waitFor(look, { what });
+    await waitFor(poll, { what });
   };
   const metric = async (name: string) =>
     Number(new RegExp(`^pika_inner_tls_${name} (\\S+)$`, "m").exec(await metrics.text())?.[1]);

@@ -358,10 +358,10 @@ describe("client memory with real connections", () => {
   });
 
   describe("the check for free memory", () => {
-    let lookCount = 0;
+    let checkCount = 0;
     beforeEach(() => {
-      lookCount = 0;
-      testMemory.tryMakeRoom = () => ++lookCount > 0;
+      checkCount = 0;
+      testMemory.tryMakeRoom = () => ++checkCount > 0;
     });
 
     it("is skipped for small commands, however large their replies are in total", async () => {
@@ -372,7 +372,7 @@ describe("client memory with real connections", () => {
         client.send(command("GET", "a").repeat(1000));
         await client.expect(`$3000\r\n${value}\r\n`.repeat(1000));
       }
-      expect(lookCount).toBe(0);
+      expect(checkCount).toBe(0);
     });
 
     it("is skipped for small commands that piled up during CLIENT PAUSE", async () => {
@@ -384,7 +384,7 @@ describe("client memory with real connections", () => {
       await waitFor(() => Math.max(...input()) > MIB);
       await other.send(command("CLIENT", "UNPAUSE")).expect("+OK\r\n");
       await client.expect("+OK\r\n".repeat(3000));
-      expect(lookCount).toBe(0);
+      expect(checkCount).toBe(0);
     });
 
     it("runs for a large command, and after a large reply", async () => {
@@ -392,11 +392,11 @@ describe("client memory with real connections", () => {
       const value = "x".repeat(2 * MIB);
       await client.send(command("SET", "a", value)).expect("+OK\r\n");
       // Before it is read, before it is dispatched, and where it is executed.
-      expect(lookCount).toBe(3);
+      expect(checkCount).toBe(3);
       // Within a transaction the reply is made at once. By itself it would look for room step by step.
       client.send(command("MULTI") + command("GET", "a") + command("EXEC") + command("EXISTS", "a"));
       await client.expect(`+OK\r\n+QUEUED\r\n*1\r\n$${2 * MIB}\r\n${value}\r\n:1\r\n`);
-      expect(lookCount).toBe(4);
+      expect(checkCount).toBe(4);
     });
   });
 

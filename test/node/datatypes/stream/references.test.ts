@@ -25,19 +25,19 @@ function randomStream(random: RandomSource) {
     return count;
   });
   runner.run(`XDEL s ${someIds(60)}`);
-  const look = () => ({
+  const readState = () => ({
     entries: idsOf(runner.run("XRANGE s - +")),
     pending: GROUPS.map((group) => idsOf(runner.run(`XPENDING s ${group} - + ${LENGTH}`))),
   });
-  return { runner, look, readId: Math.min(...readCounts) };
+  return { runner, readState, readId: Math.min(...readCounts) };
 }
 
 it.each(seeds({ first: 1, count: 12 }))(
   "trimming with ACKED or DELREF removes exactly the entries that the option allows, seed %i",
   (seed) => {
     const random = new RandomSource(seed);
-    const { runner, look, readId } = randomStream(random);
-    const { entries, pending } = look();
+    const { runner, readState, readId } = randomStream(random);
+    const { entries, pending } = readState();
     const policy = seed % 3 === 0 ? "DELREF" : "ACKED";
     const [isByLength, bound, limit] = [seed % 2 === 0, random.integer(0, LENGTH / 2), random.pick([0, 0, 25])];
     const isFree = (id: number) => policy === "DELREF" || (id <= readId && !pending.some((ids) => ids.includes(id)));
@@ -47,7 +47,7 @@ it.each(seeds({ first: 1, count: 12 }))(
     const without = (ids: number[]) => ids.filter((id) => !removed.includes(id));
     const threshold = isByLength ? `MAXLEN ~ ${bound}` : `MINID ~ ${2 * bound}`;
     expect(runner.run(`XTRIM s ${threshold} LIMIT ${limit} ${policy}`)).toBe(removed.length);
-    expect(look()).toEqual({ entries: without(entries), pending: pending.map(without) });
+    expect(readState()).toEqual({ entries: without(entries), pending: pending.map(without) });
     checkStreams(runner.tx);
   },
 );

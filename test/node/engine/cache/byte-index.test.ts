@@ -104,15 +104,15 @@ test("a look-up by page number stays correct through random inserts, moves and r
   const page = fc.record({ generation: fc.integer({ min: 1, max: 2 }), tree: fc.nat(3), number: fc.nat(700) });
   const step = fc.record({
     page,
-    what: fc.constantFrom("look", "put", "put", "move", "remove" as const),
-    look: fc.nat(5000),
+    what: fc.constantFrom("find", "put", "put", "move", "remove" as const),
+    accessBeforeEnd: fc.nat(5000),
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 1500, size: "max" }), (steps) => {
       const slab = new Slab(4096);
       const index = new ByteIndex(slab);
       const refs = new Map<string, Ref>();
-      for (const { page, what, look } of steps) {
+      for (const { page, what, accessBeforeEnd } of steps) {
         const { generation, tree, number } = page;
         // Trees that are a power of two apart share places.
         const id = 1 + tree * 2 ** 30;
@@ -121,7 +121,7 @@ test("a look-up by page number stays correct through random inserts, moves and r
         const entry = { generation, pageFlag: FLAG_PAGE, hash: key.hash, key: key.bytes };
         const name = `${generation} ${id} ${number}`;
         const ref = refs.get(name) ?? 0;
-        assert.equal(index.findPage(generation, key, look), ref);
+        assert.equal(index.findPage(generation, key, accessBeforeEnd), ref);
         if (what === "put" && ref === 0) {
           const made = makeEntry(slab, entry);
           index.insert(made);
@@ -136,7 +136,7 @@ test("a look-up by page number stays correct through random inserts, moves and r
           slab.free(ref);
           refs.delete(name);
         }
-        assert.equal(index.findPage(generation, key, look), refs.get(name) ?? 0);
+        assert.equal(index.findPage(generation, key, accessBeforeEnd), refs.get(name) ?? 0);
       }
     }),
     { numRuns: budget(60) },

@@ -33,33 +33,33 @@ async function start(names: readonly string[], tableDescriptors: number) {
       .filter((path) => path.startsWith(`${directory}/`))
       .map((path) => basename(path))
       .sort();
-  const look = async () => {
+  const poll = async () => {
     clock.advance(1000);
     await waitFor(() => clock.pendingCount === 1);
   };
   await service.start();
-  await look();
-  return { directory, service, clock, make, held, look };
+  await poll();
+  return { directory, service, clock, make, held, poll };
 }
 
 describe.runIf(canRun("tests of held files", existsSync(DESCRIPTORS) ? "" : "they need Linux's /proc"))(
   "keeping LevelDB's files open",
   () => {
     test("a data file that LevelDB deletes stays open until the next poll", async () => {
-      const { directory, make, held, look } = await start(["000003.log", "000004.ldb", "LOCK", "LOG", "CURRENT"], 10);
+      const { directory, make, held, poll } = await start(["000003.log", "000004.ldb", "LOCK", "LOG", "CURRENT"], 10);
       expect(held()).toEqual(["000003.log", "000004.ldb"]);
       rmSync(join(directory, "000003.log"));
       make("000005.log");
       expect(held()).toEqual(["000003.log (deleted)", "000004.ldb"]);
-      await look();
+      await poll();
       expect(held()).toEqual(["000004.ldb", "000005.log"]);
     });
 
     test("the newest files are kept open if there are too few file descriptors for all", async () => {
-      const { make, held, look } = await start(["999998.ldb", "999999.ldb", "1000000.ldb"], 2);
+      const { make, held, poll } = await start(["999998.ldb", "999999.ldb", "1000000.ldb"], 2);
       expect(held()).toEqual(["1000000.ldb", "999999.ldb"]);
       make("1000001.log");
-      await look();
+      await poll();
       expect(held()).toEqual(["1000000.ldb", "1000001.log"]);
     });
 
@@ -80,9 +80,9 @@ describe.runIf(canRun("tests of held files", existsSync(DESCRIPTORS) ? "" : "the
     });
 
     test("a poll of a deleted directory closes all files without an error", async () => {
-      const { directory, held, look } = await start(["000003.log"], 10);
+      const { directory, held, poll } = await start(["000003.log"], 10);
       rmSync(directory, { recursive: true });
-      await look();
+      await poll();
       expect(held()).toEqual([]);
     });
   },

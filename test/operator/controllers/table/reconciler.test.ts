@@ -19,7 +19,7 @@ import { MemoryApi } from "../../../support/operator/memory-api.ts";
 
 const PATH = "/apis/pika.io/v1alpha1/namespaces/team/pikatables/orders";
 const FULL = new OperatingError("StoreUnavailable", "etcd has no room left and refuses writes");
-const OLD = new OperatingError("GenerationTooOld", "generation 7 was told already");
+const OLD = new OperatingError("GenerationTooOld", "generation 7 was already applied");
 
 interface Scene {
   readonly metadata?: object;

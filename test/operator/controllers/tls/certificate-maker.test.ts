@@ -50,7 +50,7 @@ const texts = (role: CertificateRole) => textsOf(stored(secretNames.certificate(
 const leafOf = (role: CertificateRole) => new X509Certificate(texts(role)["tls.crt"] ?? "");
 
 /** What the observer gathers. */
-function look() {
+function observeSecrets() {
   const names = [secretNames.ca("demo"), ...ROLES.map((role) => secretNames.certificate("demo", role))];
   const secrets = new Map(
     names.flatMap((name) => {
@@ -70,7 +70,7 @@ function look() {
 
 /** One reconcile's part. */
 async function once(): Promise<CertificatePlan> {
-  const { secrets, observation } = look();
+  const { secrets, observation } = observeSecrets();
   const namesOf = (role: CertificateRole) => joinNames(certificateNames(PLACE, role));
   const plan = planCertificates({ ...observation, namesOf, isBundleLoaded: true, nowMs });
   const signal = new AbortController().signal;

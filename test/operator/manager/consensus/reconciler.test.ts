@@ -516,13 +516,13 @@ describe("under random faults and spec changes", { timeout: hangLimitMs() }, () 
       live[place] = play.holds.length;
       await play.join(`demo-nodes-${place}`);
     };
-    const wish = { leaders, replicas: [1, 3, 3, 4, 5][random.nextBelow(5)] ?? 3 };
+    const desired = { leaders, replicas: [1, 3, 3, 4, 5][random.nextBelow(5)] ?? 3 };
     const steps = [
       () => setPulse(play, isOn ? "running" : "gone", [number]),
       () => Object.assign(node, { writesTopology: isOn }),
       () => Object.assign(node, { copying: isOn ? undefined : { copiedBytes: 0 } }),
-      () => declare(play, { ...wish, ...CONSISTENT }),
-      () => declare(play, { ...wish, ...(isOn && CONSISTENT) }),
+      () => declare(play, { ...desired, ...CONSISTENT }),
+      () => declare(play, { ...desired, ...(isOn && CONSISTENT) }),
       () => play.post(`${path}/drain`, { owner: "o", isDraining: !isOn }),
       () => play.post(`${path}/hand-over`, { isRelieved: !isOn }),
       () => play.post("/v1/moves/cancel").then(() => play.post("/v1/moves/rebalance")),

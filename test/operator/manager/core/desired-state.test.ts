@@ -67,20 +67,20 @@ describe("desired state", () => {
 
   test("configEpoch and credentialsEpoch advance only when the node options or the admin passwords change", () => {
     const spec = { nodes: 2, adminPasswordHashes: [] };
-    const wish = (change: object, generation = 1) => ({ owner: "o", generation, spec: { ...spec, ...change } });
-    const reported = (from: typeof state, request: ReturnType<typeof wish>) => {
+    const requestFor = (change: object, generation = 1) => ({ owner: "o", generation, spec: { ...spec, ...change } });
+    const reported = (from: typeof state, request: ReturnType<typeof requestFor>) => {
       const result = putCluster(from, request);
       if (!result.ok) throw new Error(result.fault.message);
       return result.state;
     };
-    const first = reported({ ...state, epoch: 6 }, wish({}));
+    const first = reported({ ...state, epoch: 6 }, requestFor({}));
     expect(first.settings).toMatchObject({ configEpoch: undefined, credentialsEpoch: undefined });
-    const limited = reported({ ...first, epoch: 7 }, wish({ nodeConfig: { maxClients: "5" } }, 2));
+    const limited = reported({ ...first, epoch: 7 }, requestFor({ nodeConfig: { maxClients: "5" } }, 2));
     expect(limited.settings).toMatchObject({ configEpoch: 8, credentialsEpoch: undefined });
-    expect(reported(limited, wish({ nodeConfig: { maxClients: "5" } }, 2))).toBe(limited);
-    const guarded = reported({ ...limited, epoch: 9 }, wish({ adminPasswordHashes: ["a".repeat(64)] }, 3));
+    expect(reported(limited, requestFor({ nodeConfig: { maxClients: "5" } }, 2))).toBe(limited);
+    const guarded = reported({ ...limited, epoch: 9 }, requestFor({ adminPasswordHashes: ["a".repeat(64)] }, 3));
     expect(guarded.settings).toMatchObject({ configEpoch: 10, credentialsEpoch: 10 });
-    const larger = reported({ ...guarded, epoch: 20 }, wish({ nodes: 3, adminPasswordHashes: ["a".repeat(64)] }, 4));
+    const larger = reported({ ...guarded, epoch: 20 }, requestFor({ nodes: 3, adminPasswordHashes: ["a".repeat(64)] }, 4));
     expect(larger.settings).toMatchObject({ configEpoch: 10, credentialsEpoch: 10, desired: { generation: 4 } });
   });
 

@@ -165,8 +165,8 @@ test("`pika move` refuses a target node whose machine already has another replic
     reportOf: () => undefined,
     grantedUntilMs: () => 0,
   };
-  const wish = { table: tableId(1), slot: 0, slotCount: 1, expectedEpoch: 0, from: nodeIdOf(0), to: nodeIdOf(2) };
-  expect(beginRequestedMove(state, wish, view)).toMatchObject({
+  const request = { table: tableId(1), slot: 0, slotCount: 1, expectedEpoch: 0, from: nodeIdOf(0), to: nodeIdOf(2) };
+  expect(beginRequestedMove(state, request, view)).toMatchObject({
     fault: { message: expect.stringContaining("machine a2 has a replica already") },
   });
 });

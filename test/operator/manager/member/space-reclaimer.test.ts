@@ -21,7 +21,7 @@ beforeEach(async () => {
   canReclaim = true;
   const members = {
     isFull: async () => {
-      if (!canBeAsked) throw new Error("away");
+      if (!canBeAsked) throw new Error("unavailable");
       return isFull;
     },
     makeRoom: async () => {

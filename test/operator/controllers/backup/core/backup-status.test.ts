@@ -91,9 +91,9 @@ test("an archiver on a dead machine is reported as PodUnreachable until its repl
 
 test("a backup failure and the recovery each emit one event", () => {
   const [good, bad] = [{}, SILENT].map((said) => ({ conditions: backupConditions(seen(said), FACTS) }));
-  const news = (before = {}, after = {}) =>
+  const eventsBetween = (before = {}, after = {}) =>
     eventsOfCluster(before, after).map(({ type, reason }) => `${type} ${reason}`);
-  expect([news(good, bad), news(bad, bad), news(bad, good)]).toEqual([
+  expect([eventsBetween(good, bad), eventsBetween(bad, bad), eventsBetween(bad, good)]).toEqual([
     ["Warning ArchiverSilent"],
     [],
     ["Normal Archiving"],

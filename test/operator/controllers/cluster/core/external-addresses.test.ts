@@ -51,7 +51,7 @@ function managerWith(addresses?: ExternalAccess["addresses"], status: Parameters
   return { ...manager, cluster: { ...manager.cluster, spec } };
 }
 
-function look(spec: object, over: Partial<ClusterObservation> = {}, programVersion = "0.3.0") {
+function reconcile(spec: object, over: Partial<ClusterObservation> = {}, programVersion = "0.3.0") {
   const observation = observe(spec, { pods: nodePods(3), manager: managerWith(), ...over });
   const release = { ...settings, programVersion };
   const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
@@ -82,7 +82,7 @@ describe("Services", () => {
       loadBalancerClass: "c",
       loadBalancerSourceRanges: ["192.0.2.0/24"],
     };
-    const { nodeServices } = look(announcing({ ...BALANCED, annotations, ...passed }));
+    const { nodeServices } = reconcile(announcing({ ...BALANCED, annotations, ...passed }));
     expect(nodeServices.map(({ metadata }) => metadata.name)).toEqual(["demo-nodes-0", "demo-nodes-1", "demo-nodes-2"]);
     expect(nodeServices[1]).toMatchObject({
       metadata: { annotations: { dns: "demo-nodes-1.team.example.com", json: '{"n": "1"}' } },
@@ -97,7 +97,7 @@ describe("Services", () => {
   });
 
   test("service.announce changes no StatefulSet, and a cluster without it gets no external port or address", () => {
-    const [plain, announced] = [look({}), look(announcing(PORTED), { services: NODE_PORTS })];
+    const [plain, announced] = [reconcile({}), reconcile(announcing(PORTED), { services: NODE_PORTS })];
     expect(announced.ofKind("StatefulSet")).toHaveLength(3);
     expect(announced.ofKind("StatefulSet")).toEqual(plain.ofKind("StatefulSet"));
     expect(JSON.stringify([plain.plan.children, plain.plan.desired, plain.status])).not.toMatch(
@@ -106,13 +106,13 @@ describe("Services", () => {
   });
 
   test("a leaving node keeps its Service while its pod exists, and a suspended cluster keeps the Services of all nodes", () => {
-    expect(look(announcing(PORTED), { pods: nodePods(4) }).nodeServices).toHaveLength(4);
-    expect(look(announcing(PORTED, { suspend: true }), { pods: [] }).nodeServices).toHaveLength(3);
+    expect(reconcile(announcing(PORTED), { pods: nodePods(4) }).nodeServices).toHaveLength(4);
+    expect(reconcile(announcing(PORTED, { suspend: true }), { pods: [] }).nodeServices).toHaveLength(3);
   });
 
   test("a LoadBalancer Service switches to the external port only once all nodes listen on that port", () => {
     const targetOf = (type: string, over: Partial<ClusterObservation>) => {
-      const [own] = look({ service: { type, announce: BALANCED } }, over).ofKind("Service");
+      const [own] = reconcile({ service: { type, announce: BALANCED } }, over).ofKind("Service");
       return (own?.spec as { ports: [{ targetPort: number }] } | undefined)?.ports[0].targetPort;
     };
     const behind = managerWith(OF_BALANCERS, { behind: { config: ["demo-nodes-1"], credentials: [] } });
@@ -134,7 +134,7 @@ describe("Services", () => {
     [[], [], "BlockedByNetworkPolicy"],
   ])("the external port admits only the clients in `networkPolicy.clients`: %j", (clients, admitted, reason) => {
     const over = { services: BALANCERS, manager: managerWith(OF_BALANCERS) };
-    const { ofKind, condition } = look(announcing(BALANCED, { networkPolicy: { clients } }), over);
+    const { ofKind, condition } = reconcile(announcing(BALANCED, { networkPolicy: { clients } }), over);
     type Policy = { ingress: { ports: [{ port: number }]; from?: unknown }[] };
     const rules = ofKind("NetworkPolicy").flatMap(({ spec }) => (spec as Policy).ingress);
     expect(rules.filter(({ ports }) => ports[0].port === 9224).map(({ from }) => from)).toEqual(admitted);
@@ -216,17 +216,17 @@ describe("a node's address", () => {
     ],
   ];
   test.each(cases)("is %s", (_what, announce, over, expected) => {
-    const { addresses } = look(announcing(announce), over);
+    const { addresses } = reconcile(announcing(announce), over);
     expect(addresses).toBeDefined();
     const address = addresses?.["demo-nodes-1"];
     expect(address && `${address.host}:${address.port}`).toBe(expected);
   });
 
   test("is not sent to the managers if service.announce was removed, or if they are too old to support it", () => {
-    const { desired } = look({}, { manager: managerWith(OF_BALANCERS) }).plan;
+    const { desired } = reconcile({}, { manager: managerWith(OF_BALANCERS) }).plan;
     expect(desired?.spec).not.toHaveProperty("external");
     const older = managerWith(undefined, { featureLevel: 2, maxFeatureLevel: 2 });
-    const { plan, condition, nodeServices } = look(announcing(BALANCED), { services: BALANCERS, manager: older });
+    const { plan, condition, nodeServices } = reconcile(announcing(BALANCED), { services: BALANCERS, manager: older });
     expect(plan.desired?.spec).not.toHaveProperty("external");
     expect([condition("AddressesAnnounced")?.reason, nodeServices.length]).toEqual(["WaitingForFeatureLevel", 3]);
   });
@@ -236,7 +236,7 @@ describe("the status", () => {
   test("names the nodes whose load balancer is pending, and omits them from externalAddresses", () => {
     const services = [BALANCERS[0] as Service, serviceOf(1, "LoadBalancer"), serviceOf(2, "LoadBalancer")];
     const manager = managerWith({ "demo-nodes-0": { host: "203.0.113.0", port: 6379 } });
-    const { condition, status } = look(announcing(BALANCED), { services, manager });
+    const { condition, status } = reconcile(announcing(BALANCED), { services, manager });
     expect(condition("AddressesAnnounced")).toMatchObject({
       status: "False",
       reason: "LoadBalancerPending",
@@ -247,11 +247,11 @@ describe("the status", () => {
 
   test("sets AccessAtRisk for exposed tables without a password, and keeps that condition during a manager outage", () => {
     const over = { services: BALANCERS, manager: managerWith(OF_BALANCERS) };
-    expect(look(announcing(BALANCED), { ...over, openTables: [] }).condition("AccessAtRisk")).toBeUndefined();
-    const first = look(announcing(BALANCED), { ...over, openTables: ["default"] });
+    expect(reconcile(announcing(BALANCED), { ...over, openTables: [] }).condition("AccessAtRisk")).toBeUndefined();
+    const first = reconcile(announcing(BALANCED), { ...over, openTables: ["default"] });
     expect(first.condition("AccessAtRisk")?.message).toContain("without a password (default)");
     const live = { ...first.observation.live, status: first.status };
-    const next = look(announcing(BALANCED), { live, manager: { kind: "Unavailable", message: "" } });
+    const next = reconcile(announcing(BALANCED), { live, manager: { kind: "Unavailable", message: "" } });
     expect(next.status.externalAddresses).toHaveLength(3);
     for (const type of ["AccessAtRisk", "AddressesAnnounced"])
       expect(next.condition(type)).toEqual(first.condition(type));
@@ -274,7 +274,7 @@ describe("validation of service.announce", () => {
     [{ ...PORTED, annotations: { a: "{machine}" } }, {}, /\.annotations: the value of a has/],
     [{ ...PORTED, loadBalancerClass: "c" }, {}, /\.loadBalancerClass needs the type LoadBalancer/],
   ])("refuses an invalid value with InvalidSpec: announce %j, nodes %j", (announce, nodes, message) => {
-    const { blocker, plan } = look(announcing(announce, { nodes }));
+    const { blocker, plan } = reconcile(announcing(announce, { nodes }));
     expect(blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec", message: expect.stringMatching(message) });
     expect(blocker?.message).toMatch(/^spec\.service\.announce\./);
     expect(plan.children).toEqual([]);
@@ -282,13 +282,13 @@ describe("validation of service.announce", () => {
 
   test("accepts a hostTemplate that combines {zone} and {ordinal}", () => {
     const spec = announcing(template("{ordinal}.{zone}.com"), { nodes: ZONES });
-    const { observation, nodeServices } = look(spec, { pods: [], manager: managerWith(undefined, { members: [] }) });
+    const { observation, nodeServices } = reconcile(spec, { pods: [], manager: managerWith(undefined, { members: [] }) });
     expect(nodeServices).toHaveLength(2);
     expect(listCertifiedHosts(observation)).toEqual(["0.a.com", "0.b.com"]);
   });
 
   test("refuses the field on version 0.2.0, and if the feature level is pinned below 3", () => {
-    const refusals = [look(announcing(PORTED), {}, "0.2.0"), look(announcing(PORTED, { featureLevel: "2" }))];
+    const refusals = [reconcile(announcing(PORTED), {}, "0.2.0"), reconcile(announcing(PORTED, { featureLevel: "2" }))];
     expect(refusals.map(({ blocker }) => `${blocker?.reason}: ${blocker?.message}`)).toEqual([
       expect.stringMatching(/^NotSupported: spec.service.announce came with version 0.3.0/),
       expect.stringMatching(/^NotSupported: spec.service.announce: it needs feature level 3/),
@@ -305,7 +305,7 @@ describe("validation of service.announce", () => {
       const stored = announcing(announce, { nodes: { replicas: 5 } });
       const spec = storedClusterSpec.parse(stored);
       expect(spec.nodes.replicas).toBe(5);
-      const { blocker } = look({}, { spec, live: { ...observe().live, spec: stored } });
+      const { blocker } = reconcile({}, { spec, live: { ...observe().live, spec: stored } });
       expect(blocker).toMatchObject({ reason: "InvalidSpec", message: expect.stringContaining(words) });
     },
   );
@@ -314,7 +314,7 @@ describe("validation of service.announce", () => {
 describe("TLS", () => {
   test("the Certificate includes the host names from `hostTemplate` immediately, but IP addresses only once nodes announce them", () => {
     const specOf = (announce: object, over: Partial<ClusterObservation>) => {
-      const hosts = listCertifiedHosts(look(announcing(announce), over).observation);
+      const hosts = listCertifiedHosts(reconcile(announcing(announce), over).observation);
       const issuerRef = { name: "ca", kind: "Issuer", group: "cert-manager.io" } as const;
       const { dnsNames, ipAddresses } = issuedCertificate(PLACE, { issuerRef }, hosts).spec as Record<string, string[]>;
       return [dnsNames?.filter((name) => name.endsWith(".com")), ipAddresses];
@@ -339,7 +339,7 @@ describe("TLS", () => {
     const uncertifiedHosts = reader.findUncovered(secret, ["a.example.com", "a.example.org", "203.0.113.1"]);
     const clientTls = { given: reader.read(secret, PLACE), kept: undefined };
     const spec = announcing(BALANCED, { tls: { mode: "Required", secretRef: { name: "cert" } } });
-    const { condition } = look(spec, { clientTls, uncertifiedHosts, nowMs: Date.now() });
+    const { condition } = reconcile(spec, { clientTls, uncertifiedHosts, nowMs: Date.now() });
     expect(condition("CertificateAtRisk")?.message).toMatch(
       /hosts a.example.org, 203.0.113.1: add them to Secret cert$/,
     );

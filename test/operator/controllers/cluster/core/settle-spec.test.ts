@@ -32,7 +32,7 @@ function settle(spec: object, accepted: object | undefined): SettledSpec {
   return settled;
 }
 
-function look(settled: SettledSpec, over: Partial<ClusterObservation> = {}) {
+function reconcile(settled: SettledSpec, over: Partial<ClusterObservation> = {}) {
   const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", 3)];
   const observation = observe({}, { ...settled, pods, manager: leads(3), ...over });
   const plan = planCluster({ observation, settings, fresh, hashPassword });
@@ -55,7 +55,7 @@ test.each<[string, string, object]>([
 ])(
   "a refused field keeps its last accepted value, while a scale-out in the same edit still applies: %s",
   (field, reason, edit) => {
-    const { plan, status, condition } = look(settle({ ...SCALED, ...edit }, GOOD));
+    const { plan, status, condition } = reconcile(settle({ ...SCALED, ...edit }, GOOD));
     expect(plan.desired?.spec.nodes).toBe(5);
     const { service = {}, ...accepted } = JSON.parse(status.acceptedSpec ?? "");
     expect([accepted, service]).toEqual([SCALED, {}]);
@@ -63,7 +63,7 @@ test.each<[string, string, object]>([
     expect(condition("Stalled")?.message).not.toContain("CRD");
     expect(condition("BackupHealthy")?.reason === "InvalidSpec").toBe(field.includes("backup"));
     // The next reconcile starts from what this one has recorded.
-    expect(look(settle({ ...SCALED, ...edit }, JSON.parse(status.acceptedSpec ?? ""))).status).toEqual(status);
+    expect(reconcile(settle({ ...SCALED, ...edit }, JSON.parse(status.acceptedSpec ?? ""))).status).toEqual(status);
   },
 );
 
@@ -73,7 +73,7 @@ test("the Stalled condition lists all refused fields", () => {
     version: "9.0.0",
     backup: { url: "s3://b", schedule: "61 * * * *" },
   };
-  expect(look(settle(spec, GOOD)).condition("Stalled")?.message).toMatch(
+  expect(reconcile(settle(spec, GOOD)).condition("Stalled")?.message).toMatch(
     /^spec.backup.schedule: .*; spec.version: .*; spec.nodes.config.nosuch .*; the change of spec.backup.schedule, spec.version, spec.nodes.config is not applied/,
   );
 });
@@ -86,15 +86,15 @@ test("a downgrade to a version that lacks a configured option is refused, and th
 test("in a cluster's first spec, an invalid backup schedule is ignored, but an invalid node option blocks the cluster", () => {
   const backup = { url: "s3://b", schedule: "0 25 * * *" };
   expect(settle({ nodes: {}, backup }, undefined).spec.backup).toEqual({ url: "s3://b" });
-  expect(look(settle({ nodes: { config: { nosuch: 1 } } }, undefined)).plan.blueprint).toBeUndefined();
+  expect(reconcile(settle({ nodes: { config: { nosuch: 1 } } }, undefined)).plan.blueprint).toBeUndefined();
 });
 
 test("a field that names a missing Secret is refused, and the rest of the edit applies", () => {
   const settled = settle({ ...SCALED, tls: { mode: "Required", secretRef: { name: "typo" } } }, GOOD);
-  const fault = findSecretFault(look(settled).observation);
+  const fault = findSecretFault(reconcile(settled).observation);
   const next = fault && settleWithout(settled, fault, settings);
   if (!next) throw new Error("there is no fallback");
-  const { plan, condition } = look(next);
+  const { plan, condition } = reconcile(next);
   expect([plan.desired?.spec.nodes, plan.blueprint?.spec.tls.mode]).toEqual([5, "Disabled"]);
   expect(["Reconciling", "CertificatesValid"].map((type) => condition(type)?.reason)).toEqual([
     "SecretNotFound",
@@ -104,14 +104,14 @@ test("a field that names a missing Secret is refused, and the rest of the edit a
 
 test("if the admin Secret is missing, spec changes still reach the managers, with the old admin password", () => {
   const spec = { ...SCALED, auth: { adminSecretRef: { name: "deleted", key: "k" } } };
-  const { plan, condition } = look(settle(spec, spec));
+  const { plan, condition } = reconcile(settle(spec, spec));
   expect(plan.desired?.spec).toMatchObject({ nodes: 5, adminPasswordHashes: ["hash of password of admin"] });
   expect(condition("Reconciling")?.reason).toBe("SecretNotFound");
 });
 
 test("a new admin password is sent to the managers even if the rest of the spec is refused", () => {
   const sets = [{ metadata: { name: "demo-manager" } }];
-  const { plan } = look(settle({ ...SCALED, featureLevel: "9" }, undefined), { sets, adminSecret: base64("new") });
+  const { plan } = reconcile(settle({ ...SCALED, featureLevel: "9" }, undefined), { sets, adminSecret: base64("new") });
   expect(plan.desired?.spec).toEqual({ nodes: 3, adminPasswordHashes: ["hash of new"] });
 });
 
@@ -136,7 +136,7 @@ test("once an invalid first spec is corrected, the cluster starts like any new c
     status: type === "Ready" ? ("False" as const) : ("True" as const),
   }));
   const live = { ...settled.live, status: { clusterID: scenes.CLUSTER_ID, conditions } };
-  expect(look({ ...settled, live }, { pods: [], manager: observe().manager }).condition("Ready")).toMatchObject({
+  expect(reconcile({ ...settled, live }, { pods: [], manager: observe().manager }).condition("Ready")).toMatchObject({
     status: "Unknown",
     reason: "WaitingForEtcd",
   });
@@ -160,21 +160,21 @@ describe.each([
   const message = expect.stringContaining(`spec.${field}.podTemplate.resources.limits.memory is ${memory},`);
 
   test("is refused when it is added to a running cluster, but a new node count in the same edit is applied", () => {
-    const { plan, condition } = look(settle(limited(SCALED, field, memory), GOOD));
+    const { plan, condition } = reconcile(settle(limited(SCALED, field, memory), GOOD));
     expect(condition("Stalled")).toMatchObject({ reason: "InvalidSpec", message });
     expect(plan.blueprint?.spec).toEqual(settle(SCALED, GOOD).spec);
   });
 
   test("is refused in a new cluster", () => {
     const { live, spec } = observe(limited(GOOD, field, memory));
-    const { plan, condition } = look({ live, spec, refused: [] });
+    const { plan, condition } = reconcile({ live, spec, refused: [] });
     expect(condition("Stalled")).toMatchObject({ reason: "InvalidSpec", message });
     expect(plan.blueprint).toBeUndefined();
   });
 
   test("causes a warning instead of a refusal if an older operator version has already applied it", () => {
     for (const accepted of [limited(GOOD, field, memory), undefined]) {
-      const { plan, condition } = look(settle(limited(SCALED, field, memory), accepted));
+      const { plan, condition } = reconcile(settle(limited(SCALED, field, memory), accepted));
       expect([plan.desired?.spec.nodes, condition("Stalled")]).toEqual([5, undefined]);
       expect(condition("MemoryAtRisk")).toMatchObject({ message });
     }
@@ -185,7 +185,7 @@ test.each(["nodes", "manager", "etcd.managed", "backup"])(
   "a low memory limit is accepted with a MemoryLimitLow warning, and a limit of 0 means unlimited: %s",
   (field) => {
     const reasons = (memory: string) => {
-      const { condition } = look(settle(limited({ ...GOOD, nodes: {} }, field, memory), GOOD));
+      const { condition } = reconcile(settle(limited({ ...GOOD, nodes: {} }, field, memory), GOOD));
       return condition("Stalled")?.reason ?? condition("MemoryAtRisk")?.reason;
     };
     expect(["120Mi", "256Mi", "0"].map(reasons)).toEqual(["MemoryLimitLow", undefined, undefined]);

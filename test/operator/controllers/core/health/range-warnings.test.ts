@@ -24,7 +24,7 @@ test("a range that is too large or too hot causes one warning event, which is no
     tableReply(1),
   ];
   let status: ReportedStatus = { conditions: [] };
-  const news = replies.map((known) => {
+  const events = replies.map((known) => {
     const before = status;
     const manager = known ? leads(3) : { kind: "Unavailable" };
     const observation = { live: { status }, spec: {}, manager } as unknown as TableObservation;
@@ -35,7 +35,7 @@ test("a range that is too large or too hot causes one warning event, which is no
   const warning = (reason: string, command: string) => [
     { type: "Warning", reason, message: expect.stringMatching(`slot 3 .*\`kubectl pika ${command} t1\``) },
   ];
-  expect(news).toMatchObject([
+  expect(events).toMatchObject([
     [],
     warning("RangeTooLarge", "ranges"),
     [],

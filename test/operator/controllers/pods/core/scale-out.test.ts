@@ -100,8 +100,8 @@ class Growing {
       unchangedMs: this.#watch.watch(this.claims),
     };
     const { status } = reportCluster({ observation, plan, settings, blocker: undefined, claims });
-    const news = eventsOfCluster(this.status, status).filter(({ reason }) => reason === "NodesAdded");
-    this.events.push(...news.map(({ message }) => message));
+    const events = eventsOfCluster(this.status, status).filter(({ reason }) => reason === "NodesAdded");
+    this.events.push(...events.map(({ message }) => message));
     this.status = status;
   }
 

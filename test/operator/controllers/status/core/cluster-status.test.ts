@@ -24,7 +24,7 @@ import {
 
 const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new"), adminSecret: base64("new") };
 
-function look(observation: ClusterObservation) {
+function reconcile(observation: ClusterObservation) {
   const plan = planCluster({ observation, settings, fresh, hashPassword });
   const blocker = chooseBlocker(plan.outcomes);
   const { status, notices } = reportCluster({ observation, plan, settings, blocker });
@@ -40,14 +40,14 @@ const behind = (config: string[], credentials: string[]): Partial<StatusReply> =
 describe("live options", () => {
   test("keep the cluster Updating until the managers and all nodes have them, and restart no pod", () => {
     const edited = { nodes: { config: { maxClients: 5, fsync: "always" } } };
-    const reported = look(observe(edited, { manager: leads(3) }));
+    const reported = reconcile(observe(edited, { manager: leads(3) }));
     expect(reported.plan.desired?.spec.nodeConfig).toEqual({ maxClients: "5", fsync: "always" });
     expect(reported.plan.blueprint?.nodeFlags).toEqual({});
     expect(reported.condition("Updating")).toMatch(/^True ApplyingOptions: sending the new node options/);
-    const waiting = look(observe({}, { manager: leads(3, behind(["demo-nodes-1"], [])) }));
+    const waiting = reconcile(observe({}, { manager: leads(3, behind(["demo-nodes-1"], [])) }));
     expect(waiting.plan.desired).toBeUndefined();
     expect(waiting.condition("Updating")).toMatch(/^True ApplyingOptions: .*demo-nodes-1/);
-    expect(look(observe({}, { manager: leads(3, behind([], [])) })).condition("Updating")).toBeUndefined();
+    expect(reconcile(observe({}, { manager: leads(3, behind([], [])) })).condition("Updating")).toBeUndefined();
   });
 
   test("are not resent to the managers while they are unchanged, and removing them sends an empty config", () => {
@@ -57,13 +57,13 @@ describe("live options", () => {
       return { ...manager, cluster: { ...manager.cluster, spec } };
     };
     const spec = { nodes: { config: { maxClients: 5 } } };
-    expect(look(observe(spec, { manager: knows({ maxClients: "5" }) })).plan.desired).toBeUndefined();
-    expect(look(observe({}, { manager: knows({ maxClients: "5" }) })).plan.desired?.spec.nodeConfig).toEqual({});
+    expect(reconcile(observe(spec, { manager: knows({ maxClients: "5" }) })).plan.desired).toBeUndefined();
+    expect(reconcile(observe({}, { manager: knows({ maxClients: "5" }) })).plan.desired?.spec.nodeConfig).toEqual({});
   });
 
   test("keep the cluster from being Ready until all nodes have applied them", () => {
     const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", 3)];
-    const { condition } = look(
+    const { condition } = reconcile(
       observe({ update: { paused: true } }, { pods, manager: leads(3, behind(["demo-nodes-1"], [])) }),
     );
     expect(condition("Reconciling")).toMatch(/^True Applying: demo-nodes-1 has not applied/);
@@ -77,7 +77,7 @@ describe("a component that is not running", () => {
     return { live: { ...live, status: { ...live.status, conditions } } };
   };
   const words = (over: Partial<ClusterObservation>, spec: object = {}) => {
-    const { status } = look(observe(spec, over));
+    const { status } = reconcile(observe(spec, over));
     return status.conditions?.map((one) => `${one.type} ${one.status} ${one.reason}`);
   };
   const etcd = { pods: readyPods("etcd", 3) };
@@ -111,7 +111,7 @@ describe("a component that is not running", () => {
 
 test("a cache that exceeds the container's memory limit sets MemoryAtRisk, but is not refused", () => {
   const resources = (memory: string) => ({ podTemplate: { resources: { limits: { memory } } } });
-  const warned = (nodes: object) => look(observe({ nodes })).condition("MemoryAtRisk");
+  const warned = (nodes: object) => reconcile(observe({ nodes })).condition("MemoryAtRisk");
   expect(warned({ config: { cacheBytes: "1Gi" }, ...resources("1Gi") })).toMatch(
     /^True CacheAboveLimit: spec.nodes.config.cacheBytes is 1Gi: .* limit of 1Gi\. Raise/,
   );
@@ -125,7 +125,7 @@ test("a cache that exceeds the container's memory limit sets MemoryAtRisk, but i
 test("Balanced is True only if leaders are spread evenly over the nodes", () => {
   const balanced = (leading: readonly number[], tables = 1) => {
     const members = leading.map((count, i) => memberReply(`n${i}`, { replicas: 8, leads: count }));
-    return look(observe({}, { manager: leads(3, { members, tables: { total: tables, ready: tables } }) })).condition(
+    return reconcile(observe({}, { manager: leads(3, { members, tables: { total: tables, ready: tables } }) })).condition(
       "Balanced",
     );
   };
@@ -134,7 +134,7 @@ test("Balanced is True only if leaders are spread evenly over the nodes", () => 
   expect(balanced([4, 3, 2], 2)).toMatch(/^True Balanced/);
   // The first table is being placed.
   const empty = [0, 1, 2].map((i) => memberReply(`n${i}`));
-  expect(look(observe({}, { manager: leads(3, { members: empty }) })).condition("Balanced")).toMatch(/^True/);
+  expect(reconcile(observe({}, { manager: leads(3, { members: empty }) })).condition("Balanced")).toMatch(/^True/);
   expect(balanced([4, 0, 4])).toMatch(/^False LeadersUneven: n1 leads 0 slots, n\d 4/);
 });
 
@@ -145,7 +145,7 @@ test("a removed zone without nodes is omitted from the status, so that the statu
     labels: { "pika.io/zone": "old", "app.kubernetes.io/component": "node" },
     annotations: { "pika.io/members": "0" },
   };
-  const { status } = look(observe({ nodes: { zones } }, { sets: [{ metadata }] as never, manager: leads(3) }));
+  const { status } = reconcile(observe({ nodes: { zones } }, { sets: [{ metadata }] as never, manager: leads(3) }));
   expect(status.nodes?.zones?.map(({ name }) => name).toSorted()).toEqual(zones.map(({ name }) => name).toSorted());
 });
 
@@ -173,14 +173,14 @@ describe("CredentialsApplied", () => {
     ],
     ["no manager answers", {}, "Unknown WaitingForManagers"],
   ])("says whether all nodes use the current passwords (case: %s)", (_, over, expected) => {
-    expect(look(observe({}, over)).condition("CredentialsApplied")).toContain(expected);
+    expect(reconcile(observe({}, over)).condition("CredentialsApplied")).toContain(expected);
   });
 
   test("is True only if every process that reports its cluster secret uses the current one", () => {
     const reported = (ids: readonly (readonly string[] | undefined)[], leader: readonly string[]) => {
       const manager = leads(2, { secretIds: [...leader] });
       const nodes = manager.nodes.map((node, i) => ({ ...node, ...(ids[i] ? { secretIds: [...ids[i]] } : {}) }));
-      return look(observe({ nodes: { replicas: 2 } }, { manager: { ...manager, nodes }, secretIds: ["a", "b"] }));
+      return reconcile(observe({ nodes: { replicas: 2 } }, { manager: { ...manager, nodes }, secretIds: ["a", "b"] }));
     };
     const now = ["a", "b"];
     expect(reported([now, now], now).condition("CredentialsApplied")).toMatch(/^True/);
@@ -191,7 +191,7 @@ describe("CredentialsApplied", () => {
   });
 
   test("is absent while the cluster is suspended", () => {
-    expect(look(observe({ suspend: true }, {})).condition("CredentialsApplied")).toBeUndefined();
+    expect(reconcile(observe({ suspend: true }, {})).condition("CredentialsApplied")).toBeUndefined();
   });
 });
 
@@ -206,7 +206,7 @@ describe("DataAtRisk", () => {
   const knowing = (spec: object, over: Partial<ClusterObservation>) => {
     const observation = observe(spec, over);
     const live = { ...observation.live, status: { ...observation.live.status, conditions: [reported] } };
-    return { before: live.status, after: look({ ...observation, live }).status };
+    return { before: live.status, after: reconcile({ ...observation, live }).status };
   };
   const lost = (count: number) =>
     leads(3, { slots: { total: 8, withLeader: 8 - count, underReplicated: count, lost: count } });
@@ -218,14 +218,14 @@ describe("DataAtRisk", () => {
     const { before, after } = knowing(spec, over);
     expect(after.conditions).toContainEqual(reported);
     expect(eventsOfCluster(before, after).map(({ reason }) => reason)).not.toContain("SlotsLost");
-    expect(look(observe(spec, over)).condition("DataAtRisk")).toBeUndefined();
+    expect(reconcile(observe(spec, over)).condition("DataAtRisk")).toBeUndefined();
   });
 
   test("is set only while the leading manager reports lost slots", () => {
     const typesOf = (count: number) => knowing({}, { manager: lost(count) }).after.conditions?.map(({ type }) => type);
     expect(typesOf(0)).not.toContain("DataAtRisk");
     expect(typesOf(2)).toContain("DataAtRisk");
-    expect(look(observe({}, { manager: lost(2) })).condition("DataAtRisk")).toMatch(
+    expect(reconcile(observe({}, { manager: lost(2) })).condition("DataAtRisk")).toMatch(
       /^True SlotsLost: table orders: 2 of 8 slots/,
     );
   });
@@ -242,10 +242,10 @@ describe("an unfinished update is not reported as done", () => {
   const begun = (reason: string, observation: ClusterObservation) => {
     const nodes = { desired: 3, current: 3, ready: 3, updated: 1, summary: "3/3" };
     const before = { ...observation.live.status, nodes, conditions: [updating(reason)] };
-    const after = look({ ...observation, live: { ...observation.live, status: before } }).status;
+    const after = reconcile({ ...observation, live: { ...observation.live, status: before } }).status;
     expect(after.conditions).toContainEqual(updating(reason));
-    const news = eventsOfCluster(before, after).map((one) => one.reason);
-    expect(news.filter((reported) => ["Updated", "OptionsApplied"].includes(reported))).toEqual([]);
+    const events = eventsOfCluster(before, after).map((one) => one.reason);
+    expect(events.filter((reported) => ["Updated", "OptionsApplied"].includes(reported))).toEqual([]);
     return after;
   };
 
@@ -271,7 +271,7 @@ test("StorageResized says whether the volumes have the requested size, and is ab
     },
     status: { capacity: { storage } },
   });
-  const sized = (claims: Claim[]) => look(observe({}, { claims })).condition("StorageResized");
+  const sized = (claims: Claim[]) => reconcile(observe({}, { claims })).condition("StorageResized");
   expect(sized([])).toBeUndefined();
   expect(sized([claim("10Gi")])).toMatch(/^True Resized/);
   expect(sized([claim("9Gi")])).toMatch(/^False ResizingVolumes: the volume data-demo-nodes-0 is 9Gi, 10Gi is wanted/);
@@ -288,7 +288,7 @@ describe("storageBytes", () => {
   };
 
   test("is the sum over all nodes, rounded to two significant digits, with a timestamp", () => {
-    const { status } = look(observe({}, { manager: manager([1234, 1111]) }));
+    const { status } = reconcile(observe({}, { manager: manager([1234, 1111]) }));
     expect(status).toMatchObject({ storageBytes: 2300, storageSize: "2.2KiB", usageTime: "2026-01-02T03:05:00Z" });
   });
 
@@ -297,18 +297,18 @@ describe("storageBytes", () => {
     if (two.kind === "Unavailable") throw new Error("it leads");
     const status = { ...two.status, nodes: { ...two.status.nodes, desired: 3 } };
     const waiting = { ...two, status };
-    expect(look(observe({}, { manager: waiting })).status.storageBytes).toBeUndefined();
+    expect(reconcile(observe({}, { manager: waiting })).status.storageBytes).toBeUndefined();
     const known = over({ storageBytes: 3000, usageTime: "2026-01-01T00:00:00Z" });
-    expect(look(observe({}, { ...known, manager: waiting })).status.storageBytes).toBe(2000);
+    expect(reconcile(observe({}, { ...known, manager: waiting })).status.storageBytes).toBe(2000);
   });
 
   test("is updated at most every 20 seconds, and keeps its value while a node's usage is unknown or no manager answers", () => {
     const known = { storageBytes: 100, usageTime: "2026-01-02T03:04:45Z" };
-    expect(look(observe({}, { ...over(known), manager: manager([5000]) })).status).toMatchObject(known);
+    expect(reconcile(observe({}, { ...over(known), manager: manager([5000]) })).status).toMatchObject(known);
     const old = { ...known, usageTime: "2026-01-01T00:00:00Z" };
-    expect(look(observe({}, { ...over(old), manager: manager([5000, null]) })).status).toMatchObject(old);
-    expect(look(observe({}, over(old))).status).toMatchObject(old);
-    expect(look(observe({}, { ...over(old), manager: manager([5000]) })).status.storageBytes).toBe(5000);
+    expect(reconcile(observe({}, { ...over(old), manager: manager([5000, null]) })).status).toMatchObject(old);
+    expect(reconcile(observe({}, over(old))).status).toMatchObject(old);
+    expect(reconcile(observe({}, { ...over(old), manager: manager([5000]) })).status.storageBytes).toBe(5000);
   });
 });
 
@@ -317,7 +317,7 @@ describe("a suspended cluster", () => {
   const suspended = (pods: ClusterObservation["pods"]) => {
     const observation = observe({ suspend: true }, { pods });
     const status = { ...observation.live.status, epoch: 3, slots, tables: { total: 1, ready: 1 } };
-    return look({ ...observation, live: { ...observation.live, status } }).status;
+    return reconcile({ ...observation, live: { ...observation.live, status } }).status;
   };
 
   test("reports no slot with a leader once all pods are gone, whatever the managers last reported", () => {
@@ -331,11 +331,11 @@ describe("a suspended cluster", () => {
 });
 
 test("an admin password with a trailing blank or a BOM sets PasswordDoubtful, which names the Secret", () => {
-  const own = look(observe({}, { adminSecret: base64("p ") }));
+  const own = reconcile(observe({}, { adminSecret: base64("p ") }));
   expect(own.condition("PasswordDoubtful")).toMatch(
     /^True .*: the value of \w+ in Secret demo-admin ends with a blank/,
   );
-  const given = look(
+  const given = reconcile(
     observe(
       { auth: { adminSecretRef: { name: "s", key: "k" } } },
       { userSecrets: new Map([["s", { k: base64("\uFEFFp") }]]) },
@@ -349,59 +349,59 @@ test("an admin password with a trailing blank or a BOM sets PasswordDoubtful, wh
     "Warning PasswordDoubtful",
   );
   expect(eventsOfCluster(status, status)).toEqual([]);
-  expect(look(observe({}, {})).condition("PasswordDoubtful")).toBeUndefined();
+  expect(reconcile(observe({}, {})).condition("PasswordDoubtful")).toBeUndefined();
 });
 
 const at = (over: Partial<StatusReply>, spec: object = {}) =>
   observe(spec, { manager: leads(3, { featureLevel: 2, moves: moveSummary(), ...over }) });
 /** The look at `next` once the status of `first` is written. */
-function lookAgain(first: ClusterObservation, next: ClusterObservation) {
-  const status = withTransitionTimes(undefined, look(first).status, first.nowMs);
-  const seen = look({ ...next, live: { ...next.live, status } });
+function reconcileAgain(first: ClusterObservation, next: ClusterObservation) {
+  const status = withTransitionTimes(undefined, reconcile(first).status, first.nowMs);
+  const seen = reconcile({ ...next, live: { ...next.live, status } });
   return {
     ...seen,
-    news: eventsOfCluster(status, seen.status, seen.notices).map(({ reason, message }) => `${reason}: ${message}`),
+    events: eventsOfCluster(status, seen.status, seen.notices).map(({ reason, message }) => `${reason}: ${message}`),
   };
 }
 
 describe("failover", () => {
   test("spec.failover is sent only to managers that support it, and WaitingForFeatureLevel is reported until then", () => {
     const failover = { mode: "Manual", detectionSeconds: 2 };
-    const old = look(at({ featureLevel: 1 }, { failover }));
+    const old = reconcile(at({ featureLevel: 1 }, { failover }));
     expect(old.plan.desired).toBeUndefined();
     expect(old.plan.outcomes.at(-1)?.result).toMatchObject({ kind: "Wait", reason: "WaitingForFeatureLevel" });
-    expect(look(at({ featureLevel: 1, maxFeatureLevel: 2 }, { failover })).plan.desired?.spec.failover).toEqual(
+    expect(reconcile(at({ featureLevel: 1, maxFeatureLevel: 2 }, { failover })).plan.desired?.spec.failover).toEqual(
       failover,
     );
-    expect(look(at({ maxFeatureLevel: 2 })).plan.desired).toBeUndefined();
+    expect(reconcile(at({ maxFeatureLevel: 2 })).plan.desired).toBeUndefined();
   });
 
   test("a raised feature level is reported as irreversible, and a version downgrade is refused", () => {
     const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
-    expect(lookAgain(at({ featureLevel: 1, slots }), at({ slots })).news.join()).toMatch(
+    expect(reconcileAgain(at({ featureLevel: 1, slots }), at({ slots })).events.join()).toMatch(
       /^FeatureLevelRaised: .*no way back/,
     );
-    expect(lookAgain(at({ featureLevel: 2, slots }), at({ featureLevel: 3, slots })).news.join()).toMatch(
+    expect(reconcileAgain(at({ featureLevel: 2, slots }), at({ featureLevel: 3, slots })).events.join()).toMatch(
       /^FeatureLevelRaised: at feature level 3 .*no way back to a version before 0.3.0/,
     );
     const back = at({}, { version: "0.1.0" });
     const live = { ...back.live, status: { ...back.live.status, version: "0.2.0", featureLevel: "2" } };
-    expect(look({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*cannot be lowered/);
+    expect(reconcile({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*cannot be lowered/);
   });
 
   test("the Available condition says why slots refuse writes", () => {
-    expect(look(at({ failoverObstacles: ["run it"] })).condition("Available")).toBe(
+    expect(reconcile(at({ failoverObstacles: ["run it"] })).condition("Available")).toBe(
       "False NoFailoverCandidate: run it",
     );
     const slots = { total: 8, withLeader: 8, underReplicated: 3, lost: 0, refusingWrites: 3 };
-    expect(look(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: table orders: 3 of 8 slots/);
+    expect(reconcile(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: table orders: 3 of 8 slots/);
   });
 
   test("each failover or loss of writes emits one event, and the FailedOver condition stays while no manager leads", () => {
     const incidents = ["Failover", "Failover", "LostWrites"].map((kind, atMs) => ({ kind, atMs, text: `no. ${atMs}` }));
     const first = at({ incidents: incidents.slice(0, 1) });
-    expect(lookAgain(first, at({ incidents })).news).toEqual(["FailedOver: no. 1", "WritesSetAside: no. 2"]);
-    expect(lookAgain(first, observe()).condition("FailedOver")).toBe("True FailedOver: no. 0");
+    expect(reconcileAgain(first, at({ incidents })).events).toEqual(["FailedOver: no. 1", "WritesSetAside: no. 2"]);
+    expect(reconcileAgain(first, observe()).condition("FailedOver")).toBe("True FailedOver: no. 0");
   });
 });
 
@@ -413,38 +413,38 @@ describe("moves", () => {
 
   test("spec.placement is sent once, and only to managers that support it", () => {
     const spec = { placement: { bandwidthMiBps: 5 } };
-    const old = look(at({ featureLevel: 1 }, spec)).plan;
+    const old = reconcile(at({ featureLevel: 1 }, spec)).plan;
     expect(old.desired).toBeUndefined();
     expect(old.outcomes.at(-1)?.result).toMatchObject({ message: expect.stringMatching(/^spec.placement needs/) });
     const manager = leads(3, { maxFeatureLevel: 2 });
-    const reported = look(observe(spec, { manager })).plan.desired?.spec ?? null;
+    const reported = reconcile(observe(spec, { manager })).plan.desired?.spec ?? null;
     expect(reported).toMatchObject(spec);
     const knowing = { ...manager, cluster: { ...manager.cluster, spec: reported } };
-    expect(look(observe(spec, { manager: knowing })).plan.desired).toBeUndefined();
+    expect(reconcile(observe(spec, { manager: knowing })).plan.desired).toBeUndefined();
   });
 
   test("while replicas move, a new epoch is written to the status only together with a new progress percentage", () => {
     const first = moving(5, 2);
-    for (const count of [0, 3]) expect(lookAgain(first, moving(7, count)).status).toEqual(look(first).status);
+    for (const count of [0, 3]) expect(reconcileAgain(first, moving(7, count)).status).toEqual(reconcile(first).status);
     const further = { epoch: 7, slots: { migrating: 3 }, move: { percent: 15 } };
-    expect(lookAgain(first, moving(7, 3, 15)).status).toMatchObject(further);
-    expect(lookAgain(at({ epoch: 5 }), at({ epoch: 7 })).status.epoch).toBe(7);
+    expect(reconcileAgain(first, moving(7, 3, 15)).status).toMatchObject(further);
+    expect(reconcileAgain(at({ epoch: 5 }), at({ epoch: 7 })).status.epoch).toBe(7);
   });
 
   test("emit events when they start, end or fail, and a manager outage does not count as their end", () => {
     const failed = at({ moves: moveSummary({ obstacles: [{ reason: "MoveFailed", text: "mend it", nodes: [] }] }) });
-    expect(lookAgain(at({}), moving(5, 2)).news).toEqual([expect.stringMatching(/^MovesStarted/)]);
-    expect(lookAgain(moving(5, 2), at({})).news).toEqual([expect.stringMatching(/^MovesEnded/)]);
-    expect(lookAgain(moving(5, 2), failed).news).toEqual(["MoveBlocked: mend it"]);
-    expect(lookAgain(failed, failed).news).toEqual([]);
+    expect(reconcileAgain(at({}), moving(5, 2)).events).toEqual([expect.stringMatching(/^MovesStarted/)]);
+    expect(reconcileAgain(moving(5, 2), at({})).events).toEqual([expect.stringMatching(/^MovesEnded/)]);
+    expect(reconcileAgain(moving(5, 2), failed).events).toEqual(["MoveBlocked: mend it"]);
+    expect(reconcileAgain(failed, failed).events).toEqual([]);
     for (const silent of [observe(), at({ moves: undefined })])
-      expect(lookAgain(moving(5, 2), silent).news).toEqual([]);
+      expect(reconcileAgain(moving(5, 2), silent).events).toEqual([]);
   });
 
   test("a copy that makes progress is not Stalled, however long it takes", () => {
     const nowMs = NOW_MS + 3_600_000;
     const stalled = (progressedMs: number) =>
-      lookAgain(moving(5, 1), { ...at({ moves: moveSummary({ running: 1, progressedMs }) }), nowMs }).condition(
+      reconcileAgain(moving(5, 1), { ...at({ moves: moveSummary({ running: 1, progressedMs }) }), nowMs }).condition(
         "Stalled",
       );
     expect(stalled(nowMs - 1000)).toBeUndefined();
@@ -455,8 +455,8 @@ describe("moves", () => {
 test("a node that the managers report as down is not counted as ready, even if its pod is Ready", () => {
   const members = [0, 1, 2].map((index) => memberReply(`demo-nodes-${index}`, { isAlive: index !== 1 }));
   const pods = readyPods("node", 3);
-  expect(look(observe({}, { pods, manager: leads(3, { members }) })).status.nodes?.summary).toBe("2/3");
-  expect(look(observe({}, { pods })).status.nodes?.summary).toBe("3/3");
+  expect(reconcile(observe({}, { pods, manager: leads(3, { members }) })).status.nodes?.summary).toBe("2/3");
+  expect(reconcile(observe({}, { pods })).status.nodes?.summary).toBe("3/3");
 });
 
 test("each kill of a container causes exactly one Killed event", () => {
@@ -466,6 +466,6 @@ test("each kill of a container causes exactly one Killed event", () => {
     return observe({}, { pods: pods as unknown as ClusterObservation["pods"] });
   };
   const first = killedAt("2026-01-02T03:00:00Z");
-  expect(lookAgain(first, first).news).toEqual([]);
-  expect(lookAgain(first, killedAt("2026-01-02T03:01:00Z")).news).toEqual([expect.stringMatching(/^Killed: .*03:01/)]);
+  expect(reconcileAgain(first, first).events).toEqual([]);
+  expect(reconcileAgain(first, killedAt("2026-01-02T03:01:00Z")).events).toEqual([expect.stringMatching(/^Killed: .*03:01/)]);
 });

@@ -12,8 +12,8 @@ const ready = (reason = "Ready") => is("Ready", "True", reason);
 const waits = (reason: string, type = "Reconciling") => [is("Ready", "False", reason), is(type, "True", reason)];
 const starts = (reason: string) => [is("Ready", "Unknown", reason), is("Reconciling", "True", reason)];
 const status = (...conditions: Condition[]) => ({ clusterID: "c1", conditions });
-const reported = (news: readonly { type: string; reason: string; message: string }[]) =>
-  news.map(({ type, reason, message }) => `${type} ${reason}: ${message}`);
+const reported = (events: readonly { type: string; reason: string; message: string }[]) =>
+  events.map(({ type, reason, message }) => `${type} ${reason}: ${message}`);
 
 describe("a table's status change", () => {
   test.each<[string, Condition[] | undefined, Condition[], string[]]>([

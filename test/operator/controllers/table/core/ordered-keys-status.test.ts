@@ -104,7 +104,7 @@ test("an ordered index build shows a percentage, a condition and two events, and
     status = statusOf(see(spec, { known: store(spec, percent), status }));
     expect([conditionOf(status, "Ready")?.status, status.orderedKeys?.percent]).toEqual(["True", percent]);
     const { status: holds = "-", reason = "-" } = conditionOf(status, "OrderedKeysReady") ?? {};
-    return [holds, reason, ...eventsOfTable(before, status).map((news) => `event ${news.reason}`)].join(" ");
+    return [holds, reason, ...eventsOfTable(before, status).map((event) => `event ${event.reason}`)].join(" ");
   };
   expect([0, 60, 100, 50, 100, undefined, undefined].map(step)).toEqual([
     "False IndexBuilding event IndexBuilding",

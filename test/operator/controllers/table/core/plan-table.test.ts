@@ -252,7 +252,7 @@ test("during a suspension, a table's status shows no slot with a leader once the
 });
 
 test("a table password with a leading BOM or a trailing blank is used unchanged, and sets PasswordDoubtful", () => {
-  const look = (password: string) => {
+  const reconcile = (password: string) => {
     const observation = observeTable(
       { passwordSecretRef: { name: "s", key: "k" } },
       { password: { k: base64(password) } },
@@ -261,14 +261,14 @@ test("a table password with a leading BOM or a trailing blank is used unchanged,
     const doubtful = tableStatusOf(observation, planned).conditions?.find(({ type }) => type === "PasswordDoubtful");
     return { hashes: planned.desired?.spec.passwordHashes, message: doubtful?.message };
   };
-  expect(look("\uFEFFp")).toEqual({
+  expect(reconcile("\uFEFFp")).toEqual({
     hashes: [hashPassword("\uFEFFp")],
     message: expect.stringMatching(
       /^spec\.passwordSecretRef: the value of k in Secret s begins with a byte-order mark/,
     ),
   });
-  expect(look("p ")).toEqual({ hashes: [hashPassword("p ")], message: expect.stringMatching(/ends with a blank/) });
-  expect(look("p")).toEqual({ hashes: [hashPassword("p")], message: undefined });
+  expect(reconcile("p ")).toEqual({ hashes: [hashPassword("p ")], message: expect.stringMatching(/ends with a blank/) });
+  expect(reconcile("p")).toEqual({ hashes: [hashPassword("p")], message: undefined });
 });
 
 test("a table with minInSyncReplicas waits for feature level 2 indefinitely without becoming Stalled", () => {
@@ -353,7 +353,7 @@ test("a table reports a change of its consistency mode, or the loss of a majorit
   let observation = observeConsistent("3");
   const { desired } = plan(observation);
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
-  const look = (over: Partial<TableReply>) => {
+  const reconcile = (over: Partial<TableReply>) => {
     const known = { name: "orders", ...desired, replicas: 3, slots, isReady: true, notes: [], ...over } as TableReply;
     const now: TableObservation = {
       ...observation,
@@ -366,16 +366,16 @@ test("a table reports a change of its consistency mode, or the loss of a majorit
   };
   const lost = { isReady: false, slots: { ...slots, withLeader: 0, underReplicated: 64, withoutMajority: 64 } };
   // While the nodes start for the first time, a missing majority is no incident.
-  expect(look(lost)).toEqual(["WaitingForLeaders", "WaitingForLeaders"]);
-  look({});
-  expect(look({ presentConsistency: "Asynchronous" })).toEqual([
+  expect(reconcile(lost)).toEqual(["WaitingForLeaders", "WaitingForLeaders"]);
+  reconcile({});
+  expect(reconcile({ presentConsistency: "Asynchronous" })).toEqual([
     "ChangingConsistency",
     "AllSlotsLed",
     "Normal ChangingConsistency",
   ]);
-  expect(look(lost)).toEqual(["MajorityLost", "MajorityLost", "Warning MajorityLost"]);
-  expect(look(lost)).toEqual(["MajorityLost", "MajorityLost"]);
-  expect(look({})).toEqual(["Ready", "AllSlotsLed", "Normal MajorityRestored", "Normal Ready"]);
+  expect(reconcile(lost)).toEqual(["MajorityLost", "MajorityLost", "Warning MajorityLost"]);
+  expect(reconcile(lost)).toEqual(["MajorityLost", "MajorityLost"]);
+  expect(reconcile({})).toEqual(["Ready", "AllSlotsLed", "Normal MajorityRestored", "Normal Ready"]);
 });
 
 test("the status updates the count of migrating slots only when moves begin or end", () => {
@@ -418,7 +418,7 @@ test("at feature level 1, a table that needs level 2 is sent to the managers onl
 test("a Together table that nearly fills its leader's disk emits one event, and the reported percentage changes only in steps", () => {
   let observation = observeTable({ leaders: "Together" });
   const events: string[] = [];
-  const look = (load: object | undefined, table: object = {}) => {
+  const reconcile = (load: object | undefined, table: object = {}) => {
     const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
     const known = {
       id: 1,
@@ -443,18 +443,18 @@ test("a Together table that nearly fills its leader's disk emits one event, and 
     return status.conditions?.find(({ type }) => type === "NodeNearlyFull")?.message;
   };
   const disk = (percent: number) => ({ diskBytes: percent * 1e8, roomBytes: (100 - percent) * 1e8 });
-  expect([look(disk(79)), look(disk(90), { bytes: 1e6 }), look({ diskBytes: 9e9 })]).toEqual([
+  expect([reconcile(disk(79)), reconcile(disk(90), { bytes: 1e6 }), reconcile({ diskBytes: 9e9 })]).toEqual([
     undefined,
     undefined,
     undefined,
   ]);
-  const reported = look(disk(81));
+  const reported = reconcile(disk(81));
   expect(reported).toMatch(/^n0 .* 80 % of its disk: enlarge .*storage.size.*leaders: Spread$/);
-  expect([look(disk(84)), look(undefined)]).toEqual([reported, reported]);
-  expect([look(disk(91)), look(disk(75))].map((message) => /\d+ %/.exec(message ?? "")?.[0])).toEqual(["90 %", "75 %"]);
-  expect(look(disk(69))).toBeUndefined();
-  expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 2 } })).toBeUndefined();
-  expect(look({ ...disk(1), thread: { busyPercent: 95, mainTable: 1 } })).toContain("its one thread is busy");
+  expect([reconcile(disk(84)), reconcile(undefined)]).toEqual([reported, reported]);
+  expect([reconcile(disk(91)), reconcile(disk(75))].map((message) => /\d+ %/.exec(message ?? "")?.[0])).toEqual(["90 %", "75 %"]);
+  expect(reconcile(disk(69))).toBeUndefined();
+  expect(reconcile({ ...disk(1), thread: { busyPercent: 95, mainTable: 2 } })).toBeUndefined();
+  expect(reconcile({ ...disk(1), thread: { busyPercent: 95, mainTable: 1 } })).toContain("its one thread is busy");
   expect(events).toEqual(["DiskNearlyFull", "ThreadNearlyFull"]);
 });
 

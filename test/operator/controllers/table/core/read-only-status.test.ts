@@ -57,7 +57,7 @@ test("the ReadOnly condition turns True only once the nodes refuse writes, and i
     status = statusOf(see(spec, { known, status }));
     const events = eventsOfTable(before, status).filter(({ action }) => action === "Update");
     const { status: holds = "-", reason = "-" } = conditionOf(status) ?? {};
-    return [conditionOf(status, "Ready")?.status, holds, reason, ...events.map((news) => news.reason)].join(" ");
+    return [conditionOf(status, "Ready")?.status, holds, reason, ...events.map((event) => event.reason)].join(" ");
   };
   expect([
     step(ON, store({})),

@@ -60,7 +60,7 @@ function live(
     harm(world, roll());
     if (world.nowMs >= backMs) {
       let isDue = true;
-      for (let look = 0; look < 8 && isDue; look++) isDue = world.operate(diesOften ? Math.floor(roll() * 3) : 10);
+      for (let pass = 0; pass < 8 && isDue; pass++) isDue = world.operate(diesOften ? Math.floor(roll() * 3) : 10);
       if (roll() < 0.02) backMs = world.nowMs + roll() * downDays * DAY_HOURS * HOUR_MS;
     }
     // What has just been written, some have already.

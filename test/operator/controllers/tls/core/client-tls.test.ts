@@ -52,7 +52,7 @@ function seen(
   return observe({ tls }, { clientTls, ...over });
 }
 
-function look(observation: ClusterObservation, programVersion = NEW.programVersion) {
+function reconcile(observation: ClusterObservation, programVersion = NEW.programVersion) {
   const settings = { ...NEW, programVersion };
   const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
   const plan = planCluster({ observation, settings, fresh, hashPassword });
@@ -64,7 +64,7 @@ function look(observation: ClusterObservation, programVersion = NEW.programVersi
 }
 
 test("the client TLS certificate is copied for the nodes, and the status shows the Service name that it covers", () => {
-  const { copy, status, condition } = look(seen({ mode: "Required", secretRef }, { given: good }));
+  const { copy, status, condition } = reconcile(seen({ mode: "Required", secretRef }, { given: good }));
   expect(copy).toEqual(good.data);
   expect(status.tls?.clients).toMatchObject({ mode: "Required", host: "demo.team.svc" });
   expect(condition("CertificateAtRisk")).toBeUndefined();
@@ -82,10 +82,10 @@ test.each<[string, () => Promise<Secret | undefined>]>([
   "an unusable TLS Secret blocks a new cluster, while a running cluster keeps its old certificate: %s",
   async (words, make) => {
     const given = await make();
-    const atFirst = look(seen({ mode: "Required", secretRef }, { given }));
+    const atFirst = reconcile(seen({ mode: "Required", secretRef }, { given }));
     expect(atFirst.plan.children).toEqual([]);
     expect(atFirst.blocker).toMatchObject({ kind: "Wait", message: expect.stringContaining(words) });
-    const later = look(seen({ mode: "Required", secretRef }, { given, kept: good }));
+    const later = reconcile(seen({ mode: "Required", secretRef }, { given, kept: good }));
     expect(later.copy).toEqual(good.data);
     expect(later.plan.blueprint).toBeDefined();
     expect(later.condition("CertificatesValid")).toMatchObject({
@@ -96,7 +96,7 @@ test.each<[string, () => Promise<Secret | undefined>]>([
 );
 
 test("a TLS mode without a certificate is refused", () => {
-  expect(look(seen({ mode: "Preferred" }, {})).blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
+  expect(reconcile(seen({ mode: "Preferred" }, {})).blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
 });
 
 test.each<[TestLeaf, string | undefined]>([
@@ -107,13 +107,13 @@ test.each<[TestLeaf, string | undefined]>([
   "a certificate that expires soon or has the wrong name is still used, but sets CertificateAtRisk: %j gives %s",
   async (leaf, reason) => {
     const given = await issue(leaf, { "ca.crt": "" });
-    const { copy, condition } = look(seen({ mode: "Preferred", secretRef }, { given }));
+    const { copy, condition } = reconcile(seen({ mode: "Preferred", secretRef }, { given }));
     expect([copy, condition("CertificateAtRisk")?.reason]).toEqual([given.data, reason]);
   },
 );
 
 test("nodes restart when a client TLS certificate is first added or is removed, but not when the mode or Secret name changes", () => {
-  const hashOf = (tls: object) => inputHash(look(seen(tls, { given: good })).plan.blueprint as never, "node");
+  const hashOf = (tls: object) => inputHash(reconcile(seen(tls, { given: good })).plan.blueprint as never, "node");
   const specs = [{ secretRef }, { mode: "Preferred", secretRef }, { mode: "Required", secretRef: { name: "b" } }];
   expect(new Set(specs.map(hashOf)).size).toBe(1);
   expect(hashOf({})).not.toBe(hashOf({ secretRef }));
@@ -143,7 +143,7 @@ test.each([
     const base = seen({ mode, secretRef }, { given: good, kept: good }, { pods: podsWith(count), manager });
     const status = { ...base.live.status, tls: { clients: { mode: before } } };
     const observation = { ...base, live: { ...base.live, status } };
-    expect([tlsConfigOf(observation).tlsMode, look(observation).status.tls?.clients?.mode]).toEqual([reported, shown]);
+    expect([tlsConfigOf(observation).tlsMode, reconcile(observation).status.tls?.clients?.mode]).toEqual([reported, shown]);
   },
 );
 
@@ -174,17 +174,17 @@ const clientCaOf = (copy: unknown) =>
 
 test("enabling client certificates restarts the nodes with --tls-client-ca-file, and is refused before version 0.3.0", () => {
   const observation = seenMutual(MUTUAL, { ca: authority.ca });
-  const { plan, copy, status } = look(observation, "0.3.0");
+  const { plan, copy, status } = reconcile(observation, "0.3.0");
   expect(clientCaOf(copy)).toBe(authority.ca);
   expect(status.tls?.clients?.requiresCertificate).toBeUndefined();
-  const without = look(seenMutual({ mode: "Required", secretRef }, {}), "0.3.0").plan;
+  const without = reconcile(seenMutual({ mode: "Required", secretRef }, {}), "0.3.0").plan;
   const flags = [plan, without].map(
     ({ blueprint }) => blueprint && clientTlsParts(blueprint).flags["tls-client-ca-file"],
   );
   expect(flags).toEqual(["/etc/pika/client-tls/client-ca.crt", undefined]);
   const [one, other] = [plan, without].map(({ blueprint }) => blueprint && inputHash(blueprint, "node"));
   expect(one).not.toBe(other);
-  expect(look(observation).blocker).toMatchObject({
+  expect(reconcile(observation).blocker).toMatchObject({
     reason: "NotSupported",
     message: expect.stringMatching(/^spec.tls.clientCertificates came with version 0.3.0/),
   });
@@ -197,9 +197,9 @@ test.each([
   "a missing or invalid client CA blocks a new cluster, while a running cluster keeps its old CA: %s",
   (ca, reason) => {
     const given = ca === undefined ? {} : { ca };
-    const first = look(seenMutual(MUTUAL, given), "0.3.0");
+    const first = reconcile(seenMutual(MUTUAL, given), "0.3.0");
     expect([first.blocker?.reason, first.plan.blueprint]).toEqual([reason, undefined]);
-    const { copy, condition, status } = look(seenMutual(MUTUAL, { ...given, kept: authority.ca }), "0.3.0");
+    const { copy, condition, status } = reconcile(seenMutual(MUTUAL, { ...given, kept: authority.ca }), "0.3.0");
     expect([clientCaOf(copy), status.tls?.clients?.requiresCertificate]).toEqual([authority.ca, true]);
     expect(condition("CertificatesValid")).toMatchObject({
       reason,
@@ -211,8 +211,8 @@ test.each([
 test("after `clientCertificates` is removed, client-ca.crt stays in the operator's TLS Secret until no pod needs it", () => {
   const plain = { mode: "Required", secretRef };
   const observation = seenMutual(plain, { kept: authority.ca });
-  expect(clientCaOf(look(observation, "0.3.0").copy)).toBe(authority.ca);
-  expect(look({ ...observation, pods: [] }, "0.3.0").copy).toMatchObject({ "client-ca.crt": "" });
+  expect(clientCaOf(reconcile(observation, "0.3.0").copy)).toBe(authority.ca);
+  expect(reconcile({ ...observation, pods: [] }, "0.3.0").copy).toMatchObject({ "client-ca.crt": "" });
 });
 
 test("an unready cert-manager Certificate blocks a new cluster, while a running cluster keeps its old certificate", () => {
@@ -226,12 +226,12 @@ test("an unready cert-manager Certificate blocks a new cluster, while a running 
     "is not ready: denied;",
   );
   const issuance = { name: "demo-clients", fault: faultOf(waiting) };
-  const first = look(seen(tls, {}, { issuance }));
+  const first = reconcile(seen(tls, {}, { issuance }));
   expect([first.blocker?.reason, first.plan.children, first.status.tls?.certificateName]).toEqual([
     "CertificateNotReady",
     [],
     "demo-clients",
   ]);
-  const later = look(seen(tls, { given: good, kept: good }, { issuance }));
+  const later = reconcile(seen(tls, { given: good, kept: good }, { issuance }));
   expect([later.copy, later.condition("CertificatesValid")?.reason]).toEqual([good.data, "CertificateNotReady"]);
 });

@@ -156,15 +156,15 @@ test.each([44, ...seeds({ first: 1, count: 10 })])(
     for (let round = 0; round < 30; round++) {
       const names = pick([[""], [..."ab"], [..."abc"]]);
       const zones = (length: number) => Array.from({ length }, () => pick(names));
-      const wish = (slots: number) => ({
+      const randomSpec = (slots: number) => ({
         slots,
         replicas: pick([1, 2, 3]),
         leaders: pick(["Spread", "Spread", "Together"] as const),
       });
       const sizes = [32, pick([1, 4]), pick([2, 16])];
-      let state = drained(withNodes(placedCluster(zones(4), sizes.map(wish)), zones(pick([0, 1, 4]))), pick([0, 1, 9]));
+      let state = drained(withNodes(placedCluster(zones(4), sizes.map(randomSpec)), zones(pick([0, 1, 4]))), pick([0, 1, 9]));
       state = planState(
-        sizes.reduce((next, slots, i) => withTable(next, `t${i}`, wish(slots)), state),
+        sizes.reduce((next, slots, i) => withTable(next, `t${i}`, randomSpec(slots)), state),
         planContext(),
       );
       const loads = sizes.map((length) =>

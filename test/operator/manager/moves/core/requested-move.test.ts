@@ -15,7 +15,7 @@ const view = {
   reportOf: () => undefined,
   grantedUntilMs: () => 0,
 };
-const wish = (to: number) => ({
+const requestFor = (to: number) => ({
   table: tableId(1),
   slot: 0,
   slotCount: 1,
@@ -28,13 +28,13 @@ test.each([
   [3, "zone b has a replica already"],
   [4, "placement does not allow"],
 ])("a manual move that the planner would undo is refused: to node %i, %s", (to, text) => {
-  expect(beginRequestedMove(state, wish(to), view)).toMatchObject({
+  expect(beginRequestedMove(state, requestFor(to), view)).toMatchObject({
     fault: { message: expect.stringContaining(text) },
   });
 });
 
 test("repeating a move request succeeds and changes nothing, even with an outdated epoch", () => {
-  const first = beginRequestedMove(state, wish(2), view);
+  const first = beginRequestedMove(state, requestFor(2), view);
   const begun = { ...(first.ok ? first.state : state), epoch: 1 };
-  expect(beginRequestedMove(begun, wish(2), view)).toEqual({ ok: true, state: begun });
+  expect(beginRequestedMove(begun, requestFor(2), view)).toEqual({ ok: true, state: begun });
 });

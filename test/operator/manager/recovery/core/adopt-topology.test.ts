@@ -78,8 +78,8 @@ describe("adopting a node's newer topology into restored metadata", () => {
 
   test("recovers a table that was declared again after the restore, and keeps the password of the new declaration", () => {
     const { lost, found, restored } = lose((state) => put(state, "alpha", { passwordHashes: PASSWORDS.old }));
-    const wished = put(restored, "alpha", { passwordHashes: PASSWORDS.new });
-    const state = adopt(wished, found, { wasDeclared: (name) => name === "alpha" });
+    const declared = put(restored, "alpha", { passwordHashes: PASSWORDS.new });
+    const state = adopt(declared, found, { wasDeclared: (name) => name === "alpha" });
     expect(state.tables.size).toBe(2);
     expect(findTable(state, "alpha")?.table).toMatchObject({
       hashSeed: identityOf(lost, "alpha"),
@@ -108,9 +108,9 @@ describe("adopting a node's newer topology into restored metadata", () => {
     ["has another slot count", (state: ClusterState) => put(state, "alpha", { slots: 4 })],
   ])("renames a recovered table to <name>-lost-<id> if another table of that name %s", (_what, change) => {
     const { lost, found, restored } = lose((state) => put(state, "alpha"));
-    const wished = change(restored);
-    const state = adopt(wished, found);
-    expect(identityOf(state, "alpha")).toBe(identityOf(wished, "alpha"));
+    const declared = change(restored);
+    const state = adopt(declared, found);
+    expect(identityOf(state, "alpha")).toBe(identityOf(declared, "alpha"));
     const { id, hashSeed } = findTable(lost, "alpha")?.table ?? {};
     expect(identityOf(state, `alpha-lost-${id}`)).toBe(hashSeed);
     expect(nameBeforeLoss(`alpha-lost-${id}`)).toBe("alpha");
@@ -157,8 +157,8 @@ describe("adopting a node's newer topology into restored metadata", () => {
       table: { passwordHashes: PASSWORDS.new, replicas: 2 },
     });
     expect(state.assignments.get(id)).toEqual(lost.assignments.get(id));
-    const wished = adopt(restored, found, { wasDeclared: (name) => name === "old" });
-    expect(findTable(wished, "old")?.table.passwordHashes).toEqual(PASSWORDS.old);
+    const declared = adopt(restored, found, { wasDeclared: (name) => name === "old" });
+    expect(findTable(declared, "old")?.table.passwordHashes).toEqual(PASSWORDS.old);
   });
 
   test("keeps replicas that were placed after the restore if they have data", () => {

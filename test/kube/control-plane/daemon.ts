@@ -7,7 +7,7 @@ import { createServer, type Socket } from "node:net";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import { ControlPlane } from "./control-plane.ts";
-import { KEEPER_ADDRESS, type KeeperWord } from "./shared-control-plane.ts";
+import { DAEMON_ADDRESS, type DaemonMessage } from "./shared-control-plane.ts";
 
 /** How long it waits for the next test file. */
 const LINGER_MS = 10_000;
@@ -26,15 +26,15 @@ const server = createServer((socket) => {
     holders.delete(socket);
     lastHeldAtMs = clock.monotonicMs();
   });
-  const say = (word: KeeperWord): boolean => socket.write(`${JSON.stringify(word)}\n`);
+  const say = (message: DaemonMessage): boolean => socket.write(`${JSON.stringify(message)}\n`);
   ready?.then(
     () => say({ kubeconfig: plane.kubeconfig }),
     (error: unknown) => say({ failure: messageOf(error) }),
   );
 });
-// Another keeper was first.
+// Another daemon was first.
 server.once("error", () => process.exit(0));
-server.listen(KEEPER_ADDRESS, () => {
+server.listen(DAEMON_ADDRESS, () => {
   ready = plane.start();
   process.stdout.on("error", () => undefined);
   process.stdout.write("listening\n");
