@@ -89,7 +89,7 @@ export class ThreeNodes implements Servers {
     const { code, stderr } = await this.#cluster.up(this.#cluster.write("apps.yaml", manifestOf(this.#setup)));
     if (code !== 0) throw new Error(`pika up failed: ${stderr}`);
     await this.#cluster.ready();
-    // Without its supervisor the killed node stays away, so only a failover lets the applications go on.
+    // Without its supervisor the killed node stays down, so only a failover lets the applications go on.
     process.kill(this.#cluster.record.supervisor.pid, "SIGKILL");
     this.#leader = await this.#askLeader(0);
     return [...this.#ports.slice(this.#leader), ...this.#ports.slice(0, this.#leader)];

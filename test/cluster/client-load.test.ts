@@ -6,7 +6,7 @@ import { hasCluster } from "../kube/cluster/needs.ts";
 import { Shop } from "../kube/stage/shop.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-/** The operator looks at a cluster at rest every few seconds. */
+/** The operator reconciles an idle cluster every few seconds. */
 const WATCHED_MS = 60_000;
 /** What it has to say of the cluster's start is said when it said nothing for so long. */
 const QUIET_MS = 6000;

@@ -333,7 +333,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
       expect(after.clusterID).toBe(before.clusterID);
       expect(after.epoch).toBeGreaterThanOrEqual(before.epoch ?? 1);
       expect(await redis("get", "kept")).toBe("before");
-      // The new member counts: with another one away the managers still can change something.
+      // The new member counts: with another one down, the managers still can change something.
       await place.kubectl(["delete", "pod", "demo-etcd-0"]);
       await place.ready("demo");
     });

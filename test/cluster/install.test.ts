@@ -146,7 +146,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
   };
 
   test("`kubectl get` accepts the resources' short names, and their printer columns have values", async () => {
-    // What is stored is told when all nodes have told theirs, and each object's status is written by itself.
+    // Storage usage appears once all nodes have reported theirs, and each object's status is written by itself.
     await place.wait("the columns to have values", checkColumns);
   });
 

@@ -128,7 +128,7 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
     for (const name of ["production", "search", "elsewhere"]) await stage.createNamespace(name);
     await applySmaller("production", "production.yaml");
     await new StageNamespace(stage, "production").ready("main", ["default", "orders"]);
-    // A policy lets a pod in only when the kubelet has told its address, which may take long.
+    // A policy lets a pod in only when the kubelet has reported its address, which may take long.
     await startClient("search", PING("main.production.svc.cluster.local", 150));
     await startClient("elsewhere", PING("main.production.svc.cluster.local", 10));
     await startClient("elsewhere", REACH("main-manager.production.svc.cluster.local"), "scraper");

@@ -1,7 +1,7 @@
 /**
  * Kubernetes nodes that are drained, cut off, lost for a while and lost for good while clients write: the status says what is
  * wrong and with which node, the cluster heals, and no acknowledged write is lost that another disk has. Followers take over,
- * so every slot is served while the node is away.
+ * so every slot is served while the node is down.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

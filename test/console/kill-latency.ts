@@ -26,7 +26,7 @@ try {
     const row = nodeRowOf(page, `shop-nodes-${node}`, /Down/);
     const startMs = clock.monotonicMs();
     ground.kill(`node-${node}`);
-    // Playwright's own waits look only twice a second.
+    // Playwright's own waits poll only twice a second.
     while ((await row.count()) === 0 && clock.monotonicMs() - startMs < 30_000) await delay(clock, 40);
     timesMs.push(Math.round(clock.monotonicMs() - startMs));
     await row.waitFor({ timeout: 1000 });

@@ -44,7 +44,7 @@ async function settle(page: Page, variant: { colorScheme: "light" | "dark"; widt
   for (let frame = 0; frame < 4; frame++) await page.evaluate("new Promise(requestAnimationFrame)");
 }
 
-/** Takes the page in each look. A picture of a view is as tall as the view. */
+/** Takes the page in each variant. A picture of a view is as tall as the view. */
 async function shoot(page: Page, name: string, fullPage = true): Promise<void> {
   for (const variant of VARIANTS.toReversed()) {
     await settle(page, variant);

@@ -19,7 +19,7 @@ const NAMESPACE = "pika-demo";
 const REPLICAS = (64 + 16) * 2;
 /** So long the clients write where nothing happens. */
 const CALM_MS = 3000;
-/** A machine stays away longer than any limit, so that only its followers can keep one. */
+/** A machine stays down longer than any limit, so that only its followers can keep one. */
 const DOWNTIME_MS = 10_000;
 /** The writers leave the processors room for pods that start. */
 const REST_MS = 5;

@@ -1,6 +1,6 @@
 /**
- * Who does not belong to a cluster, or comes with what is not its own, is turned away with a clear error, and neither
- * the cluster nor what it was turned away with suffers.
+ * Who does not belong to a cluster, or comes with what is not its own, is rejected with a clear error, and neither
+ * the cluster nor what it was rejected with suffers.
  */
 
 import { randomBytes } from "node:crypto";

@@ -152,7 +152,7 @@ test("a node whose volume is restored from an old copy fetches newer writes from
   expect(stale.length).toBeGreaterThan(0);
   expect(stale.length).toBeLessThan(KEYS.length);
   expect(await staleKeys("alone", "now", 1)).toEqual(stale);
-  // The note that it is away goes with the next reports of its peers.
+  // The note that it is down goes with the next reports of its peers.
   const notes = async () => (await cluster.whenReady()).notes;
   await expect
     .poll(notes, { timeout: 30_000 })

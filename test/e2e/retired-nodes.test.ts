@@ -1,5 +1,5 @@
 /**
- * Nodes as real processes whose ids were retired while they were away: they set their data aside, join as new ones, and
+ * Nodes as real processes whose ids were retired while they were down: they set their data aside, join as new ones, and
  * what they left is read by a node on its own. Kills in between are test/node/engine/data-directory.test.ts's.
  */
 
@@ -69,7 +69,7 @@ function connect(port: number): Redis {
   return redis;
 }
 
-/** Two members, of which the second is away for good: another one has its name, with an empty disk. */
+/** Two members, of which the second is down for good: another one has its name, with an empty disk. */
 async function loseSecond(): Promise<void> {
   await client.putCluster(putClusterRequest(2));
   await client.putTable("default", putTableRequest({ slots: 8, replicas: 1 }));

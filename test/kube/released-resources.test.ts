@@ -1,6 +1,6 @@
 /**
  * An upgrade of the definitions on a real API server: what a released commit's manifests made under its definitions is there
- * unchanged and can be changed under today's, and the same manifests are taken anew.
+ * unchanged and can be changed under today's, and the same manifests are accepted again.
  */
 
 import { readdirSync, readFileSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
  * Tables come and go, disks are lost, managers change; at some moment an older copy of the metadata is put back under the
- * nodes, which go on, are started again or away for a while, while tables are wished anew. Each seed is one run.
+ * nodes, which go on, are restarted or down for a while, while tables are declared again. Each seed is one run.
  */
 
 import { describe, expect, test } from "vitest";
@@ -21,7 +21,7 @@ const SLOTS = 4;
 class Run {
   readonly world: RestoredHistory;
   #generation = 1;
-  /** By hashSeed: their owners took them away. */
+  /** The hashSeeds of the tables that their owners deleted. */
   readonly deleted = new Set<string>();
 
   constructor(seed: number) {
@@ -45,7 +45,7 @@ class Run {
     await this.world.pass(1000);
   }
 
-  /** Some nodes are away for a while, not all. */
+  /** Some nodes are down for a while, not all. */
   takeDown(): void {
     const { nodes, random } = this.world;
     for (const node of nodes) node.isDown = random.nextBelow(4) === 0;

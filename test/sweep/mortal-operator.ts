@@ -1,6 +1,6 @@
 /**
- * An operator that dies at the first of some chosen writes. What it writes to the API server and what it tells managers is noted in order
- * by name (`apply …/configmaps/demo-manager`, `tell putTable orders`) and occurrence; at the chosen one it is cut off from
+ * An operator that dies at the first of some chosen writes. What it writes to the API server and what it sends managers is noted in order
+ * by name (`apply …/configmaps/demo-manager`, `call putTable orders`) and occurrence; at the chosen one it is cut off from
  * both: right before it, or after it was carried out, or refused, and before its answer came. Reads, its Lease and events are no writes:
  * it lets its Lease go when it is stopped, so that the next one need not wait for it to run out.
  */
@@ -134,7 +134,7 @@ export class MortalOperator {
     };
   }
 
-  /** Whatever it is told is a write, unless it is known to be a question. */
+  /** Every call to the manager counts as a write, unless it is a known read. */
   #wrapManager(port: ManagerPort): ManagerPort {
     return new Proxy(port, {
       get: (target, name: string) => {

@@ -43,7 +43,7 @@ function isOfChild(write: string): boolean {
   return !/\/status$|\/events$|poddisruptionbudgets/.test(write);
 }
 
-/** What an operator told managers, and what became of it. */
+/** Records an operator's calls to the managers, and their outcomes. */
 function noteCalls(reported: string[]): (port: ManagerPort) => ManagerPort {
   return (port) =>
     new Proxy(port, {
@@ -108,7 +108,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       deceived.attempts.slice(before).filter(({ write, refusal }) => refusal === "" && isOfChild(write));
     await edit(place, { ...renews("localhost/pika:next"), nodes: { replicas: 2 } });
     await place.ready("pikaclusters", "demo");
-    // The old one looks, and finds that the manager was told something newer than it knows: that it says, and is refused.
+    // The old one polls, and finds that the manager was sent something newer than it knows: that it says, and is refused.
     const pollsBefore = old.polls();
     const isRefused = () => deceived.attempts.slice(before).some(({ refusal }) => refusal === "409");
     await waitFor(() => old.polls() >= pollsBefore + 2 && isRefused(), { timeoutMs: LONG_MS, what: "it to speak up" });
@@ -225,7 +225,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     await waitFor(isSetGone, { timeoutMs: LONG_MS, what: "Kubernetes to collect the StatefulSets" });
     const made = () =>
       deceived.attempts.slice(wrote).filter(({ write, refusal }) => refusal === "" && isOfChild(write));
-    // It sees that all is gone, and asks what it was not told.
+    // It sees that all is gone, and reads what its watch did not report.
     const hasAsked = () => deceived.asked.slice(asked).filter((path) => path.endsWith("/pikaclusters/demo")).length > 1;
     await waitFor(() => hasAsked() || made().length > 0, { timeoutMs: LONG_MS, what: "it to poll" });
     expect(made()).toEqual([]);

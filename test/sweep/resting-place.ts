@@ -34,13 +34,13 @@ export interface RestingPlace {
   readonly place: OperatorPlace;
   readonly operator: RunningOperator;
   readonly deception: Deception;
-  /** How often each controller looked at something. */
+  /** The number of reconciles of each controller. */
   reconciles(): Promise<Readonly<Record<"pikacluster" | "pikatable", number>>>;
   /** Waits until everything was listed again. */
   listAgain(): Promise<void>;
 }
 
-/** Resolves when all is at rest: nothing was written in the time of three looks. */
+/** Resolves when all is at rest: nothing was written in the time of three polls. */
 export async function restingPlace(ground: OperatorGround, fastClock?: Clock): Promise<RestingPlace> {
   const place = await ground.place({ isPatient: true });
   const data = { k: Buffer.from("secret").toString("base64") };

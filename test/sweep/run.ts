@@ -1,5 +1,5 @@
 /**
- * Runs of a scenario: one that is not disturbed, which tells the writes and the end of each phase, and those with
+ * Runs of a scenario: one that is not disturbed, which records the writes and the end of each phase, and those with
  * deaths, in which another operator goes on with what the dead one left. Such a run must end each phase as the undisturbed one
  * did, with the identity, the secrets and the volumes that were there when the operator died.
  */
@@ -28,7 +28,7 @@ export interface DeathReport {
 const clock = new SystemClock();
 /** A deadline, on a machine that has much else to do: only a fault costs that long. */
 const END_MS = 300_000;
-/** Between looks at a cluster by the test: many runs share a machine. */
+/** The interval at which the test polls a cluster: many runs share a machine. */
 const POLL_EVERY_MS = 400;
 /** The manager is asked so often by an operator at rest: then it was not only between two writes. */
 const QUIET_POLLS = 2;
@@ -63,7 +63,7 @@ export async function recordScenario(ground: OperatorGround, scenario: Scenario)
   }
 }
 
-/** No write in the time of some looks, or of some seconds where there is nothing to look at. */
+/** No write in the time of some polls, or of some seconds where there is nothing to poll. */
 async function becomeQuiet(operator: MortalOperator, phase: Phase): Promise<void> {
   const isAnyLeft = !phase.name.startsWith("delete");
   let { polls, writes } = { polls: operator.polls, writes: operator.writes.length };

@@ -12,7 +12,7 @@ type Loss = "clusterId" | "secrets" | "volumes" | `data-${string}`;
 export interface Phase {
   readonly name: string;
   act(place: OperatorPlace): Promise<void>;
-  /** Whether the end is reached, as far as an undisturbed operator's next looks do not change it. */
+  /** Whether the end is reached, as far as an undisturbed operator's next reconciles do not change it. */
   isDone(place: OperatorPlace): Promise<boolean>;
   /** What of the first creation is gone for good at its end. */
   readonly loses?: readonly Loss[];

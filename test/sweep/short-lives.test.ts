@@ -1,6 +1,6 @@
 /**
  * Operators that die after each single write, one after another: what they leave is what one that lives makes. Each is
- * cut off from the API server once its first write was answered, or right before the server is told of it.
+ * cut off from the API server once its first write was answered, or right before the server receives it.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -79,7 +79,7 @@ describe.runIf(hasControlPlane())("operators that are killed at each write", () 
     expect(await secretsOf(place)).toEqual(secrets);
     const last = await place.operator();
     await waitFor(() => last.polls() >= 2, { timeoutMs: 30_000 });
-    // The event that the renewed node is back: who has just started cannot know that it was told.
+    // Ignore events: a newly started operator cannot know that the restarted node's return was already reported.
     expect(last.writes().filter((write) => !write.endsWith("/events"))).toEqual([]);
   }, 240_000);
 });

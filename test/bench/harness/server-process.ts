@@ -38,7 +38,7 @@ export function pikaNode(
     readonly extra?: readonly string[];
     /** The checkout whose program runs; default: this one. */
     readonly root?: string;
-    /** Modules that the process loads first, as file URLs; told the directory. */
+    /** Modules that the process loads first, as file URLs, given its directory. */
     readonly preload?: (directory: string) => readonly string[];
   } = {},
 ): ServerCommand {
@@ -159,7 +159,7 @@ export function cpuSecondsOf(pid: number): number {
 
 const clock = new SystemClock({ keepsAlive: true });
 
-/** Between two looks at something that is measured. */
+/** Sleeps between two polls of a measured value. */
 export function pause(delayMs: number): Promise<void> {
   return delay(clock, delayMs);
 }

@@ -9,7 +9,7 @@ export interface Scenario {
   readonly at: "leader" | "other";
   /** What is written before, unmeasured. */
   readonly fill?: () => Iterable<Request>;
-  /** The servers are started anew between the fill and the load. */
+  /** The servers are restarted between the fill and the load. */
   readonly restarts?: boolean;
   /** For each client, the commands that it sends at once. */
   readonly load: () => Request[][];

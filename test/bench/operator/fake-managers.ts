@@ -1,7 +1,7 @@
 /**
  * What 1,000 clusters' managers would answer, in one process: an HTTP server on a port of its own for each cluster, with
  * the proof of a secret as real managers have it, so that the operator pays for connections, proofs and JSON as usual.
- * A cluster is as it was told to be: its nodes are ready, its tables have a leader for every slot.
+ * A cluster always matches its desired state: its nodes are ready, its tables have a leader for every slot.
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";

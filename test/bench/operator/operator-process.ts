@@ -1,6 +1,6 @@
 /**
  * The operator that is measured, as a process of its own: what `pika operator` puts together, with two differences. Its
- * clients of managers reach the fake ones (fake-managers.ts), and each write to the API server is told on standard output
+ * clients of managers reach the fake ones (fake-managers.ts), and each write to the API server is printed on standard output
  * as it is sent: a line `<monotonic ns> <verb> <path>`. Its argument is JSON: OperatorProcessOptions.
  */
 

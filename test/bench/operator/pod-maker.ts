@@ -1,7 +1,7 @@
 /**
  * Stands for the StatefulSet controller and the kubelets where there are too many clusters for them: makes the pods and
- * volumes of StatefulSets that have none, ready and bound from the start, and their status. It looks again while it is
- * asked to; pods that go are made again at the next look.
+ * volumes of StatefulSets that have none, ready and bound from the start, and their status. It polls while it is
+ * asked to; pods that go are made again at the next poll.
  */
 
 import { setTimeout as pass } from "node:timers/promises";

@@ -36,7 +36,7 @@ export interface OperatorRow {
   readonly stormEditMs: readonly number[];
   /** From the process's start until its caches have synced, ms. */
   readonly syncMs: number;
-  /** … until it has looked at every cluster and table once. */
+  /** … until it has reconciled every cluster and table once. */
   readonly reconciledMs: number;
   readonly restartWrites: number;
   readonly afterRestart: Footprint;

@@ -56,7 +56,7 @@ async function measure(): Promise<TableFigures> {
   const writeUs = await cpuOf(async () => {
     for (let at = 0; at < operations; at += BATCH_RECORDS) {
       const hashes = Array.from({ length: BATCH_RECORDS }, () => randomBelow(records * HASH_STEP) | 1);
-      // A command looks whether there is such a record.
+      // A command checks whether there is such a record.
       for (const hash of hashes) db.getSync(keyOf(hash));
       const batch = db.batch();
       for (const hash of hashes.sort((a, b) => a - b)) batch.put(keyOf(hash), newValue(VALUE_BYTES));

@@ -356,7 +356,7 @@ export class Cluster {
         await tendVolumes(place, watched.claims.all, watched.volumes.all);
         await this.#enforcePolicies();
       } catch (error) {
-        // The API server may be away, by a test's will; what is wrong for long is in the log.
+        // A test may have stopped the API server. Lasting errors show in the log.
         if (messageOf(error) !== lastError) {
           lastError = messageOf(error);
           writeFileSync(join(this.#folder, "tend.log"), `${lastError}\n`, { flag: "a" });

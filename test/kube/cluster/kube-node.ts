@@ -195,7 +195,7 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.
       // Every minute a kubelet deletes the logs there of pods that it does not know.
       podLogsDir: logFolderOf(name),
       authentication: { anonymous: { enabled: false }, x509: { clientCAFile: join(credentials, "ca.crt") } },
-      // A test waits for what these give: how soon a lost node is noticed, how soon a pod's state is told.
+      // A test waits for what these give: how soon a lost node is noticed, how soon a pod's state is reported.
       nodeStatusUpdateFrequency: "2s",
       nodeLeaseDurationSeconds: 8,
       // The machine's disk is not the test's subject.

@@ -1,7 +1,7 @@
 /**
  * The test cluster's provisioner: makes a local volume for each claim of its two classes, on the node that the
  * scheduler chose, grows it, and removes it with its claim. `disk` (the default) is a directory: it never fills.
- * `sized` is a tmpfs of the asked size: it can be full and grows by mounting it anew.
+ * `sized` is a tmpfs of the asked size: it can be full and grows by being remounted.
  */
 
 import type { KubeApi, KubeObject } from "../control-plane/kube-api.ts";
@@ -42,7 +42,7 @@ export interface Place {
   readonly folder: string;
 }
 
-/** Looks once at all claims and volumes and does what is due. Can be asked again at any time. */
+/** Reconciles all claims and volumes once. Can be called again at any time. */
 export async function tendVolumes(place: Place, claims: readonly Claim[], volumes: readonly Volume[]): Promise<void> {
   const classes = STORAGE_CLASSES.map(({ metadata }) => metadata.name);
   const isOurs = ({ spec }: Claim | Volume): boolean => classes.includes(spec.storageClassName ?? "");

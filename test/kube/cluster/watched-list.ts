@@ -1,6 +1,6 @@
 /**
- * The objects of a collection as a watch tells them, for harness parts that look again and again: looking asks nothing of
- * the API server. After a broken watch it lists anew; until then the last known objects stay, as in a real kubelet.
+ * The objects of a collection as a watch reports them, for harness parts that poll: a poll asks nothing of
+ * the API server. After a broken watch it lists again; until then the last known objects stay, as in a real kubelet.
  */
 
 import { delay, SystemClock } from "../../../node/base/clock.ts";

@@ -267,7 +267,7 @@ function controllersCommand(certificates: CertificateFolder, kubeconfig: string)
   ];
 }
 
-/** Without nodes no pod is ever scheduled: it is told so once, and not tried again and again. */
+/** Without nodes no pod is ever scheduled: a pod is marked unschedulable once, and not tried again and again. */
 function schedulerConfig(kubeconfig: string, hasNodes: boolean): object {
   return {
     apiVersion: "kubescheduler.config.k8s.io/v1",

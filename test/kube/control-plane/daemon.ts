@@ -1,5 +1,5 @@
 /**
- * The process that owns the shared control plane (shared-control-plane.ts): starts it, tells each that connects where
+ * The process that owns the shared control plane (shared-control-plane.ts): starts it, tells each client where
  * its kubeconfig is, and ends it when nobody has been connected for a while. Started by tests, not by hand.
  */
 
@@ -43,7 +43,7 @@ server.listen(DAEMON_ADDRESS, () => {
 for (const signal of ["SIGTERM", "SIGINT"] as const) process.once(signal, () => void end());
 
 async function keep(): Promise<void> {
-  // Where it cannot start, those who wait are told before it ends.
+  // If the control plane cannot start, waiting clients get the error before this process exits.
   await ready?.catch(() => undefined);
   while (holders.size > 0 || clock.monotonicMs() - lastHeldAtMs < LINGER_MS) await delay(clock, 500);
   await end();

@@ -100,7 +100,7 @@ export class KubeApi {
   #ask(method: string, path: string, sent: { readonly body?: unknown; readonly type?: string } = {}): Promise<unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const body = sent.body === undefined ? "" : JSON.stringify(sent.body);
-    // A DELETE's body is not told of by itself.
+    // Node does not set the length header for a DELETE's body.
     const about = { "content-type": sent.type, "content-length": String(Buffer.byteLength(body)) };
     const headers = sent.type === undefined ? {} : about;
     const asked = request(`${this.#server}${path}`, { method, headers, agent: this.#agent }, (response) => {

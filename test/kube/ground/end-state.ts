@@ -1,5 +1,5 @@
 /**
- * What there is in a namespace and what its managers were told, without what differs between two runs that are alike:
+ * What there is in a namespace and what its managers were sent, without what differs between two runs that are alike:
  * uids, versions, times, random values, what Kubernetes gives out by itself. Two runs ended the same where these are equal.
  */
 
@@ -119,7 +119,7 @@ export class StateReader {
     };
   }
 
-  /** What the manager of the cluster `demo` was told and made of it. */
+  /** The desired state that the manager of the cluster `demo` received, and the resulting state. */
   async #askManager(): Promise<unknown> {
     const secrets = await this.#place.list<Secret>("v1", "secrets");
     const secret = secrets.find(({ metadata }) => metadata.name === "demo-secret")?.data?.secret;

@@ -54,7 +54,7 @@ interface Running extends RunningManager {
 }
 
 const clock = new SystemClock();
-/** Files are looked at each 30 s by this clock. */
+/** Files are polled every 30 s by this clock. */
 const FILE_CLOCK_FACTOR = 30;
 /** A kubelet waits 10 s and more. */
 const BACKOFF_MS = 500;

@@ -260,7 +260,7 @@ export class FakeKubelet {
     for (const [cluster, onEtcd] of this.#onEtcd) if (podsOf(cluster).length === 0) await onEtcd.stop();
   }
 
-  /** Tells what became of it, where that is news. */
+  /** Reports the manager pod's state if it has changed. */
   async #keepOnEtcd(pod: Pod & ManagerPod, cluster: string): Promise<void> {
     const onEtcd = this.#onEtcd.get(cluster) ?? new EtcdManager(this.#api, this.#play, this.#waits);
     this.#onEtcd.set(cluster, onEtcd);
@@ -368,7 +368,7 @@ function setOf({ metadata }: Pod): string {
   return metadata.ownerReferences?.[0]?.uid ?? "";
 }
 
-/** A call that fails is made again at the next look. */
+/** A call that fails is made again at the next poll. */
 function stepDown({ agent, nodeId }: RunningNode): void {
   const slots = [...(agent.current()?.assignments ?? [])].flatMap(([table, assignments]) =>
     assignments.flatMap(({ successor, replicas, leader, term }, slot) =>

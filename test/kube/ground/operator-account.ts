@@ -96,7 +96,7 @@ export class OperatorAccount {
     }
   }
 
-  /** Takes all its rights in the namespace that it watches away, and waits until the API server knows. */
+  /** Revokes all its rights in the namespace that it watches, and waits until the API server knows. */
   async strip(): Promise<void> {
     const { api } = this.#place;
     for (const plural of ["rolebindings", "roles"]) {
@@ -121,7 +121,7 @@ export class OperatorAccount {
     await waitFor(isRefused, { what: "the API server to refuse the operator" });
   }
 
-  /** Takes away what does not go with its namespaces. */
+  /** Deletes what does not go with its namespaces. */
   async revoke(): Promise<void> {
     for (const path of this.#paths) await this.#place.api.delete(path);
     this.#paths.clear();

@@ -43,7 +43,7 @@ const clock = new SystemClock();
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 /**
  * A cluster of three nodes is ready in about 4 s. But a pod without a kubelet goes at once: where its successor of the same
- * name comes before Kubernetes' disruption controller looks, that counts the old one as leaving for two minutes more.
+ * name comes before Kubernetes' disruption controller syncs, that counts the old one as leaving for two minutes more.
  */
 const READY_MS = 150_000;
 
@@ -107,7 +107,7 @@ export interface RunningOperator {
   readonly metrics: Metrics;
   /** What it sent that changes something, `apply /apis/apps/v1/…`, in order; its Lease left out. */
   readonly writes: () => readonly string[];
-  /** How often it asked a manager for the status: each is a look at a whole cluster. */
+  /** How often it asked a manager for the status: each is a poll of a whole cluster. */
   readonly polls: () => number;
   stop(): Promise<void>;
 }
@@ -171,7 +171,7 @@ export class OperatorGround {
   }
 }
 
-/** Asks the manager that the kubelet runs now, wherever it listens; tells when the status is asked for. */
+/** Asks the manager that the kubelet runs now, wherever it listens; calls `onPoll` when the status is asked for. */
 class FollowingClient implements ManagerPort {
   readonly #findUrl: () => string;
   readonly #secret: string;

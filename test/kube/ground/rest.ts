@@ -1,4 +1,4 @@
-/** When operators are at rest: what a look of one controller brought may still be news for the other one. */
+/** Waits for operators to become idle. The result of one controller's poll may still trigger the other controller. */
 
 import { waitFor } from "../../support/wait-for.ts";
 import type { RunningOperator } from "./operator-ground.ts";
@@ -7,7 +7,7 @@ import type { RunningOperator } from "./operator-ground.ts";
 const QUIET_POLLS = 3;
 const WAIT_MS = 60_000;
 
-/** Waits until a few looks in a row bring no write. @throws Error with the last writes where that never comes. */
+/** Waits until a few polls in a row bring no write. @throws Error with the last writes where that never comes. */
 export async function untilRest(...operators: readonly RunningOperator[]): Promise<void> {
   const polls = () => operators.reduce((sum, operator) => sum + operator.polls(), 0);
   let last: readonly string[] = [];

@@ -1,5 +1,5 @@
 /**
- * The operator on a real API server, given what it cannot do: each is told with a reason and what to do, changes nothing of
+ * The operator on a real API server, given what it cannot do: each is reported with a reason and what to do, changes nothing of
  * what runs, and heals when it is put right.
  */
 

@@ -90,7 +90,7 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
     await goOn(61);
     await renewed(before);
     expect((await certificate("demo-ca", "ca.crt")).serialNumber).toBe(authority.serialNumber);
-    // Nobody is restarted for a new certificate, and nobody is told that the cluster is not ready.
+    // No pod is restarted for a new certificate, and the cluster is never reported as not ready.
     const pollsBefore = operator.polls();
     await waitFor(() => operator.polls() >= pollsBefore + 2, { timeoutMs: 60_000, what: "more polls" });
     expect(await sets()).toEqual(hashes);

@@ -60,7 +60,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
   /** Another cluster that is made then is younger than all that this one left. */
   const untilGone = async (): Promise<void> => {
     await waitFor(async () => (await place.list("v1", "pods")).length === 0, { timeoutMs: 45_000 });
-    // Ages are told in whole seconds.
+    // Ages are reported in whole seconds.
     const made = Date.now();
     await waitFor(() => Date.now() > made + 1100);
   };

@@ -47,7 +47,7 @@ describe.runIf(hasControlPlane())("spec.monitoring", () => {
       expect(await metrics.text()).toContain('resource="pikaclusters');
       expect(await metrics.text()).not.toMatch(/servicemonitors|prometheusrules/);
 
-      // A new label is a new generation, which the operator does not wait to look at.
+      // A new label is a new generation, which the operator reconciles at once.
       let round = 0;
       const edit = async (fields: object, status: string, reason: string) => {
         const monitoring = { ...fields, labels: { round: `${++round}` } };

@@ -1,6 +1,6 @@
 /**
  * An operator with definitions of a newer one, as after a rollback of the chart: fields and values that it does not know are
- * told with their place, what runs stays as it is, and all is well again without them.
+ * reported with their place, what runs stays as it is, and all is well again without them.
  * The definitions are everybody's: this file has a control plane of its own.
  */
 
@@ -114,7 +114,7 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
     await place.edit("pikatables", "default", { spec: { clientRouting: "Redirect" } });
     await place.ready("pikatables", "default");
     expect(await children()).toEqual(before);
-    // One that begins now tells, too, when the certificates end that it does not renew.
+    // A newly started operator also reports the expiry of the certificates that it does not renew.
     await operator.stop();
     operator = await place.operator();
     const gauge = /^pika_operator_certificate_expiry_timestamp_seconds\{.*cluster="demo"\} \d/m;

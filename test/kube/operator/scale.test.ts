@@ -16,7 +16,7 @@ interface StatefulSet extends KubeObject {
 }
 
 const REST_MS = 120_000;
-/** Managers of 0.1.0 are not told of a held level. */
+/** Managers of 0.1.0 are not sent a held level. */
 const RELEASE = { programVersion: "0.2.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 
 function cluster(

@@ -259,7 +259,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     await waitForPolls(2);
     const [polls, tablesSeen] = [operator.polls(), await reconciles()];
     await waitForPolls(3);
-    // The tables of the last look are still being looked at.
+    // The tables of the last poll are still being reconciled.
     const isShared = async () => (await reconciles()) - tablesSeen > 10 * (operator.polls() - polls);
     await waitFor(isShared, { timeoutMs: 60_000, what: "a poll to serve more than ten tables" });
     const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");

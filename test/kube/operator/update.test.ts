@@ -79,7 +79,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     }
     throw new Error(`the watch ended before ${name} was made again`);
   };
-  /** Has the operator look again, twice: it opens a StatefulSet in one look and takes a pod in the next. */
+  /** Triggers two reconciles: the operator opens a StatefulSet in one and takes a pod in the next. */
   const reconcileTwice = async (): Promise<void> => {
     for (let i = 0; i < 2; i++) {
       await edit({ progressDeadlineSeconds: 1000 + ++editCount });

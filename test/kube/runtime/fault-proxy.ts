@@ -87,7 +87,7 @@ export class FaultProxy {
     for (const response of this.#watchers) response.destroy();
   }
 
-  /** From now on nothing comes from the watches that are open, and nobody is told: half-open links. */
+  /** From now on nothing comes from the watches that are open, and neither end is notified: half-open links. */
   freezeWatches(): void {
     for (const response of this.#watchers) this.#frozen.add(response);
   }

@@ -84,7 +84,7 @@ export class FaultSubject {
     await this.reflector.start();
   }
 
-  /** Everything that it hears comes from changes: it begins with an empty cache, and never looks at all again. */
+  /** Everything that it hears comes from changes: it begins with an empty cache, and never resyncs. */
   async #control(): Promise<void> {
     const reconcile = async (key: string) => {
       const version = this.store.byKey(key)?.metadata.resourceVersion;

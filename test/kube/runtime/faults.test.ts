@@ -313,7 +313,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       expect(held?.spec?.leaseTransitions ?? 0).toBe(0);
       expect(conflicts.get("child")).toBeGreaterThan(2);
       expect(conflicts.get("status")).toBeGreaterThan(2);
-      // Seven states of three owners at most, each written in three tries; a Lease that was refused is looked at once.
+      // Seven states of three owners at most, each written in three tries; a Lease that was refused is read once.
       expect(counts.get("child")).toBeLessThanOrEqual(21);
       expect(counts.get("status")).toBeLessThanOrEqual(21);
       expect(counts.get("GET Lease")).toBeLessThanOrEqual((conflicts.get("PUT Lease") ?? 0) + 1);

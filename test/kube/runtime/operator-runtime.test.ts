@@ -116,7 +116,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
         const live = await api.client.get(resource, { namespace, name: "rest" });
         await waitFor(() => {
           const seen = stores.get(resource)?.get(namespace, "rest")?.metadata.resourceVersion;
-          // Its own controller may have told its status since.
+          // Its own controller may have reported its status since.
           return seen !== undefined && !isOlderVersion(seen, live?.metadata.resourceVersion);
         });
         expect(await apply(resource, intent)).toMatchObject({ kind: "Unchanged" });

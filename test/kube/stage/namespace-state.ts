@@ -16,7 +16,7 @@ export interface Custom extends KubeObject {
   };
 }
 
-/** What tells most comes first, since the line may be cut. The operator's pods are included. */
+/** The most useful information comes first, since the line may be cut. The operator's pods are included. */
 export async function describeNamespace(stage: Stage, namespace: string): Promise<string> {
   const list = async <T>(path: string) => (await stage.get<{ readonly items: readonly T[] }>(path)).items;
   const ours = (plural: string) => list<Custom>(`/apis/pika.io/v1alpha1/namespaces/${namespace}/${plural}`);

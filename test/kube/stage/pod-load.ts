@@ -32,7 +32,7 @@ export interface LoadOptions extends ListPlace {
 export interface LoadReport {
   /** Acknowledged writes. */
   readonly operations: number;
-  /** How often a write failed, by what the client was told. */
+  /** How often a write failed, by the error that the client got. */
   readonly errors: Readonly<Record<string, number>>;
   /** Those of `errors` that a node sent. */
   readonly errorReplies: Readonly<Record<string, number>>;
@@ -57,7 +57,7 @@ const fileOf = (name: "begun" | "stop" | "ledgers") => `${options.folder}/${name
 const padding = () => ` ${randomBytes(Math.floor((paddingBytes * 3) / 4)).toString("base64")}`;
 const sum = (counts: readonly number[]) => counts.reduce((all, count) => all + count, 0);
 
-/** The same kind for the same trouble, whatever numbers are in its text. */
+/** Counts errors by kind. Messages that differ only in their numbers are of the same kind. */
 function countKinds(failures: readonly [text: string, count: number][]): Record<string, number> {
   const kinds = Map.groupBy(failures, ([text]) => text.replaceAll(/\d+/g, "n").slice(0, 60));
   return Object.fromEntries([...kinds].map(([kind, all]) => [kind, sum(all.map(([, count]) => count))]));

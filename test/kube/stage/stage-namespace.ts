@@ -69,7 +69,7 @@ export class StageNamespace {
     return this.#stage.kubectl(["-n", this.name, ...args], input);
   }
 
-  /** Waits as `waitFor` does. A wait in vain tells the last error, all conditions and the state of the pods. */
+  /** Waits as `waitFor` does. A timeout reports the last error, all conditions and the state of the pods. */
   async wait<T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> {
     return await waitFor(ask, { timeoutMs: WAIT_MS, what }).catch(async (error: Error) => {
       const last = error.cause === undefined ? "" : ` (${messageOf(error.cause).slice(-200)})`;
@@ -162,7 +162,7 @@ export class StageNamespace {
   #clientOf(cluster: string): Promise<ClientPod> {
     const client = this.#clients.get(cluster) ?? this.client(cluster);
     this.#clients.set(cluster, client);
-    // One that did not start is started anew.
+    // A client that failed to start is started again by the next call.
     client.catch(() => this.#clients.delete(cluster));
     return client;
   }

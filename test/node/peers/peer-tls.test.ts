@@ -57,7 +57,7 @@ class RenewedTls implements TlsSource {
 interface Started {
   readonly node: PeerNode;
   readonly port: number;
-  /** Why dialers were turned away. */
+  /** Why dialers were rejected. */
   readonly rejected: string[];
 }
 
@@ -143,7 +143,7 @@ describe("links over TLS", () => {
     const silent = Array.from({ length: 300 }, () => connectPlain(acceptor.port, "127.0.0.1"));
     for (const socket of silent) socket.on("error", () => undefined);
     cleanups.push(() => silent.forEach((socket) => void socket.destroy()));
-    // Those beyond the limit are turned away at once; the others would be given their time.
+    // Those beyond the limit are rejected at once; the others would be given their time.
     await waitFor(() => silent.filter((socket) => socket.closed).length === 300 - 256, { what: "the limit" });
     for (const socket of silent) socket.destroy();
     await waitFor(() => acceptor.rejected.length >= 256, { what: "the others to be gone" });

@@ -191,7 +191,7 @@ test("a write with an unknown outcome invalidates the last poll, but a read does
   expect(poller.behindMs(caller("mine"))).toBe(0);
 });
 
-/** Looks as objects at rest do, the first time after a while, until the time is over. */
+/** Polls as idle objects do, the first time after a while, until the time is over. */
 async function rest(
   world: ReturnType<typeof setUp>,
   requesters: readonly { caller: Caller; afterMs: number }[],

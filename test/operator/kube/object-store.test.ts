@@ -144,7 +144,7 @@ test("the store strips `metadata.managedFields` from cached objects", () => {
 });
 
 test("the store converges although events arrive late, twice or out of order", () => {
-  // One that is hidden lost the label that is selected: told as a deletion, and the next put is of the same UID.
+  // One that is hidden lost the label that is selected: reported as a deletion, and the next put is of the same UID.
   const kind = fc.constantFrom("put", "delete", "hide");
   const step = fc.record({ name: fc.constantFrom("a", "b", "c"), kind });
   fc.assert(

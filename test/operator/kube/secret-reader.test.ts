@@ -19,7 +19,7 @@ beforeEach(() => {
   reader = new SecretReader(store, { client: new KubeClient(api), clock });
 });
 
-/** Stores a Secret, and tells its metadata as the watch does. */
+/** Stores a Secret, and reports its metadata as the watch does. */
 function put(name: string, value: string): void {
   const { metadata } = api.put(pathOf(name), { metadata: { namespace: "ns", name }, data: { k: value } });
   store.put({ metadata });

@@ -101,7 +101,7 @@ describe("one manager on the embedded store", () => {
     await first.agent.stop();
     const replica = slotsOf(first)?.[2]?.replicas[0]?.id;
     if (replica === undefined) throw new Error("slot 2 has a replica");
-    // While managers were away the node raised the term of slot 2 by itself.
+    // While managers were down the node raised the term of slot 2 by itself.
     const again = await play.node([manager.url], { ...first, name: "n", positions: () => [[replica, 7, 5, 0]] });
     await waitFor(() => again.agent.isConfirmed);
     expect(slotsOf(again)?.map(({ term }) => term)).toEqual([2, 2, 8, 2]);

@@ -2,7 +2,7 @@
  * Yesterday's clusters and the input hashes that their pods carry. These constants are never changed: a hash that differs
  * renews every pod of every cluster like it as soon as the operator is upgraded. If a test here fails, the change to the
  * schema, its defaults or pod-inputs.ts is what is wrong (a field's absence must hash as before it was there). Later releases
- * add clusters with what their specs can say anew; they take none away. The blueprint is written here and not shared with
+ * add clusters with their new spec fields; they remove none. The blueprint is written here and not shared with
  * other tests: nobody may change it for a reason of theirs.
  */
 

@@ -97,7 +97,7 @@ export class Clients {
 
   /**
    * Checks a slot's history against its last read. Gives the acknowledged writes that the leader of a later term lacked.
-   * Such a write can come back: a successor that has written nothing fetches it when it leads anew.
+   * Such a write can come back: a successor that has written nothing fetches it when it leads again.
    */
   judge({ slot, reply: value = "" }: Command): Command[] {
     const world = this.#world;

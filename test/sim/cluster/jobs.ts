@@ -25,7 +25,7 @@ const NODE_FLAGS = [
   "--external-memory-accounted-in-global-limit",
   "--no-incremental-marking",
   "--single-threaded-gc",
-  // Each run makes all its objects anew, and compiled code would be dropped with those of the last one.
+  // Each run recreates all its objects, and compiled code would be dropped with those of the last one.
   "--no-flush-bytecode",
   "--retain-maps-for-n-gc=1000",
   "--invocation-count-for-maglev=50",

@@ -145,7 +145,7 @@ export class EtcdMembersGround {
     await ended;
   }
 
-  /** Kills it and takes away what was on its volume, and the pod's notes. */
+  /** Kills it and deletes what was on its volume, and the pod's notes. */
   async lose(name: string): Promise<void> {
     await this.kill(name);
     await rm(this.#member(name).folder, { recursive: true, force: true });

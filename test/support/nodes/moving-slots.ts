@@ -92,7 +92,7 @@ export class MovingSlots {
     return this.#data.find(TABLE, slot)?.state.index ?? 0;
   }
 
-  /** The one follower of each slot has its log up to `index`. With -1 it is away. */
+  /** The one follower of each slot has its log up to `index`. With -1 it is down. */
   acknowledge(index: number): void {
     this.#acknowledged = index;
     for (const listener of [...this.#listeners]) listener();

@@ -1,5 +1,5 @@
 /**
- * A cluster's inner certificates over years, for properties: Secrets, an operator that is often away and dies between
+ * A cluster's inner certificates over years, for properties: Secrets, an operator that is often down and dies between
  * writes, pods that read their files late, etcd that reads authorities at its start alone. Certificates are facts, not PEM.
  * What it checks after each step: every role takes what every other role shows.
  */
@@ -40,7 +40,7 @@ export class CertificateWorld {
   readonly #roles = new Map<CertificateRole, RoleFacts>(ROLES.map((role) => [role, { role, kind: "Absent" }]));
   readonly #loaded = new Map<CertificateRole, Loaded>();
 
-  /** One look of the operator, which dies after so many writes. False where nothing was due. */
+  /** One reconcile of the operator, which dies after so many writes. False where nothing was due. */
   operate(writeCount: number): boolean {
     const plan = planCertificates({
       ca: this.#ca,

@@ -118,7 +118,7 @@ function checkPreconditions(stored: StoredObject, wanted: Fields | undefined): v
   }
 }
 
-/** What an earlier apply set and this one does not is taken away. */
+/** What an earlier apply set and this one does not is removed. */
 function withoutDropped<T>(stored: T, before: unknown, body: unknown): T {
   if (!isMap(stored) || !isMap(before)) return stored;
   const kept: Fields = { ...stored };

@@ -1,6 +1,6 @@
 /**
  * Builds the program before tests that start many processes, and lays it out as the npm package is. It starts sooner
- * than the sources, and it is what users run. dist/ is not used, since `npm pack` writes it anew while these tests run.
+ * than the sources, and it is what users run. dist/ is not used, since `npm pack` rewrites it while these tests run.
  */
 
 import { cpSync, rmSync, symlinkSync } from "node:fs";

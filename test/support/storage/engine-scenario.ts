@@ -67,7 +67,7 @@ export const event: fc.Arbitrary<Event> = fc.oneof(
 
 const expectFull = (error: unknown): void => expect(error).toMatchObject({ code: "StoreFull" });
 
-/** The disk is full, or the database is just being opened anew because it was. */
+/** The disk is full, or the database is just being reopened because it was. */
 export const expectFullOrClosed = (error: unknown): void =>
   expect(error).toMatchObject({ code: expect.stringMatching(/^(StoreFull|StoreFailed)$/) });
 

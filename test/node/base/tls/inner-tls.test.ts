@@ -35,7 +35,7 @@ interface Followed {
   /** Log lines: the message, and the error where there is one. */
   readonly lines: string[];
   readonly renewedTo: string[];
-  /** Lets it look at its files again, until the condition holds. */
+  /** Triggers polls of the certificate files until the condition holds. */
   until(isTrue: () => boolean, what: string): Promise<void>;
   metric(name: string): Promise<number>;
 }

@@ -125,7 +125,7 @@ it("an uncommitted write is neither shown to a READONLY client nor flushed to th
   expect(shardsOf(leader).filter(({ data, state }) => data.storedIndex !== state.index)).toEqual([]);
 });
 
-/** Sets a key that has expired after the slot's last entry, and that nobody has looked at since. */
+/** Sets a key that has expired after the slot's last entry, and that nobody has read since. */
 async function expire(client: RespClient): Promise<number> {
   leader.plane.setActiveExpiry(false);
   await client.call("set k v px 50");

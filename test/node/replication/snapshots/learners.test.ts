@@ -18,7 +18,7 @@ import {
 } from "../../../support/replication/learner-steps.ts";
 import type { ScriptedReplicas } from "../../../support/replication/scripted-replicas.ts";
 
-/** The learner has the slot's first entry, so it goes on by the log, which is kept while it is away. */
+/** The learner has the slot's first entry, so it goes on by the log, which is kept while it is down. */
 async function addBegunLearner(cluster: ScriptedReplicas, slot: number): Promise<void> {
   addReplica(cluster, slot);
   await cluster.run(slot, "SET", "first", "entry");

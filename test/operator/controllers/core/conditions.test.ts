@@ -1,5 +1,5 @@
 /**
- * Which absence of managers is not told of, and when waiting is over; the rest of the conditions is in
+ * Which absence of managers is not reported, and when waiting is over; the rest of the conditions is in
  * cluster-status.test.ts and plan-table.test.ts.
  */
 

@@ -1,4 +1,4 @@
-/** The managers' API over TLS, on real sockets: who is let in, who is told what, and what happens when files are renewed. */
+/** The managers' API over TLS, on real sockets: who is let in, who gets which reply, and what happens when files are renewed. */
 
 import { connect as connectPlain } from "node:net";
 import { connect } from "node:tls";

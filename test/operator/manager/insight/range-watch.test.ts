@@ -9,7 +9,7 @@ import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const GIB = 2 ** 30;
-/** Two more looks than the warning needs. */
+/** Two more polls than the warning needs. */
 const RAISED_MS = RAISE_AFTER_MS + 10_000;
 
 async function startWith(names: readonly string[]): Promise<ScriptedNodes> {

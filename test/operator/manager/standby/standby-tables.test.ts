@@ -303,7 +303,7 @@ test.each([
     expect([...cluster.play.state.tables.values()].map(({ table }) => table.name)).toEqual(["t", "s"]);
     expect(cluster.sent("s")).toMatchObject({ id: following.id, slots: 4, hashSeed: SOURCE.hashSeed });
     expect(cluster.standby.state).toBe(isPromoted ? "Promoted" : "Following");
-    // A node that was away reports its older topology late.
+    // A node that was down reports its older topology late.
     const record = withFoundStandby(present(findTable(cluster.play.state, "s"), "the table"), following);
     expect(record.table.standby).toBe(isPromoted ? undefined : "following");
     expect(await cluster.put({ promote: {} })).toMatchObject(ACCEPTED);

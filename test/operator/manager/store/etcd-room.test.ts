@@ -51,7 +51,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
     await ground.kill("m-2");
     expect(await members.makeRoom()).toBeLessThan(QUOTA_BYTES / 2);
     expect(await members.isFull()).toBe(false);
-    // The first call may still go to the member that is away.
+    // The first call may still go to the member that is down.
     await waitFor(() => put("/same").then(() => true), { what: "a write to be taken" });
   }, 60_000);
 

@@ -464,7 +464,7 @@ test("spec.featureLevel is sent to managers of 0.2.0, but not to managers of 0.1
       .desired;
   };
   expect(levelOf("0.2.0")?.spec).toMatchObject({ featureLevel: 1 });
-  // Its managers drop the field: they would be told for ever, and the cluster never be ready.
+  // Its managers drop the field: the operator would resend it forever, and the cluster never be ready.
   expect(levelOf("0.1.0")).toBeUndefined();
 });
 

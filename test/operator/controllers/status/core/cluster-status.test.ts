@@ -354,7 +354,7 @@ test("an admin password with a trailing blank or a BOM sets PasswordDoubtful, wh
 
 const at = (over: Partial<StatusReply>, spec: object = {}) =>
   observe(spec, { manager: leads(3, { featureLevel: 2, moves: moveSummary(), ...over }) });
-/** The look at `next` once the status of `first` is written. */
+/** Reconciles `next` once the status of `first` is written. */
 function reconcileAgain(first: ClusterObservation, next: ClusterObservation) {
   const status = withTransitionTimes(undefined, reconcile(first).status, first.nowMs);
   const seen = reconcile({ ...next, live: { ...next.live, status } });

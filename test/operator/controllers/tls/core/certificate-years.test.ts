@@ -27,7 +27,7 @@ function dice(seed: number): () => number {
 
 interface Habits {
   readonly seed: number;
-  /** The longest time that the operator is away. */
+  /** The longest time that the operator is down. */
   readonly downDays: number;
   /** The longest time until etcd is started again with other authorities. */
   readonly etcdDays: number;
@@ -91,7 +91,7 @@ test("certificates stay trusted over twenty simulated years of operator outages 
 test("certificates stay trusted even if the CA's Secret is occasionally lost", () => {
   fc.assert(
     fc.property(habits, (each) => {
-      // Its certificates can end 30 days later: whoever is away, or renews etcd, takes less.
+      // Its certificates can end 30 days later: an outage or a restart of etcd takes less time.
       const { taken } = live(
         { ...each, downDays: each.downDays / 5, etcdDays: each.etcdDays / 12 },
         10,

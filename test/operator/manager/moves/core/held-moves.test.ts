@@ -11,7 +11,7 @@ const declareCluster = (play: ScriptedNodes) =>
   play.session.putCluster({ owner: "o", generation: 1, spec: { nodes: 3, adminPasswordHashes: [] } });
 
 describe("after the metadata is restored from a backup", () => {
-  /** The change is made after the copy and comes true. Then the copy is put back, and a node tells its topology. */
+  /** The change is made after the copy and comes true. Then the copy is put back, and a node reports its topology. */
   async function restoredAfter(change: (play: ScriptedNodes) => Promise<unknown>) {
     const play = await ScriptedNodes.start(3);
     const putBack = await play.copyMetadata();

@@ -205,7 +205,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect(isKnown).toEqual([...drafts.slice(1).map(() => false), true]);
     expect(drafts.length).toBeGreaterThan(1);
     expect(drafts.at(-1)?.state.gaps).toEqual(adopted.gaps);
-    // A manager that died in the middle is told once more.
+    // A manager that died in the middle receives the topology again.
     const again = adopt(drafts[0]?.state ?? restored, found);
     expect(new Set(again.tables.keys())).toEqual(new Set(adopted.tables.keys()));
     expect(again.assignments.size).toBe(adopted.assignments.size);
