@@ -23,7 +23,9 @@ describe.runIf(hasCluster())("while clients write", () => {
   afterAll(() => shop?.close());
 
   /** The operator's writes so far, without its Lease and with those to tables and clusters apart, and its reconciles. */
-  const countRequests = async (): Promise<Record<"writes" | "clusterWrites" | "tableWrites" | "reconciles", number>> => {
+  const countRequests = async (): Promise<
+    Record<"writes" | "clusterWrites" | "tableWrites" | "reconciles", number>
+  > => {
     const url = `http://${shop.operator.status.podIP}:9240/metrics`;
     const script = `fetch("${url}").then((answer) => answer.text()).then(console.log)`;
     const lines = (await shop.stage.cluster.tree.run([process.execPath, "-e", script])).split("\n");

@@ -44,7 +44,8 @@ describe.runIf(hasControlPlane())("over several idle minutes, the operator", () 
       const now = await reconciles();
       process.stdout.write(
         `at rest, ${what}: ${operator.writes().length - written} writes; ${WATCHED_MS / 1000} s, ` +
-          `${now.pikacluster - reconcilesBefore.pikacluster} reconciles of clusters, ${now.pikatable - reconcilesBefore.pikatable} of tables, ` +
+          `${now.pikacluster - reconcilesBefore.pikacluster} reconciles of clusters, ` +
+          `${now.pikatable - reconcilesBefore.pikatable} of tables, ` +
           `${deception.listCount - lists} lists\n`,
       );
       expect(operator.writes().slice(written)).toEqual([]);

@@ -211,7 +211,11 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     const parameters = { fieldSelector: "regarding.name=reported" };
     const { items } = await api.client.listPage(EVENTS, { namespace, parameters });
     expect(items).toHaveLength(1);
-    expect(items[0]).toMatchObject({ reason: "Blocked", note: "x", regarding: { kind: "ConfigMap", name: "reported" } });
+    expect(items[0]).toMatchObject({
+      reason: "Blocked",
+      note: "x",
+      regarding: { kind: "ConfigMap", name: "reported" },
+    });
     await runtime.start();
   });
 

@@ -62,7 +62,9 @@ test("an unreachable webhook counts as a pod rejection, but an unreachable or bu
   expect(await findRefusal({ set, name: "demo-nodes-1" }, call(refuse(500, webhook)))).toBe(webhook);
   const busy = refuse(429, "too many requests");
   await expect(findRefusal({ set, name: "demo-nodes-1" }, call(busy))).rejects.toThrow("too many requests");
-  await expect(findRefusal({ set, name: "demo-nodes-1" }, call(new Error("unavailable")))).rejects.toThrow("unavailable");
+  await expect(findRefusal({ set, name: "demo-nodes-1" }, call(new Error("unavailable")))).rejects.toThrow(
+    "unavailable",
+  );
 });
 
 test("webhook errors omit the source port, so that a repeated error does not rewrite the status", async () => {

@@ -78,7 +78,7 @@ test("deleting a claim ignores a conflict or an already deleted claim, but throw
   const conflict = new ApiError("changed", { status: 409, reason: "Conflict" });
   expect((await remove({ refusal: conflict })).reported).toEqual([]);
   expect((await remove({ isGone: true })).reported).toEqual([]);
-  await expect(remove({ refusal: new ApiError("unavailable", { status: 500, reason: "InternalError" }) })).rejects.toThrow(
-    "unavailable",
-  );
+  await expect(
+    remove({ refusal: new ApiError("unavailable", { status: 500, reason: "InternalError" }) }),
+  ).rejects.toThrow("unavailable");
 });

@@ -80,7 +80,10 @@ describe("desired state", () => {
     expect(reported(limited, requestFor({ nodeConfig: { maxClients: "5" } }, 2))).toBe(limited);
     const guarded = reported({ ...limited, epoch: 9 }, requestFor({ adminPasswordHashes: ["a".repeat(64)] }, 3));
     expect(guarded.settings).toMatchObject({ configEpoch: 10, credentialsEpoch: 10 });
-    const larger = reported({ ...guarded, epoch: 20 }, requestFor({ nodes: 3, adminPasswordHashes: ["a".repeat(64)] }, 4));
+    const larger = reported(
+      { ...guarded, epoch: 20 },
+      requestFor({ nodes: 3, adminPasswordHashes: ["a".repeat(64)] }, 4),
+    );
     expect(larger.settings).toMatchObject({ configEpoch: 10, credentialsEpoch: 10, desired: { generation: 4 } });
   });
 

@@ -282,7 +282,10 @@ describe("validation of service.announce", () => {
 
   test("accepts a hostTemplate that combines {zone} and {ordinal}", () => {
     const spec = announcing(template("{ordinal}.{zone}.com"), { nodes: ZONES });
-    const { observation, nodeServices } = reconcile(spec, { pods: [], manager: managerWith(undefined, { members: [] }) });
+    const { observation, nodeServices } = reconcile(spec, {
+      pods: [],
+      manager: managerWith(undefined, { members: [] }),
+    });
     expect(nodeServices).toHaveLength(2);
     expect(listCertifiedHosts(observation)).toEqual(["0.a.com", "0.b.com"]);
   });

@@ -125,9 +125,9 @@ test("a cache that exceeds the container's memory limit sets MemoryAtRisk, but i
 test("Balanced is True only if leaders are spread evenly over the nodes", () => {
   const balanced = (leading: readonly number[], tables = 1) => {
     const members = leading.map((count, i) => memberReply(`n${i}`, { replicas: 8, leads: count }));
-    return reconcile(observe({}, { manager: leads(3, { members, tables: { total: tables, ready: tables } }) })).condition(
-      "Balanced",
-    );
+    return reconcile(
+      observe({}, { manager: leads(3, { members, tables: { total: tables, ready: tables } }) }),
+    ).condition("Balanced");
   };
   expect(balanced([3, 3, 2])).toMatch(/^True Balanced/);
   // Of two tables the same node may lead one more each.
@@ -467,5 +467,7 @@ test("each kill of a container causes exactly one Killed event", () => {
   };
   const first = killedAt("2026-01-02T03:00:00Z");
   expect(reconcileAgain(first, first).events).toEqual([]);
-  expect(reconcileAgain(first, killedAt("2026-01-02T03:01:00Z")).events).toEqual([expect.stringMatching(/^Killed: .*03:01/)]);
+  expect(reconcileAgain(first, killedAt("2026-01-02T03:01:00Z")).events).toEqual([
+    expect.stringMatching(/^Killed: .*03:01/),
+  ]);
 });

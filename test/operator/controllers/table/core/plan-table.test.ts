@@ -267,7 +267,10 @@ test("a table password with a leading BOM or a trailing blank is used unchanged,
       /^spec\.passwordSecretRef: the value of k in Secret s begins with a byte-order mark/,
     ),
   });
-  expect(reconcile("p ")).toEqual({ hashes: [hashPassword("p ")], message: expect.stringMatching(/ends with a blank/) });
+  expect(reconcile("p ")).toEqual({
+    hashes: [hashPassword("p ")],
+    message: expect.stringMatching(/ends with a blank/),
+  });
   expect(reconcile("p")).toEqual({ hashes: [hashPassword("p")], message: undefined });
 });
 
@@ -451,7 +454,10 @@ test("a Together table that nearly fills its leader's disk emits one event, and 
   const reported = reconcile(disk(81));
   expect(reported).toMatch(/^n0 .* 80 % of its disk: enlarge .*storage.size.*leaders: Spread$/);
   expect([reconcile(disk(84)), reconcile(undefined)]).toEqual([reported, reported]);
-  expect([reconcile(disk(91)), reconcile(disk(75))].map((message) => /\d+ %/.exec(message ?? "")?.[0])).toEqual(["90 %", "75 %"]);
+  expect([reconcile(disk(91)), reconcile(disk(75))].map((message) => /\d+ %/.exec(message ?? "")?.[0])).toEqual([
+    "90 %",
+    "75 %",
+  ]);
   expect(reconcile(disk(69))).toBeUndefined();
   expect(reconcile({ ...disk(1), thread: { busyPercent: 95, mainTable: 2 } })).toBeUndefined();
   expect(reconcile({ ...disk(1), thread: { busyPercent: 95, mainTable: 1 } })).toContain("its one thread is busy");

@@ -143,7 +143,10 @@ test.each([
     const base = seen({ mode, secretRef }, { given: good, kept: good }, { pods: podsWith(count), manager });
     const status = { ...base.live.status, tls: { clients: { mode: before } } };
     const observation = { ...base, live: { ...base.live, status } };
-    expect([tlsConfigOf(observation).tlsMode, reconcile(observation).status.tls?.clients?.mode]).toEqual([reported, shown]);
+    expect([tlsConfigOf(observation).tlsMode, reconcile(observation).status.tls?.clients?.mode]).toEqual([
+      reported,
+      shown,
+    ]);
   },
 );
 

@@ -162,7 +162,10 @@ test.each([44, ...seeds({ first: 1, count: 10 })])(
         leaders: pick(["Spread", "Spread", "Together"] as const),
       });
       const sizes = [32, pick([1, 4]), pick([2, 16])];
-      let state = drained(withNodes(placedCluster(zones(4), sizes.map(randomSpec)), zones(pick([0, 1, 4]))), pick([0, 1, 9]));
+      let state = drained(
+        withNodes(placedCluster(zones(4), sizes.map(randomSpec)), zones(pick([0, 1, 4]))),
+        pick([0, 1, 9]),
+      );
       state = planState(
         sizes.reduce((next, slots, i) => withTable(next, `t${i}`, randomSpec(slots)), state),
         planContext(),
