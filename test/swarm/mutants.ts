@@ -1,6 +1,7 @@
 /**
- * Ten faults that the product once had, as bugs to plant. They were chosen from the history without regard to what the swarm
- * draws, so some may be beyond it. `make swarm MUTANT=all` measures how many it finds.
+ * Ten faults that the product once had, as bugs to plant. `make swarm MUTANT=all` measures how many the swarm finds.
+ * No check refers to them, but the draws were widened with them in view. The result therefore overstates the share of unknown
+ * faults that the swarm would find.
  */
 
 import { present } from "../../node/base/assert.ts";
@@ -107,7 +108,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
         edits: [["this.#preparing !== undefined && this.#channel?.isOpen === false", "false"]],
       },
     ],
-    foundBy: /lost write/,
+    foundBy: /stall-and-kill: lost write/,
   },
   "drop-replica-unsaved": {
     what: "a node that returns drops its replaced replicas without saving their lost writes",
@@ -118,19 +119,19 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
         edits: [["this.#compared.get(log) !== log.last.crc", "false"]],
       },
     ],
-    foundBy: /lost write: .*allowed: saved/,
+    foundBy: /lost write: .*allowed: saved; 0 in/,
   },
   "await-former-leader": {
     what: "a leader that dies while its table becomes consistent is not replaced",
     fix: "e63ad678",
     patches: [{ file: FAILOVER, edits: [["  if (acceptsLoss || isRetired(state, node)) return [];", "  return [];"]] }],
-    foundBy: /^step \d+, (?!stop-all).*no service during the fault/m,
+    foundBy: /^step \d+, (?!stop-all).*no service during the fault.*CLUSTERDOWN/m,
   },
   "ignore-stop-records": {
     what: "after a stop of everything, the slots of a node that stays down wait for a person",
     fix: "b691f3dd",
     patches: [{ file: FAILOVER, edits: [["complete.includes(replica) ||", ""]] }],
-    foundBy: /stop-all: no service during the fault/,
+    foundBy: /stop-all: no service during the fault.*CLUSTERDOWN/,
   },
   "stop-archiver-first": {
     what: "the last writes before an orderly stop miss the archive",

@@ -1,5 +1,5 @@
 /**
- * `make swarm`: looks for faults where features meet. Each seed draws a cluster, its tables and clients, and four steps, and runs
+ * `make swarm`: looks for faults where features meet. Each seed draws a cluster, its tables and clients, and five steps, and runs
  * them under `pika up` in a network namespace with no route out. It needs root on Linux, with ip, nft, Redis, etcd and Go.
  *
  * SEEDS     how many seeds run; by default 10
@@ -21,7 +21,7 @@ import { buildChecker } from "./checks/porcupine.ts";
 import { searchMutants, type Trial } from "./mutant-search.ts";
 import { MUTANTS, mutate } from "./mutants.ts";
 import { parseForced } from "./plan/forced.ts";
-import { describePlan, drawPlan, planForVersion } from "./plan/plan.ts";
+import { describePlan, drawPlan, keepStages, planForVersion, type Stages } from "./plan/plan.ts";
 import { buildProgram, prepareProgram } from "./program.ts";
 import type { SwarmOptions } from "./swarm-run.ts";
 
@@ -35,8 +35,13 @@ function readNumber(name: string, fallback: number): number {
 }
 
 /** @returns the violations; "" if the seed passes. */
-async function runSeed(seed: number, rest: Pick<SwarmOptions, "program" | "stopsEarly">): Promise<string> {
-  const plan = planForVersion(drawPlan(seed, parseForced(WITH)), rest.program.version);
+async function runSeed(
+  seed: number,
+  rest: Pick<SwarmOptions, "program" | "stopsEarly">,
+  stages?: Stages,
+): Promise<string> {
+  const whole = drawPlan(seed, parseForced(WITH));
+  const plan = planForVersion(stages ? keepStages(whole, stages) : whole, rest.program.version);
   print(describePlan(plan));
   const options: SwarmOptions = {
     ...rest,
@@ -67,14 +72,14 @@ async function runSeeds(seeds: readonly number[]): Promise<number> {
 }
 
 /** Each line of the journal is a JSON array of a run's description and its violations. */
-const trial: Trial = async (seed, names) => {
-  const run = `seed ${seed} with ${[...names, WITH].join(" ").trim()}`;
+const trial: Trial = async (seed, names, stages) => {
+  const run = `seed ${seed} with ${[...names, WITH].join(" ").trim()}${stages ? `, stages ${stages.join(" to ")}` : ""}`;
   const lines = JOURNAL !== "" && existsSync(JOURNAL) ? readFileSync(JOURNAL, "utf8").split("\n") : [];
   const known = new Map(lines.filter((line) => line !== "").map((line): [string, string] => JSON.parse(line))).get(run);
   if (known !== undefined) return known;
   print(run);
   const program = await buildProgram(mutate(names));
-  const violations = await runSeed(seed, { program, stopsEarly: true }).finally(program.remove);
+  const violations = await runSeed(seed, { program, stopsEarly: names.length === 1 }, stages).finally(program.remove);
   if (JOURNAL !== "") appendFileSync(JOURNAL, `${JSON.stringify([run, violations])}\n`);
   return violations;
 };

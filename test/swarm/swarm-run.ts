@@ -14,6 +14,7 @@ import { present } from "../../node/base/assert.ts";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Cache } from "./checks/cache.ts";
+import { checkCalmErrands } from "./checks/calm-errands.ts";
 import { CHECKS, findStaleCaches } from "./checks/checks.ts";
 import type { Episode } from "./checks/episode.ts";
 import { prepareErrand } from "./checks/errand-run.ts";
@@ -32,6 +33,7 @@ import { Standby } from "./checks/standby.ts";
 import { listHitByEdit, listStepErrors, promiseInStep, type StepFacts } from "./checks/step-promise.ts";
 import { stopWorkers } from "./checks/stopped-workers.ts";
 import { SeedVerdict, Stuck } from "./checks/verdict.ts";
+import { ImpatientClients } from "./clients/impatient-clients.ts";
 import { Load } from "./clients/load.ts";
 import { readSequences } from "./clients/read-sequence.ts";
 import { startSubscribers } from "./clients/subscribers.ts";
@@ -51,6 +53,7 @@ const clock = new SystemClock({ keepsAlive: true });
 const LEAD_MS = 500;
 /** An errand is sent up to this long before its fault. */
 const ERRAND_LEAD_MS = 200;
+const PHASE_POLL_MS = 2;
 /** Of each check, because they are passed as arguments. */
 const MAX_PROBLEMS = 1000;
 /** A step in which nothing happens. */
@@ -92,7 +95,7 @@ export class SwarmRun {
   }
 
   async run(): Promise<void> {
-    const { steps, restore } = this.#plan;
+    const { steps, restore, calmErrands } = this.#plan;
     try {
       const ground = { plan: this.#plan, cluster: this.cluster, verdict: this.verdict };
       await this.#start(ground);
@@ -102,7 +105,7 @@ export class SwarmRun {
         this.verdict.stage = index === 0 ? "warm-up" : `step ${index}, ${step.fault}`;
         if (index > 0) this.verdict.print(`step ${index}: ${describeStep(step)}`);
         await this.#runStep(step);
-        if (this.#options.stopsEarly && this.verdict.violations.length > 0) return;
+        if (this.#isOver) return;
         await followed?.watch();
         if (index === 0) await this.#startStandby(ground);
         await this.#standby?.watch();
@@ -113,12 +116,21 @@ export class SwarmRun {
       await this.#standby?.finish(this.#contents);
       await compareReplicas(ground);
       await checkNodeZones(ground);
+      if (calmErrands) await checkCalmErrands(ground, calmErrands);
       await finishRestore?.();
       if (restore) await checkLastWrites(ground, this.#load, restore);
-      if (restore) await checkSlotCopies(ground, this.#options.program.path);
+      if (restore && !this.#isOver) await checkSlotCopies(ground, this.#options.program.path);
     } catch (error) {
       if (!(error instanceof Stuck)) this.verdict.fail("test", (error as Error).stack ?? `${error}`);
     }
+  }
+
+  get #isOver(): boolean {
+    return this.#options.stopsEarly === true && this.verdict.violations.length > 0;
+  }
+
+  #isAtLeast(version: string): boolean {
+    return this.#options.program.version.localeCompare(version, "en", { numeric: true }) >= 0;
   }
 
   get #tables(): string[] {
@@ -150,16 +162,16 @@ export class SwarmRun {
 
   /** Releases before 0.4.0 cannot follow. */
   async #followRedis(ground: Ground): Promise<FollowedRedis | undefined> {
-    const { path, version } = this.#options.program;
+    const { path } = this.#options.program;
     const table = chooseFollowingTable(this.#plan);
-    if (table === undefined || version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return undefined;
+    if (table === undefined || !this.#isAtLeast("0.4.0")) return undefined;
     return await followRedis(ground, table, path);
   }
 
   /** Releases before 0.4.0 have no standbys. */
   async #startStandby(ground: Ground): Promise<void> {
-    const { path, version } = this.#options.program;
-    if (this.#plan.standby === undefined || version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
+    const { path } = this.#options.program;
+    if (this.#plan.standby === undefined || !this.#isAtLeast("0.4.0")) return;
     this.#standby = new Standby(ground, this.#plan.standby, path);
     await this.#standby.start();
   }
@@ -184,8 +196,11 @@ export class SwarmRun {
     const { scene, onVictim } = await this.#setScene(step, { hit, damaged });
     const facts: StepFacts = { step, setup, onVictim, isStarved: false };
     const errand = step.errand && (await prepareErrand(scene));
+    const hasCounters = step !== WARM_UP && !fault.emptiesTable && this.#isAtLeast("0.5.0");
+    const impatient = hasCounters ? new ImpatientClients(scene) : undefined;
+    await impatient?.start();
     const applying = step.edit && cluster.apply(applyEdit(setup, step.edit));
-    if (applying) await delay(clock, step.delayMs);
+    if (applying) await this.#awaitPhase(step, applying);
     errand?.send();
     if (errand) await delay(clock, scene.dice.between(0, ERRAND_LEAD_MS));
     await fault.begin(scene);
@@ -200,8 +215,9 @@ export class SwarmRun {
     await fault.end?.(scene);
     await this.#finishApply(step, await applying);
     await this.#settle();
-    const keepsJobs = this.#options.program.version.localeCompare("0.6.0", "en", { numeric: true }) >= 0;
-    const lostJobs = keepsJobs ? await stopWorkers(scene) : [];
+    const { counters = [], operations = [] } = (await impatient?.finish()) ?? {};
+    load.operations.push(...operations);
+    const lostJobs = this.#isAtLeast("0.6.0") ? await stopWorkers(scene) : [];
 
     const starved = this.#starvation
       .take()
@@ -211,16 +227,40 @@ export class SwarmRun {
     const exits = (cluster.record?.exits ?? []).filter(({ at }) => at >= startTime);
     const promises = new Map(this.#tables.map((table) => [table, promiseInStep(table, finalFacts)]));
     const starvedMs = Math.min(...starved.map(({ sinceMs }) => sinceMs));
-    const [{ outages }, extraErrors] = [scene, listStepErrors(step)];
+    const [{ outages, replicated }, extraErrors] = [scene, listStepErrors(step)];
     await errand?.check(present(promises.get(step.table), step.table), { hit, isStarved: finalFacts.isStarved });
     await this.#cache?.check();
     const memoryShares = this.#memory.take();
-    await this.#check({ startMs, starvedMs, promises, hit, outages, damaged, exits, extraErrors, memoryShares });
+    await this.#check({
+      startMs,
+      starvedMs,
+      promises,
+      hit,
+      outages,
+      replicated,
+      damaged,
+      exits,
+      extraErrors,
+      memoryShares,
+      counters,
+    });
     this.verdict.fail("forecast", ...this.#forecasts.take());
     if (starved.length > 0)
       this.verdict.print(
         `  the machine starved ${starved.map(({ name }) => name).join(", ")} from ${(starvedMs / 1000).toFixed(1)} s on`,
       );
+  }
+
+  /** Waits for the moment of an edit at which the fault begins. A phase can last only milliseconds, so a delay would miss it. */
+  async #awaitPhase({ table, delayMs, afterChanges }: Step, applying: Promise<unknown>): Promise<void> {
+    if (afterChanges === undefined) return await delay(clock, delayMs);
+    const { name } = tableSettings(this.cluster.setup, table);
+    const seen = new Set<string>();
+    const applied = applying.then(() => true);
+    do {
+      const assignment = await this.cluster.readAssignment(name).catch(() => undefined);
+      if (assignment !== undefined) seen.add(assignment);
+    } while (seen.size <= afterChanges && !(await Promise.race([applied, delay(clock, PHASE_POLL_MS)])));
   }
 
   async #setScene(
@@ -246,6 +286,7 @@ export class SwarmRun {
         this.verdict.print(`  hits ${processes.join(", ")}`);
       },
       outages: [],
+      replicated: new Set(),
       damage: (node) => damaged.push(node),
       forget: (table) => {
         this.#noteWrites(this.#load.operations);

@@ -41,6 +41,12 @@ const closedWith = (node: string, since: number, until: number): Change => ({
   outages: [{ node, sinceMs: START_MS + 1000 * since, untilMs: START_MS + 1000 * until }],
 });
 
+/** A counter got two acknowledged writes, one with an unknown outcome, and one that was refused. */
+const counted = (count: number): Change => ({
+  more: (["done", "done", "unknown", "refused"] as const).map((outcome) => at(1, { key: "c", outcome })),
+  counters: [{ table: "one", key: "c", count }],
+});
+
 function findFailing({ more = [], after = [1, 2, 3, 4], promise, expires = false, ...rest }: Change): string[] {
   const operations = [...WRITES, ...more];
   const episode: Episode = {
@@ -53,6 +59,8 @@ function findFailing({ more = [], after = [1, 2, 3, 4], promise, expires = false
     saved: new Set(),
     exits: [],
     damaged: [],
+    counters: [],
+    replicated: new Set(),
     memoryShares: new Map(),
     writtenMs: new Map([
       [1, START_MS - 60_000],
@@ -68,8 +76,18 @@ function findFailing({ more = [], after = [1, 2, 3, 4], promise, expires = false
 
 const CASES: readonly (readonly [string, Change, keyof typeof CHECKS | "nothing"])[] = [
   ["a right history", { more: [read(0, 2), read(2, 3), read(4, 4)] }, "nothing"],
+  ["a counter has its acknowledged writes", counted(2), "nothing"],
+  ["a counter also has the uncertain write", counted(3), "nothing"],
+  ["a counter lacks a write", counted(1), "wrong count"],
+  ["a counter lacks a write that may be lost", { ...counted(1), promise: { loss: "saved" } }, "nothing"],
+  ["a counter has a write too many", counted(4), "wrong count"],
   ["an acknowledged write is missing", { after: [1, 2, 3] }, "lost write"],
   ["a lost write is saved, where nothing may be lost", { after: [1, 2, 3], saved: new Set([4]) }, "lost write"],
+  [
+    "a lost write had reached the followers",
+    { after: [1, 2, 3], promise: { loss: "saved" }, saved: new Set([4]), replicated: new Set([4]) },
+    "lost write",
+  ],
   ["a lost write is not saved", { after: [1, 2, 3], promise: { loss: "saved" } }, "lost write"],
   ["a lost write is saved", { after: [1, 2, 3], promise: { loss: "saved" }, saved: new Set([4]) }, "nothing"],
   [

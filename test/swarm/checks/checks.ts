@@ -1,7 +1,7 @@
 /** The checks of a step, one row each. Each returns what is wrong, as sentences. Pure. */
 
 import { present } from "../../../node/base/assert.ts";
-import type { CachedRead, Contents, Episode, SequenceState, SwarmOperation } from "./episode.ts";
+import type { CachedRead, Contents, Episode, SwarmOperation } from "./episode.ts";
 import { findAnomalies } from "./history.ts";
 import type { TablePromise } from "./promises.ts";
 
@@ -14,7 +14,7 @@ function promiseOf({ promises }: Episode, table: string): TablePromise {
   return present(promises.get(table), `the promise of ${table}`);
 }
 
-function operationsOf({ operations }: Episode, { key }: SequenceState): SwarmOperation[] {
+function operationsOf({ operations }: Episode, { key }: { readonly key: string }): SwarmOperation[] {
   return operations.filter((operation) => operation.key === key);
 }
 
@@ -34,6 +34,7 @@ function findLostWrites(episode: Episode): string[] {
     );
     const kept = new Set(sequence.after);
     const isAllowed = (value: number) => {
+      if (episode.replicated.has(value)) return false;
       const ageMs = episode.startMs - (episode.writtenMs.get(value) ?? Number.NEGATIVE_INFINITY);
       if (loss === "saved") return ageMs <= 0 && episode.saved.has(value);
       return loss === "any" || (loss === "recent" && ageMs <= 0) || (loss === "unsynced" && ageMs <= UNSYNCED_MS);
@@ -98,6 +99,17 @@ function findPhantoms(episode: Episode): string[] {
   });
 }
 
+/** Identical writes are neither merged nor doubled. */
+function findWrongCounts(episode: Episode): string[] {
+  return episode.counters.flatMap(({ table, key, count }) => {
+    const possible = operationsOf(episode, { key }).filter(({ outcome }) => outcome !== "refused");
+    const mayLose = promiseOf(episode, table).loss !== "none";
+    const least = mayLose ? 0 : possible.filter(({ outcome }) => outcome === "done").length;
+    if (count >= least && count <= possible.length) return [];
+    return `${key} counts ${count} writes, instead of ${least} to ${possible.length}`;
+  });
+}
+
 function findWrongReplies({ operations }: Episode): string[] {
   return operations.filter(({ isWrong }) => isWrong).map(describe);
 }
@@ -138,6 +150,7 @@ function findMemoryExcess({ memoryShares }: Episode): string[] {
 export const CHECKS = {
   "lost write": findLostWrites,
   "wrong order": findWrongOrder,
+  "wrong count": findWrongCounts,
   phantom: findPhantoms,
   "wrong reply": findWrongReplies,
   error: findErrors,

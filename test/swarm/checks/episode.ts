@@ -30,6 +30,13 @@ export interface SequenceState {
   readonly after: readonly number[];
 }
 
+/** A counter that began the step at 0. Each write to its key adds 1. */
+export interface CounterState {
+  readonly table: string;
+  readonly key: string;
+  readonly count: number;
+}
+
 /** A time in which a node restarts. */
 export interface Outage {
   /** Such as `node-1`. */
@@ -42,11 +49,12 @@ export interface Episode {
   readonly startMs: number;
   /** When the machine first kept a process from running; Infinity if it did not. From then on, any table may see errors. */
   readonly starvedMs: number;
-  /** Those of this step, in the order of their ends. */
+  /** The operations of this step. Those of each key are in the order of their ends. */
   readonly operations: readonly SwarmOperation[];
   /** When the write of each number ended, in this step or an earlier one. */
   readonly writtenMs: ReadonlyMap<number, number>;
   readonly sequences: readonly SequenceState[];
+  readonly counters: readonly CounterState[];
   /** By the name of the PikaTable. */
   readonly promises: ReadonlyMap<string, TablePromise>;
   /** The processes that the step ended, paused or cut off. Their own clients cannot expect anything. */
@@ -54,6 +62,8 @@ export interface Episode {
   readonly outages: readonly Outage[];
   /** The beginnings of the error replies that only this step may cause. */
   readonly extraErrors: readonly string[];
+  /** The numbers that are known to have reached the followers. No promise allows their loss. */
+  readonly replicated: ReadonlySet<number>;
   /** The numbers in lost-writes files. */
   readonly saved: ReadonlySet<number>;
   /** The processes that ended, other than by an order of `pika up`. */

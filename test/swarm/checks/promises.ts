@@ -59,6 +59,11 @@ function isGuarded({ isConsistent, minInSyncReplicas }: TableSettings): boolean 
   return isConsistent || minInSyncReplicas > 0;
 }
 
+/** Whether a failover can lose acknowledged writes. */
+export function canLoseWrites(table: TableSettings): boolean {
+  return table.replicas > 1 && !isGuarded(table);
+}
+
 function unsyncedLoss({ cluster, table }: Situation): Loss {
   if (table.isConsistent || cluster.fsync === "always") return "none";
   return cluster.fsync === "everysec" ? "unsynced" : "any";
@@ -68,7 +73,7 @@ function unsyncedLoss({ cluster, table }: Situation): Loss {
 export function whenNodeFails({ cluster, table, isOnVictim }: Situation): TablePromise {
   if (!isOnVictim) return UNDISTURBED;
   const failsOver = table.isConsistent || !cluster.isManual;
-  const mayLose = failsOver && table.replicas > 1 && !isGuarded(table);
+  const mayLose = failsOver && canLoseWrites(table);
   return { loss: mayLose ? "saved" : "none", mayFail: true, mustServe: failsOver && hasSpareReplica(table) };
 }
 

@@ -11,16 +11,19 @@ import { clientPortOf, nodeAtPort } from "../cluster/ports.ts";
 import { Dice } from "../plan/dice.ts";
 import type { ClientPlan, Plan, Sequence } from "../plan/plan.ts";
 import { clusterSettings, type Setup, tableSettings } from "../plan/setup.ts";
+import { BULK_WORKLOADS } from "./bulk-workloads.ts";
 import { CONNECTION_KINDS, type ConnectionKind, logIn } from "./connection-kinds.ts";
 import { DIGITS, WORKLOADS } from "./workloads.ts";
 
 const clock = new SystemClock();
 const RECONNECT_MS = 250;
 /** A client sends its operations in bursts, with up to this pause between two bursts. */
-const LONGEST_PAUSE_MS = 600;
+const LONGEST_PAUSE_MS = 1000;
 const BURST_SHARE = 0.5;
 /** A client that pauses checks this often whether it is awaited. */
 const NAP_MS = 100;
+/** A busy client shortens a pipeline that takes longer. On a starved machine, a deep one could outlast the test's patience. */
+const SLOW_PIPELINE_MS = 150;
 
 interface Client extends ClientPlan {
   readonly place: Sequence;
@@ -46,7 +49,7 @@ export class Load {
   readonly #clients: readonly Client[];
   readonly #setup: () => Setup;
   readonly #dice: Dice;
-  readonly #paused = new Set<string>();
+  readonly #paused = new Set<Client>();
   #isStopped = false;
   #lastValue = 10 ** (DIGITS - 1);
 
@@ -86,7 +89,26 @@ export class Load {
 
   /** The clients of these tables finish their operations and keep their connections. */
   pause(tables: readonly string[]): void {
-    for (const table of tables) this.#paused.add(table);
+    for (const client of this.#clients) if (tables.includes(client.place.table)) this.#paused.add(client);
+  }
+
+  /** Pauses the clients whose single writes can fill a socket's buffer. */
+  pauseBulk(): void {
+    for (const client of this.#clients) if (client.place.workload in BULK_WORKLOADS) this.#paused.add(client);
+  }
+
+  /**
+   * Connects one more writer to the node for each sequence whose clients run. The connections last until the node ends.
+   * @returns the function that makes each of these writers append one number.
+   */
+  async addWritersAt(node: number): Promise<() => void> {
+    const running = this.#clients.filter((client) => !this.#paused.has(client));
+    const bySequence = new Map(running.map((client) => [client.place, client]));
+    const writers = [...bySequence.values()].map((client): Client => ({ ...client, at: node, cached: undefined }));
+    for (const writer of writers) writer.connection = await this.#connect(writer);
+    return () => {
+      for (const writer of writers) void this.#operate(writer, ["write"]);
+    };
   }
 
   resume(): void {
@@ -100,7 +122,7 @@ export class Load {
 
   /** The paused clients that still wait for a reply. */
   listBusy(): string[] {
-    return this.#clients.filter(({ isBusy, place }) => isBusy && this.#paused.has(place.table)).map(describe);
+    return [...this.#paused].filter(({ isBusy }) => isBusy).map(describe);
   }
 
   /**
@@ -123,11 +145,15 @@ export class Load {
   }
 
   async #run(client: Client): Promise<void> {
+    let depth = 1;
     while (!this.#isStopped) {
       const pace = this.isCalm ? undefined : client.pace;
-      if (!this.#paused.has(client.place.table)) {
+      if (!this.#paused.has(client)) {
         client.isBusy = true;
-        const isDone = await this.#operate(client, this.#chooseKinds(client, pace?.depth ?? 1));
+        const startMs = clock.monotonicMs();
+        depth = Math.min(depth, pace?.depth ?? 1);
+        const isDone = await this.#operate(client, this.#chooseKinds(client, depth));
+        depth = clock.monotonicMs() - startMs > SLOW_PIPELINE_MS ? Math.ceil(depth / 2) : 2 * depth;
         client.isBusy = false;
         if (isDone && pace === undefined && this.#dice.chance(BURST_SHARE)) continue;
       }
@@ -174,7 +200,10 @@ export class Load {
       const value = kind === "write" ? ++this.#lastValue : 0;
       const result = await this.#ask(client, connection, value).catch(explain);
       if (result.outcome === "done" && (kind === "write" || client.role === "reader")) client.servedMs = sentMs;
-      client.problem = result.error ?? "";
+      const isConflict = result.outcome === "refused" && result.error === undefined && result.movedTo === undefined;
+      // A compare-and-set can lose every race to a client at the leader. It counts as served if such a rival is.
+      if (isConflict) client.servedMs = Math.min(sentMs, this.#findLastWriteMs(place));
+      client.problem = result.error ?? (isConflict ? "its write was not executed" : "");
       this.operations.push({
         kind,
         table: place.table,
@@ -200,6 +229,11 @@ export class Load {
       Object.assign(client, { connection: undefined, cached: undefined, at: movedTo ?? at });
     }
     return isDone;
+  }
+
+  #findLastWriteMs(sequence: Sequence): number {
+    const writers = this.#clients.filter(({ place, role }) => place === sequence && role !== "reader");
+    return Math.max(...writers.map(({ servedMs }) => servedMs));
   }
 
   /** @param value what to append; 0 for a read. */

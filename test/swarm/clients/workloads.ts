@@ -31,8 +31,10 @@ const string: Workload = {
 const watch: Workload = {
   ...list,
   async append(connection, { key }, value) {
-    await connection.askAll([["UNWATCH"], ["WATCH", key]]);
-    const before = Number(await connection.ask("LLEN", key));
+    const read = ["LLEN", key];
+    // Some libraries send the read together with WATCH.
+    const [, , early] = await connection.askAll([["UNWATCH"], ["WATCH", key], ...(value % 2 === 0 ? [read] : [])]);
+    const before = Number(early ?? (await connection.ask(...read)));
     const [length] = numbers(await tryTransaction(connection, ["RPUSH", key, value]));
     if (length === undefined) return undefined;
     demand(length === before + 1, `EXEC ran on ${length - 1} elements, although ${before} were read after WATCH`);

@@ -1,7 +1,7 @@
 /**
  * Node loads this file before the program under test. It gives each node and manager of `pika up` a machine of its own: a name,
- * a power switch, a boot id, a wall clock, a memory limit, and a record of what was synced. The program itself is unchanged, and
- * may be any commit's.
+ * a power switch, a boot id, a wall clock, a memory limit, a disk that can fail, and a record of what was synced.
+ * The program itself is unchanged, and may be any commit's.
  */
 
 import fs from "node:fs";
@@ -12,7 +12,9 @@ import { groupOf, MACHINES_VARIABLE, type MachineState } from "./machine-state.t
 import { MANAGER_PORT } from "./ports.ts";
 
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
-const { readFileSync, fdatasync, fdatasyncSync, ftruncateSync } = fs;
+/** A file system searches for space before it reports the error. */
+const FAILED_WRITE_MS = 30;
+const { readFileSync, writeSync, fdatasync, fdatasyncSync, ftruncateSync } = fs;
 
 function blockThread(lengthMs: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lengthMs);
@@ -44,6 +46,19 @@ function recordSyncs(ledger: string): void {
   });
 }
 
+function failLogWrites(readPeriod: () => number | undefined): void {
+  let writeCount = 0;
+  Object.assign(fs, {
+    writeSync(...call: Parameters<typeof writeSync>) {
+      const period = readPeriod();
+      if (!period || !fs.readlinkSync(`/proc/self/fd/${call[0]}`).includes("/binlog/") || ++writeCount % period !== 0)
+        return writeSync(...call);
+      blockThread(FAILED_WRITE_MS);
+      throw Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC", syscall: "write" });
+    },
+  });
+}
+
 function enterMachine(directory: string, name: string): void {
   const read = (): MachineState => JSON.parse(readFileSync(join(directory, `${name}.json`), "utf8"));
   while (read().isOff) blockThread(50);
@@ -67,6 +82,7 @@ function enterMachine(directory: string, name: string): void {
     },
   });
   recordSyncs(join(directory, `${name}.synced`));
+  failLogWrites(() => state.failingWritePeriod);
   syncBuiltinESMExports();
 }
 

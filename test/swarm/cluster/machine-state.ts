@@ -9,6 +9,8 @@ export interface MachineState {
   readonly clockOffsetMs: number;
   /** The limit of the container that it seems to run in. */
   readonly memoryBytes?: number;
+  /** One in this many writes to the binlog fails with ENOSPC. With 0, none fails. */
+  readonly failingWritePeriod?: number;
   /** The main thread is blocked once for each new id. */
   readonly block: { readonly id: number; readonly lengthMs: number };
 }

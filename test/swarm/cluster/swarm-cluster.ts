@@ -302,6 +302,12 @@ export class SwarmCluster {
     );
   }
 
+  /** Returns a text that changes whenever a slot of the table gets other replicas, another leader or another mode. */
+  async readAssignment(table: string): Promise<string> {
+    const { tables, assignments } = await this.manager.topology();
+    return JSON.stringify([...assignments].filter(([id]) => tables.get(id)?.name === table));
+  }
+
   /** The commands in all lost-writes files, also in quarantined data. */
   readLostWrites(): string[][] {
     const quarantined = (path: string) => readdirSync(path).filter((name) => name.startsWith("retired-"));

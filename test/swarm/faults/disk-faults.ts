@@ -138,6 +138,23 @@ export const DISK_FAULTS = {
       cluster.disk(victim).fillTo(leftBytes);
     },
   },
+  /**
+   * Some writes to the binlog fail although the disk reports free space, as on a thinly provisioned volume. This happens on one
+   * node after the other. The error is not EIO, after which a node would stay unfit for a minute.
+   */
+  "failing-disk": {
+    errors: ["OOM", "MISCONF"],
+    promise: () => INTERRUPTED,
+    async begin({ cluster, victim, others, dice, note, wait }) {
+      for (const node of [victim, ...others.slice(0, 2)]) {
+        const failingWritePeriod = dice.pick([2, 3, 5]);
+        note(`one in ${failingWritePeriod} log writes of ${node} fails`);
+        cluster.machine(node).set({ failingWritePeriod });
+        await wait(1500);
+        cluster.machine(node).set({ failingWritePeriod: 0 });
+      }
+    },
+  },
   /** A node with a full disk must not keep the others from replacing a dead one. */
   "full-disk-and-kill": {
     errors: ["OOM", "MISCONF"],

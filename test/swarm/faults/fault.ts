@@ -7,7 +7,7 @@ import type { Load } from "../clients/load.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import type { Dice } from "../plan/dice.ts";
 import type { Step } from "../plan/plan.ts";
-import type { Setup } from "../plan/setup.ts";
+import type { Setup, TableSettings } from "../plan/setup.ts";
 
 /** What a fault can use while it runs. */
 export interface Scene {
@@ -23,6 +23,8 @@ export interface Scene {
   hit(...processes: readonly string[]): void;
   /** A fault adds the nodes whose own clients cannot expect anything for only a part of the step. */
   readonly outages: Outage[];
+  /** A fault adds the numbers that must have reached the followers. */
+  readonly replicated: Set<number>;
   /** Declares a node whose files are damaged. */
   damage(node: string): void;
   /** Declares that a table was deleted or flushed, so that its sequences are empty. */
@@ -40,9 +42,15 @@ export interface Scene {
 export interface Fault {
   /** Whether the manual promises anything about this fault in that setup, for the step's table. Default: yes. */
   isPossible?(setup: Setup, table: string): boolean;
+  /** Selects the tables for which the fault is hardest. Most steps hit a leader of such a table. */
+  readonly prefers?: (table: TableSettings) => boolean;
+  /** The fault deletes all keys of the step's table. */
+  readonly emptiesTable?: true;
   /** It may begin while a table is being edited, or while an errand runs. */
   readonly overlapsEdits?: true;
-  /** It measures what its own writer adds, so the busy clients and the cache's writer hold back. */
+  /** The fault may begin while an errand runs, although it overlaps no edit. */
+  readonly overlapsErrands?: true;
+  /** The fault needs a low rate of writes, so the busy clients and the cache's writer hold back. */
   readonly needsCalm?: true;
   /** The beginnings of the error replies that it may cause, beside those of an unavailable slot. */
   readonly errors?: readonly string[];

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import {
+  canLoseWrites,
   hasSpareReplica,
   INTERRUPTED,
   UNDISTURBED,
@@ -12,7 +13,14 @@ import {
 } from "../checks/promises.ts";
 import { EXPIRY_MS } from "../clients/workloads.ts";
 import { numberOf } from "../cluster/ports.ts";
-import { allTableSettings, clusterSettings, nodeName } from "../plan/setup.ts";
+import {
+  allTableSettings,
+  applyEdit,
+  clusterSettings,
+  nodeName,
+  type TableSettings,
+  tableSettings,
+} from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 
 /** The name that the managers know a process by. */
@@ -53,6 +61,26 @@ async function setDraining({ cluster: { manager }, victim, expect }: Scene, isDr
       owner: "swarm",
     });
     return [];
+  });
+}
+
+const hasThreeVoters = ({ isConsistent, replicas }: TableSettings) => isConsistent && replicas === 3;
+
+/** Gives up the dead nodes: the tables that have lost their majority get one replica, until the manifests are applied again. */
+async function shrinkToSurvivor({ cluster, expect, note }: Scene): Promise<void> {
+  const { setup } = cluster;
+  const tables = Object.keys(setup.tables).filter((table) => hasThreeVoters(tableSettings(setup, table)));
+  const edits = tables.flatMap((table) => [
+    { table, path: "replicas", value: 1 },
+    { table, path: "minInSyncReplicas" },
+  ]);
+  note(`the survivor becomes the only replica of ${tables.join(" and ")}`);
+  // The command cannot succeed while nodes are down, so the topology shows the progress.
+  void cluster.apply(edits.reduce(applyEdit, setup), { isTemporary: true });
+  await expect("removal of the dead replicas", async () => {
+    const holders = await cluster.findHolders();
+    const nodesOf = (table: string) => holders.get(tableSettings(setup, table).name)?.all ?? [];
+    return tables.flatMap((table) => (nodesOf(table).length === 1 ? [] : `${table} is on ${nodesOf(table)}`));
   });
 }
 
@@ -105,7 +133,37 @@ export const PROCESS_FAULTS = {
     begin: (scene) => setDraining(scene, true),
     end: (scene) => setDraining(scene, false),
   },
+  /**
+   * A node is killed while the threads of all others are blocked. A leader sends each write before it replies, and these few
+   * writes fit into the sockets' buffers. So no table may lose one.
+   */
+  "stall-and-kill": {
+    needsCalm: true,
+    prefers: canLoseWrites,
+    promise: whenNodeFails,
+    async begin(scene) {
+      const { cluster, load, dice, others } = scene;
+      load.pauseBulk();
+      await scene.expect("reply", () => load.listBusy());
+      const write = await load.addWritersAt(numberOf(scene.victim));
+      await scene.wait(1000);
+      await scene.expect("rest", () => cluster.listUnrest());
+      const leadMs = dice.between(250, 400);
+      const earlierCount = load.operations.length;
+      for (const node of others) cluster.machine(node).block(leadMs + 600);
+      await scene.wait(leadMs / 4);
+      write();
+      await scene.wait((3 * leadMs) / 4);
+      for (const { kind, value } of load.operations.slice(earlierCount))
+        if (kind === "write") scene.replicated.add(value);
+      await kill(scene, scene.victim);
+      scene.note(`${scene.replicated.size} writes ended during the stall`);
+      load.resume();
+    },
+  },
   "kill-two": {
+    overlapsErrands: true,
+    prefers: canLoseWrites,
     promise: (situation) => ({ ...whenNodeFails({ ...situation, isOnVictim: true }), mustServe: false }),
     async begin(scene) {
       await kill(scene, scene.victim);
@@ -123,6 +181,7 @@ export const PROCESS_FAULTS = {
   },
   "power-cut": { overlapsEdits: true, promise: whenNodeLosesPower, begin: (scene) => cutPower(scene, [scene.victim]) },
   "power-cut-all": {
+    overlapsErrands: true,
     promise: whenAllLosePower,
     begin: (scene) => cutPower(scene, [...scene.cluster.nodes, ...scene.cluster.control]),
   },
@@ -164,6 +223,7 @@ export const PROCESS_FAULTS = {
   },
   /** `pika down`, and `pika up` while one machine stays off. */
   "stop-all": {
+    prefers: (table) => !table.isConsistent && hasSpareReplica(table),
     promise: ({ cluster, table, isOnVictim }) => {
       const hasRecord = !cluster.isLevelHeld && !cluster.isManual;
       return {
@@ -180,9 +240,8 @@ export const PROCESS_FAULTS = {
   },
   /** Two of three nodes die with writes that the third lacks, a person accepts the loss, and the two return. */
   "accept-loss": {
-    isPossible: (setup) =>
-      clusterSettings(setup).nodeCount === 3 &&
-      allTableSettings(setup).some(({ isConsistent, replicas }) => isConsistent && replicas === 3),
+    isPossible: (setup) => clusterSettings(setup).nodeCount === 3 && allTableSettings(setup).some(hasThreeVoters),
+    prefers: hasThreeVoters,
     promise: () => ({ ...INTERRUPTED, loss: "saved" }),
     async begin(scene) {
       const { cluster, victim, others } = scene;
@@ -196,6 +255,14 @@ export const PROCESS_FAULTS = {
         const { code } = await cluster.pika("failover", memberOf(node), "--accept-data-loss");
         scene.note(`pika failover ${memberOf(node)} --accept-data-loss exits with ${code}`);
       }
+      if (scene.dice.chance(0.75)) await shrinkToSurvivor(scene);
+    },
+    async end({ cluster, expect }) {
+      await expect("healing", () => cluster.listUnrest());
+      await expect("apply", async () => {
+        const { code, stderr } = await cluster.apply(cluster.setup);
+        return code === 0 ? [] : [stderr];
+      });
     },
   },
 } as const satisfies Record<string, Fault>;

@@ -50,6 +50,7 @@ export const SPEC_FAULTS = {
   },
   /** The table is deleted and created again under its name, while its clients keep their connections. */
   recreate: {
+    emptiesTable: true,
     promise: onlyTarget,
     errors: ["ERR table"],
     async begin(scene) {
@@ -66,6 +67,7 @@ export const SPEC_FAULTS = {
   },
   /** Nothing that the table had may come back, in this step or a later one. */
   "flush-all": {
+    emptiesTable: true,
     isPossible: (setup, table) => !tableSettings(setup, table).isRedirecting,
     promise: () => UNDISTURBED,
     async begin(scene) {

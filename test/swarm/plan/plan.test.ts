@@ -6,7 +6,7 @@ import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
 import { forVersion } from "./fields.ts";
 import { parseForced } from "./forced.ts";
-import { describePlan, drawPlan, type Plan, planForVersion, setupsOf } from "./plan.ts";
+import { describePlan, drawPlan, keepStages, type Plan, planForVersion, setupsOf } from "./plan.ts";
 import { CLUSTER, isValid, nodeName, tableSettings, valueAt, ZONES } from "./setup.ts";
 
 const PLANS = Array.from({ length: 100 }, (_, seed) => drawPlan(seed));
@@ -26,18 +26,37 @@ test.each([
   expect(isValid({ cluster, tables: { one } })).toBe(expected);
 });
 
-test("a hundred seeds have every fault, errand, workload and kind of connection", () => {
+test("three hundred seeds have every fault, errand, workload and kind of connection", () => {
   const drawn = new Set<string>(
-    PLANS.flatMap(({ steps, sequences, clients }) => [
-      ...steps.map(({ fault }) => fault),
-      ...steps.flatMap(({ errand }) => errand?.name ?? []),
-      ...sequences.map(({ workload }) => workload),
-      ...clients.flatMap(({ kinds }) => kinds),
-    ]),
+    [...PLANS, ...Array.from({ length: 200 }, (_, index) => drawPlan(100 + index))].flatMap(
+      ({ steps, sequences, clients }) => [
+        ...steps.map(({ fault }) => fault),
+        ...steps.flatMap(({ errand }) => errand?.name ?? []),
+        ...sequences.map(({ workload }) => workload),
+        ...clients.flatMap(({ kinds }) => kinds),
+      ],
+    ),
   );
   const names = [FAULTS, ERRANDS, WORKLOADS, CONNECTION_KINDS].flatMap((rows) => Object.keys(rows));
   expect(names.filter((name) => !drawn.has(name))).toEqual([]);
   expect(new Set(names).size, "WITH needs names that differ").toBe(names.length);
+});
+
+test("every seed interrupts a reconfiguration, and any five consecutive seeds have the hardest faults", () => {
+  for (const { steps } of PLANS) expect(steps.some(({ edit, afterChanges }) => edit && afterChanges)).toBe(true);
+  for (let first = 0; first + 5 <= PLANS.length; first++) {
+    const faults = PLANS.slice(first, first + 5).flatMap(({ steps }) => steps.map(({ fault }) => fault));
+    expect(faults).toEqual(expect.arrayContaining(["failing-disk", "stop-all", "accept-loss", "stall-and-kill"]));
+  }
+});
+
+test("a shortened plan starts with the earlier edits, and has the final checks only if they are among its stages", () => {
+  for (const plan of PLANS) {
+    const [middle, end] = [keepStages(plan, [3, 4]), keepStages(plan, [6, 6])];
+    expect(setupsOf(middle)).toEqual(setupsOf(plan).slice(2, 5));
+    expect(middle.restore ?? middle.calmErrands).toBeUndefined();
+    expect([end.steps, end.restore?.beforeStep, end.calmErrands]).toEqual([[], plan.restore && 0, plan.calmErrands]);
+  }
 });
 
 test("no plan sends PKPATTERNMATCHDEL at a held feature level or to an older release", () => {

@@ -2,12 +2,16 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { present } from "../../../node/base/assert.ts";
+import { canLoseWrites } from "../checks/promises.ts";
+import { BULK_WORKLOADS } from "../clients/bulk-workloads.ts";
 import { CONNECTION_KINDS, type ConnectionKind, type ConnectionKindName } from "../clients/connection-kinds.ts";
 import { ERRANDS, type ErrandName, type ErrandPlace } from "../clients/errands.ts";
 import { WORKLOADS, type WorkloadName } from "../clients/workloads.ts";
 import type { Fault } from "../faults/fault.ts";
 import { FAULTS, type FaultName } from "../faults/faults.ts";
 import { Dice } from "./dice.ts";
+import { type CalmErrands, canRunErrand, drawCalmErrands, ERRAND_KEY, listErrandSizes } from "./errand-plan.ts";
+import { type DrawnFault, drawFaults } from "./fault-plan.ts";
 import { CLUSTER_FIELDS, DATABASES, drawCache, drawRestore, KEY_LETTERS, TABLE_FIELDS } from "./fields.ts";
 import { ANY, type Forced, NOTHING_FORCED } from "./forced.ts";
 import {
@@ -48,7 +52,7 @@ export interface ClientPlan {
   readonly node: number;
   readonly kinds: readonly ConnectionKindName[];
   readonly role: "writer" | "reader" | "both";
-  /** A busy client sends `depth` operations at once. */
+  /** A busy client sends up to `depth` operations at once. */
   readonly pace?: { readonly depth: number; readonly longestPauseMs: number };
 }
 
@@ -57,6 +61,8 @@ export interface Step {
   /** It is applied `delayMs` before the fault begins, and may still be in progress then. */
   readonly edit?: Edit;
   readonly delayMs: number;
+  /** Replaces the edit's delay: the fault begins as soon as the table's assignment has changed this many times. */
+  readonly afterChanges?: number;
   /** It writes to `table` when the fault begins. */
   readonly errand?: { readonly name: ErrandName; readonly place: ErrandPlace };
   /** The fault lasts at least this long. */
@@ -90,19 +96,26 @@ export interface Plan {
   readonly cache?: Spec;
   /** The leaders are watched after the last step, which takes long. */
   readonly hasRest: boolean;
+  /** A seed without a restore ends with these errands. */
+  readonly calmErrands?: CalmErrands;
 }
 
 export const RESTORED_TABLE = "restored";
 const TABLES = ["one", "two", "three"] as const;
-const STEP_COUNT = 4;
-const SEQUENCES_PER_TABLE = 3;
-/** The share of steps that are only an edit, and of the other steps that have one. */
-const EDIT_SHARE = 0.25;
+const SEQUENCES_PER_TABLE = 5;
+/** These workloads keep state in their connection, so their path depends on the table and the node. Each table has two of them. */
+const STATEFUL_WORKLOADS: readonly WorkloadName[] = ["watch", "half-closed", "queue"];
+/** The share of steps that have an edit, among those whose fault may overlap one. */
+const EDIT_SHARE = 0.5;
+/** The share of setups whose first two tables have the weakest and the strongest kind of replication. */
+const CONTRAST_SHARE = 0.8;
+/** The share of steps that hit a leader of a table which their fault prefers. */
+const AIM_SHARE = 0.85;
+/** The managers carry out an edit of these fields in several phases. Each is listed as often as it is likely. */
+const RECONFIGURATIONS = ["consistency", "consistency", "consistency", "replicas", "leaders", "placement.nodes"];
 const ERRAND_SHARE = 0.6;
 const CACHE_SHARE = 0.3;
 const REST_SHARE = 0.25;
-/** The largest is more than a consistent table lets be uncommitted, and more than a node with a memory limit takes. */
-const LARGE_SIZES = [1_000_000, 4_000_000, 17_000_000];
 const ATTEMPTS = 1000;
 const ATTEMPTS_FOR_FAULTS = 50;
 
@@ -110,10 +123,10 @@ const ATTEMPTS_FOR_FAULTS = 50;
 export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
   const dice = new Dice(seed);
   // The faults come first, so that those which need a special setup are not rarer than the others.
-  let faults = forced.faults;
+  let faults = forced.faults.map((name): DrawnFault => ({ name }));
   return untilDrawn("a plan", (attempt) => {
     // Some faults exclude each other.
-    if (forced.faults.length === 0 && attempt % ATTEMPTS_FOR_FAULTS === 0) faults = drawFaults(dice);
+    if (forced.faults.length === 0 && attempt % ATTEMPTS_FOR_FAULTS === 0) faults = drawFaults(dice, seed);
     const setup = drawSetup(dice, forced);
     const steps = setup && drawSteps(dice, setup, { ...forced, faults });
     if (!setup || !steps || !forced.workloads.every((workload) => canRun(workload, setup))) return undefined;
@@ -135,7 +148,7 @@ export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
       steps: withErrands,
       hasRest: dice.chance(REST_SHARE) || forced.hasRest,
       ...(hasCache && { cache: drawCache(dice) }),
-      ...(restore && { restore }),
+      ...(restore ? { restore } : { calmErrands: drawCalmErrands(dice, setup) }),
       ...(standby && { standby }),
     };
   });
@@ -148,21 +161,28 @@ export function setupsOf({ setup, steps }: Pick<Plan, "setup" | "steps">): Setup
   return setups;
 }
 
+/** The first and the last of some stages of a run. Stage 0 is the warm-up, and any number beyond the steps is the final checks. */
+export type Stages = readonly [first: number, last: number];
+
+/** Returns the plan with only these stages and the warm-up. The cluster starts with the edits of the omitted earlier steps. */
+export function keepStages(plan: Plan, [first, last]: Stages): Plan {
+  const { restore, calmErrands, standby: _, ...rest } = plan;
+  const skippedCount = Math.min(Math.max(0, first - 1), plan.steps.length);
+  const steps = plan.steps.slice(skippedCount, last);
+  const ending = {
+    ...(restore && { restore: { ...restore, beforeStep: Math.max(0, restore.beforeStep - skippedCount) } }),
+    ...(calmErrands && { calmErrands }),
+  };
+  const setup = present(setupsOf(plan)[skippedCount], "a setup");
+  return { ...rest, setup, steps, hasRest: false, ...(last > plan.steps.length && ending) };
+}
+
 function untilDrawn<T>(what: string, draw: (attempt: number) => T | undefined): T {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const drawn = draw(attempt);
     if (drawn !== undefined) return drawn;
   }
   throw new Error(`cannot draw ${what}: the forced choices exclude each other`);
-}
-
-function drawFaults(dice: Dice): FaultName[] {
-  const names = Object.keys(FAULTS) as FaultName[];
-  // The plain failures of one node are the common ones, and only they meet edits and errands.
-  const weightOf = (name: FaultName) => ((FAULTS[name] as Fault).overlapsEdits ? 3 : 1);
-  return Array.from({ length: STEP_COUNT }, () =>
-    dice.chance(EDIT_SHARE) ? "edit" : dice.pickWeighted(names, weightOf),
-  );
 }
 
 /** Adds a spec to the setup. Undefined if a few attempts give no valid one. */
@@ -189,21 +209,36 @@ function addSpec(
 
 function drawSetup(dice: Dice, forced: Forced): Setup | undefined {
   let setup = addSpec(dice, { cluster: {}, tables: {} }, { values: forced.cluster });
+  const weakest = { consistency: "Asynchronous", minInSyncReplicas: 0, replicas: dice.pick([2, 3, 3]) };
+  const hasContrast = Object.keys(forced.table).length === 0 && dice.chance(CONTRAST_SHARE);
+  const values = hasContrast ? [weakest, { consistency: "Consistent" }] : [forced.table];
   for (const [index, table] of TABLES.slice(0, dice.between(2, TABLES.length)).entries())
-    setup &&= addSpec(dice, setup, { table, values: index === 0 ? forced.table : {} });
+    setup &&= addSpec(dice, setup, { table, values: values[index] ?? {} });
   return setup;
 }
 
-function drawSteps(dice: Dice, first: Setup, forced: Forced): Step[] | undefined {
+function drawTarget(dice: Dice, setup: Setup, { name, interrupts }: DrawnFault): Pick<Step, "table" | "role"> {
+  const prefers = interrupts ? canLoseWrites : (FAULTS[name] as Fault).prefers;
+  const tables = Object.keys(setup.tables);
+  const preferred = tables.filter((table) => prefers?.(tableSettings(setup, table)));
+  if (preferred.length > 0 && dice.chance(AIM_SHARE)) return { table: dice.pick(preferred), role: "leader" };
+  return { table: dice.pick(tables), role: dice.chance(0.75) ? "leader" : "follower" };
+}
+
+function drawSteps(
+  dice: Dice,
+  first: Setup,
+  forced: Omit<Forced, "faults"> & { readonly faults: readonly DrawnFault[] },
+): Step[] | undefined {
   const steps: Step[] = [];
   const isForced = Object.keys(forced.table).length + forced.edits.length > 0;
   let setup = first;
-  for (const [index, name] of forced.faults.entries()) {
+  for (const [index, drawn] of forced.faults.entries()) {
+    const { name, interrupts } = drawn;
     const fault: Fault = FAULTS[name];
-    const path = forced.edits[index];
-    const hasEdit =
-      name === "edit" || path !== undefined || (fault.overlapsEdits === true && dice.chance(2 * EDIT_SHARE));
-    const table = isForced ? TABLES[0] : dice.pick(Object.keys(setup.tables));
+    const path = forced.edits[index] ?? (interrupts && dice.pick(RECONFIGURATIONS));
+    const hasEdit = name === "edit" || path !== undefined || (fault.overlapsEdits === true && dice.chance(EDIT_SHARE));
+    const { table, role } = { ...drawTarget(dice, setup, drawn), ...(isForced && { table: TABLES[0] }) };
     // An edit of the cluster can restart a node, which would be a second fault.
     const isOfCluster =
       path === undefined ? name === "edit" && dice.chance(0.5) : !TABLE_FIELDS.some((field) => field.path === path);
@@ -215,9 +250,10 @@ function drawSteps(dice: Dice, first: Setup, forced: Forced): Step[] | undefined
       fault: name,
       ...(edit && { edit }),
       delayMs: dice.between(0, 2000),
-      lengthMs: dice.between(500, 4000),
+      ...(RECONFIGURATIONS.includes(path ?? "") && { afterChanges: dice.pick([1, 1, 1, 1, 2, 3]) }),
+      lengthMs: dice.between(500, 3000),
       table,
-      role: dice.chance(0.75) ? "leader" : "follower",
+      role,
       seed: dice.nextUint32(),
     });
   }
@@ -252,16 +288,18 @@ function drawEdit(
 function addErrands(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences">, forced: Forced): Step[] {
   const isForced = forced.errands.length > 0;
   const drawn = isForced ? forced.errands : dice.shuffle(Object.keys(ERRANDS) as ErrandName[]);
-  const names = drawn.filter((name) => ERRANDS[name].since === undefined || !clusterSettings(plan.setup).isLevelHeld);
-  const sizes = LARGE_SIZES.slice(0, clusterSettings(plan.setup).memoryBytes === undefined ? undefined : -1);
+  const names = drawn.filter((name) => canRunErrand(name, plan.setup));
+  const sizes = listErrandSizes(plan.setup);
   return plan.steps.map((step) => {
     const fault: Fault = FAULTS[step.fault];
     const mayRedirect = setupsOf(plan).some((setup) => tableSettings(setup, step.table).isRedirecting);
-    const isPossible = (step.fault === "edit" || fault.overlapsEdits) && !mayRedirect;
+    const overlaps = step.fault === "edit" || fault.overlapsEdits || fault.overlapsErrands;
+    // An errand would delay a fault that is aimed at a phase of an edit.
+    const isPossible = overlaps && !mayRedirect && (isForced || !step.afterChanges);
     const name = isPossible && (isForced || dice.chance(ERRAND_SHARE)) ? names.shift() : undefined;
     if (name === undefined) return step;
     const spansSlots = plan.sequences.some((one) => one.table === step.table && one.spansSlots);
-    return { ...step, errand: { name, place: { key: "b:{errand}", spansSlots, sizeBytes: dice.pick(sizes) } } };
+    return { ...step, errand: { name, place: { key: ERRAND_KEY, spansSlots, sizeBytes: dice.pick(sizes) } } };
   });
 }
 
@@ -290,21 +328,38 @@ export function planForVersion(plan: Plan, version: string): Plan {
     step.errand && isBefore(ERRANDS[step.errand.name].since)
       ? { ...step, errand: { ...step.errand, name: "flush-db" } }
       : step;
-  return { ...plan, sequences: plan.sequences.map(replace), steps: plan.steps.map(replaceErrand), clients };
+  const { calmErrands } = plan;
+  const names = calmErrands?.names.filter((name) => !isBefore(ERRANDS[name].since ?? "0.5.0")) ?? [];
+  return {
+    ...plan,
+    sequences: plan.sequences.map(replace),
+    steps: plan.steps.map(replaceErrand),
+    clients,
+    ...(calmErrands && { calmErrands: { ...calmErrands, names } }),
+  };
 }
 
+/** Workloads are dealt without repeats, so a seed has about half of them. Bulk workloads are rarer, because they cost most. */
 function drawSequences(dice: Dice, setups: readonly Setup[], forced: Forced): Sequence[] {
   const first = present(setups[0], "a setup");
   const possible = (Object.keys(WORKLOADS) as WorkloadName[]).filter((workload) => canRun(workload, first));
-  const workloads = forced.workloads.length > 0 ? forced.workloads : dice.subset(possible, 3);
+  const deck = dice
+    .shuffle(possible)
+    .filter((name) => !STATEFUL_WORKLOADS.includes(name))
+    .filter((name) => !(name in BULK_WORKLOADS) || dice.chance(0.4));
+  const workloads = forced.workloads.length > 0 ? forced.workloads : deck;
+  let dealtCount = 0;
   const light = (forced.workloads.length > 0 ? workloads : possible).filter((name) => WORKLOADS[name].isLight);
   return Object.keys(first.tables).flatMap((table) => {
     const all = setups.map((setup) => tableSettings(setup, table));
     const spansSlots = all.every(({ isTogether, isRedirecting }) => isTogether && !isRedirecting);
     const mayRedirect = all.some(({ isRedirecting }) => isRedirecting);
+    const stateful = forced.workloads.length > 0 ? [] : dice.shuffle(STATEFUL_WORKLOADS).slice(1);
     return Array.from({ length: SEQUENCES_PER_TABLE + Math.min(1, light.length) }, (_, index) => {
       const isBusy = index === SEQUENCES_PER_TABLE;
-      const workload = dice.pick(isBusy ? light : workloads);
+      const workload = isBusy
+        ? dice.pick(light)
+        : present(stateful[index] ?? workloads[dealtCount++ % workloads.length], "a workload");
       const key = `${dice.pick(KEY_LETTERS)}:{${table}-${workload}-${index}}`;
       return {
         table,
@@ -323,27 +378,28 @@ function hasLocalUser(setup: Setup, table: string): boolean {
   return users.some(({ name }) => name === LOCAL_USER);
 }
 
-/** Each sequence has a client that writes and reads, and one or two more at other nodes. */
+/** Each sequence has two clients that write and read, and may have a third. One of the two has each of the seed's kinds. */
 function drawClients(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences">, forced: Forced): ClientPlan[] {
-  const enabled = dice.subset(Object.keys(CONNECTION_KINDS) as ConnectionKindName[], 2);
+  const enabled = dice.subset(Object.keys(CONNECTION_KINDS) as ConnectionKindName[], 4);
   const setups = setupsOf(plan);
   // In a table that never has the user, `local-reads` would only exempt the client's reads from the checks.
   const isUseful = (kind: ConnectionKindName, table: string) =>
     kind !== "local-reads" || setups.some((setup) => hasLocalUser(setup, table));
-  return plan.sequences.flatMap(({ table, isBusy }, sequence) =>
-    dice
+  return plan.sequences.flatMap(({ table, isBusy }, sequence) => {
+    const owners = enabled.map(() => dice.nextBelow(2));
+    const drawKinds = (index: number) =>
+      enabled.filter((_, at) => (index < 2 ? owners[at] === index : dice.chance(0.5)));
+    return dice
       .shuffle([0, 1, 2, 3])
       .slice(0, isBusy ? 2 : dice.between(2, 3))
       .map((node, index) => ({
         sequence,
         node,
-        kinds: [...new Set([...enabled.filter(() => dice.chance(0.5)), ...forced.kinds])].filter((kind) =>
-          isUseful(kind, table),
-        ),
-        role: index === 0 || isBusy ? "both" : dice.pick(["writer", "reader", "both"]),
+        kinds: [...new Set([...drawKinds(index), ...forced.kinds])].filter((kind) => isUseful(kind, table)),
+        role: index < 2 ? "both" : dice.pick(["writer", "reader", "reader"]),
         ...(isBusy && { pace: { depth: dice.pick([16, 32, 64]), longestPauseMs: 200 } }),
-      })),
-  );
+      }));
+  });
 }
 
 function drawRestorePlan(dice: Dice, first: Setup, steps: readonly Step[]): RestorePlan | undefined {
@@ -377,6 +433,7 @@ export function describePlan({
   standby,
   cache,
   hasRest,
+  calmErrands,
 }: Plan): string {
   const show = (spec: Spec) => JSON.stringify({ ...spec, clusterRef: undefined }).replaceAll('"', "");
   const describeClient = ({ role, node, kinds, pace }: ClientPlan) =>
@@ -394,6 +451,7 @@ export function describePlan({
     ...(cache ? [`  cache ${show(cache)}`] : []),
     ...steps.map((step, index) => `  step ${index + 1}: ${describeStep(step)}`),
     ...(hasRest ? ["  rest"] : []),
+    ...(calmErrands ? [`  errands of ${calmErrands.place.sizeBytes} bytes in ${show(calmErrands.spec)}`] : []),
     ...(restore ? [`  restore ${restore.source} as after step ${restore.beforeStep} ${show(restore.spec)}`] : []),
     ...(standby
       ? [`  standby of ${standby.source} ${show(standby.spec)}, promoted with ${show(standby.promote)}`]
@@ -401,9 +459,10 @@ export function describePlan({
   ].join("\n");
 }
 
-export function describeStep({ fault, edit, errand, role, table }: Step): string {
+export function describeStep({ fault, edit, errand, role, table, afterChanges }: Step): string {
   const change = edit && `${edit.table ?? "cluster"}.${edit.path} = ${JSON.stringify(edit.value) ?? "unset"}`;
   const beside = errand ? `, with ${errand.name} in ${table}` : "";
   if (fault === "edit") return `edit ${change}${beside}`;
-  return `${fault} (a ${role} of ${table})${change ? ` during the edit ${change}` : ""}${beside}`;
+  const when = afterChanges === undefined ? "during" : `in phase ${afterChanges} of`;
+  return `${fault} (a ${role} of ${table})${change ? ` ${when} the edit ${change}` : ""}${beside}`;
 }

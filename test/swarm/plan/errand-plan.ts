@@ -1,0 +1,42 @@
+/** Which errands a cluster can run, and the draw of those that run without a fault after the last step. Pure. */
+
+import { ERRANDS, type ErrandName, type ErrandPlace } from "../clients/errands.ts";
+import type { Dice } from "./dice.ts";
+import { CLUSTER, clusterSettings, type Setup, type Spec } from "./setup.ts";
+
+export const ERRAND_KEY = "b:{errand}";
+/** The largest is more than a consistent table lets be uncommitted, and more than a node with a memory limit takes. */
+const LARGE_SIZES = [1_000_000, 4_000_000, 17_000_000];
+
+export interface CalmErrands {
+  /** The spec of the table that is created for the errands. */
+  readonly spec: Spec;
+  readonly names: readonly ErrandName[];
+  readonly place: ErrandPlace;
+  /** The node that the client connects to. */
+  readonly node: number;
+}
+
+export function listErrandSizes(setup: Setup): number[] {
+  return LARGE_SIZES.slice(0, clusterSettings(setup).memoryBytes === undefined ? undefined : -1);
+}
+
+export function canRunErrand(name: ErrandName, setup: Setup): boolean {
+  return ERRANDS[name].since === undefined || !clusterSettings(setup).isLevelHeld;
+}
+
+/** The errands have their largest size, and span slots. The table loses no write if a starved leader is replaced. */
+export function drawCalmErrands(dice: Dice, setup: Setup): CalmErrands {
+  return {
+    spec: {
+      clusterRef: { name: CLUSTER },
+      replicas: 3,
+      leaders: "Together",
+      ...(dice.chance(0.5) ? { slots: 8 } : { distribution: "Range", splitKeys: ["k"] }),
+      ...(dice.chance(0.6) ? { consistency: "Consistent" } : { minInSyncReplicas: 1 }),
+    },
+    names: dice.shuffle(Object.keys(ERRANDS) as ErrandName[]).filter((name) => canRunErrand(name, setup)),
+    place: { key: ERRAND_KEY, spansSlots: true, sizeBytes: Math.max(...listErrandSizes(setup)) },
+    node: dice.nextBelow(3),
+  };
+}
