@@ -7,6 +7,9 @@ import { clientPortOf } from "../cluster/ports.ts";
 import type { Scene } from "../faults/fault.ts";
 import { clusterSettings, tableSettings } from "../plan/setup.ts";
 
+/** The key sorts after all split keys, as does the target of BLMOVE, which begins with a brace. So both are in one range. */
+const QUEUE = "worker-queue";
+
 /** Stops a worker at each node, in a random pop of the step's table. Returns the losses. */
 export async function stopWorkers({ cluster, step, dice, expect }: Scene): Promise<string[]> {
   const table = tableSettings(cluster.setup, step.table);
@@ -25,7 +28,7 @@ export async function stopWorkers({ cluster, step, dice, expect }: Scene): Promi
       };
       try {
         const clients = { worker: await open(node), neighbour: await open(node), producer: await open(producerNode) };
-        if (!(await keepsJob(clients, kind, "stopped-worker")))
+        if (!(await keepsJob(clients, kind, QUEUE)))
           losses.push(`a closed worker in ${kind.pop} at node ${node} took a job from node ${producerNode}`);
         return [];
       } finally {
