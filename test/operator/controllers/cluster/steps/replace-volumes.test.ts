@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../../node/base/errors.ts";
+import { VOLUME_DRAIN_OWNER } from "../../../../../node/meta/api/replacement-api.ts";
 import { replaceVolumes } from "../../../../../operator/controllers/cluster/steps/replace-volumes.ts";
-import { type NodeStep, VOLUME_DRAIN_OWNER } from "../../../../../operator/controllers/pods/core/plan-spread.ts";
+import type { NodeStep } from "../../../../../operator/controllers/pods/core/plan-spread.ts";
 import type { StepResult } from "../../../../../operator/controllers/step-runner.ts";
 import { memberReply } from "../../../../support/operator/cluster-observations.ts";
 import { VolumeWorld } from "../../../../support/operator/volume-world.ts";
