@@ -28,7 +28,7 @@ import { writeFirstPart, writeSecondPart } from "./sample-parts.ts";
 const KEYS = Array.from({ length: 200 }, (_, i) => `key ${i}`);
 const LARGE = "x".repeat(3_000_000);
 const NODES = ["old", "new"] as const;
-const NAMES = ["a", "b", "c"];
+export const NAMES = ["a", "b", "c"];
 /** Level 1 cannot be held. */
 const ROLLED_BACK = RELEASES.slice(1);
 
@@ -109,10 +109,33 @@ async function checkRangesWait(cluster: ProcessCluster): Promise<void> {
   await expect(cluster.ask((client) => client.table("ranges"))).rejects.toMatchObject({ code: "NotFound" });
 }
 
-/** Today's manager, which raises the level after two healthy seconds. */
+/** Beside a node before 0.6.0, a combined password works at today's node, and both nodes refuse a deletion by pattern. */
+async function checkLevelSixCommands(cluster: ProcessCluster): Promise<void> {
+  const [old, today] = NODES.map((name) => cluster.client(name)) as [Redis, Redis];
+  await expect(old.call("PKPATTERNMATCHDEL", "*")).rejects.toThrow(/unknown command|not supported/);
+  await expect(today.call("PKPATTERNMATCHDEL", "*")).rejects.toThrow("wait until all nodes run 0.6.0");
+  await expect(old.auth("pika~default~any")).rejects.toThrow("without any password configured");
+  await expect(today.auth("pika~mistyped~any")).rejects.toThrow("WRONGPASS");
+  await expect(today.exists(KEYS)).rejects.toThrow("NOAUTH");
+  await today.auth("pika~default~any");
+  expect(await today.exists(KEYS)).toBe(KEYS.length);
+}
+
+/** A node before 0.6.0 would ignore `readFrom`, and could not parse a rule that names the new command. */
+async function checkLevelSixUsersWait(cluster: ProcessCluster): Promise<void> {
+  for (const fields of [{ rules: "+get ~*", readFrom: "Local" }, { rules: "+pkpatternmatchdel ~*" }] as const) {
+    const users = [{ name: "web", passwordHashes: [sha256("pw")], ...fields }];
+    await expect(putFields(cluster, { users })).rejects.toThrow("feature level 6");
+  }
+}
+
+/** In this environment, a manager raises the level after two healthy seconds. */
+export const HASTY_LEVEL = {
+  NODE_OPTIONS: `--import=${new URL("../support/processes/hasty-level.ts", import.meta.url)}`,
+};
+
 function startHastyManager(cluster: ProcessCluster): Promise<void> {
-  const hasty = new URL("../support/processes/hasty-level.ts", import.meta.url);
-  return cluster.startManager({ environment: { NODE_OPTIONS: `--import=${hasty}` } });
+  return cluster.startManager({ environment: HASTY_LEVEL });
 }
 
 function load(cluster: ProcessCluster, tables: readonly string[], steps: readonly (() => Promise<unknown>)[]) {
@@ -125,7 +148,7 @@ function tablesAt(level: number): string[] {
 }
 
 /** The steps that restart the manager and then each node with this program. */
-function restartsWith(cluster: ProcessCluster, program: string): (() => Promise<unknown>)[] {
+export function restartsWith(cluster: ProcessCluster, program: string): (() => Promise<unknown>)[] {
   const restartManager = async () => {
     await cluster.end("SIGTERM", ["manager"]);
     await (program === PIKA ? startHastyManager(cluster) : cluster.startManager({ program }));
@@ -248,6 +271,7 @@ export function describeMixedVersions(release: string): void {
       await cluster.putTable("default", LOADED_TABLE);
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "old manager");
+      if (levelOf(release) === 5) await checkLevelSixCommands(cluster);
       if (levelOf(release) < 3) await checkRangesWait(cluster);
     });
 
@@ -256,6 +280,7 @@ export function describeMixedVersions(release: string): void {
       await cluster.startManager();
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "new manager");
+      if (levelOf(release) === 5) await checkLevelSixCommands(cluster).then(() => checkLevelSixUsersWait(cluster));
       if (levelOf(release) === 1) await checkNewCommandsWait(cluster);
       if (levelOf(release) < 3) await checkNewFieldsWait(cluster);
       const readStatus = async () => {
