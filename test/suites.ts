@@ -32,7 +32,8 @@ const SLOW = [
 const PROJECTS = {
   long: matches(
     "test/{sweep,stops,prometheus,image,flux}/**",
-    "test/{migration/migration,programs/logins,standby/standby,releases/older-releases}.test.ts",
+    "test/{migration/migration,programs/logins,standby/standby}.test.ts",
+    "test/releases/{older-releases,archived-upgrade}.test.ts",
     "test/packaging/{installed-from-git,whole-release}.test.ts",
   ),
   cluster: matches("test/cluster/**"),

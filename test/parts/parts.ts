@@ -49,7 +49,10 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   migration: tests(["migration/migration.test.ts"], 'live imports under load and faults: ARGS="-t SWAPDB"'),
   administrator: script("administrator/run.ts", 'imports, restores and promotions with mistakes: ARGS="--count 40"'),
   standby: tests(["standby/standby.test.ts"], 'standbys in a second cluster, under load and faults: ARGS="-t gap"'),
-  upgrades: tests(["releases/older-releases.test.ts"], "clusters of the releases before the newest"),
+  upgrades: tests(
+    ["releases/older-releases.test.ts", "releases/archived-upgrade.test.ts"],
+    "clusters of older releases, and an upgrade with a backup and a standby",
+  ),
   "git-install": tests(["packaging/installed-from-git.test.ts"], "the program, installed by npm from a git URL"),
   "stop-orders": tests(["stops/"], "a cluster stops under writers in every order of signals, and is restored"),
   "kill-sweep": {

@@ -16,27 +16,30 @@ export interface LoadOptions {
   readonly pauseMs: number;
   /** The default is `default` alone. */
   readonly tables?: readonly string[];
+  /** Each append also changes values that swing between the stored forms. The lists then lie in arbitrary slots. */
+  readonly hasShadows?: boolean;
 }
 
 let writerCount = 0;
 
 /**
  * Takes the steps while each table is written at each node, and expects no append lost, doubled or out of order.
- * Returns the error replies. The keys begin with `w`, a number and a colon.
+ * Returns the error replies. The lists' keys begin with `w`, a number and a colon.
  */
 export async function underLoad(
   cluster: ProcessCluster,
   steps: readonly (() => Promise<unknown>)[],
-  { pauseMs, tables = ["default"] }: LoadOptions,
+  { pauseMs, tables = ["default"], hasShadows = false }: LoadOptions,
 ): Promise<string[]> {
   const ports = cluster.nodes.map(({ port }) => port);
+  const lists = hasShadows ? { hasShadows, listCount: 3 } : { tags: SLOT_KEYS };
   const writers = ports.flatMap((port) =>
     tables.map((table) => {
       const login = table === "default" ? {} : { table };
-      return new ListWriter({ name: `w${writerCount++}`, port, tags: SLOT_KEYS, pauseMs, ...login });
+      return new ListWriter({ name: `w${writerCount++}`, port, pauseMs, ...lists, ...login });
     }),
   );
-  const advance = () => Promise.all(writers.map((writer) => writer.advanced(50)));
+  const advance = () => Promise.all(writers.map((writer) => writer.advanced(hasShadows ? 1 : 50)));
   try {
     for (const writer of writers) writer.start();
     await advance();

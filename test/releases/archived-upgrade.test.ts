@@ -1,0 +1,288 @@
+/**
+ * A cluster of 0.5.0 with a backup and a standby is upgraded, rolled back, upgraded again and raised to today's level, under load.
+ * Its processes restart one at a time. The standby's cluster runs under `pika up`, and also takes the restores.
+ * A redis-server gets the same values and edits, and is the model. The tests are the stages of one story.
+ */
+
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import { RespClient, type Words } from "../support/clients/resp-client.ts";
+import { underLoad } from "../support/processes/cluster-load.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import type { PikaProcess } from "../support/processes/pika-process.ts";
+import { ProcessCluster } from "../support/processes/process-cluster.ts";
+import { type CommandResult, PIKA, run } from "../support/processes/program.ts";
+import { findRedisServer } from "../support/redis/redis-releases.ts";
+import { RedisServer } from "../support/redis/redis-server.ts";
+import { createDiskStore } from "../support/storage/disk-stores.ts";
+import { readForms } from "../support/storage/stored-forms.ts";
+import { HASTY_LEVEL, NAMES, restartsWith } from "./mixed-versions.ts";
+import { hasCommit, ProgramCopy } from "./program-copy.ts";
+import { largeValues, type SizedValue, valuesAtLimits } from "./sized-values.ts";
+import { type Digests, readDigests } from "./value-digests.ts";
+
+const RELEASE = "1636d83f";
+const HELD_LEVEL = 5;
+const TABLES = ["default", "consistent"];
+/** With so few slots, `spec.restore` sends whole slots. */
+const SLOTS = 4;
+const PATIENCE = { timeout: 120_000, interval: 250 };
+/** The load checks its own keys, and the model does not have them. */
+const LOAD_KEY = /^\{?w\d+:/;
+
+type Step = () => Promise<unknown>;
+
+let released: ProgramCopy;
+let source: ProcessCluster;
+let spare: LocalClusterProcess;
+let model: RedisServer;
+let archiver: PikaProcess | undefined;
+const values: SizedValue[] = [];
+/** The contents at each named backup, by `BACKUP TABLE`. */
+const backups = new Map<string, Digests>();
+const spareTables: Record<string, object> = {};
+let spareLevel = `${HELD_LEVEL}`;
+
+async function expectSuccess(command: Promise<CommandResult>): Promise<void> {
+  const { code, stdout, stderr } = await command;
+  expect(code, stdout + stderr).toBe(0);
+}
+
+async function logIn(port: number, table: string): Promise<RespClient> {
+  const client = await RespClient.connect(port);
+  await client.ask("AUTH", table, "any");
+  return client;
+}
+
+function readSpare(table: string): Promise<Digests> {
+  return logIn(spare.clientPort(0), table).then(readDigests);
+}
+
+function omit(digests: Digests, keys: RegExp): Digests {
+  return Object.fromEntries(Object.entries(digests).filter(([key]) => !keys.test(key)));
+}
+
+let writeCount = 0;
+
+/** Sends the commands to the model and to each table, at the next node, and expects the same replies. */
+async function write(commands: readonly Words[]): Promise<void> {
+  const expected = (await model.exchange(commands)).map(String);
+  const port = source.portOf(NAMES[writeCount++ % NAMES.length] as string);
+  for (const table of TABLES) {
+    const client = await logIn(port, table);
+    expect((await client.exchange(commands).finally(() => client.close())).map(String)).toEqual(expected);
+  }
+}
+
+function create(added: readonly SizedValue[]): Promise<void> {
+  values.push(...added);
+  return write(added.flatMap(({ creation }) => creation));
+}
+
+/** Takes the steps under load, and edits the values after each. */
+async function load(steps: readonly Step[]): Promise<void> {
+  const edit = (): Promise<void> => write(values.flatMap((value) => value.nextEdit()));
+  const withEdits = steps.map((step) => () => step().then(edit));
+  expect(await underLoad(source, withEdits, { pauseMs: 1000, tables: TABLES, hasShadows: true })).toEqual([]);
+}
+
+async function restartArchiver(program: string): Promise<void> {
+  await archiver?.stop();
+  const cluster = ["--managers", source.manager.httpUrl, "--secret-file", source.secretFile];
+  // A second base copy would keep a restore from replaying the log of both versions.
+  const own = ["--url", spare.archiveUrl, "--schedule", "@yearly", "--host", "127.0.0.1", "--http-port", "0"];
+  archiver = source.start([["backup", "run"], cluster, own], { program });
+}
+
+function writeSpareManifest(): string {
+  return spare.writeManifest(spare.manifestOf({ nodes: { replicas: 1 }, featureLevel: spareLevel }, spareTables));
+}
+
+async function restartSpare(program: string): Promise<void> {
+  if (spare.findRecord()) await expectSuccess(spare.down());
+  spare.program = program;
+  spare.start(writeSpareManifest(), [], { environment: HASTY_LEVEL });
+  await spare.ready(PATIENCE.timeout);
+}
+
+/** The steps that change the program of every process. The standby's cluster comes first, as the manual says. */
+function changeTo(program: string): Step[] {
+  return [() => restartSpare(program), ...restartsWith(source, program), () => restartArchiver(program)];
+}
+
+/** Makes a named backup. Compares the tables with the model, their replicas with each other, and the standby with its source. */
+async function checkAll(backup: string, level: number): Promise<void> {
+  // Without a later write, the standby takes 30 s to report that it has reached a moment.
+  const touch = (): Promise<unknown> => source.at("a", (redis) => redis.set("w0:touched", "1"));
+  await touch();
+  const nowMs = Date.now();
+  expect((await source.whenReady()).featureLevel).toBe(level);
+  await expectSuccess(run(spare.program, ["backup", "create", backup, "--wait", ...source.managerFlags]));
+  const expected = await readDigests(await model.connect());
+  expect(Object.keys(expected)).toHaveLength(values.length);
+  for (const table of TABLES) {
+    const found = await readDigests(await logIn(source.portOf("a"), table));
+    expect(omit(found, LOAD_KEY)).toEqual(expected);
+    backups.set(`${backup} ${table}`, found);
+    await expectSuccess(run(spare.program, ["verify", table, ...source.managerFlags]));
+  }
+  const readReached = async (): Promise<number | undefined> => {
+    await touch();
+    return (await spare.askManagers((client) => client.table("standby"))).standby?.reachedMs;
+  };
+  await expect.poll(readReached, PATIENCE).toBeGreaterThan(nowMs);
+  expect(await readSpare("standby")).toEqual(backups.get(`${backup} default`));
+}
+
+/** Restores a table with the program of the standby's cluster. Other `slots` than the source's make it write key by key. */
+async function checkRestore(backup: string, table: string, slots: number): Promise<void> {
+  const name = `restored-${Object.keys(spareTables).length}`;
+  spareTables[name] = { slots, replicas: 1, restore: { url: spare.archiveUrl, table, backup } };
+  await expectSuccess(spare.apply(writeSpareManifest(), ["--wait"]));
+  expect(await readSpare(name)).toEqual(backups.get(`${backup} ${table}`));
+}
+
+/** Each row has the start of some keys, and the stored form for each size at the end of the story. */
+const FORMS_AT_LIMITS: readonly (readonly [string, Record<string, string>])[] = [
+  [
+    "raised unedited string",
+    { "2046 bytes": "short", "2047 bytes": "split", "16384 bytes": "split", "16385 bytes": "tree" },
+  ],
+  ["released rising expiring-hash", { "2049 bytes": "tree" }],
+  [
+    "released rising list",
+    { "160 elements": "split", "161 elements": "tree", "11000 bytes": "split", "11265 bytes": "tree" },
+  ],
+  ...["hash", "set", "zset"].map(
+    (type) =>
+      [
+        `released rising ${type}`,
+        { "224 elements": "split", "225 elements": "tree", "14000 bytes": "split", "14337 bytes": "tree" },
+      ] as const,
+  ),
+  ...["hash", "set", "zset", "list"].flatMap(
+    (type) =>
+      [
+        [`released unedited ${type}`, { "2048 bytes": "whole", "2049 bytes": "tree" }],
+        [`upgraded unedited ${type}`, { "2048 bytes": "whole", "2049 bytes": "tree" }],
+        [
+          `raised unedited ${type}`,
+          { "2046 bytes": "short", "2047 bytes": "split", "16384 bytes": "split", "16385 bytes": "tree" },
+        ],
+        [`raised unedited ${type}`, { "256 elements": "split", "257 elements": "tree" }],
+      ] as const,
+  ),
+];
+
+describe.runIf(hasCommit(RELEASE, "an upgrade with a backup and a standby"))(
+  `an archived cluster of ${RELEASE}`,
+  () => {
+    beforeAll(async () => {
+      released = new ProgramCopy(RELEASE);
+      source = new ProcessCluster();
+      spare = await LocalClusterProcess.create("spare", 1);
+      model = await RedisServer.start({}, findRedisServer("7.4"));
+      await released.bundle();
+    });
+    afterAll(async () => {
+      await Promise.all([source?.remove(), model?.stop()]);
+      await spare?.remove();
+      released?.remove();
+    });
+    let hasFailed = false;
+    beforeEach(({ skip, onTestFailed }) => {
+      skip(hasFailed, "an earlier stage has failed");
+      onTestFailed(() => {
+        hasFailed = true;
+      });
+    });
+
+    test("is filled with values of every size, and gets a standby", async () => {
+      const { program } = released;
+      await source.startManager({ program });
+      for (const name of NAMES) await source.startNode({ name, program });
+      await source.create({ slots: SLOTS, replicas: 2 }, { featureLevel: HELD_LEVEL, backup: { tables: ["default"] } });
+      await source.putTable("consistent", { slots: SLOTS, replicas: 3, consistency: "Consistent" });
+      await source.whenReady();
+      await create([...largeValues(), ...valuesAtLimits("released")]);
+      await restartArchiver(program);
+      spareTables.standby = { replicas: 1, replicaOf: { url: spare.archiveUrl, table: "default" } };
+      await restartSpare(program);
+      await load([() => source.whenReady()]);
+      await checkAll("released", HELD_LEVEL);
+    });
+
+    test("is upgraded while its level is held", async () => {
+      // Today's program makes the base copy of the table `consistent`, which the release must restore later.
+      const archiveAll = (): Promise<void> => source.putCluster({ featureLevel: HELD_LEVEL, backup: {} });
+      await load([...changeTo(PIKA), () => create(valuesAtLimits("upgraded")).then(archiveAll)]);
+      await checkAll("upgraded", HELD_LEVEL);
+    });
+
+    test("is rolled back, and copies slots between the versions on the way", async () => {
+      const addReplicas = (): Promise<unknown> =>
+        source.putTable("default", { slots: SLOTS, replicas: 3 }).then(() => source.whenReady());
+      await load(changeTo(released.program).toReversed().toSpliced(2, 0, addReplicas));
+      await checkAll("rolled-back", HELD_LEVEL);
+    });
+
+    test("is restored by the release from what today's program has archived", async () => {
+      await expectSuccess(run(released.program, ["backup", "verify", "--url", spare.archiveUrl]));
+      await checkRestore("rolled-back", "consistent", SLOTS);
+    });
+
+    test("is upgraded again", async () => {
+      await load(changeTo(PIKA));
+      await checkAll("upgraded-again", HELD_LEVEL);
+    });
+
+    test("rises to today's level after its standby", async () => {
+      const raiseSpare = async (): Promise<void> => {
+        spareLevel = "";
+        await expectSuccess(spare.apply(writeSpareManifest()));
+        await expect.poll(() => spare.ask(), PATIENCE).toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
+      };
+      const raiseSource = async (): Promise<void> => {
+        await source.putCluster({ backup: {} });
+        // A node accepts this command once it has learned the level.
+        for (const name of NAMES)
+          await expect
+            .poll(() => source.at(name, (redis) => redis.call("PKPATTERNMATCHDEL", "none")), PATIENCE)
+            .toBe(0);
+      };
+      // After the restarts, the nodes read the new forms from their disks.
+      await load([raiseSpare, raiseSource, () => create(valuesAtLimits("raised")), ...restartsWith(source, PIKA)]);
+      await checkAll("raised", MAX_FEATURE_LEVEL);
+    });
+
+    test("is restored from the release's base copy and the log of both versions", async () => {
+      await expectSuccess(run(PIKA, ["backup", "verify", "--url", spare.archiveUrl]));
+      await checkRestore("raised", "default", SLOTS);
+      await checkRestore("raised", "default", 2 * SLOTS);
+      await checkRestore("rolled-back", "default", SLOTS);
+    });
+
+    test("is replaced by its promoted standby", async () => {
+      await expectSuccess(spare.pika("promote", "standby"));
+      expect(await readSpare("standby")).toEqual(backups.get("raised default"));
+    });
+
+    test("has stored each value in the form that its size and its level call for", async () => {
+      await archiver?.stop();
+      await source.end("SIGTERM");
+      const expected = Object.fromEntries(
+        FORMS_AT_LIMITS.flatMap(([start, forms]) =>
+          Object.entries(forms).map(([size, form]) => [`${start} ${size}`, form]),
+        ),
+      );
+      for (const name of NAMES) {
+        const store = createDiskStore("RocksDB", join(source.dataOf(name), "database"));
+        await store.open();
+        const { forms, bufferCount } = await readForms(store).finally(() => store.close());
+        expect(forms).toMatchObject(expected);
+        expect(bufferCount).toBeGreaterThan(0);
+      }
+    });
+  },
+);
