@@ -116,7 +116,7 @@ async function checkLevelSixCommands(cluster: ProcessCluster): Promise<void> {
   await expect(today.call("PKPATTERNMATCHDEL", "*")).rejects.toThrow("wait until all nodes run 0.6.0");
   await expect(old.auth("pika~default~any")).rejects.toThrow("without any password configured");
   await expect(today.auth("pika~mistyped~any")).rejects.toThrow("WRONGPASS");
-  await expect(today.exists(KEYS)).rejects.toThrow("NOAUTH");
+  await expect(today.dbsize()).rejects.toThrow("NOAUTH");
   await today.auth("pika~default~any");
   expect(await today.exists(KEYS)).toBe(KEYS.length);
 }
