@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { Cluster, type Redis } from "ioredis";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
@@ -15,6 +15,8 @@ const TAGS = ["aa", "b", "ad", "c", "ac", "d", "ab", "a"];
 const FIELDS = Array.from({ length: 300 }, (_, i) => `field ${i}`).sort();
 const EXPIRY_MS = 4e12;
 const FOLLOWERS = { default: 1, single: 0 };
+/** ioredis reports a nil invalidation as an empty message. */
+const ALL_INVALIDATED = "__redis__:invalidate ";
 const clock = new SystemClock();
 
 let cluster: LocalClusterProcess;
@@ -130,6 +132,9 @@ async function straddle(table: keyof typeof FOLLOWERS, tag: string): Promise<() 
 async function straddleApplication(table: string): Promise<(node: number) => Promise<void>> {
   // Only in RESP2 are invalidations messages, which ioredis passes on.
   const [listener, redis] = [connect(0, table, 2), connect(1, table)];
+  onTestFinished(() => {
+    for (const client of [listener, redis]) client.disconnect();
+  });
   const streams = TAGS.map((tag) => `{${tag}}stream`);
   const inDatabase = async (node: number, database: number) => {
     const client = connect(node, table);
@@ -170,9 +175,16 @@ async function straddleApplication(table: string): Promise<(node: number) => Pro
     expect(await Promise.all(consumed)).toEqual(streams.map((key) => [[key, [["2-0", ["f", "v"]]]]]));
     for (const key of streams) expect(await writer.evalsha(sha, 1, key)).toBe(2);
     const due = streams.flatMap((key) => [`__keyspace@3__:${key} xadd`, `__redis__:invalidate ${key}`]);
-    await expect.poll(() => [...heard], PATIENT).toEqual(expect.arrayContaining([...due, "news hello"]));
+    const listMissing = async () => {
+      // A leader that stalls loses its lease, which invalidates all keys. They are tracked again from their next read.
+      if (heard.delete(ALL_INVALIDATED)) {
+        for (const key of streams) await redis.xlen(key);
+        for (const key of streams) await writer.pexpireat(key, EXPIRY_MS);
+      }
+      return [...due, "news hello"].filter((message) => !heard.has(message));
+    };
+    await expect.poll(listMissing, PATIENT).toEqual([]);
     await writer.flushdb();
-    for (const client of [listener, redis]) client.disconnect();
   };
 }
 
