@@ -46,8 +46,8 @@ const COUNTS = [1, 160, 161, 224, 225, 256, 257];
 const BYTES = [2046, 2047, 2048, 2049, 11_000, 11_265, 14_000, 14_337, 16_384, 16_385];
 /** A collection with a given payload has this many elements, so the length of each takes two bytes. */
 const FEW = 8;
-/** This size is above the 4 MiB from which a tree gets write buffers. Only commands with few elements make them. */
-const LARGE = { count: 12_000, textBytes: 400 };
+/** A tree gets write buffers from 4 MiB on, if its leaves have 8 elements on average and the commands have few elements. */
+const LARGE = { count: 22_000, textBytes: 220 };
 const BATCH = 50;
 
 /** A `rising` collection is one element larger in the middle of an edit, and a `falling` one is one smaller. */
