@@ -5,8 +5,10 @@ import { runStory } from "./story.ts";
 
 /** In this story the store answers a probe after 41 s, and then never again. */
 const LATE_ANSWER_SEED = 70_020;
+/** In this story the store is lost before the replicator has found its source. */
+const UNKNOWN_SOURCE_SEED = 59_768_114;
 
-test.each([...seeds({ first: 1, count: 30 }), LATE_ANSWER_SEED])(
+test.each([...seeds({ first: 1, count: 30 }), LATE_ANSWER_SEED, UNKNOWN_SOURCE_SEED])(
   "a standby under random faults is promoted to a state that its source really had (seed %i)",
   async (seed) => {
     const world = await runStory(seed);

@@ -93,7 +93,9 @@ function followAdvice(world: StandbyWorld): undefined {
   const reason = world.report?.problem?.reason;
   const { timeMs, backup, acceptsLoss } = world.spec.promote ?? {};
   const isBlocked = reason === "PromotionPassed" || reason === "WaitingForArchive" || reason === "ArchiveUnreadable";
-  if (reason === "NeverFilled") world.setStore("up");
+  // A standby that has never found its source has no slots yet, and nothing but the store can help it.
+  const lacksSource = reason === "ArchiveUnreadable" && !world.isSourceKnown;
+  if (reason === "NeverFilled" || lacksSource) world.setStore("up");
   else if (reason === "SlotsApart" && !acceptsLoss) world.promote({ acceptsLoss: true });
   else if (isBlocked && (timeMs ?? backup) !== undefined) world.promote({});
   return undefined;

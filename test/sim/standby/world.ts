@@ -50,8 +50,8 @@ export class StandbyWorld {
   /** The last one that the manager has taken. */
   report: StandbyReport | undefined;
   promoted: StandbyReport["promoted"];
+  isSourceKnown = false;
   #reportedMs = 0;
-  #isSourceKnown = false;
 
   constructor({ seed, slotCount }: { seed: number; slotCount: number }) {
     const { clock, slots } = this;
@@ -160,7 +160,7 @@ export class StandbyWorld {
     if (report.claim >= (this.report?.claim ?? 0) || nowMs - this.#reportedMs >= CLAIM_MS) {
       this.report = report;
       this.#reportedMs = nowMs;
-      this.#isSourceKnown ||= report.source !== undefined;
+      this.isSourceKnown ||= report.source !== undefined;
       if (this.promoted === undefined && report.promoted !== undefined) {
         this.promoted = report.promoted;
         this.checker.checkPromotion(report.promoted);
@@ -168,7 +168,7 @@ export class StandbyWorld {
     }
     return {
       epoch: 1,
-      ...(this.#isSourceKnown && { tableId: 1, source: this.source.description }),
+      ...(this.isSourceKnown && { tableId: 1, source: this.source.description }),
       spec: { ...this.spec },
       check: this.check,
       activeClaim: this.report?.claim ?? 0,
