@@ -27,6 +27,8 @@ const id = (random: RandomSource) =>
   random.chance(0.06) ? random.pick(ODD_IDS) : `5-${random.integer(0, random.pick([8, 30, 300]))}`;
 /** Redis answers `5-*` behind the last id of that millisecond with whichever error it had before. */
 const lastId = (random: RandomSource) => id(random).replace(`5-${MAX}`, `6-${MAX}`);
+/** Every table accepts `+` in XREAD, but Redis 7.0 does not. The generators for later versions send it. */
+const readId = (random: RandomSource) => id(random).replace(/^\+$/, "-");
 const ids: Generator = (random) => Array.from({ length: random.integer(1, 5) }, () => id(random));
 const count = (random: RandomSource) => (random.chance(0.08) ? random.pick(NUMBER_TEXTS) : `${random.integer(0, 12)}`);
 const maybe = (random: RandomSource, ...words: string[]) => (random.chance(0.35) ? words : []);
@@ -110,7 +112,7 @@ const GENERATORS: readonly (readonly [number, Generator])[] = [
   [3, (random) => ["xrevrange", key(random), ...interval(random).reverse(), ...maybe(random, "count", count(random))]],
   [2, (random) => ["xdel", key(random), ...ids(random)]],
   [1, setId],
-  [3, (random) => ["xread", ...read(random, () => random.pick(["$", "0", id(random)]))]],
+  [3, (random) => ["xread", ...read(random, () => random.pick(["$", "0", readId(random)]))]],
   [10, readGroup],
   [4, (random) => ["xack", ...keyAndGroup(random), ...ids(random)]],
   [5, claim],
