@@ -21,10 +21,16 @@ export interface Resources {
 
 /** The memory limit for a node with these options, in bytes, rounded up to a whole MiB. The options must be valid. */
 export function nodeMemoryBytes(config: NodeConfig, table: OptionTable): number {
-  // Add memory for I/O threads only if `ioThreads` gives their number.
-  // Adding it for automatically started threads would change the memory limit in the pods of existing clusters.
-  const threadBytes = Math.max(0, Number(config.ioThreads ?? 0)) * IO_THREAD_BYTES;
-  return Math.ceil((memoryLimitFor(cacheBytesOf(config, table)) + threadBytes) / MIB) * MIB;
+  return Math.ceil((memoryLimitFor(cacheBytesOf(config, table)) + ioThreadBytes(config)) / MIB) * MIB;
+}
+
+/**
+ * The memory of a node's I/O threads, if `ioThreads` gives their number.
+ * Counting automatically started threads would change the memory limit in the pods of existing clusters.
+ */
+export function ioThreadBytes({ ioThreads }: NodeConfig): number {
+  const count = Number(ioThreads);
+  return Number.isSafeInteger(count) && count > 0 ? count * IO_THREAD_BYTES : 0;
 }
 
 function cacheBytesOf({ cacheBytes }: NodeConfig, table: OptionTable): number {

@@ -3,9 +3,11 @@
  * A limit with which a process cannot run is refused. A limit that is only risky gets a warning. Pure.
  */
 
+import type { NodeConfig } from "../../api/v1alpha1/cluster/node-config.ts";
 import { readAcceptedSpec, valueAt } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { nanosOf } from "../../kube/core/quantity.ts";
 import type { Component } from "../../resources/child-names.ts";
+import { ioThreadBytes } from "../../resources/node-memory.ts";
 import type { ClusterObservation, ClusterSpec } from "./cluster-observation.ts";
 
 const MIB = 2 ** 20;
@@ -46,6 +48,11 @@ function limitOf(spec: unknown, component: LimitedComponent): string {
   return String(valueAt(spec, limitFieldOf(component).split(".")) ?? "");
 }
 
+function adviseMiB(spec: unknown, component: LimitedComponent): number {
+  const config = component === "node" ? (valueAt(spec, ["nodes", "config"]) as NodeConfig | undefined) : undefined;
+  return NEEDS[component].advisedMiB + ioThreadBytes(config ?? {}) / MIB;
+}
+
 /**
  * Whether the memory limit, a Kubernetes quantity, is less than `bytes`. That includes `512m`, which means 0.512 bytes.
  * False for 0, which means no limit. Also false for a malformed or negative quantity, which Kubernetes refuses itself.
@@ -57,7 +64,8 @@ function isBelow(limit: string, bytes: number): boolean {
 
 /** Returns an error message if the component's memory limit in `spec` is too low for it to run. Otherwise returns undefined. */
 export function findUnusableLimit(spec: unknown, component: LimitedComponent): string | undefined {
-  const { subject, fatalMiB, advisedMiB } = NEEDS[component];
+  const { subject, fatalMiB } = NEEDS[component];
+  const advisedMiB = adviseMiB(spec, component);
   const limit = limitOf(spec, component);
   if (!isBelow(limit, fatalMiB * MIB + 1)) return undefined;
   return `spec.${limitFieldOf(component)} is ${limit}, and ${subject} runs out of memory with ${fatalMiB}Mi or less: set ${advisedMiB}Mi or more`;
@@ -87,7 +95,8 @@ export function findNewUnusableLimit({
 /** A warning for each of the cluster's components whose memory limit is below the advised one. */
 export function listLowLimits(spec: ClusterSpec): string[] {
   return OF_CLUSTER.flatMap((component) => {
-    const { subject, advisedMiB } = NEEDS[component];
+    const { subject } = NEEDS[component];
+    const advisedMiB = adviseMiB(spec, component);
     const limit = limitOf(spec, component);
     if (!isBelow(limit, advisedMiB * MIB)) return [];
     return `spec.${limitFieldOf(component)} is ${limit}, so Kubernetes may kill ${subject} under load: set ${advisedMiB}Mi or more`;

@@ -3,6 +3,7 @@
  * A row may draw a value that conflicts with another field, since invalid setups are drawn again.
  */
 
+import { IO_THREAD_BYTES } from "../../../node/base/process/io-threads.ts";
 import { TABLE_MODULES } from "../../../node/meta/tables/table-modules.ts";
 import type { Dice } from "./dice.ts";
 import {
@@ -61,6 +62,12 @@ export const ARCHIVE = {
 /** The table that evicts. */
 export const CACHE = { table: "cache", maxBytes: 500_000 } as const;
 const MIB = 1024 * 1024;
+
+/** The lower value is just above the advised minimum, which includes the node's I/O threads. */
+function drawMemoryLimit(dice: Dice, { spec }: FieldContext): number {
+  const threadBytes = Number(valueAt(spec, "nodes.config.ioThreads") ?? 0) * IO_THREAD_BYTES;
+  return dice.pick([200 * MIB + threadBytes, 256 * MIB]);
+}
 
 const oneOf =
   (...values: readonly unknown[]) =>
@@ -123,7 +130,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "nodes.config.cacheBytes", share: 0.5, edits: 0, draw: oneOf("4Mi", "32Mi") },
   { path: "nodes.config.ioThreads", share: 0.5, edits: 0, since: "0.4.0", draw: oneOf(0, 1, 2) },
   { path: "nodes.config.compression", share: 0.5, edits: 0, since: "0.6.0", draw: oneOf("lz4", "zstd") },
-  { path: "nodes.config.memoryBytes", share: 0.3, edits: 0, draw: oneOf(200 * MIB, 256 * MIB) },
+  { path: "nodes.config.memoryBytes", share: 0.3, edits: 0, draw: drawMemoryLimit },
   // These fit the small disks, and let the background check find damage within a step.
   { path: "nodes.config.segmentBytes", share: 1, draw: oneOf("1Mi", "4Mi") },
   { path: "nodes.config.diskWatermarkBytes", share: 1, edits: 0, draw: oneOf("8Mi") },

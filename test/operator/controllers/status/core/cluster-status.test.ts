@@ -6,6 +6,7 @@ import { planCluster } from "../../../../../operator/controllers/cluster/core/pl
 import type { Claim, ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import { reportCluster } from "../../../../../operator/controllers/status/core/cluster-status.ts";
+import { judgeMemory } from "../../../../../operator/controllers/status/core/judge-memory.ts";
 import { eventsOfCluster } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { withTransitionTimes } from "../../../../../operator/kube/core/status-change.ts";
 import { nodeSetName } from "../../../../../operator/resources/child-names.ts";
@@ -120,6 +121,15 @@ test("a cache that exceeds the container's memory limit sets MemoryAtRisk, but i
   // Nodes choose a cache that fits.
   expect(warned(resources("256Mi"))).toBeUndefined();
   expect(warned(resources("100Mi"))).toMatch(/^True MemoryLimitLow: /);
+});
+
+test("the advised memory limit of a node includes its configured I/O threads", () => {
+  const warned = (ioThreads: number, memory: string) => {
+    const nodes = { config: { ioThreads }, podTemplate: { resources: { limits: { memory } } } };
+    return judgeMemory(observe({ nodes }).spec, settings.nodeOptions)?.message;
+  };
+  expect(warned(2, "200Mi")).toMatch(/is 200Mi, .* set 240Mi or more$/);
+  expect([warned(2, "240Mi"), warned(0, "200Mi")]).toEqual([undefined, undefined]);
 });
 
 test("Balanced is True only if leaders are spread evenly over the nodes", () => {
