@@ -154,7 +154,8 @@ export class DumpCopier {
   /**
    * Returns whether the target can safely RESTORE this payload.
    * - A value of a core type is safe, unless Redis could misread its listpack (disputed-entries.ts).
-   * - A module's value is safe if both sides are tables, or neither is. A table also accepts any server's JSON documents.
+   * - A module's value is safe between two tables of Pika cluster, and between two other servers.
+   * - A JSON document is also safe from any other server into a table.
    */
   #maySend(payload: Buffer): boolean {
     if (payload[0] !== RDB_TYPE.module) return this.#isIntoTable || !isDisputedPayload(payload);

@@ -44,7 +44,10 @@ export class OutboundPeer {
    * whole state in a greeting.
    */
   hasGap = false;
-  /** Set while a greeting is sent. Its bytes are not counted, because it is as large as the node's state and must not be dropped. */
+  /**
+   * Set while a greeting is sent. A greeting repeats this node's whole state, so it can be large and must not be dropped.
+   * Its bytes therefore count towards neither `WINDOW_BYTES` nor `MAX_UNCONFIRMED_BYTES`.
+   */
   isGreeting = false;
   readonly #questions = new Map<number, Question>();
   #lastId = 0;

@@ -1,5 +1,5 @@
 /**
- * Reads a key range of LevelDB in slices, and works around two problems of the LevelDB library.
+ * Reads a key range of LevelDB in batches of entries (slices), and works around two problems of the LevelDB library.
  *
  * 1. The library keeps an off-heap copy of an iterator's last slice until a full garbage collection, even after `close`. V8 does
  *    not count that memory, so scanning or deleting gigabytes would exhaust the node's memory.
@@ -14,9 +14,9 @@ import type { StoreEntry, StoreIterator } from "../store/store.ts";
 const ENTRY_BYTES = 64;
 const ITERATOR_BYTES = 1024;
 /**
- * The library keeps a copy of an iterator's last slice even after `close`.
- * If the slice has at least this size, `close` first reads one more entry, so that only that entry is kept.
- * For a smaller slice, the extra round trip to the library's thread is not worthwhile.
+ * The library keeps a copy of the entries of an iterator's last read, even after `close`.
+ * If that read had at least this size, `close` first reads a single entry, which replaces the large copy.
+ * After a smaller read, the extra round trip to the library's thread is not worthwhile.
  */
 const REPLACED_FROM_BYTES = 8 * 1024;
 

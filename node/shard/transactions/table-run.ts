@@ -182,8 +182,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 
   /**
    * Executes the batch, and writes the replies in order.
-   * @throws `CommandRefused` with CROSSSLOT if a command's slots may not join this transaction, or LONG if the batch needs a
-   * lasting run.
+   * @throws `CommandRefused` with CROSSSLOT if a command's slots may not join this transaction, or LONG if the batch must
+   * restart as a `LastingRun`, which spans several event-loop iterations.
    */
   executeAll({ batch, mayBlock }: RunRequest, reply: ReplyWriter): "done" | "block" {
     const { deps } = this.#node;

@@ -33,7 +33,7 @@ test.each([[[0, 1, 2]], [[2, 1, 0]]])(
   },
 );
 
-test("an archiver that gets its stop signal before the nodes keeps archiving while a node is shutting down", async () => {
+test("an archiver that is signalled to stop first keeps archiving while a node is shutting down", async () => {
   const { world, running } = await startWorld();
   const stopped = running.signalStop();
   await world.clock.advanceAsync(1000);

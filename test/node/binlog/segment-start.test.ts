@@ -3,7 +3,7 @@ import { RaftStates } from "../../../node/binlog/raft-states.ts";
 import { makeSegmentStart } from "../../../node/binlog/segment-start.ts";
 import { LOG_DIRECTORY, LOG_IDENTITY, REPLICA, TABLE } from "../../support/storage/test-log.ts";
 
-test("a segment's opening records are padded to their earlier size after a Raft state and a position are removed", () => {
+test("a segment's opening records are padded to the requested size, although a slot's Raft state and log position are gone", () => {
   const place = { directory: LOG_DIRECTORY, identity: LOG_IDENTITY, firstSequence: 1 };
   const positions = [{ table: TABLE, slot: 0, replica: REPLICA, term: 0, index: 0, crc: 0 }];
   const raftStates = new RaftStates();

@@ -127,7 +127,7 @@ test("repeated requests that do not fit yet do not each trigger a GC", () => {
   expect([account.tryMakeRoom(3000), state.collections]).toEqual([true, 2]);
 });
 
-test("the cache grows back into requested memory only after a delay", () => {
+test("after the cache has shrunk to make room for a request, it grows again only after a delay", () => {
   const { clock, state, account } = setUp();
   account.tryMakeRoom(7000);
   account.balance();

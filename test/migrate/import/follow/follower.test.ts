@@ -168,7 +168,7 @@ test("import finish runs a full pass if the change feed may have missed changes"
   expect(ends.target).toEqual(ends.source);
 });
 
-test("a difference in the sampled keys forces a full pass, even if the import finish that found it was refused", async () => {
+test("a sampled key that differed during a refused `import finish` still forces a full pass", async () => {
   const ends = await startFollowing({ "0:sampled": "1", "0:other": "1" });
   ends.sample = ["sampled"];
   for (const name of ends.target.keys()) ends.target.set(name, "overwritten");

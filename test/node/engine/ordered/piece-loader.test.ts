@@ -56,7 +56,7 @@ test("concurrent scans of many slots share one database call, which omits slots 
   expect(spaces.filter((space) => attempt(harness, space) !== undefined)).toEqual([]);
 });
 
-test("a scan does not reread the index because of flushes during or after its read", async () => {
+test("a scan reads the index once, even if keys are flushed during or after that read", async () => {
   const harness = await openFlushed(["a", "b", "c"]);
   const flushChange = async (gone: string, added: string) => {
     await harness.run((tx) => [deleteText(tx, gone), writeText(tx, added, "v")]);
