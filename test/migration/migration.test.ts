@@ -164,14 +164,34 @@ test("a live migration from a hash table to a consistent Range table loses nothi
   await leaveTable({ following, writers }, old, ranges);
 });
 
-test("a migration back to Redis that reads the changes from the table's archive survives a killed leader", async () => {
-  const [table, redis] = [await prepare(cluster, "orders", [0, 3]), await startSingleSource("redis-server")];
-  const writers = await startWriters(table);
-  const changes = ["--changes", cluster.archiveUrl, "--source-data-dir", cluster.dataDir];
-  const following = await follow([cluster.urlOf("orders"), redis.url, ...changes]);
-  await writers.work();
-  await cluster.killLeader("orders");
-  await leaveTable({ following, writers }, table, redis.place);
+describe("a migration back to Redis that reads the changes from the table's archive", () => {
+  async function followArchive() {
+    const [table, redis] = [await prepare(cluster, "orders", [0, 3]), await startSingleSource("redis-server")];
+    const writers = await startWriters(table);
+    const changes = ["--changes", cluster.archiveUrl, "--source-data-dir", cluster.dataDir];
+    const following = await follow([cluster.urlOf("orders"), redis.url, ...changes]);
+    await writers.work();
+    return { following, leave: () => leaveTable({ following, writers }, table, redis.place) };
+  }
+
+  test("survives a killed leader", async () => {
+    const { leave } = await followArchive();
+    await cluster.killLeader("orders");
+    await leave();
+  });
+
+  test("finishes although a leader hands over while finish runs", async () => {
+    const { following, leave } = await followArchive();
+    const handOver = async () => {
+      await waitFor(() => following.output.includes("copying the last changes"), { timeoutMs: PATIENCE_MS });
+      const reply = await cluster.askManagers(async (client) => {
+        const request = { expectedEpoch: (await client.topology()).epoch, acceptsDataLoss: false };
+        return await client.failOver({ table: "orders", slot: 0 }, request);
+      });
+      expect(reply.moved).toBeGreaterThan(0);
+    };
+    await Promise.all([leave(), handOver()]);
+  });
 });
 
 describe("both the test's checker and pika compare detect a bug injected into the import", () => {

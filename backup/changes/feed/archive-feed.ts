@@ -4,7 +4,7 @@
  * Invariants
  * 1. The archive is that of the import's source. At startup, the feed checks that the source node belongs to the managers'
  *    cluster. It then requests a backup from those managers, and checks that the backup appears in this archive.
- * 2. If a failover of the source loses a write, its key is reported again.
+ * 2. If a failover of the source loses a write, its key is reported as reverted.
  *    ChangeReader supplies the key if the write was archived, and RecentReads supplies it otherwise.
  * 3. Only one task at a time uses the ChangeReader.
  */
@@ -234,8 +234,9 @@ export class ArchiveFeed implements ChangeFeed {
     let reason: string | undefined;
     for await (const events of reader.read({ signal: this.#stopping.signal })) {
       for (const event of events) {
-        if (event.type === "change") listener.onKeys(event.keys, event.database);
-        else reason ??= explainReset(event);
+        if (event.type !== "change") reason ??= explainReset(event);
+        else if (event.isVoided) listener.onRevertedKeys(event.keys, event.database);
+        else listener.onKeys(event.keys, event.database);
       }
       if (events.length > 0 || reason === undefined) continue;
       listener.onReset(reason);
@@ -272,7 +273,7 @@ export class ArchiveFeed implements ChangeFeed {
     const keys = this.#reads.listKeys();
     if (keys === undefined)
       listener.onReset("a leader of the source changed before the archive had all that was copied");
-    else if (keys.length > 0) listener.onKeys(keys, undefined);
+    else if (keys.length > 0) listener.onRevertedKeys(keys, undefined);
   }
 
   /** Runs `work`, and retries it during outages of the store or the managers. Any other error ends the feed. */

@@ -49,6 +49,8 @@ export class Cutover {
   readonly #deps: CutoverDeps;
   readonly #writes: SourceWrites;
   #hasFinalPass = false;
+  /** Whether the source's leaders changed during the last round. */
+  #hasLeaderChanged = false;
 
   /** @param deps `deps.signal` also aborts when the user cancels `finish`. The import then keeps following. */
   constructor(deps: CutoverDeps) {
@@ -76,6 +78,8 @@ export class Cutover {
       follower.requestPass({ reason });
       this.#hasFinalPass = true;
     }
+    if (this.#hasLeaderChanged)
+      return { kind: "refused", reason: "the source's leaders keep changing: finish again when they are stable" };
     const hint = this.#deps.steps.mayMissEvictions
       ? "the target may be full, and hides its evictions: allow INFO stats there"
       : "see the import's output";
@@ -94,14 +98,16 @@ export class Cutover {
     }
   }
 
-  /** Makes one attempt to finish the import. Returns undefined if all keys must be copied again first. */
+  /** Makes one attempt to finish the import. Returns undefined if another attempt is needed, usually after a full pass. */
   async #runRound(): Promise<CutoverResult | undefined> {
     const { clock, follower, feed, keyspaces, steps, patience, report, signal } = this.#deps;
+    this.#hasLeaderChanged = false;
     const down = feed.problem === undefined ? undefined : await this.#passBarrier();
     if (down !== undefined) return down;
     await this.#writes.beginRound();
     const silent = await this.#passBarrier();
     if (silent !== undefined) return silent;
+    const { revertCount } = follower;
     const quietUntilMs = clock.monotonicMs() + QUIET_MS;
     follower.hold = (name) => this.#writes.hold(name);
     // Start counting the source's writes from here. There is one exception: all keys were just copied again because the feed can
@@ -142,6 +148,12 @@ export class Cutover {
     const counted = await this.#writes.findCounted();
     await this.#drain();
     if (follower.needsPass) return undefined;
+    // A new leader may lack writes that this round has checked, and its log cannot be compared with the round's first reading.
+    this.#hasLeaderChanged = follower.revertCount !== revertCount;
+    if (this.#hasLeaderChanged) {
+      report("a leader of the source has changed, so the checks are repeated");
+      return undefined;
+    }
     if (counted !== undefined) return { kind: "refused", reason: `the source still takes writes: ${counted}` };
     follower.suspicion ??= mismatch;
     const verdict = {

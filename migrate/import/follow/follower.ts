@@ -56,6 +56,8 @@ export class Follower implements FeedListener {
   /** The pass that is running. */
   pass: FullPass | undefined;
   passCount = 0;
+  /** The number of calls of `onRevertedKeys`. `pika import finish` repeats its checks if this grows while they run. */
+  revertCount = 0;
   /** The number of keys that the import has deleted from the target, because the source does not have them. */
   extraCount = 0;
   /** How long a pass over all databases would take, judging by the last one. */
@@ -120,14 +122,15 @@ export class Follower implements FeedListener {
 
   onKeys(keys: readonly Buffer[], sourceDatabase: number | undefined): void {
     if (sourceDatabase === undefined) this.hasOmittedDatabase = true;
-    for (const database of this.#deps.keyspaces.affectedBy(sourceDatabase)) {
-      for (const key of keys) {
-        // Skip work keys. The source has some if it is the target of another import.
-        if (isWorkKey(key.toString("latin1"))) continue;
-        if (this.hold === undefined) this.add(toName(key, database));
-        else this.hold(toName(key, database));
-      }
+    for (const name of this.#listNames(keys, sourceDatabase)) {
+      if (this.hold === undefined) this.add(name);
+      else this.hold(name);
     }
+  }
+
+  onRevertedKeys(keys: readonly Buffer[], sourceDatabase: number | undefined): void {
+    this.revertCount++;
+    for (const name of this.#listNames(keys, sourceDatabase)) this.add(name);
   }
 
   onReset(reason: string): void {
@@ -177,6 +180,13 @@ export class Follower implements FeedListener {
    */
   exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#exclusive.run(work);
+  }
+
+  #listNames(keys: readonly Buffer[], sourceDatabase: number | undefined): KeyName[] {
+    // Skip work keys. The source has some if it is the target of another import.
+    const copied = keys.filter((key) => !isWorkKey(key.toString("latin1")));
+    const databases = this.#deps.keyspaces.affectedBy(sourceDatabase);
+    return databases.flatMap((database) => copied.map((key) => toName(key, database)));
   }
 
   async #runPasses(): Promise<void> {

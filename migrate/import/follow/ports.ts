@@ -14,6 +14,11 @@ export interface FeedListener {
    */
   onKeys(keys: readonly Buffer[], database: number | undefined): void;
   /**
+   * Called with keys whose last writes a change of the source's leader may have undone. They must be copied again.
+   * Unlike `onKeys`, this call is no evidence that a client still writes.
+   */
+  onRevertedKeys(keys: readonly Buffer[], database: number | undefined): void;
+  /**
    * Called when changes were missed, so that all keys must be copied again.
    * The feed delays this call until it has recovered. So a copy that starts now misses no further change.
    * @param reason a phrase for the user, such as "the connection to 10.0.0.7:6379 was lost".

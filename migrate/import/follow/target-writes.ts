@@ -80,7 +80,7 @@ class WriteWatch {
       this.#wasReset = true;
     };
     const onKeys = (keys: readonly Buffer[]) => this.#announced.add(keys);
-    await this.#useFeed(() => this.#feed.start({ onKeys, onReset, onFailure: () => {} }));
+    await this.#useFeed(() => this.#feed.start({ onKeys, onRevertedKeys: onReset, onReset, onFailure: () => {} }));
     for (let count = 1; ; count++) {
       const use = await this.#watch();
       if (use.doubt === undefined || count === MAX_WATCHES) return use;

@@ -55,6 +55,7 @@ async function start({ login = "orders_reader", node = NODE, copiesStore = false
   });
   await feed.start({
     onKeys: (keys, database) => world.heard.push(`${database ?? "any"}:${keys}`),
+    onRevertedKeys: (keys, database) => world.heard.push(`reverted ${database ?? "any"}:${keys}`),
     onReset: (reason) => world.heard.push(`reset: ${reason}`),
     onFailure: ({ code }) => world.heard.push(code),
   });
@@ -75,7 +76,7 @@ test("a barrier of the archive feed delivers all earlier writes, and leaves no n
   archive.write(1, "MOVE b 2");
   expect(await barrier()).toEqual(["0:a", "0:b", "2:b"]);
   failOver(1);
-  expect(await barrier()).toEqual(["0:a"]);
+  expect(await barrier()).toEqual(["reverted 0:a"]);
   expect([...archive.store.objects.keys()].filter((key) => key.includes("/backups/"))).toEqual([]);
 });
 
@@ -95,7 +96,7 @@ test("after a failover, the archive feed reports a key that the import read befo
   archive.write(0, "SET a v");
   feed.noteRead(Buffer.from("a"));
   failOver(1);
-  expect(await barrier()).toEqual(["any:a"]);
+  expect(await barrier()).toEqual(["reverted any:a"]);
 });
 
 test("a failover of the source forces a new scan only until the writes that the last scan saw are archived", async () => {

@@ -30,6 +30,7 @@ export async function startFeed(url: string, clock: Clock = new SystemClock()): 
     onKeys(names, database) {
       for (const name of names) keys.push(`${database === undefined ? "" : `${database}/`}${name.toString("latin1")}`);
     },
+    onRevertedKeys: () => void resets.push("keys were reverted"),
     onReset: (reason) => void resets.push(reason),
     onFailure: (error) => void failures.push(error),
   });

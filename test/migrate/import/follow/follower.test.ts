@@ -75,6 +75,29 @@ test("import finish completes although keys keep expiring in the source", async 
   expect(names.length).toBeGreaterThan(100);
 });
 
+test("import finish repeats its checks, and reports no writes, if the source's leader changes while it runs", async () => {
+  const ends = await startFollowing({ "0:kept": "1", "0:lost": "new" });
+  const keys = ["kept", "lost", "deleted-earlier"].map((key) => Buffer.from(key));
+  const failOverOnce = () => {
+    if (ends.follower.hold === undefined || ends.source.get("0:lost") === "old") return;
+    ends.source.set("0:lost", "old");
+    ends.follower.onRevertedKeys(keys, undefined);
+  };
+  expect(await ends.finish(failOverOnce)).toEqual(COMPLETE);
+  expect(ends.lines).toContain("a leader of the source has changed, so the checks are repeated");
+  expect([ends.target, ends.follower.passCount]).toEqual([ends.source, 1]);
+  // The flag would switch off the check for keys that come and go.
+  expect(ends.follower.hasOmittedDatabase).toBe(false);
+});
+
+test("import finish is refused, and names the cause, while the source's leaders keep changing", async () => {
+  const ends = await startFollowing({ "0:a": "1" });
+  const changing = every(ends.clock, 300, () => ends.follower.onRevertedKeys([Buffer.from("a")], undefined));
+  expect(await ends.finish()).toEqual({ kind: "refused", reason: expect.stringContaining("leaders keep changing") });
+  changing.cancel();
+  expect(await ends.finish()).toEqual(COMPLETE);
+});
+
 test("import finish reports a key that the target refused, unless it was later copied or deleted", async () => {
   const ends = await startFollowing({ "0:always": "refused", "0:once": "refused", "0:deleted": "refused" });
   ends.write("0:once", "accepted");

@@ -102,7 +102,7 @@ export class ModelEnds {
 
   #deliver(): void {
     const keys = this.#announced.splice(0).map((key) => Buffer.from(key));
-    this.follower.onKeys(keys, undefined);
+    if (keys.length > 0) this.follower.onKeys(keys, undefined);
   }
 
   #pause(): Promise<void> {
