@@ -38,7 +38,7 @@ export interface CollectionQuery extends CallOptions {
 }
 
 /** The default request timeout. The API server's own limit is usually 60 s, and a worker should not hang that long. */
-const TIMEOUT_MS = 15_000;
+export const API_TIMEOUT_MS = 15_000;
 /** Lists get a longer timeout, because a large page is slow on a busy server. */
 const LIST_TIMEOUT_MS = 60_000;
 const JSON_TYPE = "application/json";
@@ -242,7 +242,7 @@ function requestOf(resource: Resource, call: Call): ApiRequest {
     ...(call.body === undefined ? {} : { body: JSON.stringify(call.body) }),
     isRepeatable: call.isRepeatable,
     ...(call.isRefusalFinal ? { isRefusalFinal: true } : {}),
-    timeoutMs: call.timeoutMs ?? TIMEOUT_MS,
+    timeoutMs: call.timeoutMs ?? API_TIMEOUT_MS,
     ...(call.signal === undefined ? {} : { signal: call.signal }),
   };
 }

@@ -48,7 +48,7 @@ export interface ControllerDeps {
   readonly metrics: ControllerMetrics;
 }
 
-const TIMEOUT_MS = 60_000;
+export const RECONCILE_TIMEOUT_MS = 60_000;
 const RESYNC_MS = 10 * 60_000;
 /**
  * The first retry is quick, because a failure is often a conflict that the next watch event resolves.
@@ -150,7 +150,7 @@ export class Controller implements Service {
 
   async #work(key: string): Promise<void> {
     const { clock, metrics, random, logger, reconciler } = this.#deps;
-    const { name, timeoutMs = TIMEOUT_MS } = this.#options;
+    const { name, timeoutMs = RECONCILE_TIMEOUT_MS } = this.#options;
     const startMs = clock.monotonicMs();
     const deadline = new AbortController();
     const timer = clock.after(timeoutMs, () =>

@@ -5,6 +5,8 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
+import { API_TIMEOUT_MS } from "../../operator/kube/kube-client.ts";
+import { RECONCILE_TIMEOUT_MS } from "../../operator/runtime/controller.ts";
 import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
 import { OperatorGround } from "../kube/ground/operator-ground.ts";
 import { HastyClock } from "../support/clocks/hasty-clock.ts";
@@ -15,6 +17,8 @@ const WATCHED_MS = 130_000;
 const LIST_EVERY_MS = 30_000;
 /** 130 s are 43 minutes. */
 const HASTE = 20;
+/** Each reconcile of the refused cluster asks the API server for its missing Secrets. A timeout would rightly change its status. */
+const SPARED_MS = [API_TIMEOUT_MS, RECONCILE_TIMEOUT_MS];
 
 describe.runIf(hasControlPlane())("over several idle minutes, the operator", () => {
   let ground: OperatorGround;
@@ -26,7 +30,7 @@ describe.runIf(hasControlPlane())("over several idle minutes, the operator", () 
   // Both at once: they wait.
   test.concurrent.each([
     ["keeps relisting all objects", true, undefined],
-    ["runs its periodic resyncs", false, new HastyClock(HASTE)],
+    ["runs its periodic resyncs", false, new HastyClock(HASTE, SPARED_MS)],
   ])(
     "writes nothing while it %s",
     async (what, isListed, ownClock) => {

@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { delay, SystemClock, type Timer } from "../../../node/base/clock.ts";
+import { delay, SystemClock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
 import { ApiMetrics } from "../../../operator/kube/api-metrics.ts";
@@ -31,12 +31,8 @@ const NO_RESYNC_MS = 1e9;
 
 const system = new SystemClock();
 
-/** Leaves a streamed list its whole time. A reflector that gives one up lists again in pages, and tests count the lists. */
-class StreamSparingClock extends HastyClock {
-  override after(delayMs: number, run: () => void): Timer {
-    return delayMs === STREAM_LIST_SILENCE_MS ? system.after(delayMs, run) : super.after(delayMs, run);
-  }
-}
+/** A streamed list keeps its whole timeout. A reflector that gives one up lists again in pages, and tests count the lists. */
+const SPARED_MS = [STREAM_LIST_SILENCE_MS];
 
 export class FaultSubject {
   readonly proxy: FaultProxy;
@@ -74,7 +70,7 @@ export class FaultSubject {
       {
         source: new ApiObjectSource(selection, this.client),
         store: this.store,
-        clock: options.haste === undefined ? new StreamSparingClock(HASTE) : new HastyClock(options.haste),
+        clock: options.haste === undefined ? new HastyClock(HASTE, SPARED_MS) : new HastyClock(options.haste),
         random: seededRandom(),
         logger: silentLogger,
         metrics: new ReflectorMetrics(new Metrics()),

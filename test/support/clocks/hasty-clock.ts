@@ -4,11 +4,14 @@ import { type Clock, SystemClock, type Timer } from "../../../node/base/clock.ts
 
 export class HastyClock implements Clock {
   readonly #factor: number;
+  readonly #sparedMs: readonly number[];
   readonly #clock = new SystemClock();
   readonly #startMs = this.#clock.wallMs();
 
-  constructor(factor: number) {
+  /** @param sparedMs timers with these delays run in real time. Pass the timeouts within which a real process must answer. */
+  constructor(factor: number, sparedMs: readonly number[] = []) {
     this.#factor = factor;
+    this.#sparedMs = sparedMs;
   }
 
   wallMs(): number {
@@ -20,6 +23,6 @@ export class HastyClock implements Clock {
   }
 
   after(delayMs: number, run: () => void): Timer {
-    return this.#clock.after(delayMs / this.#factor, run);
+    return this.#clock.after(this.#sparedMs.includes(delayMs) ? delayMs : delayMs / this.#factor, run);
   }
 }
