@@ -92,6 +92,7 @@ export class Follower implements FeedListener {
   #nextPass: PassRequest | undefined;
   #resetCount = 0;
   #changesInFlight = 0;
+  #isStopped = false;
   readonly #exclusive = new SerialQueue();
 
   constructor(options: FollowerOptions, deps: FollowerDeps) {
@@ -112,12 +113,20 @@ export class Follower implements FeedListener {
   }
 
   /**
-   * Starts the first full pass, and keeps copying changed keys until the signal aborts.
+   * Starts the first full pass, and keeps copying changed keys until `stop` is called or the signal aborts.
    * Start the change feed before calling this.
    */
   start(first: PassRequest): void {
     this.requestPass(first);
     for (const loop of [this.#runPasses(), this.#copyChanges(), this.#maintain()]) loop.catch(this.#deps.fail);
+  }
+
+  /**
+   * Starts no further copy, pass or maintenance, because each can create work keys in the target.
+   * Call it as soon as `pika import finish` has its verdict. None of them is running at that moment.
+   */
+  stop(): void {
+    this.#isStopped = true;
   }
 
   onKeys(keys: readonly Buffer[], sourceDatabase: number | undefined): void {
@@ -191,7 +200,7 @@ export class Follower implements FeedListener {
 
   async #runPasses(): Promise<void> {
     const { clock, output, signal } = this.#deps;
-    for (;;) {
+    while (!this.#isStopped) {
       const request = this.#nextPass;
       if (request === undefined) {
         await delay(clock, GATHER_MS, signal);
@@ -239,7 +248,7 @@ export class Follower implements FeedListener {
       this.work.busyMs += nowMs - busySinceMs;
       busySinceMs = nowMs;
     };
-    for (;;) {
+    while (!this.#isStopped) {
       const nowMs = clock.monotonicMs();
       if (this.#changesInFlight === 0) busySinceMs = nowMs;
       const room = MAX_CHANGES_IN_FLIGHT - this.#changesInFlight;
@@ -258,9 +267,11 @@ export class Follower implements FeedListener {
     const { clock, steps, patience, signal } = this.#deps;
     for (;;) {
       await delay(clock, MAINTAIN_MS, signal);
+      if (this.#isStopped) return;
+      // Skip maintenance during `finish`, which runs the final steps itself.
+      // Do not wait for the lock instead, because the maintenance would then start just before `stop` is called.
+      if (this.skipsDelays) continue;
       await this.exclusively(async () => {
-        // Skip maintenance during `finish`, which runs the final steps itself and must not be delayed.
-        if (this.skipsDelays) return;
         await this.discoverDatabases();
         const outcome = await patience.insist(() => steps.maintain());
         this.losses = outcome.losses;

@@ -262,6 +262,7 @@ class FollowingImport {
         output.line(`not finished: ${result.reason}`);
         return request.reply({ kind: "failed", text: `${result.reason}; the import keeps following` });
       }
+      following.follower.stop();
       await following.patience.insist(() => following.claim.end());
       await following.patience.insist(() => following.steps.end());
       this.#signal.throwIfAborted();

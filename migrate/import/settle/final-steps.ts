@@ -50,7 +50,7 @@ export interface OwnedFinalSteps extends FinalSteps {
    * @throws OperatingError `Unfit` if the target refuses a command that this needs.
    */
   start(): Promise<void>;
-  /** Deletes the work keys in the target. Call it after the last `run`. */
+  /** Deletes the work keys in the target. Call neither `run` nor `maintain` afterwards, because they would write the keys again. */
   end(): Promise<void>;
   /** The connections through which the final steps write to the target. */
   readonly targets: readonly Server[];
@@ -89,7 +89,6 @@ class ServerFinalSteps implements OwnedFinalSteps {
   #eviction: string | undefined;
   #functionLosses: readonly string[] = [];
   #functionsDueMs = 0;
-  #isEnded = false;
   #stoppedBy: unknown;
 
   constructor(options: FinalStepsOptions, clock: Clock) {
@@ -151,8 +150,6 @@ class ServerFinalSteps implements OwnedFinalSteps {
   }
 
   async maintain(): Promise<FinalOutcome> {
-    // `end` has deleted the marker keys. Another check would mistake that for a flush, and write them again.
-    if (this.#isEnded) return { differing: [], resetReason: undefined, losses: [] };
     this.#openDatabases();
     await settleAll([this.#check(false), this.#findEvictions()]);
     // Ignore connection failures in these two steps, which need the source.
@@ -196,7 +193,6 @@ class ServerFinalSteps implements OwnedFinalSteps {
   }
 
   end(): Promise<void> {
-    this.#isEnded = true;
     return this.#watch.removeMarkers();
   }
 

@@ -14,7 +14,7 @@ import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import { readAddress } from "../../../../operator/redis/address.ts";
 import { Server } from "../../../../operator/redis/server.ts";
 import { createDeps, finish, follow, whileWriting } from "../../../support/backup/follow-bench.ts";
-import { makeFolder, readAll, startRedis, startTable } from "../../../support/backup/import-bench.ts";
+import { makeFolder, readAll, startProxy, startRedis, startTable } from "../../../support/backup/import-bench.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 test("import --follow copies a table's JSON and Bloom filter writes without a second full pass", async () => {
@@ -89,6 +89,33 @@ test("import finish succeeds while keys expire, even if another database has key
   const run = follow(source, target, { stateFile });
   await run.copied();
   expect([(await finish(stateFile)).result, await run.result]).toEqual([true, true]);
+});
+
+test("import finish leaves no marker key in a target that answers slowly", async () => {
+  const [source, target] = await Promise.all([startRedis(), startRedis()]);
+  await source.send([
+    ["SET", "first", "1"],
+    ["SELECT", "1"],
+    ["SET", "second", "1"],
+  ]);
+  // The proxy delays each read of a marker key. One delay is shorter than the interval of maintenance, and one is longer.
+  const delays = new Map<string, string>();
+  const url = await startProxy(target, (command) => {
+    const [name, key = "", value = ""] = command;
+    if (name === "SET" && /^\d+$/.test(value) && !delays.has(key)) delays.set(key, delays.size === 0 ? "0.2" : "1.1");
+    const seconds = name === "GET" ? delays.get(key) : undefined;
+    return seconds === undefined ? command : ["BLPOP", "absent", seconds];
+  });
+  const stateFile = join(makeFolder(), "state.json");
+  const following = follow(source, { url }, { stateFile });
+  await following.copied();
+  expect([(await finish(stateFile)).result, await following.result, delays.size]).toEqual([true, true, 2]);
+  const keys = await target.send([
+    ["KEYS", "*"],
+    ["SELECT", "1"],
+    ["KEYS", "*"],
+  ]);
+  expect(keys).toEqual([["first"], "OK", ["second"]]);
 });
 
 test("an import deletes the target's extra keys only with --delete-extra, which a restart remembers for the same source", async () => {

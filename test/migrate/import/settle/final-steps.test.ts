@@ -63,7 +63,6 @@ test.each([
     await target.send([["SELECT", "1"], ["FLUSHDB"]]);
     expect([await reported(steps.maintain()), await reported(steps.run())]).toEqual([FLUSHED, SETTLED]);
     await steps.end();
-    expect(await reported(steps.maintain())).toEqual(SETTLED);
     expect(await target.send([["DBSIZE"], ["SELECT", "0"], ["DBSIZE"]])).toEqual([0, "OK", 0]);
   },
 );
