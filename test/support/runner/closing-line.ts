@@ -42,6 +42,8 @@ export class ClosingLine implements Reporter {
   }
 }
 
+/** Keeps both ends of a long message, because `expect` puts the compared values after the test's own text. */
 function shorten({ message }: { readonly message: string }): string {
-  return message.replace(/\s+/g, " ").slice(0, MAX_MESSAGE);
+  const line = message.replace(/\s+/g, " ");
+  return line.length <= MAX_MESSAGE ? line : `${line.slice(0, MAX_MESSAGE / 2)} […] ${line.slice(-MAX_MESSAGE / 2)}`;
 }
