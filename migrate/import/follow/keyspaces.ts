@@ -59,6 +59,10 @@ export interface Keyspaces {
   readonly isWholeSource: boolean;
   /** The number of keys in the source's imported databases, as of the last call of `discover`. */
   readonly sourceKeyCount: number;
+  /** The same count for the source's databases that are not imported. */
+  readonly outsideKeyCount: number;
+  /** Whether a source database that is not imported has one of these keys. It skips the databases that the user may not read. */
+  hasAnyOutside(keys: readonly Buffer[]): Promise<boolean>;
   /** Returns a table's log positions. Returns undefined if the side is not a table, or does not show them to this user. */
   readLogs(side: Side): Promise<LogReading | undefined>;
   at(database: number): Keyspace;

@@ -7,7 +7,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
-import { OperatingError } from "../../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Address, Side } from "../../../operator/redis/address.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { countKeys, findDatabases } from "../../../operator/redis/survey.ts";
@@ -39,8 +39,8 @@ const PROBED_KEYS = 100;
 export class ServerKeyspaces implements Keyspaces {
   readonly numbers: number[] = [];
   losses: readonly string[] = [];
-  isWholeSource = true;
   sourceKeyCount = 0;
+  outsideKeyCount = 0;
   /**
    * Reserves one more target database for this import (target-claim.ts), and returns false if another import is using it.
    * The callback is undefined until the import has started.
@@ -51,6 +51,8 @@ export class ServerKeyspaces implements Keyspaces {
   readonly #keyspaces = new Map<number, ServerKeyspace>();
   readonly #servers = new Set<Server>();
   readonly #missingInTarget = new Set<number>();
+  /** The source's databases that have keys but are not imported. */
+  #outside: readonly number[] = [];
   /** The most databases that the source has used at once. */
   #sourceDatabaseCount = 0;
   #closedBy: unknown;
@@ -91,6 +93,24 @@ export class ServerKeyspaces implements Keyspaces {
   /** The connections to the imported databases of the target. */
   get targets(): readonly Server[] {
     return [...this.#keyspaces.values()].map(({ ends }) => ends.target);
+  }
+
+  get isWholeSource(): boolean {
+    return this.#outside.length === 0;
+  }
+
+  async hasAnyOutside(keys: readonly Buffer[]): Promise<boolean> {
+    const hasAny = async (own: Server) => {
+      const results = await own.callEach(keys.map((key) => ["EXISTS", key]));
+      // `NotLoggedIn` means here that SELECT was refused.
+      const isDenied = (error: OperatingError) => ["Refused", "NotLoggedIn"].includes(codeOf(error) ?? "");
+      for (const result of results) if (result instanceof OperatingError && !isDenied(result)) throw result;
+      return results.includes(1);
+    };
+    for (const database of this.#outside) {
+      if (await this.#withServer(this.#connectTo({ ...this.#addresses.source, database }), hasAny)) return true;
+    }
+    return false;
   }
 
   async surveyTarget(): Promise<TargetSurvey> {
@@ -148,7 +168,8 @@ export class ServerKeyspaces implements Keyspaces {
       ...this.#describeLeftOut(leftOut.filter((database) => !occupied.includes(database))),
       ...occupied.map(describeOccupied),
     ];
-    this.isWholeSource = leftOut.length === 0;
+    this.#outside = leftOut;
+    this.outsideKeyCount = leftOut.reduce((sum, database) => sum + (counts.get(database) ?? 0), 0);
     return found;
   }
 
@@ -196,20 +217,27 @@ export class ServerKeyspaces implements Keyspaces {
       pace,
       onStream: (key: Buffer) => onStream(key, database),
       // Count all of the source's databases, imported or not, because CLIENT TRACKING reports the keys of all of them alike.
-      isAmbiguous: () => this.#sourceDatabaseCount > 1 || this.numbers.length > 1,
+      isAmbiguous: () => this.#sourceDatabaseCount > 1 || this.numbers.length > 1 || !this.isWholeSource,
     };
   }
 
   #connect(side: Side, database: number): Server {
+    return this.#connectTo(inDatabase(this.#addresses[side], database));
+  }
+
+  #connectTo(address: Address): Server {
     if (this.#closedBy !== undefined) throw this.#closedBy;
-    const server = new Server(inDatabase(this.#addresses[side], database), this.#deps.clock);
+    const server = new Server(address, this.#deps.clock);
     this.#servers.add(server);
     return server;
   }
 
   /** Runs `work` on a temporary connection. Use it for work that sends SELECT, or for a database that is not open. */
   async #withOwn<Result>(side: Side, work: (server: Server) => Promise<Result>, database = 0): Promise<Result> {
-    const server = this.#connect(side, database);
+    return await this.#withServer(this.#connect(side, database), work);
+  }
+
+  async #withServer<Result>(server: Server, work: (server: Server) => Promise<Result>): Promise<Result> {
     try {
       return await work(server);
     } finally {

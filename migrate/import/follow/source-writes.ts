@@ -33,7 +33,10 @@ export class SourceWrites {
   #firstChangeCount: number | undefined;
   #firstLogs: LogReading | undefined;
   #firstKeyCount = 0;
-  /** The keys, as latin1, that were reported as changed during this attempt to finish, and that no longer exist in the source. */
+  #firstOutsideCount = 0;
+  /** Set if keys came and went during this attempt to finish, but possibly in a database that is not imported. */
+  #doubt: string | undefined;
+  /** The keys, as latin1, that were reported as changed during this attempt to finish, and that no imported database has. */
   readonly #vanished = new Set<string>();
 
   constructor(deps: SourceWritesDeps) {
@@ -47,7 +50,9 @@ export class SourceWrites {
   async beginRound(): Promise<void> {
     await this.#deps.follower.discoverDatabases();
     this.#firstKeyCount = this.#deps.keyspaces.sourceKeyCount;
+    this.#firstOutsideCount = this.#deps.keyspaces.outsideKeyCount;
     this.#vanished.clear();
+    this.#doubt = undefined;
   }
 
   /** Records the source's write counters, against which `findCounted` later compares. Call `feed.barrier()` first, to update them. */
@@ -61,20 +66,26 @@ export class SourceWrites {
    * Call it at the end of an attempt to finish, after the last `examine`.
    */
   async findCounted(): Promise<string | undefined> {
-    const { follower, keyspaces } = this.#deps;
+    const { follower, keyspaces, patience } = this.#deps;
     await follower.discoverDatabases();
-    // Use the server-wide counters only if all databases are imported. Clients of the other databases may keep writing.
-    if (keyspaces.isWholeSource) {
-      const logged = compareLogs(this.#firstLogs, await this.#readLogs());
-      const changeCount = logged?.writeCount ?? this.#countChanges() ?? 0;
-      if (changeCount > 0) return `it has counted ${formatNumber(changeCount)} changes`;
-      if (logged?.isComplete) return undefined;
-    }
-    if (this.#mayHoldForeignNames) return undefined;
+    const logged = compareLogs(this.#firstLogs, await this.#readLogs());
+    const changeCount = logged?.writeCount ?? this.#countChanges() ?? 0;
+    // The counters are server-wide, so they prove writes only if all databases are imported.
+    // Clients of the other databases may keep writing.
+    if (changeCount > 0 && keyspaces.isWholeSource) return `it has counted ${formatNumber(changeCount)} changes`;
+    if (changeCount === 0 && logged?.isComplete) return undefined;
     // Keys that were reported as changed and no longer exist may simply have expired, but then the key count must have fallen by
     // as many. Any surplus consists of keys that clients have created and deleted again.
-    const unexplainedCount = this.#vanished.size - Math.max(0, this.#firstKeyCount - keyspaces.sourceKeyCount);
-    return unexplainedCount > 0 ? `${formatKeys(unexplainedCount)} came and went` : undefined;
+    const outsideDrop = this.#mayHoldForeignNames ? this.#firstOutsideCount - keyspaces.outsideKeyCount : 0;
+    const drop = Math.max(0, this.#firstKeyCount - keyspaces.sourceKeyCount) + Math.max(0, outsideDrop);
+    if (this.#vanished.size <= drop) return undefined;
+    const finding = `${formatKeys(this.#vanished.size - drop)} came and went`;
+    if (!this.#mayHoldForeignNames) return finding;
+    // If another database has one of the keys, its clients are active and explain the notifications.
+    const latest = [...this.#vanished].slice(-EXAMINED_AT_ONCE).map((text) => Buffer.from(text, "latin1"));
+    if (!(await patience.insist(() => keyspaces.hasAnyOutside(latest))))
+      this.#doubt = `${finding}, and the source does not say in which database`;
+    return undefined;
   }
 
   isHeld(name: KeyName): boolean {
@@ -86,7 +97,7 @@ export class SourceWrites {
    * The verdict is "not checked" instead of "passed" if some writes could have gone unnoticed.
    */
   conclude(): Check {
-    const reason = this.#deps.feed.silentWriteReason;
+    const reason = this.#deps.feed.silentWriteReason ?? this.#doubt;
     if (reason === undefined || this.#countChanges() === 0) return PASSED;
     return notMade(`whether the writes have stopped: ${reason}`);
   }
@@ -154,7 +165,7 @@ export class SourceWrites {
 
   async #noteVanished(names: readonly KeyName[]): Promise<void> {
     const { keyspaces, patience } = this.#deps;
-    if (this.#mayHoldForeignNames || this.#vanished.size >= MAX_VANISHED) return;
+    if (this.#vanished.size >= MAX_VANISHED) return;
     const note = async (text: string) => {
       const isIn = (database: number) =>
         unlessRefused(patience.insist(() => keyspaces.at(database).isInSource(Buffer.from(text, "latin1"))));

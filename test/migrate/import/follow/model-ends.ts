@@ -129,6 +129,8 @@ export class ModelEnds {
       numbers,
       losses: [],
       isWholeSource: true,
+      outsideKeyCount: 0,
+      hasAnyOutside: async () => false,
       findForeignDatabases: async () => [],
       get sourceKeyCount() {
         return source.size;

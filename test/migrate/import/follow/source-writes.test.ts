@@ -53,6 +53,68 @@ test.each([
   expect((await finish(stateFile)).result).toBe(true);
 });
 
+describe.each([
+  ["a table", startTable],
+  ["Redis", startRedis],
+])("an import of one database from %s, whose other database has keys,", (_, start) => {
+  const PAUSE = ["BLPOP", "nothing", "0.02"];
+  const UNCHECKED = /^not checked: whether the writes have stopped: .* came and went, .* in which database$/;
+
+  /** Imports database 1, and leaves the source's connection in database 0. */
+  async function startBeside() {
+    const source = await start();
+    await source.ask("SET", "outside", "1");
+    return { source, stateFile: await startFollowing({ url: `${source.url}/1` }, await startRedis()) };
+  }
+
+  test("does not report success while a client takes short-lived locks", async () => {
+    const { source, stateFile } = await startBeside();
+    await source.ask("SELECT", "1");
+    let id = 0;
+    const lock = () => source.send([["MULTI"], ["SET", `lock:${++id}`, "1"], ["DEL", `lock:${id}`], ["EXEC"], PAUSE]);
+    const { result, lines } = await whileWriting(lock, () => finish(stateFile));
+    expect([result, lines.filter((line) => line.startsWith("not "))]).toEqual([
+      false,
+      [expect.stringMatching(UNCHECKED)],
+    ]);
+  });
+
+  test("finishes while clients write to the other database", async () => {
+    const { source, stateFile } = await startBeside();
+    let id = 0;
+    const work = () => source.send([["INCR", "outside"], ["SET", `lock:${++id}`, "1"], ["DEL", `lock:${id}`], PAUSE]);
+    expect((await whileWriting(work, () => finish(stateFile))).result).toBe(true);
+  });
+
+  test("finishes while keys expire in the other database", async () => {
+    const { source, stateFile } = await startBeside();
+    await source.send(
+      Array.from({ length: 500 }, (_, index) => ["SET", `k${index}`, "v", "PX", `${20 * (index + 1)}`]),
+    );
+    expect((await finish(stateFile)).result).toBe(true);
+  });
+});
+
+test("import finish reports unchecked writes if the source's user may not look into the other database", async () => {
+  const source = await startRedis(..."--user app on nopass ~* &* +@all -select +select|1".split(" "));
+  await source.ask("SET", "outside", "1");
+  const stateFile = await startFollowing({ url: `redis://app:any@127.0.0.1:${source.port}/1` }, await startRedis());
+  await source.send([
+    ["SELECT", "2"],
+    ["SET", "counter", "1"],
+  ]);
+  const count = () =>
+    source.send([
+      ["INCR", "counter"],
+      ["BLPOP", "nothing", "0.02"],
+    ]);
+  const { result, lines } = await whileWriting(count, () => finish(stateFile));
+  expect([result, lines]).toEqual([
+    false,
+    expect.arrayContaining([expect.stringMatching(/^not checked: .* in which database$/)]),
+  ]);
+});
+
 test("with keyspace events, short-lived lock keys block import finish only if they are in an imported database", async () => {
   const source = await startRedis(
     ..."--notify-keyspace-events KA --user default on nopass ~* &* +@all -client".split(" "),
