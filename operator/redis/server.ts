@@ -15,7 +15,15 @@ import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { redisSlotOf } from "../../node/meta/slot.ts";
 import { type Address, type HostAndPort, parseAnnounced } from "./address.ts";
 import type { Command } from "./command-socket.ts";
-import { type ClusterNode, isClusterDisabled, type Link, openLink, SMALL_REPLY_BYTES, toError } from "./link.ts";
+import {
+  type ClusterNode,
+  interrupted,
+  isClusterDisabled,
+  type Link,
+  openLink,
+  SMALL_REPLY_BYTES,
+  toError,
+} from "./link.ts";
 import { ErrorReply, type Reply } from "./reply-parser.ts";
 
 interface Pipeline {
@@ -209,8 +217,10 @@ export class Server {
     if (error.code === "Interrupted" && !reply.text.startsWith("OOM")) this.interruptionCount++;
     // Close the connection, so that the retry reconnects. After READONLY, the host name may now resolve to the new master.
     // After NOAUTH, the password file may have a new token.
-    if (/^(READONLY|NOAUTH)/.test(reply.text) && error.code === "Interrupted")
-      this.#links.get(`${node.host}:${node.port}`)?.connection.close(error);
+    const connection = this.#links.get(`${node.host}:${node.port}`)?.connection;
+    if (/^(READONLY|NOAUTH)/.test(reply.text) && error.code === "Interrupted") connection?.close(error);
+    // A server closes the connection after a protocol error. The next command would fail on it, which would look like an outage.
+    else if (isProtocolError(error)) connection?.close(interrupted(error.message));
     return error;
   }
 }
@@ -227,6 +237,11 @@ function toResult(error: unknown): OperatingError {
 /** Returns the text of the server's error reply that caused `error`, or "" if the error has another cause. */
 export function errorReplyOf(error: unknown): string {
   return error instanceof OperatingError ? String(error.data.reply ?? "") : "";
+}
+
+/** Whether the server could not parse a command, usually because an argument is above its size limit. */
+export function isProtocolError(error: unknown): boolean {
+  return errorReplyOf(error).startsWith("ERR Protocol error");
 }
 
 /** Resolves with the reply, or with undefined if the server refuses the command. Other errors are passed on. */

@@ -1,6 +1,7 @@
 /**
  * Detects that a write keeps failing because its command is too large for the target.
  * A server rejects such a command by closing the connection, or with an OOM error. Both also happen in a temporary outage.
+ * Redis sends a protocol error before it closes the connection, but that reply does not always arrive.
  * So a command counts as too large only after it has failed several times in a row, while small test writes in between have
  * succeeded.
  */
@@ -8,7 +9,7 @@
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { SerialQueue } from "../../../node/base/serial-queue.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
-import { errorReplyOf } from "../server.ts";
+import { errorReplyOf, isProtocolError } from "../server.ts";
 
 /** A failed attempt to write a value, or a batch of its pieces. */
 export interface FailedWrite {
@@ -34,7 +35,8 @@ export class OversizedPieces {
 
   note(key: Buffer, write: FailedWrite): void {
     const { batch, sizeBytes, error } = write;
-    if (sizeBytes <= SAFE_BYTES || codeOf(error) !== "Interrupted" || !/^(OOM|$)/.test(errorReplyOf(error))) return;
+    const isClosedOrFull = codeOf(error) === "Interrupted" && /^(OOM|$)/.test(errorReplyOf(error));
+    if (sizeBytes <= SAFE_BYTES || !(isClosedOrFull || isProtocolError(error))) return;
     const name = key.toString("latin1");
     const before = this.#suspects.get(name);
     this.#suspects.set(name, { ...write, count: before?.batch === batch ? before.count + 1 : 1 });

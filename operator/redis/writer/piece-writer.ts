@@ -172,12 +172,13 @@ export class PieceWriter {
     // Insert EXPIRE right after those two, so that an interrupted batch does not leave a work key without a TTL.
     if (this.#hasWorkKey) commands.splice(2, 0, ["EXPIRE", this.into, WORK_KEY_SECONDS]);
     const batch = this.#batchCount++;
-    const results = await this.#channel.send(this.into, commands, reads).catch((error: unknown) => {
+    const fail = (error: unknown): never => {
       this.#value.onFailure({ batch, sizeBytes: Math.max(...commands.map((one) => this.#sizeOf(one))), error });
       throw error;
-    });
+    };
+    const results = await this.#channel.send(this.into, commands, reads).catch(fail);
     const refused = results.findIndex((result) => result instanceof OperatingError);
-    if (refused >= 0) throw this.#explain(commands[refused], results[refused]);
+    if (refused >= 0) fail(this.#explain(commands[refused], results[refused]));
     for (const [index, command] of commands.entries()) this.#length += growthBy(command, results[index] as Reply);
     this.#value.onSent(sizeBytes);
     return results.slice(commands.length) as Reply[];

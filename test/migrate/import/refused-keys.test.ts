@@ -6,7 +6,7 @@ import { runExport } from "../../../migrate/rdb/run-export.ts";
 import { runFileImport } from "../../../migrate/rdb/run-file-import.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import type { ImportDeps } from "../../../operator/redis/patience.ts";
-import { importBetween, makeFolder, startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { importBetween, makeFolder, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
 
 const MIB = 1024 * 1024;
 const asUser = (url: string) => url.replace("//", "//app:pw@");
@@ -69,6 +69,26 @@ test("an import reports a key whose oversized element makes the target close the
     text: expect.stringMatching(/has 2 of them, and 2 in all\nnot copied: "huge": .* a piece of 3 MiB[^\n]*\n$/),
   });
   expect(await target.ask("LLEN", "large")).toBe(2);
+});
+
+test("an import reports an oversized key if the target's protocol error always arrives before the connection closes", async () => {
+  const [source, target] = await Promise.all([startRedis("--rdbcompression", "no"), startRedis()]);
+  await source.send([
+    ["RPUSH", "huge", "a", "x".repeat(3 * MIB)],
+    ["RPUSH", "large", "x".repeat(1.5 * MIB), "y".repeat(1.5 * MIB)],
+  ]);
+  const closing = new WeakSet<object>();
+  const url = await startProxy(target, (command, connection) => {
+    if (closing.has(connection)) return "cut";
+    if (command.every((part) => part.length < 2 * MIB)) return command;
+    closing.add(connection);
+    return ["EVAL", "return redis.error_reply('ERR Protocol error: invalid bulk length')", "0"];
+  });
+  expect(await importBetween(source.url, url)).toEqual({
+    result: false,
+    text: expect.stringMatching(/\nnot copied: "huge": .* a piece of 3 MiB[^\n]*\n$/),
+  });
+  expect([await target.ask("KEYS", "*"), await target.ask("LLEN", "large")]).toEqual([["large"], 2]);
 });
 
 test("an export skips and reports the keys and databases that its user may not read", async () => {

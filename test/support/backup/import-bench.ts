@@ -66,7 +66,7 @@ export async function startTable(options: LiveNodeOptions = {}): Promise<TestEnd
 }
 
 /** Gives the command to pass on in place of one. `cut` passes it on as it is, and breaks the connection before its reply. */
-export type Rewrite = (command: readonly string[]) => readonly string[] | "cut";
+export type Rewrite = (command: readonly string[], connection: object) => readonly string[] | "cut";
 
 /** Answers the proxy's URL. */
 export async function startProxy(to: TestEnd, rewrite: Rewrite): Promise<string> {
@@ -77,7 +77,7 @@ export async function startProxy(to: TestEnd, rewrite: Rewrite): Promise<string>
       take(reply) {
         if (client.destroyed) return;
         const command = (reply as Buffer[]).map((part) => part.toString("latin1"));
-        const rewritten = rewrite(command);
+        const rewritten = rewrite(command, client);
         const parts = rewritten === "cut" ? command : rewritten;
         upstream.write(
           `*${parts.length}\r\n${parts.map((part) => `$${part.length}\r\n${part}\r\n`).join("")}`,
