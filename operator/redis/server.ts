@@ -215,9 +215,9 @@ export class Server {
   #refusal(node: HostAndPort, reply: ErrorReply): OperatingError {
     const error = toError(this.address, reply);
     if (error.code === "Interrupted" && !reply.text.startsWith("OOM")) this.interruptionCount++;
+    const connection = this.#links.get(`${node.host}:${node.port}`)?.connection;
     // Close the connection, so that the retry reconnects. After READONLY, the host name may now resolve to the new master.
     // After NOAUTH, the password file may have a new token.
-    const connection = this.#links.get(`${node.host}:${node.port}`)?.connection;
     if (/^(READONLY|NOAUTH)/.test(reply.text) && error.code === "Interrupted") connection?.close(error);
     // A server closes the connection after a protocol error. The next command would fail on it, which would look like an outage.
     else if (isProtocolError(error)) connection?.close(interrupted(error.message));

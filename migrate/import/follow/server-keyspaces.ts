@@ -35,6 +35,7 @@ export interface TargetSurvey {
 }
 
 const PROBED_KEYS = 100;
+const LOOKUPS_AT_ONCE = 500;
 
 export class ServerKeyspaces implements Keyspaces {
   readonly numbers: number[] = [];
@@ -100,15 +101,9 @@ export class ServerKeyspaces implements Keyspaces {
   }
 
   async hasAnyOutside(keys: readonly Buffer[]): Promise<boolean> {
-    const hasAny = async (own: Server) => {
-      const results = await own.callEach(keys.map((key) => ["EXISTS", key]));
-      // `NotLoggedIn` means here that SELECT was refused.
-      const isDenied = (error: OperatingError) => ["Refused", "NotLoggedIn"].includes(codeOf(error) ?? "");
-      for (const result of results) if (result instanceof OperatingError && !isDenied(result)) throw result;
-      return results.includes(1);
-    };
     for (const database of this.#outside) {
-      if (await this.#withServer(this.#connectTo({ ...this.#addresses.source, database }), hasAny)) return true;
+      const server = this.#connectTo({ ...this.#addresses.source, database });
+      if (await this.#withServer(server, () => hasAny(server, keys))) return true;
     }
     return false;
   }
@@ -245,6 +240,20 @@ export class ServerKeyspaces implements Keyspaces {
       this.#servers.delete(server);
     }
   }
+}
+
+/** Returns whether the server's database has one of the keys. A key that the user may not read counts as missing. */
+async function hasAny(server: Server, keys: readonly Buffer[]): Promise<boolean> {
+  for (let start = 0; start < keys.length; start += LOOKUPS_AT_ONCE) {
+    const lookups = keys.slice(start, start + LOOKUPS_AT_ONCE).map((key) => ["EXISTS", key]);
+    for (const result of await server.callEach(lookups)) {
+      if (result === 1) return true;
+      // The server has refused SELECT.
+      if (codeOf(result) === "NotLoggedIn") return false;
+      if (result instanceof OperatingError && result.code !== "Refused") throw result;
+    }
+  }
+  return false;
 }
 
 function describeOccupied(database: number): string {

@@ -82,8 +82,8 @@ export class SourceWrites {
     const finding = `${formatKeys(this.#vanished.size - drop)} came and went`;
     if (!this.#mayHoldForeignNames) return finding;
     // If another database has one of the keys, its clients are active and explain the notifications.
-    const latest = [...this.#vanished].slice(-EXAMINED_AT_ONCE).map((text) => Buffer.from(text, "latin1"));
-    if (!(await patience.insist(() => keyspaces.hasAnyOutside(latest))))
+    const keys = [...this.#vanished].map((text) => Buffer.from(text, "latin1"));
+    if (!(await patience.insist(() => keyspaces.hasAnyOutside(keys))))
       this.#doubt = `${finding}, and the source does not say in which database`;
     return undefined;
   }

@@ -1,9 +1,8 @@
 /**
  * Detects that a write keeps failing because its command is too large for the target.
  * A server rejects such a command by closing the connection, or with an OOM error. Both also happen in a temporary outage.
- * Redis sends a protocol error before it closes the connection, but that reply does not always arrive.
  * So a command counts as too large only after it has failed several times in a row, while small test writes in between have
- * succeeded.
+ * succeeded. Redis sends a protocol error before it closes the connection. If that reply arrives, it counts as such a failure too.
  */
 
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";

@@ -66,10 +66,13 @@ export async function startTable(options: LiveNodeOptions = {}): Promise<TestEnd
 }
 
 /** Gives the command to pass on in place of one. `cut` passes it on as it is, and breaks the connection before its reply. */
-export type Rewrite = (command: readonly string[], connection: object) => readonly string[] | "cut";
+export type Rewrite = (command: readonly string[]) => readonly string[] | "cut";
 
-/** Answers the proxy's URL. */
-export async function startProxy(to: TestEnd, rewrite: Rewrite): Promise<string> {
+/** Returns the proxy's URL. `connection` lets `rewrite` tell the proxy's clients apart. */
+export async function startProxy(
+  to: TestEnd,
+  rewrite: (command: readonly string[], connection: object) => ReturnType<Rewrite>,
+): Promise<string> {
   const server = createServer((client) => {
     const upstream = connect(to.port, "127.0.0.1");
     const parser = new ReplyParser(PLAIN_REPLIES, {
