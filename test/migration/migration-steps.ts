@@ -47,7 +47,7 @@ export async function finishAndCompare(following: FollowingImport, source: Place
 /** Also fails if the application has not left every kind of key to compare. */
 export function expectEqual({ contents, differences, compareCode, output }: Comparison): void {
   const shown = differences.slice(0, 20);
-  // The differences come first, because a run's summary keeps only the beginning of a message.
+  // The differences come first, because a run's summary leaves out the middle of a long message.
   const message = `the checker found ${JSON.stringify(shown)}, and pika compare exited with ${compareCode}\n${output}`;
   expect({ differences: shown, compareCode }, message).toEqual({ differences: [], compareCode: 0 });
   const kinds = new Set([...contents.keys()].map((name) => name.split(":")[0]));
