@@ -4,7 +4,7 @@
  * The highest feature level that this release supports. A level covers the formats of log entries, metadata and messages.
  * The cluster's level rises to it once every process supports it (operator/manager/level-raiser.ts).
  */
-export const MAX_FEATURE_LEVEL = 6;
+export const MAX_FEATURE_LEVEL = 7;
 
 /** The level that brought leases, failover, hand-overs, `minInSyncReplicas` and version 2 of the assignment. */
 export const FAILOVER_LEVEL = 2;
@@ -32,6 +32,7 @@ const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = {
   4: "0.4.0",
   5: "0.5.0",
   6: "0.6.0",
+  7: "0.7.0",
 };
 
 /** The oldest release that can run a cluster at this level. Undefined for a level that this program does not know. */

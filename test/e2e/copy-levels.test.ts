@@ -34,7 +34,7 @@ describe.runIf(hasCommit(RELEASE, "copies of feature level 6"))("base copies wri
 
   beforeAll(async () => {
     source = await LocalClusterProcess.create("source", 1);
-    const manifest = (spec: object) => source.writeManifest(source.manifestOf(spec, { default: TABLE }));
+    const manifest = (spec: object) => source.writeManifest(source.manifestOf({ ...spec, featureLevel: "6" }, { default: TABLE }));
     expect(await source.up(manifest(NODES))).toMatchObject({ code: 0 });
     await send(source.client(0), [...VALUES, ["SET", "filler", "x".repeat(FILLER_BYTES)]]);
     expected = await read(source, "default");
@@ -59,7 +59,7 @@ describe.runIf(hasCommit(RELEASE, "copies of feature level 6"))("base copies wri
   }
 
   test("a cluster at level 6 loads them as whole slots, for both a standby and a restore", async () => {
-    const target = await startTarget(PIKA);
+    const target = await startTarget(PIKA, { featureLevel: "6" });
     for (const table of ["spare", "restored"]) await expect.poll(() => read(target, table), PATIENCE).toEqual(expected);
     expect(target.log("restore-restored").match(/takes whole slots|key by key/g)).toEqual(["takes whole slots"]);
   });

@@ -15,6 +15,6 @@ it("chooseVersion returns the newest common protocol version, or undefined", () 
   expect(chooseVersion(ours, { oldest: 9, newest: 1 })).toBeUndefined();
 });
 
-it("the supported protocol versions range from the first released version, 3, to 10", () => {
-  expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([3, 10]);
+it("the supported protocol versions range from the first released version, 3, to 11", () => {
+  expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([3, 11]);
 });

@@ -16,7 +16,7 @@ import {
   type TableBackup,
 } from "../../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
-import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { LONG_RECORDS_LEVEL, MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { MAX_ARCHIVE_LEAD_MS } from "../../../../node/meta/reports/clock-report.ts";
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
 import { findLevelProblem } from "./named-backups.ts";
@@ -232,9 +232,10 @@ function listRemarks(state: ClusterState, tables: readonly TableBackup[], { live
   }
   const level = levelOfArchivers(live);
   const { featureLevel } = state.settings;
-  if (level < featureLevel)
-    remarks.push(`an archiver is too old for feature level ${featureLevel}, and gets no base copies: upgrade it`);
-  else if (level < MAX_FEATURE_LEVEL)
+  if (level < featureLevel) {
+    const effect = level < LONG_RECORDS_LEVEL ? ", and gets no base copies" : "";
+    remarks.push(`an archiver is too old for feature level ${featureLevel}${effect}: upgrade it`);
+  } else if (level < MAX_FEATURE_LEVEL)
     remarks.push(`an archiver runs an older release: upgrade it, because feature level ${level + 1} needs that`);
   if (!isHeldKnown && live.length > 0)
     remarks.push("retention is paused until the operator has declared the cluster's PikaBackups");
