@@ -19,6 +19,7 @@ import { createCalls } from "../../support/nodes/test-calls.ts";
 import { type Crash, ReplicaMachine } from "../../support/replication/replica-machine.ts";
 import { MANAGER_HOSTS, type Managers } from "./managers.ts";
 import type { Network } from "./network.ts";
+import { ReplaySpeed } from "./replay-speed.ts";
 import { noteReplicaChange } from "./replica-walks.ts";
 import { Process, type SimulatedWorld } from "./world.ts";
 
@@ -50,6 +51,7 @@ export class Machine {
   readonly id: NodeId;
   readonly data: ReplicaMachine;
   readonly around: Surroundings;
+  readonly replay = new ReplaySpeed();
   clusterId: ClusterId | undefined;
   kept: Topology | undefined;
   node: NodeProcess | undefined;
@@ -206,6 +208,7 @@ export class NodeProcess {
     );
     const { plane } = machine.data;
     this.plane = plane;
+    machine.replay.watch(plane.replicas, clock);
     around.watch(this);
     if (!isNew) await agent.start();
     const routes = new ElectedTopology(agent);

@@ -1,16 +1,23 @@
 /**
  * TCP between simulated hosts, below the product's own links. A packet that is lost or meets a cut is sent again, so it is
  * late and packets of other connections pass it. What a connection carries is lost when that is reset.
+ * Bandwidth is unlimited, except where a story calls `limit`.
  */
 
 import { EventEmitter } from "node:events";
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import { NO_STALL, type Stall } from "../../../node/peers/busy-peers.ts";
+import { type Sender, Wire } from "./wire.ts";
 import type { Process, SimulatedWorld } from "./world.ts";
 
 const RESEND_MS = 200;
 const PROBE_TIMEOUT_MS = 900;
+const LONG_DELAY_MS = 1;
+/** Node's `writableHighWaterMark`. */
+const HIGH_WATER_BYTES = 64 * 1024;
+/** What a lifted limit still holds passes at this rate. */
+const UNLIMITED_BYTES_PER_SECOND = 1e12;
 
 export class Network {
   /** Hosts without power. */
@@ -24,8 +31,13 @@ export class Network {
   maxDelayMs = 2;
   /** Whether what was written at once may arrive in parts, of which a reset loses the later ones. */
   splitsWrites = false;
+  /** What the kernels of both ends hold for one direction of a connection over a limited link. */
+  socketBufferBytes = 1024 * 1024;
+  /** The latency that every packet has, besides its random delay. */
+  minDelayMs = 0.1;
   readonly #world: SimulatedWorld;
   readonly #cuts = new Set<{ readonly from: string; readonly to: string }>();
+  readonly #wires = new Map<string, Wire>();
   readonly #servers = new Map<string, { readonly owner: Process; readonly accept: (socket: Socket) => void }>();
 
   constructor(world: SimulatedWorld) {
@@ -39,11 +51,29 @@ export class Network {
     return () => this.#cuts.delete(cut);
   }
 
+  /**
+   * Limits what a host sends to `to`, or to all its peers together, until the returned function is called.
+   * Requests to the managers are small, and pass as before.
+   */
+  limit(from: string, bytesPerSecond: number, to = ""): () => void {
+    const key = `${from}>${to}`;
+    const wire = new Wire(this.#world.clock, bytesPerSecond);
+    this.#wires.set(key, wire);
+    return () => {
+      wire.bytesPerSecond = UNLIMITED_BYTES_PER_SECOND;
+      if (this.#wires.get(key) === wire) this.#wires.delete(key);
+    };
+  }
+
+  wireOf(from: string, to: string): Wire | undefined {
+    return this.#wires.size === 0 ? undefined : (this.#wires.get(`${from}>${to}`) ?? this.#wires.get(`${from}>`));
+  }
+
   carry(from: string, to: string, arrive: () => void): void {
     const { clock, random } = this.#world;
     if (this.#isCut(from, to) || random.nextFloat() < this.lossShare)
       clock.after(RESEND_MS, () => this.carry(from, to, arrive));
-    else clock.after(0.1 + random.nextFloat() * this.maxDelayMs, arrive);
+    else clock.after(this.minDelayMs + random.nextFloat() * this.maxDelayMs, arrive);
   }
 
   /** How many of the bytes that wait arrive now. */
@@ -111,15 +141,21 @@ const REFUSED = new Error("ECONNREFUSED");
 
 type Packet = Buffer | "connect" | "close";
 
-/** What links use of a socket. Its buffer is never full. */
-class Socket extends EventEmitter {
+/** What links use of a socket. Its buffer fills only on a limited link. */
+class Socket extends EventEmitter implements Sender {
   readonly owner: Process;
   readonly dialledHost: string;
-  readonly writableLength = 0;
-  readonly writableNeedDrain = false;
+  writableNeedDrain = false;
   other: Socket | undefined;
   readonly #network: Network;
+  /** Bytes that wait for a limited link. */
+  #queued: Buffer[] = [];
+  #isOnWire = false;
+  #closesAfterQueue = false;
+  /** Bytes that were written to a limited link, and that the peer has not read. */
+  #heldBytes = 0;
   #unsent: Packet[] = [];
+  readonly #flying: { packet: Packet; hasArrived: boolean }[] = [];
   readonly #unread: Packet[] = [];
   #isPaused = false;
 
@@ -129,6 +165,10 @@ class Socket extends EventEmitter {
     this.owner = owner;
     this.dialledHost = dialledHost;
     network.sockets.add(this);
+  }
+
+  get writableLength(): number {
+    return Math.max(0, this.#heldBytes - this.#network.socketBufferBytes);
   }
 
   setNoDelay(): void {}
@@ -143,7 +183,7 @@ class Socket extends EventEmitter {
   }
 
   write(bytes: Buffer, done?: () => void): void {
-    if (this.#network.sockets.has(this)) this.send(Buffer.from(bytes));
+    if (this.#network.sockets.has(this)) this.#queue(Buffer.from(bytes));
     if (done) this.owner.soon(done);
   }
 
@@ -153,17 +193,80 @@ class Socket extends EventEmitter {
 
   destroy(): void {
     if (!this.#network.sockets.delete(this)) return;
-    this.send("close");
+    if (this.#isOnWire) this.#closesAfterQueue = true;
+    else this.send("close");
     this.owner.soon(() => this.emit("close"));
   }
 
   reset(): void {
+    this.#queued = [];
+    for (const flight of this.#flying) if (typeof flight.packet !== "string") flight.packet = Buffer.alloc(0);
     this.#unsent = this.#unsent.filter((packet) => typeof packet === "string");
     this.destroy();
   }
 
   send(packet: Packet): void {
-    if (this.other !== undefined && this.#unsent.push(packet) === 1) this.#carry(this.other);
+    if (this.other === undefined) return;
+    // On a long link, later packets must not arrive together with an earlier one.
+    if (this.#network.minDelayMs >= LONG_DELAY_MS || this.#flying.length > 0) this.#fly(this.other, packet);
+    else if (this.#unsent.push(packet) === 1) this.#carry(this.other);
+  }
+
+  claim(maxBytes: number): number {
+    let sizeBytes = 0;
+    for (const { length } of this.#queued) {
+      sizeBytes += length;
+      if (sizeBytes >= maxBytes) return maxBytes;
+    }
+    return sizeBytes;
+  }
+
+  pass(sizeBytes: number): boolean {
+    for (let left = sizeBytes, first = this.#queued[0]; left > 0 && first !== undefined; first = this.#queued[0]) {
+      this.send(first.subarray(0, left));
+      if (first.length > left) this.#queued[0] = first.subarray(left);
+      else this.#queued.shift();
+      left -= first.length;
+    }
+    this.#isOnWire = this.#queued.length > 0;
+    if (!this.#isOnWire && this.#closesAfterQueue) this.send("close");
+    return this.#isOnWire;
+  }
+
+  #queue(bytes: Buffer): void {
+    const wire = this.other && this.#network.wireOf(this.owner.host, this.other.owner.host);
+    if (wire === undefined && !this.#isOnWire) {
+      this.send(bytes);
+      return;
+    }
+    this.#queued.push(bytes);
+    this.#heldBytes += bytes.length;
+    this.writableNeedDrain ||= this.writableLength >= HIGH_WATER_BYTES;
+    if (this.#isOnWire) return;
+    this.#isOnWire = true;
+    wire?.join(this);
+  }
+
+  #release(sizeBytes: number): void {
+    this.#heldBytes = Math.max(0, this.#heldBytes - sizeBytes);
+    if (!this.writableNeedDrain || this.writableLength > 0) return;
+    this.writableNeedDrain = false;
+    this.owner.soon(() => this.#network.sockets.has(this) && this.emit("drain"));
+  }
+
+  /** Carries a packet by itself. It is read when all earlier ones have arrived too. */
+  #fly(other: Socket, packet: Packet): void {
+    const flight = { packet, hasArrived: false };
+    this.#flying.push(flight);
+    this.#network.carry(this.owner.host, other.owner.host, () => {
+      flight.hasArrived = true;
+      if (this.#flying[0] !== flight) return;
+      other.#unread.push(...this.#unsent.splice(0));
+      const lateAt = this.#flying.findIndex(({ hasArrived }) => !hasArrived);
+      for (const one of this.#flying.splice(0, lateAt < 0 ? this.#flying.length : lateAt))
+        other.#unread.push(one.packet);
+      other.owner.enter(other.#read);
+    });
   }
 
   #carry(other: Socket): void {
@@ -184,7 +287,10 @@ class Socket extends EventEmitter {
       const packet = this.#unread.shift();
       if (packet === "close") this.destroy();
       else if (packet === "connect") this.emit("connect");
-      else this.emit("data", packet);
+      else if (packet !== undefined && packet.length > 0) {
+        if (this.other !== undefined) this.other.#release(packet.length);
+        this.emit("data", packet);
+      }
     }
   };
 }
