@@ -195,7 +195,7 @@ export class Cluster {
     await this.converge();
   }
 
-  protected put(path: string, spec: object): void {
+  put(path: string, spec: object): void {
     this.managers.order("PUT", path, { owner: "simulation", generation: ++this.#generation, spec });
   }
 
@@ -266,7 +266,9 @@ export class Cluster {
       return `slot ${index} has a mark`;
     const wantedCount = this.invariants.newest?.tables.get(replica.table)?.replicas;
     if (slot.replicas.length !== wantedCount) return `slot ${index} has not ${wantedCount} replicas`;
-    const inSync = peering?.followerLags().filter((lag) => lag.slot === index && lag.isInSync && lag.lagEntries === 0);
+    const inSync = peering
+      ?.followerLags()
+      .filter((lag) => lag.table === table && lag.slot === index && lag.isInSync && lag.lagEntries === 0);
     return inSync?.length === slot.replicas.length - 1 ? undefined : `slot ${index} is not in sync`;
   }
 
@@ -318,7 +320,10 @@ export class Cluster {
         .filter((one) => one.slot === slot && one.executed?.term === term && hasSucceeded(one))
         .map((one) => one.executed?.atMs ?? atMs),
     );
-    const promotion = this.invariants.promotions.find((one) => one.slot === slot && one.term > term);
+    const table = this.newest?.assignments.keys().next().value;
+    const promotion = this.invariants.promotions.find(
+      (one) => one.table === table && one.slot === slot && one.term > term,
+    );
     const replacedMs = promotion?.atMs ?? this.world.nowMs;
     const wasDown = machine.suddenEndsMs.some((ms) => ms >= lastMs && ms < replacedMs);
     const wasWatched = this.managers.hasWatched(machine.id, { fromMs: atMs, untilMs: lastMs, decidedMs: replacedMs });

@@ -9,10 +9,10 @@
  * 7. A follower that streams has a prefix of its leader's log, and the leader counts only on entries that the follower has had.
  */
 
-import type { NodeId } from "../../../node/meta/ids.ts";
-import { REDIS_SLOT_COUNT } from "../../../node/meta/slot.ts";
+import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { isSameSlot } from "../../../node/meta/topology/delta.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
+import { slotKey } from "../../../node/replication/channel.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
 import { History } from "../../support/managers/history.ts";
@@ -27,12 +27,19 @@ export class Invariants {
   /** The newest topology that any node has. */
   newest: Topology | undefined;
   /** When slots got a leader on another node. */
-  readonly promotions: { readonly slot: number; readonly term: number; readonly atMs: number }[] = [];
+  readonly promotions: {
+    readonly table: TableId;
+    readonly slot: number;
+    readonly term: number;
+    readonly atMs: number;
+  }[] = [];
   readonly #world: SimulatedWorld;
   readonly #walks: ReplicaWalks;
   readonly #history = new History();
+  /** By `slotKey`. */
   readonly #leaders = new Map<number, { readonly term: number; readonly node: NodeProcess }>();
-  readonly #entries = new Map<number, number>();
+  /** The checksum of each entry, by `slotKey`, and then by term and index. */
+  readonly #entries = new Map<number, Map<number, number>>();
   /** By replica id. */
   readonly #highestIndexes = new Map<number, number>();
   readonly #copying = new Set<SlotReplica>();
@@ -65,6 +72,8 @@ export class Invariants {
       const { isHeld } = host.lease;
       for (const replica of host.all()) {
         this.#checkLog(node, replica);
+        // The leaders of a consistent table have their own rules (consistent/invariants.ts).
+        if (replica.isConsistent) continue;
         if (replica.role === "leader" && isHeld) this.#checkLeader(node, replica);
         if (replica.role === "leader") leading.add(replica);
         else if (leading.delete(replica) && replica.role === "follower") this.#checkStepDown(node, replica);
@@ -84,7 +93,7 @@ export class Invariants {
         const left = before?.move?.from;
         if (left !== undefined && !replicas.some(({ id }) => id === left)) this.#world.count("moves");
         if (before && before.replicas[before.leader]?.id !== replicas[leader]?.id)
-          this.promotions.push({ slot, term, atMs: this.#world.nowMs });
+          this.promotions.push({ table, slot, term, atMs: this.#world.nowMs });
         const marked = before?.successor;
         if (marked !== undefined && marked === replicas[leader]?.id) this.#world.count("hand-overs");
         return `${slot}=${term}:${replicas.map(({ id, node, isLearner }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}${nameOf(node)}${isLearner ? "?" : ""}`)}`;
@@ -116,9 +125,10 @@ export class Invariants {
   #checkLog(node: NodeProcess, replica: SlotReplica): void {
     const { table, slot, last } = replica;
     this.#highestIndexes.set(replica.replica, Math.max(last.index, this.#highestIndexes.get(replica.replica) ?? 0));
-    const key = (last.term * 2 ** 16 + last.index) * REDIS_SLOT_COUNT + slot;
-    const crc = this.#entries.get(key);
-    if (crc === undefined) this.#entries.set(key, last.crc);
+    const entries = this.#entries.getOrInsertComputed(slotKey(table, slot), () => new Map());
+    const key = last.term * 2 ** 24 + last.index;
+    const crc = entries.get(key);
+    if (crc === undefined) entries.set(key, last.crc);
     else if (crc !== last.crc) this.#world.fail(`two entries: slot ${slot}, term ${last.term}, index ${last.index}`);
     const state = node.peering?.replication.follower.streamOf(table, slot)?.state;
     if (state === "copying") this.#copying.add(replica);
@@ -128,7 +138,7 @@ export class Invariants {
   #checkStreams({ machine, peering }: NodeProcess): void {
     for (const { table, slot, last } of machine.data.host.all()) {
       const stream = peering?.replication.follower.streamOf(table, slot);
-      const leader = this.#leaders.get(slot)?.node;
+      const leader = this.#leaders.get(slotKey(table, slot))?.node;
       const led = leader?.process.isAlive ? leader.plane?.replicas.find(table, slot) : undefined;
       // A candidate's replica is still in the old leader's term while its stream fetches for the next one.
       if (stream?.state !== "streaming" || led?.role !== "leader" || led.term !== stream.term) continue;
@@ -151,7 +161,7 @@ export class Invariants {
 
   #checkLeader(node: NodeProcess, replica: SlotReplica): void {
     const { table, slot, term } = replica;
-    const last = this.#leaders.get(slot);
+    const last = this.#leaders.get(slotKey(table, slot));
     if (last?.node === node && last.term === term) return;
     const text = `${node.machine.host} may serve slot ${slot} in term ${term}`;
     this.#world.note(text, replica.last);
@@ -160,6 +170,6 @@ export class Invariants {
     const isAccepted = node.agent.current()?.assignments.get(table)?.[slot]?.acceptsLoss;
     if (this.#copying.delete(replica) && !isAccepted) this.#world.fail(`unfinished copy: ${text}`);
     if (last) this.#walks.demand(last.node);
-    this.#leaders.set(slot, { term, node });
+    this.#leaders.set(slotKey(table, slot), { term, node });
   }
 }
