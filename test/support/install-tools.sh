@@ -1,11 +1,11 @@
 #!/bin/sh
-# Installs programs that tests run beside ours. Each argument is PROGRAM (a name or a path), or PROGRAM:PACKAGE where
+# Installs programs that tests run beside ours. Each argument is PROGRAM (a name, or the path of any file), or PROGRAM:PACKAGE where
 # Debian's package has another name. Where that cannot be done it says so, and under CI=true it fails.
 set -u
 
 list_missing_packages() {
   for tool in "$@"; do
-    command -v "${tool%%:*}" >/dev/null 2>&1 || echo "${tool#*:}"
+    command -v "${tool%%:*}" >/dev/null 2>&1 || { [ -z "${tool%%/*}" ] && [ -e "${tool%%:*}" ]; } || echo "${tool#*:}"
   done | sort -u | xargs
 }
 

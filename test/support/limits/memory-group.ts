@@ -3,21 +3,17 @@
  * cgroup v1 or v2, and needs root. It can be removed when its processes have ended.
  */
 
-import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { messageOf } from "../../../node/base/errors.ts";
 import { canRun } from "../not-run.ts";
-import { CGROUP_MOUNT, createV2Group, isCgroupV2 } from "./cgroup-v2.ts";
-
-let groupCount = 0;
+import { CGROUP_MOUNT, isCgroupV2 } from "./cgroup-v2.ts";
+import { createTestGroup } from "./test-group.ts";
 
 export class MemoryGroup {
   readonly #isV1 = !isCgroupV2();
-  readonly path: string;
+  readonly path = createTestGroup("memory");
 
   constructor(limitBytes: number) {
-    const name = `pika-test-${process.pid}-${groupCount++}`;
-    this.path = this.#isV1 ? `${CGROUP_MOUNT}/memory/${name}` : createV2Group(name, { required: ["memory"] });
-    if (this.#isV1) mkdirSync(this.path);
     this.limit(limitBytes);
   }
 

@@ -1,7 +1,7 @@
 /**
  * Processes that a test starts one by one, as pods would be: a manager and its nodes, or a node without managers. Nothing
  * restarts them. A member runs today's program or that of a released commit, with or without internal TLS. A member that is
- * started again keeps its ports and its data.
+ * started again keeps its ports and its data. Members run on loopback, unless the cluster is given `Machines`.
  */
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -24,14 +24,41 @@ import { PikaProcess, type ProcessOptions } from "./pika-process.ts";
 import { PIKA } from "./program.ts";
 
 const HOST = "127.0.0.1";
-const MANAGER = "manager";
+export const MANAGER = "manager";
 /** The name of the node without managers. */
 const ALONE = "alone";
 const START_MS = 120_000;
 const READY_MS = 60_000;
 
+export interface Placement {
+  /** The address that the member listens on. */
+  readonly host: string;
+  /** Runs the command line that follows it on the member's machine, with the same pid. */
+  readonly launcher: readonly string[];
+}
+
+/** Where the members run. */
+export interface Machines {
+  /** Called before each start. The first call for a name creates its machine, and may create the directory. */
+  place(name: string, dataDirectory: string): Promise<Placement>;
+  /** Called while the processes are killed. */
+  liftLimits(): Promise<void>;
+  /** Called after all processes have ended. */
+  remove(): Promise<void>;
+}
+
+export interface ClusterOptions {
+  /** They are removed with the cluster. */
+  readonly machines?: Machines;
+  /** The launcher of each start that names none. */
+  readonly program?: string;
+  /** For each start of each node. */
+  readonly nodeFlags?: readonly string[];
+}
+
 export interface ClusterMember {
   readonly name: string;
+  readonly host: string;
   readonly process: PikaProcess;
   /** A node's client port, or the manager's API port. */
   readonly port: number;
@@ -71,6 +98,7 @@ export class ProcessCluster {
   readonly directory: string;
   readonly secretFile: string;
   readonly #passwordFile: string;
+  readonly #options: ClusterOptions;
   readonly #clock = new SystemClock();
   readonly #members = new Map<string, ClusterMember>();
   /** Every process that was started, including those that are not members. */
@@ -80,7 +108,8 @@ export class ProcessCluster {
   #generation = 0;
 
   /** @param directory may hold the files of an earlier cluster. */
-  constructor(directory = mkdtempSync(join(tmpdir(), "pika-processes-"))) {
+  constructor(directory = mkdtempSync(join(tmpdir(), "pika-processes-")), options: ClusterOptions = {}) {
+    this.#options = options;
     this.directory = directory;
     this.secretFile = join(directory, "secret");
     this.#passwordFile = join(directory, "password");
@@ -119,11 +148,20 @@ export class ProcessCluster {
 
   /** A node's flags without its ports and certificates. */
   nodeFlags(name: string, managerUrl = this.manager.httpUrl): string[] {
-    return [...this.#ownFlags(name), "--secret-file", this.secretFile, "--managers", managerUrl];
+    return [...this.#ownFlags(name, HOST), ...this.#joinFlags(managerUrl)];
   }
 
-  #ownFlags(name: string): string[] {
-    return ["node", "--host", HOST, "--name", name, "--data-dir", this.dataOf(name)];
+  #ownFlags(name: string, host: string): string[] {
+    const common = this.#options.nodeFlags ?? [];
+    return ["node", "--host", host, "--name", name, "--data-dir", this.dataOf(name), ...common];
+  }
+
+  #joinFlags(managerUrl = this.manager.httpUrl): string[] {
+    return ["--secret-file", this.secretFile, "--managers", managerUrl];
+  }
+
+  async #place(name: string): Promise<Placement> {
+    return (await this.#options.machines?.place(name, this.dataOf(name))) ?? { host: HOST, launcher: [] };
   }
 
   /** A directory that is removed with the cluster. */
@@ -134,12 +172,15 @@ export class ProcessCluster {
   }
 
   /** Runs any command of the program. The process is killed with the cluster. */
-  start(args: readonly (readonly string[])[], { program = PIKA, setup, ...rest }: StartOptions = {}): PikaProcess {
-    const line = typeof program === "string" ? ([program] as const) : program;
-    const process = new PikaProcess(args.flat(), {
-      ...rest,
-      program: setup === undefined ? line : ["sh", "-c", `${setup}; exec "$0" "$@"`, ...line],
-    });
+  start(args: readonly (readonly string[])[], options: StartOptions = {}): PikaProcess {
+    return this.#start([], args, options);
+  }
+
+  #start(launcher: readonly string[], args: readonly (readonly string[])[], options: StartOptions): PikaProcess {
+    const { program = this.#options.program ?? PIKA, setup, ...rest } = options;
+    const shell = setup === undefined ? [] : ["sh", "-c", `${setup}; exec "$0" "$@"`];
+    const line = [launcher, shell, program].flat() as [string, ...string[]];
+    const process = new PikaProcess(args.flat(), { ...rest, program: line });
     this.#processes.push(process);
     return process;
   }
@@ -148,18 +189,19 @@ export class ProcessCluster {
   async startManager({ tls, store, flags = [], ...how }: ManagerOptions = {}): Promise<void> {
     const port = this.#members.get(MANAGER)?.port ?? (await freePort());
     const certificates = tls && this.certificates(tls);
-    const own = ["manager", "--host", HOST, "--port", `${port}`, "--secret-file", this.secretFile];
+    const { host, launcher } = await this.#place(MANAGER);
+    const own = ["manager", "--host", host, "--port", `${port}`, "--secret-file", this.secretFile];
     const storeFlags = store ?? ["--data-dir", this.dataOf("metadata")];
-    const process = this.start([own, storeFlags, tlsFlags(certificates), flags], how);
-    const httpUrl = `${tls === undefined ? "http" : "https"}://${HOST}:${port}`;
-    this.#members.set(MANAGER, { name: MANAGER, process, port, peerPort: 0, httpUrl, certificates });
+    const process = this.#start(launcher, [own, storeFlags, tlsFlags(certificates), flags], how);
+    const httpUrl = `${tls === undefined ? "http" : "https"}://${host}:${port}`;
+    this.#members.set(MANAGER, { name: MANAGER, host, process, port, peerPort: 0, httpUrl, certificates });
     await process.says("manager listens", START_MS);
     await waitFor(() => this.ask((client) => client.status()), { timeoutMs: READY_MS, what: "the manager to lead" });
   }
 
   /** Starts a node of the cluster. `whenReady` waits for it. */
   startNode({ name = `node-${this.nodes.length}`, managerUrl, ...options }: NodeOptions = {}): Promise<ClusterMember> {
-    return this.#startNode(name, this.nodeFlags(name, managerUrl), options);
+    return this.#startNode(name, this.#joinFlags(managerUrl), options);
   }
 
   /** Starts these nodes, and waits until the cluster is ready. */
@@ -171,7 +213,7 @@ export class ProcessCluster {
   /** Starts the node without managers, which is named `alone`, and resolves when it serves. */
   async startAlone(options: MemberOptions = {}): Promise<ClusterMember> {
     const login = existsSync(this.#passwordFile) ? ["--password-file", this.#passwordFile] : [];
-    const node = await this.#startNode(ALONE, [...this.#ownFlags(ALONE), ...login], options);
+    const node = await this.#startNode(ALONE, login, options);
     await node.process.says("node ready", START_MS);
     return node;
   }
@@ -183,7 +225,8 @@ export class ProcessCluster {
 
   /** A connection to a node, until `remove`. By default it never connects again, so a broken connection shows. */
   client(name: string, options: Omit<RedisOptions, "replyMapping"> = {}): Redis {
-    const redis = new Redis({ host: HOST, port: this.portOf(name), retryStrategy: null, ...options });
+    const { host, port } = this.member(name);
+    const redis = new Redis({ host, port, retryStrategy: null, ...options });
     this.#clients.push(redis);
     return redis.on("error", () => undefined);
   }
@@ -204,17 +247,22 @@ export class ProcessCluster {
     return this.at(ALONE, use, login);
   }
 
-  async #startNode(name: string, own: readonly string[], { tls, flags = [], ...how }: MemberOptions) {
+  async #startNode(name: string, role: readonly string[], { tls, flags = [], ...how }: MemberOptions) {
+    const { host, launcher } = await this.#place(name);
     // At another address, a node would have to wait until the manager declares its previous process dead.
     const { port, peerPort, httpUrl } = this.#members.get(name) ?? {
       port: await freePort(),
       peerPort: await freePort(),
-      httpUrl: `http://${HOST}:${await freePort()}`,
+      httpUrl: `http://${host}:${await freePort()}`,
     };
     const certificates = tls && this.certificates(tls);
     const ports = ["--port", `${port}`, "--peer-port", `${peerPort}`, "--http-port", new URL(httpUrl).port];
-    const process = this.start([own, ports, tlsFlags(certificates), flags], how);
-    const node: ClusterMember = { name, process, port, peerPort, httpUrl, certificates };
+    const process = this.#start(
+      launcher,
+      [this.#ownFlags(name, host), role, ports, tlsFlags(certificates), flags],
+      how,
+    );
+    const node: ClusterMember = { name, host, process, port, peerPort, httpUrl, certificates };
     this.#members.set(name, node);
     return node;
   }
@@ -294,7 +342,9 @@ export class ProcessCluster {
   /** Kills all processes and removes their files. */
   async remove(): Promise<void> {
     for (const redis of this.#clients.splice(0)) redis.disconnect();
-    await Promise.all(this.#processes.map((process) => process.stop("SIGKILL")));
+    const { machines } = this.#options;
+    await Promise.all([machines?.liftLimits(), ...this.#processes.map((process) => process.stop("SIGKILL"))]);
+    await machines?.remove();
     for (const directory of this.#directories) directory.remove();
     rmSync(this.directory, { recursive: true, force: true });
   }

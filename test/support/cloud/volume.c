@@ -1,0 +1,111 @@
+// `volume DIR` serves the file DIR/image as DIR/device through FUSE, as slowly as DIR/limits says. That file holds
+// "IOPS MB/s MILLISECONDS", and is read ten times a second. The program ends when the device is unmounted and unused.
+//
+// As on a cloud's block storage, reads and writes share one queue and both budgets, and 0.1 s of unused budget may be saved up.
+// The device never stalls, because every `sync` on the machine would wait for it. Limits below 50 IOPS or 2 MB/s are ignored.
+#define _GNU_SOURCE
+#define FUSE_USE_VERSION 34
+#include <errno.h>
+#include <fcntl.h>
+#include <fuse_lowlevel.h>
+#include <math.h>
+#include <poll.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { QUEUE = 4096, MIN_IOPS = 50, MIN_MEGABYTES = 2 };
+
+static struct pending {
+  fuse_req_t request;
+  off_t offset;
+  size_t size;
+  int is_write;
+  double due;
+} queue[QUEUE];
+static unsigned first, end;
+static int image;
+static double iops = 1e9, megabytes = 1e9, latency_ms;
+// The times up to which each budget has been spent.
+static double operations_clock, bytes_clock;
+
+static double now(void) {
+  struct timespec time;
+  clock_gettime(CLOCK_MONOTONIC, &time);
+  return time.tv_sec + time.tv_nsec / 1e9;
+}
+
+static void enqueue(fuse_req_t request, off_t offset, size_t size, int is_write) {
+  double time = now();
+  operations_clock = fmax(operations_clock, time - 0.1) + 1 / iops;
+  bytes_clock = fmax(bytes_clock, time - 0.1) + size / 1e6 / megabytes;
+  double due = fmax(time, fmax(operations_clock, bytes_clock)) + latency_ms / 1e3;
+  queue[end++ % QUEUE] = (struct pending){request, offset, size, is_write, due};
+}
+
+static void answer(struct pending *pending) {
+  static char bytes[1 << 20];
+  if (pending->is_write) {
+    fuse_reply_write(pending->request, pending->size);
+    return;
+  }
+  ssize_t count = pread(image, bytes, pending->size, pending->offset);
+  if (count < 0) fuse_reply_err(pending->request, errno);
+  else fuse_reply_buf(pending->request, bytes, count);
+}
+
+static void on_init(void *data, struct fuse_conn_info *connection) {
+  connection->max_background = connection->congestion_threshold = QUEUE / 4;
+}
+
+static void on_getattr(fuse_req_t request, fuse_ino_t inode, struct fuse_file_info *file) {
+  struct stat status;
+  fstat(image, &status);
+  fuse_reply_attr(request, &status, 1e9);
+}
+
+static void on_read(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, struct fuse_file_info *file) {
+  enqueue(request, offset, size, 0);
+}
+
+static void on_write(fuse_req_t request, fuse_ino_t inode, const char *bytes, size_t size, off_t offset,
+                     struct fuse_file_info *file) {
+  if (pwrite(image, bytes, size, offset) == (ssize_t)size) enqueue(request, offset, size, 1);
+  else fuse_reply_err(request, EIO);
+}
+
+static void read_limits(void) {
+  static double next;
+  if (now() < next) return;
+  next = now() + 0.1;
+  FILE *file = fopen("limits", "r");
+  if (!file) return;
+  double figures[3];
+  int count = fscanf(file, "%lf %lf %lf", &figures[0], &figures[1], &figures[2]);
+  fclose(file);
+  if (count != 3 || figures[0] < MIN_IOPS || figures[1] < MIN_MEGABYTES) return;
+  iops = figures[0];
+  megabytes = figures[1];
+  latency_ms = figures[2];
+}
+
+int main(int count, char **arguments) {
+  struct fuse_args options = FUSE_ARGS_INIT(1, arguments);
+  struct fuse_lowlevel_ops operations = {.init = on_init, .getattr = on_getattr, .read = on_read, .write = on_write};
+  struct fuse_session *session = fuse_session_new(&options, &operations, sizeof operations, NULL);
+  struct fuse_buf buffer = {0};
+  if (count != 2 || chdir(arguments[1]) || (image = open("image", O_RDWR)) < 0 || fuse_session_mount(session, "device")) {
+    perror("volume");
+    return 1;
+  }
+  for (;;) {
+    read_limits();
+    while (first != end && queue[first % QUEUE].due <= now()) answer(&queue[first++ % QUEUE]);
+    double wait = first == end ? 0.1 : fmin(0.1, fmax(0, queue[first % QUEUE].due - now()));
+    struct pollfd requests = {fuse_session_fd(session), POLLIN};
+    if (ppoll(&requests, 1, &(struct timespec){0, wait * 1e9}, NULL) <= 0) continue;
+    int received = fuse_session_receive_buf(session, &buffer);
+    if (received > 0) fuse_session_process_buf(session, &buffer);
+    else if (received != -EINTR) return 0;
+  }
+}

@@ -1,0 +1,42 @@
+/** A cgroup with a CPU limit, as a container has. It needs root, and can be removed when its processes have ended. */
+
+import { rmdirSync, writeFileSync } from "node:fs";
+import { isCgroupV2 } from "./cgroup-v2.ts";
+import type { MemoryGroup } from "./memory-group.ts";
+import { createTestGroup } from "./test-group.ts";
+
+/** The kernel's default, which Kubernetes keeps. */
+const PERIOD_MICROSECONDS = 100_000;
+
+export class CpuGroup {
+  readonly path: string;
+  readonly #isShared: boolean;
+
+  /** @param memory the group that its processes are in. Under cgroup v2 a process has only one group, so both limits share it. */
+  constructor(memory?: MemoryGroup) {
+    const shared = isCgroupV2() ? memory?.path : undefined;
+    this.#isShared = shared !== undefined;
+    this.path = shared ?? createTestGroup("cpu");
+  }
+
+  /** @param millicores at least 10, or `Infinity` for no limit. */
+  limit(millicores: number): void {
+    const quota = Number.isFinite(millicores) ? Math.round((PERIOD_MICROSECONDS * millicores) / 1000) : undefined;
+    if (isCgroupV2()) writeFileSync(`${this.path}/cpu.max`, `${quota ?? "max"} ${PERIOD_MICROSECONDS}`);
+    else writeFileSync(`${this.path}/cpu.cfs_quota_us`, `${quota ?? -1}`);
+  }
+
+  /** Moves a running process into the group, with all its threads. */
+  add(pid: number): void {
+    writeFileSync(`${this.path}/cgroup.procs`, `${pid}`);
+  }
+
+  /** A shell command by which the shell, and what it becomes, enters the group. */
+  get entrance(): string {
+    return `echo $$ > ${this.path}/cgroup.procs`;
+  }
+
+  remove(): void {
+    if (!this.#isShared) rmdirSync(this.path);
+  }
+}
