@@ -67,6 +67,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   // No registry has the specs of node-redis, so those are run by hand.
   "apps-modules": long("module-suites", "ARGS=redis-py redis-om"),
   shapes: long("shapes"),
+  cloud: long("cloud"),
   programs: long("programs"),
   logins: long("logins"),
   image: long("image"),

@@ -45,6 +45,10 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   programs: script("programs/run.ts", 'ordinary programs beside redis-server: ARGS="--setting 640Mi short"'),
   logins: tests(["programs/logins.test.ts"], "real clients log in with only a password"),
   shapes: script("shapes/run.ts", 'data beyond the cache, through a failover and a scale-out: ARGS="--megabytes 400"'),
+  cloud: {
+    about: 'real processes on limited volumes and links: ARGS="-t lossy" RELEASE=f98ead51',
+    args: [VITEST, "run", "--maxWorkers=1", "test/cloud/"],
+  },
   "ordered-keys": script("swarm/ordered-keys.ts", 'ordered keys beside their model, under faults: ARGS="--minutes 5"'),
   migration: tests(["migration/migration.test.ts"], 'live imports under load and faults: ARGS="-t SWAPDB"'),
   administrator: script("administrator/run.ts", 'imports, restores and promotions with mistakes: ARGS="--count 40"'),
