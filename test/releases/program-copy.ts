@@ -1,4 +1,4 @@
-/** The program as a commit had it, in a directory of its own, run with the packages of this checkout. */
+/** The program as a commit had it, in a directory of its own, with the packages of its own lock file. */
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
@@ -8,6 +8,7 @@ import { build } from "rolldown";
 import { buildInto } from "../../rolldown.config.ts";
 import { canRun } from "../support/not-run.ts";
 import { ROOT } from "../support/processes/program.ts";
+import { providePackages } from "./released-packages.ts";
 
 /** Whether the commit can be had here. Throws under CI=true where it cannot. @param what the tests that want it. */
 export function hasCommit(commit: string, what: string): boolean {
@@ -29,7 +30,7 @@ export class ProgramCopy {
     execFileSync("git", ["archive", "--format=tar", "-o", archive, commit, ...wanted], { cwd: ROOT });
     execFileSync("tar", ["-xf", archive, "-C", this.#directory]);
     rmSync(archive);
-    symlinkSync(join(ROOT, "node_modules"), join(this.#directory, "node_modules"));
+    symlinkSync(providePackages(commit), join(this.#directory, "node_modules"));
   }
 
   /** Makes `program` run a bundle without the console's page. It starts several times as fast as the sources. */
