@@ -31,6 +31,11 @@ interface Release {
   readonly level: number;
 }
 
+/** From level 6 on, the standalone node and one node of each cluster write zstd. The others keep the default, LZ4. */
+function zstdFlags(level: number): string[] {
+  return level >= 6 ? ["--compression", "zstd"] : [];
+}
+
 /** Runs `make` over a cluster's directory of its own, and keeps what that leaves there. */
 async function keep(file: string, make: (cluster: ProcessCluster) => Promise<ReleaseContents>) {
   const cluster = new ProcessCluster();
@@ -44,7 +49,7 @@ async function keep(file: string, make: (cluster: ProcessCluster) => Promise<Rel
 /** A node on its own: a first life that ends in order, and a second one that ends by `end`. */
 async function fillAlone(cluster: ProcessCluster, { program, level }: Release, end: End) {
   const withRedis = async <T>(use: (redis: Redis) => Promise<T>): Promise<T> => {
-    await cluster.startAlone({ program });
+    await cluster.startAlone({ program, flags: zstdFlags(level) });
     return await cluster.atAlone(use);
   };
   if (level >= 3) cluster.setPassword("only-for-tests");
@@ -79,7 +84,9 @@ async function fillCluster(
   const tables = tablesAt(level);
   const start = async () => {
     await cluster.startManager({ program, store: how.store });
-    for (const name of NODES) await cluster.startNode({ name, program });
+    for (const name of NODES) {
+      await cluster.startNode({ name, program, flags: name === NODES[0] ? zstdFlags(level) : [] });
+    }
   };
   const writeAll = async (write: (redis: Redis, isTogether: boolean) => Promise<void>) => {
     const writes = Object.entries(tables).map(async ([table, { leaders }]) => {
@@ -158,7 +165,7 @@ function keepFormats(copy: ProgramCopy, target: string): void {
 async function main(commit: string, wanted: readonly string[]): Promise<void> {
   const target = join(import.meta.dirname, commit);
   mkdirSync(target, { recursive: true });
-  const copy = new ProgramCopy(commit, ["examples", "crds", "charts", "docs"]);
+  const copy = new ProgramCopy(commit, ["examples", "crds", "charts", "docs", "test/releases/surface.txt"]);
   try {
     await copy.bundle();
     const { program } = copy;

@@ -57,9 +57,21 @@ const LEVEL_THREE_TABLES: typeof TABLES = {
   },
 };
 
+const LEVEL_SIX_TABLES: typeof TABLES = {
+  together: {
+    ...LEVEL_TWO_TABLES.together,
+    users: [{ name: "nearby", rules: "+@read ~*", passwordHashes: [sha256(USER_PASSWORD)], readFrom: "Local" }],
+  },
+};
+
 /** The tables of a release with this feature level. */
 export function tablesAt(level: number): typeof TABLES {
-  return { ...TABLES, ...(level >= 2 && LEVEL_TWO_TABLES), ...(level >= 3 && LEVEL_THREE_TABLES) };
+  return {
+    ...TABLES,
+    ...(level >= 2 && LEVEL_TWO_TABLES),
+    ...(level >= 3 && LEVEL_THREE_TABLES),
+    ...(level >= 6 && LEVEL_SIX_TABLES),
+  };
 }
 
 /** What managers say of the cluster that has to stay as it is. */

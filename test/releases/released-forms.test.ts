@@ -1,7 +1,11 @@
-/** The samples of 0.5.0 have the forms of feature level 5, and today's program gives them those of level 6. */
+/**
+ * The samples of 0.5.0 have the forms of feature level 5, and today's program gives them those of level 6.
+ * The samples of 0.6.0 have long records and zstd.
+ */
 
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { zstdDecompressSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { unpackLog, unpackPart } from "../../backup/archive/objects.ts";
 import { KIND_PAGE } from "../../node/engine/format/key-codec.ts";
@@ -14,17 +18,19 @@ import { send } from "./sample-data.ts";
 import { readKey } from "./table-contents.ts";
 
 const RELEASE = "1636d83f";
+const LEVEL_SIX_RELEASE = "f98ead51";
+const ZSTD_MAGIC = Buffer.of(0x28, 0xb5, 0x2f, 0xfd);
 const COLLECTIONS = ["medium-list", "medium-hash", "medium-set", "medium-zset"];
 const STAGED_PAGES = /putpages.*putpages.*setpages/is;
 
-function open(set: string): OpenedRelease {
-  const opened = new OpenedRelease(RELEASE, set);
+function open(set: string, release = RELEASE): OpenedRelease {
+  const opened = new OpenedRelease(release, set);
   onTestFinished(() => opened.remove());
   return opened;
 }
 
-async function readStored({ cluster }: OpenedRelease): Promise<StoredForms> {
-  const store = createDiskStore("RocksDB", join(cluster.dataOf("alone"), "database"));
+async function readStored({ cluster }: OpenedRelease, node = "alone"): Promise<StoredForms> {
+  const store = createDiskStore("RocksDB", join(cluster.dataOf(node), "database"));
   await store.open();
   return await readForms(store).finally(() => store.close());
 }
@@ -98,3 +104,27 @@ test.runIf(hasCommit(RELEASE, "the folding of released trees"))(
     );
   },
 );
+
+function hasZstdFrame({ bytes }: { bytes: Buffer }): boolean {
+  const at = bytes.indexOf(ZSTD_MAGIC);
+  return at >= 0 && zstdDecompressSync(bytes.subarray(at)).length > 0;
+}
+
+test.each([
+  ["alone-stopped", "alone"],
+  ["alone-killed", "alone"],
+  ["cluster-killed", "node-0"],
+])("in %s of 0.6.0, %s has heads with and without changes, and files with zstd", async (set, node) => {
+  const opened = open(set, LEVEL_SIX_RELEASE);
+  // Read the files first, because opening the database writes new ones.
+  for (const kind of ["sst", "blob"])
+    expect(readFiles(opened, `${node}/database/*.${kind}`).some(hasZstdFrame), kind).toBe(true);
+  const { forms, headRanges } = await readStored(opened, node);
+  const types = ["list", "hash", "set", "zset"];
+  for (const key of ["long-rewritten", "unchanged-string", ...types.map((type) => `unchanged-${type}`)])
+    expect(headRanges[key], key).toBe(0);
+  for (const key of ["long-appended", "long-expiring", "long-document", ...COLLECTIONS])
+    expect(headRanges[key], key).toBeGreaterThan(0);
+  expect(headRanges["long-patched"]).toBe(4);
+  expect([forms["long-shortened"], forms["long-gone"]]).toEqual(["short", undefined]);
+});

@@ -6,12 +6,12 @@ import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
 import { planLocalCluster } from "../../operator/cli/local/plan.ts";
 import { releasePath, releasesWith } from "./releases.ts";
 
-/** A Kubernetes Job, which has no resource of ours. */
-const IMPORT_JOB = "import-job.yaml";
+/** These examples have no resource of ours. */
+const FOREIGN = ["import-job.yaml", "external-secrets.yaml"];
 
 const examples = releasesWith("examples").flatMap((release) => {
   const folder = releasePath(release, "examples");
-  const names = readdirSync(folder).filter((name) => name.endsWith(".yaml") && name !== IMPORT_JOB);
+  const names = readdirSync(folder).filter((name) => name.endsWith(".yaml") && !FOREIGN.includes(name));
   return names.map((name) => [release, name, readFileSync(join(folder, name), "utf8")] as const);
 });
 

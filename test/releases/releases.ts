@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** The oldest first. */
-export const RELEASES: readonly string[] = ["a8365fb", "40b0731", "9e146d74", "b02eef9f", "1636d83f"];
+export const RELEASES: readonly string[] = ["a8365fb", "40b0731", "9e146d74", "b02eef9f", "1636d83f", "f98ead51"];
 
 export const NEWEST_RELEASE: string = RELEASES.at(-1) as string;
 

@@ -1,8 +1,9 @@
 /** The forms in which a store has its records, for tests that must know which forms they reach. */
 
 import { isRecordKey, KIND_PAGE, recordKeyOffset } from "../../../node/engine/format/key-codec.ts";
-import { isRecordTree } from "../../../node/engine/format/record-format.ts";
-import { isHead, LONG_RECORD_BYTES } from "../../../node/engine/long-records/head.ts";
+import { isRecordTree, scannedBytes } from "../../../node/engine/format/record-format.ts";
+import { BodyMap } from "../../../node/engine/long-records/body-map.ts";
+import { decodeBodyMap, isHead, LONG_RECORD_BYTES } from "../../../node/engine/long-records/head.ts";
 import type { Store } from "../../../node/engine/store/store.ts";
 import { countBuffers } from "./stored-pages.ts";
 
@@ -12,6 +13,8 @@ export type StoredForm = "short" | "whole" | "split" | "tree";
 export interface StoredForms {
   /** By the key's name. Of two keys with one name, the one in the later generation and key space counts. */
   readonly forms: Record<string, StoredForm>;
+  /** For each `split` record, the number of ranges that its head copies from its body. It is 0 if the head has no changes. */
+  readonly headRanges: Record<string, number>;
   readonly bufferCount: number;
 }
 
@@ -24,18 +27,28 @@ function formOf(value: Buffer): StoredForm {
   return value.length < LONG_RECORD_BYTES ? "short" : "whole";
 }
 
+function countRanges(head: Buffer): number {
+  const map = new BodyMap();
+  const hasChanges = head.length > scannedBytes(head, 0) + Uint32Array.BYTES_PER_ELEMENT;
+  return hasChanges && decodeBodyMap(head, map) ? map.count : 0;
+}
+
 export async function readForms(store: Store): Promise<StoredForms> {
   const iterator = store.iterate(SLOT_DATA);
   const forms: Record<string, StoredForm> = {};
+  const headRanges: Record<string, number> = {};
   let bufferCount = 0;
   for (let some = await iterator.next(1000); some.length > 0; some = await iterator.next(1000)) {
     bufferCount += countBuffers(some.filter(({ key }) => key[8] === KIND_PAGE));
     for (const { key, value } of some) {
-      if (isRecordKey(key)) forms[key.toString("latin1", recordKeyOffset(key))] = formOf(value);
+      if (!isRecordKey(key)) continue;
+      const name = key.toString("latin1", recordKeyOffset(key));
+      forms[name] = formOf(value);
+      if (isHead(value, 0)) headRanges[name] = countRanges(value);
     }
   }
   await iterator.close();
-  return { forms, bufferCount };
+  return { forms, headRanges, bufferCount };
 }
 
 /** Collects lines such as `hash: split to tree` from successive readings of a store. */
