@@ -1,22 +1,25 @@
 /**
- * The sending half of a link: four FIFO queues in front of one socket. Large and bulk messages are written in parts.
+ * The sending half of a link: four queues in front of one socket. Large and bulk messages are written in parts.
  *
  *   urgent   pings and heartbeats           go ahead of everything
  *   small    forwards, replies, the rest    overtake large and bulk, but let one part through after each PART_BYTES
  *   large    payloads given in pieces       alternate with bulk, up to a limit per event-loop turn
- *   bulk     logs and snapshots             alternate with large
+ *   bulk     logs and snapshots             alternate with large. Tables take turns (bulk-queue.ts)
  *
  * A large or bulk message never overtakes a small one that was sent before it.
- * The kernel's buffers can hold tens of megabytes, and nothing can overtake there. So each part is followed by a Mark, which the
- * peer acknowledges when it reads it. Only a limited window of parts may be unacknowledged.
+ * The kernel's buffers can hold tens of megabytes, and nothing can overtake there. So the writer puts Marks between the messages,
+ * which the peer answers when it reads them. Only a window of large and bulk bytes may be unacknowledged (core/link-window.ts).
  */
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { ByteWriter } from "../base/bytes/byte-writer.ts";
+import type { Clock } from "../base/clock.ts";
 import { FrameWriter, MAX_FRAME_PAYLOAD_BYTES, PART_BYTES } from "../wire/frame.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
 import { isBulk, MESSAGES } from "../wire/messages.ts";
+import { BulkQueue, type BulkShare, NO_TABLE } from "./bulk-queue.ts";
+import type { LinkWindow } from "./core/link-window.ts";
 import { PieceQueue } from "./piece-queue.ts";
 
 /** The most large and bulk bytes that a link writes in one event-loop turn: about a millisecond of work. */
@@ -34,12 +37,20 @@ export interface MessageRow<T> {
   readonly codec: MessageCodec<T>;
 }
 
+export interface LinkWriterDeps {
+  readonly window: LinkWindow;
+  readonly clock: Pick<Clock, "monotonicMs">;
+  /** Called in a later turn if `pump` has reached the turn's write limit. */
+  readonly pumpAgain: () => void;
+}
+
 export class LinkWriter {
-  /**
-   * Whether to follow each part of a large or bulk message with a Mark, which the peer acknowledges for flow control.
-   * False if the peer's protocol version has no Mark messages.
-   */
+  /** Whether to send Marks and obey the window. False if the peer's protocol version has no Mark messages. */
   sendsMarks = false;
+  /** The table for which `add` queues bulk messages. */
+  share: BulkShare = NO_TABLE;
+  readonly #window: LinkWindow;
+  readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #socket: Socket;
   /** Whether the socket uses TLS. Its writes never complete synchronously, so a written buffer cannot be reused at once. */
   readonly #isTls: boolean;
@@ -53,18 +64,19 @@ export class LinkWriter {
   #chunks: Buffer[] = [];
   #chunkBytes = 0;
   readonly #large = new PieceQueue();
-  readonly #bulk = new PieceQueue();
+  readonly #bulk = new BulkQueue();
   /** The buffer in which the next part of a large or bulk message is framed. */
   readonly #part = new MessageWriter(0);
   #smallBytesWritten = 0;
   #smallBytesAtLastPart = 0;
   #wasLargeLast = false;
   #turnBytes = 0;
-  /** The bytes of large and bulk messages that were written, but that the peer has not yet acknowledged. */
-  #unreadBytes = 0;
+  /** The bytes of bulk messages that wait in the small queue. */
+  #promptBytes = 0;
 
-  /** @param pumpAgain called in a later turn if `pump` has reached the turn's write limit. */
-  constructor(socket: Socket, pumpAgain: () => void) {
+  constructor(socket: Socket, { window, clock, pumpAgain }: LinkWriterDeps) {
+    this.#window = window;
+    this.#clock = clock;
     this.#socket = socket;
     this.#isTls = socket instanceof TLSSocket;
     this.#pumpAgain = pumpAgain;
@@ -81,6 +93,10 @@ export class LinkWriter {
 
   get bulkBytes(): number {
     return this.#bulk.sizeBytes;
+  }
+
+  bulkBytesOf(table: number): number {
+    return this.#bulk.sizeBytesOf(table);
   }
 
   /**
@@ -112,18 +128,15 @@ export class LinkWriter {
     this.pump();
   }
 
-  /** Called when the peer acknowledges `sizeBytes` of large or bulk messages. Frees that much of the flow-control window. */
-  onPartRead(sizeBytes: number): void {
-    this.#unreadBytes = Math.max(0, this.#unreadBytes - sizeBytes);
-  }
-
-  /** Writes queued messages until the socket is full. Large and bulk parts wait while `windowBytes` or more are unacknowledged. */
-  pump(windowBytes = Number.POSITIVE_INFINITY): void {
+  /** Writes queued messages until the socket is full. Large and bulk parts wait for the window, unless `ignoresWindow` is set. */
+  pump(ignoresWindow = false): void {
     while (!this.#socket.writableNeedDrain) {
+      // A Mark is due here after a chunk of small messages, or if the window has shrunk.
+      if (this.#window.isMarkDue()) this.#writeMark(this.#urgent);
       const hasSmall = this.#small.length + this.#chunkBytes > 0;
       const isPartDue = !hasSmall || this.#smallBytesWritten - this.#smallBytesAtLastPart >= PART_BYTES;
       if (this.#urgent.length > 0) this.#writeOut(this.#urgent);
-      else if (isPartDue && this.#unreadBytes < windowBytes && this.#writePart()) continue;
+      else if (isPartDue && this.#writePart(ignoresWindow)) continue;
       else if (hasSmall) this.#writeSmall();
       else return;
     }
@@ -152,17 +165,28 @@ export class LinkWriter {
 
   #addBulk<T>(row: MessageRow<T>, id: number, message: T): void {
     const isLarge = row.codec.isLarge?.(message) === true;
-    if (!isLarge && this.#bulk.sizeBytes === 0 && this.smallBytes < SHARED_WRITE_BYTES) {
+    const { smallBytes } = this;
+    if (!isLarge && this.#bulk.sizeBytes === 0 && smallBytes < SHARED_WRITE_BYTES && this.#window.admitsPrompt) {
       this.#addSmall(row, id, message);
+      this.#promptBytes += this.smallBytes - smallBytes;
       return;
     }
     const pieces = encode(row.codec, message, isLarge);
-    this.#bulk.push({ type: row.type, id, pieces, smallBytesBefore: this.#smallBytesSent() });
+    this.#bulk.push(this.share, { type: row.type, id, pieces, smallBytesBefore: this.#smallBytesSent() });
   }
 
   #writeSmall(): void {
     const chunk = this.#chunks.shift();
-    this.#smallBytesWritten += (chunk ?? this.#small).length;
+    const sizeBytes = (chunk ?? this.#small).length;
+    this.#smallBytesWritten += sizeBytes;
+    if (this.sendsMarks) {
+      const isMarkDue = this.#window.isMarkDue(sizeBytes);
+      const promptBytes = Math.min(sizeBytes, this.#promptBytes);
+      if (isMarkDue) this.#probe();
+      this.#promptBytes -= promptBytes;
+      this.#window.noteWritten(sizeBytes, promptBytes);
+      if (isMarkDue && chunk === undefined) this.#writeMark(this.#small);
+    }
     if (chunk === undefined) this.#writeOut(this.#small);
     else {
       this.#chunkBytes -= chunk.length;
@@ -171,22 +195,37 @@ export class LinkWriter {
   }
 
   /** Writes one part, alternating between the large and bulk queues. Returns false if no part may be written now. */
-  #writePart(): boolean {
+  #writePart(ignoresWindow: boolean): boolean {
     const written = this.#smallBytesWritten;
     const hasLarge = this.#large.isReady(written);
     const hasBulk = this.#bulk.isReady(written);
     if (!(hasLarge || hasBulk) || this.#turnBytes >= TURN_WRITE_BYTES) return false;
+    const window = this.#window;
+    const part = this.#part;
+    if (!ignoresWindow && !window.admitsPart(this.#clock.monotonicMs())) return false;
     this.#wasLargeLast = hasLarge && !(hasBulk && this.#wasLargeLast);
-    (this.#wasLargeLast ? this.#large : this.#bulk).takeFrames(this.#part, written);
+    (this.#wasLargeLast ? this.#large : this.#bulk).takeFrames(part, written, window.partBytes);
     this.#smallBytesAtLastPart = written;
-    this.#turnBytes += this.#part.length;
+    this.#turnBytes += part.length;
     if (this.sendsMarks) {
-      this.#unreadBytes += this.#part.length;
-      this.#part.writeMessage(MESSAGES.mark, this.#part.length, {});
+      const isMarkDue = window.isMarkDue(part.length);
+      if (isMarkDue) this.#probe();
+      window.noteWritten(part.length, part.length);
+      if (isMarkDue) this.#writeMark(part);
     }
-    this.#writeOut(this.#part);
+    this.#writeOut(part);
     if (this.#turnBytes >= TURN_WRITE_BYTES) setImmediate(this.#beginTurn);
     return true;
+  }
+
+  #probe(): void {
+    if (!this.#window.startProbe(this.#clock.monotonicMs())) return;
+    this.#urgent.writeMessage(MESSAGES.mark, 0, {});
+    this.#writeOut(this.#urgent);
+  }
+
+  #writeMark(out: MessageWriter): void {
+    out.writeMessage(MESSAGES.mark, this.#window.noteMark(this.#clock.monotonicMs()) >>> 0, {});
   }
 
   readonly #beginTurn = (): void => {

@@ -5,7 +5,7 @@
  *
  * Invariants
  * 1. No message is sent or handled before the handshake is done. A protocol violation closes the link.
- * 2. Messages of one queue (urgent, small, large, bulk) arrive in the order of sending.
+ * 2. Urgent, small and large messages each arrive in the order of sending. So do the bulk messages of one table.
  * 3. `onClose` is called exactly once, and is the last event.
  * 4. An acceptor stops reading while `maxQueuedBytes` of small messages wait to be sent. So a peer that reads no replies cannot
  *    send more requests. A dialer keeps reading, because otherwise the two sides could deadlock.
@@ -23,7 +23,9 @@ import { messageOf } from "../base/errors.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { ReceivedMessage } from "../wire/frame.ts";
 import { type LinkRole, MESSAGES, type MessageName, type MessageOf } from "../wire/messages.ts";
+import { type BulkShare, NO_TABLE } from "./bulk-queue.ts";
 import type { Handshake, HandshakeStep } from "./core/handshake.ts";
+import { LinkWindow, MIN_WINDOW_BYTES, SharedWindows } from "./core/link-window.ts";
 import type { InboundTable } from "./inbound-table.ts";
 import { LinkReader } from "./link-reader.ts";
 import { LinkWriter, type MessageRow } from "./link-writer.ts";
@@ -34,13 +36,10 @@ export interface PeerLinkLimits {
   readonly maxQueuedBytes: number;
   /** The limit on queued bytes from `sendLarge`. */
   readonly maxLargeQueuedBytes: number;
-  /** The limit on queued bytes of bulk messages (logs and snapshots). */
+  /** The limit on queued bytes of bulk messages (logs and snapshots). Beyond it, a table that has almost nothing queued may add one. */
   readonly maxBulkQueuedBytes: number;
-  /**
-   * The flow-control window: how many bytes of large and bulk messages may be in flight to the peer.
-   * This limits how long a small message can be stuck behind them in the socket.
-   */
-  readonly windowBytes: number;
+  /** Whether large and bulk messages wait for the flow-control window (core/link-window.ts). */
+  readonly hasWindow: boolean;
   /** How often the dialer sends a ping. */
   readonly pingIntervalMs: number;
   /** The link is closed after this many ping intervals without a byte from the peer. */
@@ -58,7 +57,7 @@ export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
   maxQueuedBytes: 64 * 1024 * 1024,
   maxLargeQueuedBytes: 16 * 1024 * 1024,
   maxBulkQueuedBytes: 2 * 1024 * 1024,
-  windowBytes: 256 * 1024,
+  hasWindow: true,
   pingIntervalMs: 1000,
   maxSilentIntervals: 5,
   handshakeMs: 5000,
@@ -67,7 +66,7 @@ export const DEFAULT_LINK_LIMITS: PeerLinkLimits = {
 export interface PeerLinkEvents {
   onOpen?(link: PeerLink): void;
   onClose(link: PeerLink, reason: string): void;
-  /** Called when `hasRoom`, `hasLargeRoom` or `hasBulkRoom` becomes true again after it has returned false. */
+  /** Called when `hasRoom`, `hasLargeRoom` or `hasBulkRoomFor` becomes true again after it has returned false. */
   onDrain?(link: PeerLink): void;
 }
 
@@ -82,6 +81,8 @@ export interface PeerLinkOptions {
   /** Calls `run` once at the end of this turn, after the log write. Only then may replies leave the node. */
   readonly atTurnEnd: (run: () => void) => void;
   readonly explainsSilence?: ExplainsSilence | undefined;
+  /** The totals of the node's links. If absent, the link counts as the only one. */
+  readonly windows?: SharedWindows | undefined;
 }
 
 /** Resolves to true if the peer is alive and only too busy to answer. Never rejects. */
@@ -104,9 +105,9 @@ export type OwnMessage = keyof typeof PeerLink.handlers;
 
 export class PeerLink {
   static readonly handlers = {
-    mark: (link: PeerLink, sizeBytes: number): void => link.sendUrgent("markRead", sizeBytes, {}),
-    markRead: (link: PeerLink, sizeBytes: number): void => {
-      link.#writer.onPartRead(sizeBytes);
+    mark: (link: PeerLink, id: number): void => link.sendUrgent("markRead", id, {}),
+    markRead: (link: PeerLink): void => {
+      link.carriedBytes += link.#window.noteAnswer(link.#options.clock.monotonicMs());
       link.#scheduleFlush();
     },
   };
@@ -117,6 +118,8 @@ export class PeerLink {
    * because an idle link carries them too.
    */
   workCount = 0;
+  /** The number of bytes that have arrived, or that the peer has acknowledged. */
+  carriedBytes = 0;
   readonly #options: PeerLinkOptions;
   readonly #socket: Socket;
   /**
@@ -126,6 +129,7 @@ export class PeerLink {
   readonly #isTls: boolean;
   readonly #reader: LinkReader;
   readonly #writer: LinkWriter;
+  readonly #window: LinkWindow;
   #state: "handshake" | "open" | "closed" = "handshake";
   #peer: NodeId | undefined;
   #version = 0;
@@ -134,7 +138,8 @@ export class PeerLink {
   /** Whether each queue has been reported as full to a caller. If so, `onDrain` must be called when it has room again. */
   #wasSmallFull = false;
   #wasLargeFull = false;
-  #wasBulkFull = false;
+  /** The tables that have been refused room for bulk messages. */
+  readonly #refusedTables = new Set<number>();
   #hasHeard = false;
   #needsPing = true;
   #silentIntervals = 0;
@@ -149,6 +154,7 @@ export class PeerLink {
   #isBlocked = false;
   #timer: Timer | undefined;
   #handshakeTimer: Timer | undefined;
+  #handshakeSentMs = Number.NEGATIVE_INFINITY;
   readonly #flush = (): void => {
     this.#isFlushScheduled = false;
     this.#pump();
@@ -159,7 +165,12 @@ export class PeerLink {
     this.#options = options;
     this.#socket = options.socket;
     this.#isTls = options.socket instanceof TLSSocket;
-    this.#writer = new LinkWriter(options.socket, () => this.#pump());
+    this.#window = new LinkWindow(options.windows ?? new SharedWindows());
+    this.#writer = new LinkWriter(options.socket, {
+      window: this.#window,
+      clock: options.clock,
+      pumpAgain: () => this.#pump(),
+    });
     this.#reader = new LinkReader(options.socket, options.clock, {
       isTaking: () => this.#state !== "closed" && !this.#isHeld && (this.role === "dialer" || this.hasRoom),
       takesPieces: (type) => options.inbound.takesPieces(type),
@@ -202,11 +213,26 @@ export class PeerLink {
     return false;
   }
 
-  /** Whether more bulk (logs, snapshots) may be put on the link. */
+  /** Whether more bulk (logs, snapshots) may be given to `send`. */
   get hasBulkRoom(): boolean {
-    if (this.#writer.bulkBytes < this.#options.limits.maxBulkQueuedBytes) return true;
-    this.#wasBulkFull = true;
+    return this.hasBulkRoomFor(NO_TABLE.table);
+  }
+
+  /** Whether more of the table's bulk may be given to `sendBulk`. */
+  hasBulkRoomFor(table: number): boolean {
+    if (this.#admitsBulk(table)) return true;
+    this.#refusedTables.add(table);
     return false;
+  }
+
+  /** The present size of the flow-control window. */
+  get windowBytes(): number {
+    return this.#window.sizeBytes;
+  }
+
+  /** The present size of the parts in which large and bulk messages are written. */
+  get partBytes(): number {
+    return this.#window.partBytes;
   }
 
   /** Whether bulk messages (logs, snapshots) are queued, waiting for the flow-control window or for room in the socket. */
@@ -242,6 +268,16 @@ export class PeerLink {
     if (name !== "streamGrantAsk" && name !== "streamGrant") this.workCount++;
     writer.add(MESSAGES[name] as MessageRow<unknown>, id, message);
     this.#sent(writer.smallBytes + writer.bulkBytes - bytesBefore);
+  }
+
+  /** Like `send`, for a bulk message of one table. It may overtake the bulk messages of other tables. */
+  sendBulk<N extends MessageName>(
+    share: BulkShare,
+    { name, id, message }: { name: N; id: number; message: MessageOf<N> },
+  ): void {
+    this.#writer.share = share;
+    this.send(name, id, message);
+    this.#writer.share = NO_TABLE;
   }
 
   /**
@@ -303,6 +339,7 @@ export class PeerLink {
     this.#timer?.cancel();
     this.#handshakeTimer?.cancel();
     this.#writer.clear();
+    this.#window.close();
     this.#socket.destroySoon();
     this.#options.clock.after(FAREWELL_MS, () => this.#socket.destroy());
     this.#options.events.onClose(this, reason);
@@ -330,9 +367,9 @@ export class PeerLink {
     if (this.#state === "closed") return;
     // Skip flow control while `hold` is in effect. A held link reads no acknowledgements, so the window would stay full.
     // That could deadlock, because `release` may be waiting for this output to be sent.
-    this.#writer.pump(this.#isHeld ? undefined : this.#options.limits.windowBytes);
+    this.#writer.pump(this.#isHeld || !this.#options.limits.hasWindow);
     if (!this.#isTls) this.#isBlocked = this.#socket.writableLength > 0;
-    if (this.#wasSmallFull || this.#wasLargeFull || this.#wasBulkFull) this.#notifyOfRoom();
+    if (this.#wasSmallFull || this.#wasLargeFull || this.#refusedTables.size > 0) this.#notifyOfRoom();
   }
 
   #drained(): void {
@@ -341,19 +378,30 @@ export class PeerLink {
     this.#pump();
   }
 
+  /** On a narrow link, a table may queue only one window, so that its queue is short in time too. */
+  #admitsBulk(table: number): boolean {
+    const { maxBulkQueuedBytes } = this.#options.limits;
+    const { bulkBytes } = this.#writer;
+    if (bulkBytes === 0) return true;
+    const ownBytes = this.#writer.bulkBytesOf(table);
+    if (bulkBytes >= maxBulkQueuedBytes) return ownBytes < Math.min(MIN_WINDOW_BYTES, maxBulkQueuedBytes);
+    return !this.#window.isNarrow || ownBytes < this.#window.sizeBytes;
+  }
+
   #notifyOfRoom(): void {
     const hasSmall = this.#wasSmallFull && this.hasRoom;
     const hasLarge = this.#wasLargeFull && this.hasLargeRoom;
-    const hasBulk = this.#wasBulkFull && this.hasBulkRoom;
+    const hasBulk = this.#refusedTables.values().some((table) => this.#admitsBulk(table));
     if (hasSmall) this.#wasSmallFull = false;
     if (hasLarge) this.#wasLargeFull = false;
-    if (hasBulk) this.#wasBulkFull = false;
+    if (hasBulk) this.#refusedTables.clear();
     if (hasSmall || hasLarge || hasBulk) this.#options.events.onDrain?.(this);
     if (hasSmall) this.#reader.readOn();
   }
 
   #received(chunk: Buffer): void {
     this.#hasHeard = true;
+    this.carriedBytes += chunk.length;
     if (this.#state !== "closed") this.#reader.push(chunk);
   }
 
@@ -364,7 +412,10 @@ export class PeerLink {
   }
 
   #take(steps: readonly HandshakeStep[]): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#window.noteHandshake(nowMs - this.#handshakeSentMs);
     for (const step of steps) {
+      if (step.kind === "send") this.#handshakeSentMs = nowMs;
       if (step.kind === "send") this.#writer.writeHandshake(step.type, step.payload);
       else if (step.kind === "open") this.#opened(step.peer, step.version);
       else this.close(step.text);

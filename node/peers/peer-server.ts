@@ -16,6 +16,7 @@ import type { TlsSource } from "../base/tls/credentials.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { HandlersOf } from "../wire/messages.ts";
 import { AcceptorHandshake } from "./core/handshake.ts";
+import type { SharedWindows } from "./core/link-window.ts";
 import { InboundTable } from "./inbound-table.ts";
 import {
   DEFAULT_LINK_LIMITS,
@@ -48,6 +49,7 @@ export interface PeerServerDeps {
   /** The credentials for mutual TLS. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
   readonly explainsSilence?: ExplainsSilence | undefined;
+  readonly windows?: SharedWindows | undefined;
 }
 
 /**
@@ -174,6 +176,7 @@ export class PeerServer implements Service {
       clock,
       atTurnEnd,
       explainsSilence: this.#deps.explainsSilence,
+      windows: this.#deps.windows,
       events: this.#eventsOf(from),
     });
     this.#links.add(link);

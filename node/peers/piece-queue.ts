@@ -4,7 +4,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { FRAME_HEADER_BYTES, type FrameWriter, MAX_MESSAGE_BYTES, messageKey, PART_BYTES } from "../wire/frame.ts";
+import { FRAME_HEADER_BYTES, type FrameWriter, MAX_MESSAGE_BYTES, messageKey } from "../wire/frame.ts";
 
 export interface PiecedMessage {
   readonly type: number;
@@ -55,21 +55,31 @@ export class PieceQueue {
     return this.#first !== undefined && this.#first.smallBytesBefore <= smallBytesWritten;
   }
 
-  /** Moves the next frames from the queue into `out`. Stops once `out` holds PART_BYTES, or no message `isReady`. */
-  takeFrames(out: FrameWriter, smallBytesWritten: number): void {
-    while (out.length < PART_BYTES && this.isReady(smallBytesWritten)) {
-      const message = this.#first as Waiting;
-      const partBytes = Math.min(PART_BYTES, message.leftBytes);
-      out.beginFrame(message.type, message.id);
-      this.#copy(message.pieces, out, partBytes);
-      message.leftBytes -= partBytes;
-      this.sizeBytes -= partBytes;
-      if (message.leftBytes > 0) out.endPart();
-      else {
-        out.endFrame();
-        this.#removeFirst(message);
-      }
+  /** The unwritten bytes of the first message's payload. */
+  get firstBytes(): number {
+    return this.#first?.leftBytes ?? 0;
+  }
+
+  /** Moves the next frames from the queue into `out`. Stops once `out` holds `partBytes`, or no message `isReady`. */
+  takeFrames(out: FrameWriter, smallBytesWritten: number, partBytes: number): void {
+    while (out.length < partBytes && this.isReady(smallBytesWritten)) this.takeFrame(out, partBytes);
+  }
+
+  /** Moves up to `partBytes` of the first message into `out`, as one frame. Returns true if that has completed the message. */
+  takeFrame(out: FrameWriter, partBytes: number): boolean {
+    const message = this.#first as Waiting;
+    const sizeBytes = Math.min(partBytes, message.leftBytes);
+    out.beginFrame(message.type, message.id);
+    this.#copy(message.pieces, out, sizeBytes);
+    message.leftBytes -= sizeBytes;
+    this.sizeBytes -= sizeBytes;
+    if (message.leftBytes > 0) {
+      out.endPart();
+      return false;
     }
+    out.endFrame();
+    this.#removeFirst(message);
+    return true;
   }
 
   clear(): void {

@@ -25,6 +25,7 @@ import { previousCrcOf } from "./log-view.ts";
 import type { ReplicaFinder } from "./shown-replicas.ts";
 import { SnapshotSender } from "./snapshots/sender.ts";
 import type { ArchiveEnds } from "./stop/archive-ends.ts";
+import { TableOutlets } from "./table-outlet.ts";
 
 /** One answer ends after this many bytes of entries, or after reading this many slots' logs: a few milliseconds of work. */
 const ANSWER_BYTES = 512 * 1024;
@@ -42,6 +43,7 @@ export class ArchiveSource {
   readonly #ends: Pick<ArchiveEnds, "findFormerSeed"> | undefined;
   readonly #copies = new Map<Channel, Map<number, SnapshotSender>>();
   readonly #gate = new Gate(MAX_COPIES);
+  readonly #outlets = new TableOutlets(() => this.#topology());
 
   constructor(host: ReplicaFinder, topology: () => Topology | undefined, ends?: Pick<ArchiveEnds, "findFormerSeed">) {
     this.#ends = ends;
@@ -75,7 +77,7 @@ export class ArchiveSource {
   }
 
   onDrain(channel: Channel): void {
-    for (const sender of this.#copies.get(channel)?.values() ?? []) sender.wake();
+    this.#outlets.onDrain(channel);
   }
 
   #isArchived({ table, hashSeed }: ArchiveTable): boolean {
@@ -103,7 +105,7 @@ export class ArchiveSource {
       if (answer.entries.length > 0 || known.length > 1) leftReads--;
       if (leftBytes <= 0 || leftReads === 0) break;
     }
-    channel.send("archiveEntries", id, { slots });
+    this.#outlets.of(channel, ask.table).send("archiveEntries", id, { slots });
   }
 
   #copy(channel: Channel, id: number, ask: ArchiveCopy): void {
@@ -123,7 +125,8 @@ export class ArchiveSource {
       channel.send("snapshotAbort", id, { text });
       return;
     }
-    const target = { channel, stream: id, term: log.term, canResume: false, throttle: undefined };
+    const outlet = this.#outlets.of(channel, ask.table);
+    const target = { outlet, stream: id, term: log.term, canResume: false, throttle: undefined };
     const sender = new SnapshotSender(log, { ...target, cause: "emptyFollower", skipsIndex: true });
     senders.set(id, sender);
     void this.#gate.run(() => sender.run(() => {})).finally(() => senders.delete(id));

@@ -4,6 +4,7 @@
  */
 
 import type { NodeId } from "../meta/ids.ts";
+import type { BulkShare } from "../peers/bulk-queue.ts";
 import type { MessageName, MessageOf } from "../wire/messages.ts";
 
 export interface Channel {
@@ -14,6 +15,15 @@ export interface Channel {
   readonly isOpen: boolean;
   /** Whether the link has room for more bulk data. The listener's `onDrain` is called when there is room again. */
   readonly hasBulkRoom: boolean;
+  /** Like `hasBulkRoom`, for one table. A channel without it and `sendBulk` has one queue for all tables. */
+  hasBulkRoomFor?(table: number): boolean;
+  /** Like `send`, but the message keeps its order only with the bulk messages of the same table. */
+  sendBulk?<N extends MessageName>(share: BulkShare, sent: { name: N; id: number; message: MessageOf<N> }): void;
+  /** The present size of the link's flow-control window, and of the parts in which it writes. */
+  readonly windowBytes?: number;
+  readonly partBytes?: number;
+  /** The number of bytes that have arrived, or that the peer has acknowledged. */
+  readonly carriedBytes?: number;
   /** The number of messages sent, not counting routine ones such as heartbeats. The link is idle while this number stays the same. */
   readonly workCount?: number;
   /** Skips the next ping. Call it after sending a message that the peer answers at once. */

@@ -3,10 +3,14 @@
  *
  * Invariants
  * - durableIndex ≤ appendedIndex ≤ sentIndex. The indexes only grow while a stream lasts.
- * - At most one window of bytes is in flight. A message may exceed the window only if nothing else is in flight.
+ * - At most one window of bytes is in flight. Only the last message may exceed it.
+ * - No message follows one above FILLING_BYTES until that one is acknowledged.
  */
 
 import { assert } from "../../base/assert.ts";
+
+/** A message above this size fills any window, because the follower appends its last entry in steps (follower-stream.ts). */
+const FILLING_BYTES = 2 * 1024 * 1024;
 
 export type FollowerMode =
   /** The follower has no open stream. */
@@ -38,6 +42,8 @@ export class FollowerTrack {
    * The log after that snapshot is retained even while the learner is disconnected.
    */
   isAwaited = false;
+  /** The window of the follower's link. It replaces the stream's own window while it is larger. */
+  linkWindowBytes = 0;
   /** The index of the snapshot that the follower is receiving or catching up from. 0 if there is none. */
   #copyIndex = 0;
   #inFlight: Sent[] = [];
@@ -62,7 +68,8 @@ export class FollowerTrack {
 
   /** How many more bytes of entries may be sent now. At 0, the leader must wait for an acknowledgement. */
   get roomBytes(): number {
-    return Math.max(0, this.#windowBytes - this.#inFlightBytes);
+    if (this.#inFlightBytes > FILLING_BYTES && (this.#inFlight.at(-1) as Sent).sizeBytes > FILLING_BYTES) return 0;
+    return Math.max(0, Math.max(this.#windowBytes, this.linkWindowBytes) - this.#inFlightBytes);
   }
 
   /** Starts a new stream after `lastIndex`, which is the follower's last entry. */
@@ -74,6 +81,7 @@ export class FollowerTrack {
     this.durableIndex = 0;
     this.hasCaughtUp = false;
     this.#windowBytes = windowBytes;
+    this.linkWindowBytes = 0;
     this.#inFlight = [];
     this.#inFlightBytes = 0;
   }

@@ -13,8 +13,8 @@ import { messageOf, OperatingError } from "../../base/errors.ts";
 import { cutIntoRanges, describeRange, sizeOfEntries } from "../../shard/copies/copy-ranges.ts";
 import type { ReplicaLog, SnapshotSource } from "../../shard/replica/replica-log.ts";
 import type { SnapshotCause, SnapshotEntry, SnapshotWants } from "../../wire/replication/snapshot.ts";
-import type { Channel } from "../channel.ts";
 import { logOutrunText } from "../core/copy-progress.ts";
+import type { TableOutlet } from "../table-outlet.ts";
 import type { CopyThrottle } from "./copy-throttle.ts";
 
 /**
@@ -41,7 +41,7 @@ interface Offer {
 }
 
 export interface SnapshotTarget {
-  readonly channel: Channel;
+  readonly outlet: TableOutlet;
   readonly stream: number;
   readonly term: number;
   readonly cause: SnapshotCause;
@@ -76,7 +76,7 @@ export class SnapshotSender {
   acknowledged(chunkCount: number): boolean {
     if (chunkCount > this.#sentCount) return false;
     while (this.#untaken.length > this.#sentCount - chunkCount) this.#untaken.shift();
-    this.wake();
+    this.#resume();
     return true;
   }
 
@@ -85,12 +85,12 @@ export class SnapshotSender {
     const offer = this.#offers.find((one) => one.wants === undefined);
     if (offer?.ranges.length !== wants.isWanted.length) return false;
     offer.wants = wants;
-    this.wake();
+    this.#resume();
     return true;
   }
 
-  /** Resumes sending, because the window or the link may have room again. */
-  wake(): void {
+  /** Makes `#until` check its condition again. */
+  #resume(): void {
     const wake = this.#wake;
     this.#wake = undefined;
     wake?.();
@@ -99,7 +99,7 @@ export class SnapshotSender {
   /** Stops sending the snapshot. */
   cancel(): void {
     this.#isCancelled = true;
-    this.wake();
+    this.#resume();
   }
 
   /**
@@ -108,7 +108,7 @@ export class SnapshotSender {
    */
   async run(onPosition: (index: number) => void): Promise<number | undefined> {
     if (!this.#isWanted()) return undefined;
-    const { channel, stream } = this.#target;
+    const { outlet, stream } = this.#target;
     let source: SnapshotSource | undefined;
     try {
       source = await this.#log.openSnapshot(this.#target.lastIndex, this.#target.skipsIndex);
@@ -116,7 +116,7 @@ export class SnapshotSender {
       const isSent = await this.#send(source);
       return isSent ? source.position.index : undefined;
     } catch (error) {
-      channel.send("snapshotAbort", stream, { text: messageOf(error) });
+      outlet.send("snapshotAbort", stream, { text: messageOf(error) });
       return undefined;
     } finally {
       await source?.close();
@@ -124,10 +124,10 @@ export class SnapshotSender {
   }
 
   async #send(source: SnapshotSource): Promise<boolean> {
-    const { channel, stream, term, cause } = this.#target;
+    const { outlet, stream, term, cause } = this.#target;
     if (!this.#isWanted()) return false;
     const { position, nowMs, keyCount, expiringCount, sizeBytes, termEnds, databases } = source;
-    channel.send("snapshotBegin", stream, {
+    outlet.send("snapshotBegin", stream, {
       term,
       position,
       nowMs,
@@ -150,7 +150,7 @@ export class SnapshotSender {
       throw new OperatingError("LogOutrun", logOutrunText(true));
     }
     assert(this.#offers.length === 0, "a snapshot ends only after all its offers are served");
-    channel.send("snapshotEnd", stream, { chunkCount: this.#sentCount, entryCount: this.#entryCount });
+    outlet.send("snapshotEnd", stream, { chunkCount: this.#sentCount, entryCount: this.#entryCount });
     return true;
   }
 
@@ -188,26 +188,47 @@ export class SnapshotSender {
    * Returns false if there are no entries or the snapshot was cancelled.
    */
   async #sendOffer(entries: readonly SnapshotEntry[]): Promise<boolean> {
-    const { channel, stream } = this.#target;
+    const { outlet, stream } = this.#target;
     const sizeBytes = sizeOfEntries(entries);
     await this.#pay(sizeBytes / COMPARE_SPEEDUP);
-    if (entries.length === 0 || !(await this.#until(() => channel.hasBulkRoom))) return false;
+    if (entries.length === 0) return false;
     const ranges = cutIntoRanges(entries);
-    this.#offers.push({ ranges, sizeBytes });
-    channel.send("snapshotOffer", stream, { ranges: ranges.map(describeRange) });
-    return true;
+    const message = { ranges: ranges.map(describeRange) };
+    return this.#inTurn(() => {
+      this.#offers.push({ ranges, sizeBytes });
+      outlet.send("snapshotOffer", stream, message);
+    });
   }
 
   async #sendChunk(entries: readonly SnapshotEntry[]): Promise<void> {
-    const { channel, stream } = this.#target;
+    const { outlet, stream } = this.#target;
     const untaken = this.#untaken;
     const hasRoom = () => untaken.length < WINDOW_CHUNKS && untaken.reduce((sum, one) => sum + one, 0) < WINDOW_BYTES;
     const sizeBytes = sizeOfEntries(entries);
     await this.#pay(sizeBytes);
-    if (!(await this.#until(() => hasRoom() && channel.hasBulkRoom))) return;
-    assert(untaken.length < WINDOW_CHUNKS, "at most a window of chunks is unacknowledged");
-    untaken.push(sizeBytes);
-    channel.send("snapshotChunk", stream, { number: this.#sentCount++, entries });
+    if (!(await this.#until(hasRoom))) return;
+    await this.#inTurn(() => {
+      assert(untaken.length < WINDOW_CHUNKS, "at most a window of chunks is unacknowledged");
+      untaken.push(sizeBytes);
+      outlet.send("snapshotChunk", stream, { number: this.#sentCount++, entries });
+    });
+  }
+
+  /** Calls `send` in this slot's turn on the link. Returns false if the snapshot is cancelled or its link closes first. */
+  async #inTurn(send: () => void): Promise<boolean> {
+    const { outlet } = this.#target;
+    let isSent = false;
+    const turn = (): void => {
+      if (!this.#isWanted()) return;
+      send();
+      isSent = true;
+      this.#resume();
+    };
+    if (outlet.isFree) turn();
+    else outlet.wait(turn);
+    const isDone = await this.#until(() => isSent);
+    outlet.leave(turn);
+    return isDone;
   }
 
   async #pay(sizeBytes: number): Promise<void> {
@@ -233,6 +254,6 @@ export class SnapshotSender {
   }
 
   #isWanted(): boolean {
-    return !this.#isCancelled && this.#target.channel.isOpen;
+    return !this.#isCancelled && this.#target.outlet.channel.isOpen;
   }
 }

@@ -8,6 +8,7 @@ import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import { CLOUD_LINKS_VERSION } from "../../wire/protocol-version.ts";
 import type {
   BinlogSyncOpen,
   BinlogSyncProbeAsk,
@@ -26,10 +27,11 @@ import type { Gate } from "../gate.ts";
 import { viewLog } from "../log-view.ts";
 import type { CopyThrottle } from "../snapshots/copy-throttle.ts";
 import { SnapshotSender } from "../snapshots/sender.ts";
+import type { TableOutlet } from "../table-outlet.ts";
 
 /**
  * The target size of the entries in one message. It is large enough to keep the overhead low,
- * and small enough for slots to share a link fairly.
+ * and small enough for slots to share a link fairly. On a narrow link, a message is no larger than the link's parts.
  */
 const MESSAGE_BYTES = 128 * 1024;
 /** How often a paused copy checks whether it may begin. */
@@ -37,7 +39,7 @@ const PAUSE_POLL_MS = 500;
 
 export interface LeaderStreamOptions {
   readonly id: number;
-  readonly channel: Channel;
+  readonly outlet: TableOutlet;
   readonly log: ReplicaLog;
   /** The stream's term. That is the leader's term, or in a fetch the term in which the fetching replica is about to lead. */
   readonly term: number;
@@ -71,7 +73,10 @@ export class LeaderStream {
    * Undefined while the stream is not throttled.
    */
   #usedBytes: number | undefined;
+  /** Whether the stream waits for the throttle, or for its turn on the link after the throttle has admitted it. */
   #isQueued = false;
+  /** The bytes of a throttled message that had to wait for its turn. The throttle is charged for them with the next message. */
+  #unpaidBytes = 0;
   /** The next entry is large, and the log is reading it in steps. */
   #isLoading = false;
   readonly #onLoading = (loaded: Promise<void>): void => {
@@ -87,7 +92,7 @@ export class LeaderStream {
   }
 
   get channel(): Channel {
-    return this.#options.channel;
+    return this.#options.outlet.channel;
   }
 
   get id(): number {
@@ -142,44 +147,69 @@ export class LeaderStream {
    * The follower can still save its later entries as lost writes.
    */
   #probeStart(): void {
-    const { channel, id, term, track, startedAt, onProgress } = this.#options;
+    const { outlet, id, term, track, startedAt, onProgress } = this.#options;
     track.become("probing");
     onProgress();
-    channel.send("binlogSyncProbe", id, { term, positions: startedAt ? [startedAt] : [] });
+    outlet.send("binlogSyncProbe", id, { term, positions: startedAt ? [startedAt] : [] });
   }
 
-  /** Sends pending entries while the window and the link have room. */
+  /** Sends pending entries while the window and the link have room. Otherwise the stream waits for its turn on the link. */
   pump(): void {
-    const { log, learner } = this.#options;
-    this.#sender?.wake();
+    const { outlet, log, learner } = this.#options;
     if (this.#usedBytes !== undefined && !learner?.isStill()) this.#usedBytes = undefined;
     while (this.#canSend() && (this.#usedBytes === undefined || this.#usedBytes < log.appendedBytes)) {
-      const sizeBytes = this.#sendEntries();
-      if (sizeBytes === 0) return;
-      if (this.#usedBytes !== undefined) this.#usedBytes += sizeBytes;
+      if (!outlet.isFree) {
+        outlet.wait(this.#takeTurn);
+        return;
+      }
+      if (!this.#sendUnthrottled()) return;
     }
     if (this.#usedBytes === undefined || this.#isQueued || !this.#canSend()) return;
     this.#isQueued = true;
     learner?.throttle.enqueue(() => this.#sendThrottled());
   }
 
+  readonly #takeTurn = (): void => {
+    if (this.#canSend() && this.#sendUnthrottled()) this.pump();
+  };
+
   #canSend(): boolean {
-    const { channel, log, track } = this.#options;
+    const { log, track } = this.#options;
     if (this.#isClosed || this.#isLoading || track.mode !== "streaming") return false;
-    return track.sentIndex < log.last.index && track.roomBytes > 0 && channel.hasBulkRoom;
+    if (track.sentIndex >= log.last.index) return false;
+    // A long link needs more than the follower's window. Only a follower of this protocol version expects that.
+    const { version = CLOUD_LINKS_VERSION, windowBytes = 0 } = this.channel;
+    if (version >= CLOUD_LINKS_VERSION) track.linkWindowBytes = windowBytes;
+    return track.roomBytes > 0;
   }
 
-  /** Sends one message when the throttle admits the learner. Returns the bytes sent. */
+  /** Sends one message that the throttle need not admit. Returns false if there was nothing to send. */
+  #sendUnthrottled(): boolean {
+    const sizeBytes = this.#sendEntries();
+    if (this.#usedBytes !== undefined) this.#usedBytes += sizeBytes;
+    return sizeBytes > 0;
+  }
+
+  /** Sends one message when the throttle admits the learner, or waits for a turn to do so. Returns the bytes to charge. */
   #sendThrottled(): number {
-    const sizeBytes = this.#canSend() ? this.#sendEntries() : 0;
-    this.#isQueued = false;
-    if (sizeBytes > 0) this.pump();
+    const { outlet } = this.#options;
+    if (outlet.isFree || this.#isClosed) this.#sendAdmitted();
+    else outlet.wait(this.#sendAdmitted);
+    const sizeBytes = this.#unpaidBytes;
+    this.#unpaidBytes = 0;
     return sizeBytes;
   }
 
+  readonly #sendAdmitted = (): void => {
+    const sizeBytes = this.#canSend() ? this.#sendEntries() : 0;
+    this.#unpaidBytes += sizeBytes;
+    this.#isQueued = false;
+    if (sizeBytes > 0) this.pump();
+  };
+
   /** Sends one message, and returns the bytes of its entries. */
   #sendEntries(): number {
-    const { channel, log, track, term, id } = this.#options;
+    const { outlet, log, track, term, id } = this.#options;
     const entries = this.#readEntries();
     if (entries === undefined) this.#copy("logGone");
     if (entries === undefined || entries.length === 0) return 0;
@@ -188,7 +218,7 @@ export class LeaderStream {
     const lastIndex = log.last.index;
     assert(track.sentIndex + entries.length <= lastIndex, "only entries in the log's file are sent");
     const isAll = track.sentIndex + entries.length === lastIndex;
-    channel.send("binlogSync", id, { term, lastIndex, entries });
+    outlet.send("binlogSync", id, { term, lastIndex, entries });
     track.sent(entries.length, sizeBytes, isAll);
     if (isAll) this.#usedBytes = undefined;
     return sizeBytes;
@@ -200,8 +230,9 @@ export class LeaderStream {
    */
   #readEntries(): readonly Buffer[] | undefined {
     const { log, track } = this.#options;
+    const maxBytes = Math.min(MESSAGE_BYTES, this.channel.partBytes ?? MESSAGE_BYTES, track.roomBytes);
     try {
-      return log.entriesFrom(track.sentIndex + 1, Math.min(MESSAGE_BYTES, track.roomBytes), this.#onLoading);
+      return log.entriesFrom(track.sentIndex + 1, maxBytes, this.#onLoading);
     } catch (error) {
       if (codeOf(error) === "BinlogCorrupt") return undefined;
       throw error;
@@ -235,8 +266,8 @@ export class LeaderStream {
   /** Sends the follower a refusal, and closes the stream. */
   refuse(code: SyncRefusalCode, text: string): void {
     if (this.#isClosed) return;
-    const { channel, id, epoch, term } = this.#options;
-    channel.send("binlogSyncRefused", id, { code, epoch, term, text });
+    const { outlet, id, epoch, term } = this.#options;
+    outlet.send("binlogSyncRefused", id, { code, epoch, term, text });
     this.close();
   }
 
@@ -244,30 +275,32 @@ export class LeaderStream {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#pauseTimer?.cancel();
+    this.#options.outlet.leave(this.#takeTurn);
+    this.#options.outlet.leave(this.#sendAdmitted);
     this.#sender?.cancel();
     this.#options.track.become("disconnected");
     this.#options.onProgress();
   }
 
   #stream(last: LogPosition): void {
-    const { channel, id, log, track, term, onProgress } = this.#options;
+    const { outlet, id, log, track, term, onProgress } = this.#options;
     assert(last.index <= log.last.index, "a follower is never ahead of its leader's log");
     track.begin(last.index, this.#windowBytes);
     track.isAwaited = this.#options.learner !== undefined;
     if (this.#options.learner !== undefined) this.#usedBytes = log.appendedBytes;
-    channel.send("binlogSync", id, { term, lastIndex: log.last.index, entries: [] });
+    outlet.send("binlogSync", id, { term, lastIndex: log.last.index, entries: [] });
     if (last.index >= log.last.index) track.hasCaughtUp = true;
     onProgress();
     this.pump();
   }
 
   #sendProbe(firstIndex: number, lastIndex: number): void {
-    const { channel, id, log, term } = this.#options;
-    channel.send("binlogSyncProbe", id, { term, positions: probePositions(viewLog(log), firstIndex, lastIndex) });
+    const { outlet, id, log, term } = this.#options;
+    outlet.send("binlogSyncProbe", id, { term, positions: probePositions(viewLog(log), firstIndex, lastIndex) });
   }
 
   #copy(cause: SnapshotCause): void {
-    const { channel, id, track, learner, retries, onProgress } = this.#options;
+    const { outlet, id, track, learner, retries, onProgress } = this.#options;
     const isStreaming = track.mode === "streaming";
     const isOutrun = cause === "logGone" && track.isBehindCopy(isStreaming ? track.sentIndex : this.#openedAtIndex);
     // The snapshot's index must be above `lastIndex`, which is normally the follower's last index.
@@ -279,7 +312,7 @@ export class LeaderStream {
     if (isOutrun && retries?.backoff.noteOutrun(retries.sample())) {
       // Abort first, so that the follower reports the failure to the manager.
       // It then opens a new stream, on which the pause takes place.
-      channel.send("snapshotAbort", id, { text: logOutrunText(learner?.isStill() === true) });
+      outlet.send("snapshotAbort", id, { text: logOutrunText(learner?.isStill() === true) });
     } else this.#afterPause(retries?.backoff.takePause(), () => this.#sendSnapshot(cause, lastIndex));
     onProgress();
   }
@@ -291,10 +324,10 @@ export class LeaderStream {
   }
 
   #sendSnapshot(cause: SnapshotCause, lastIndex: number): void {
-    const { channel, id, log, track, term, snapshots, retries, onProgress } = this.#options;
+    const { outlet, id, log, track, term, snapshots, retries, onProgress } = this.#options;
     const learner = this.#options.learner?.isStill() ? this.#options.learner : undefined;
     const sender = new SnapshotSender(log, {
-      channel,
+      outlet,
       stream: id,
       term,
       cause,

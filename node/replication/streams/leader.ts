@@ -33,6 +33,7 @@ import type { WantedReplica } from "../core/replica-roles.ts";
 import { Gate } from "../gate.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 import { CopyThrottle } from "../snapshots/copy-throttle.ts";
+import { TableOutlets } from "../table-outlet.ts";
 import type { FollowerProgressSource, WaitTarget } from "./follower-waits.ts";
 import { LeaderStream } from "./leader-stream.ts";
 
@@ -93,6 +94,7 @@ export class ReplicationLeader implements FollowerProgressSource {
   readonly #smallCopies = new Gate(MAX_SNAPSHOTS);
   readonly #largeCopies = new Gate(MAX_SNAPSHOTS);
   readonly #throttle: CopyThrottle;
+  readonly #outlets = new TableOutlets(() => this.#topology?.());
   readonly #progressListeners = new Set<() => void>();
   #isProgressDue = false;
 
@@ -162,7 +164,7 @@ export class ReplicationLeader implements FollowerProgressSource {
   }
 
   onDrain(channel: Channel): void {
-    for (const stream of this.#channels.get(channel)?.values() ?? []) stream.pump();
+    this.#outlets.onDrain(channel);
   }
 
   /** Starts leading a slot in `wanted.term`, or updates its followers. `onProgress` is called only for this slot's followers. */
@@ -308,7 +310,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     const copies = slot.log.sizeBytes < LARGE_SLOT_BYTES ? this.#smallCopies : this.#largeCopies;
     const stream = new LeaderStream({
       id,
-      channel,
+      outlet: this.#outlets.of(channel, slot.log.table),
       log: slot.log,
       term: slot.term,
       startedAt: slot.startedAt,
@@ -352,7 +354,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     const track = new FollowerTrack();
     const stream = new LeaderStream({
       id,
-      channel,
+      outlet: this.#outlets.of(channel, log.table),
       log,
       term: message.term,
       startedAt: undefined,

@@ -2,6 +2,7 @@
 
 import { describe, expect, it, onTestFinished } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
+import { BASE_WINDOW_BYTES } from "../../../node/peers/core/link-window.ts";
 import { DEFAULT_LINK_LIMITS } from "../../../node/peers/peer-link.ts";
 import { PART_BYTES } from "../../../node/wire/frame.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
@@ -9,7 +10,7 @@ import { PeerNode } from "../../support/replication/peer-node.ts";
 import { TRANSPORTS } from "../../support/replication/transports.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-const { windowBytes, pingIntervalMs, maxSilentIntervals } = DEFAULT_LINK_LIMITS;
+const { pingIntervalMs, maxSilentIntervals } = DEFAULT_LINK_LIMITS;
 /** The payload of a Watch of one key of 2^17 bytes, which is half a part. */
 const WATCH = [Buffer.from("00000001" + "0000" + "01" + "808008", "hex"), Buffer.alloc(PART_BYTES / 2)];
 
@@ -44,7 +45,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     dialer.flush();
     acceptor.release();
     await waitFor(() => arrived.length > count);
-    expect(arrived.indexOf("small")).toBeLessThanOrEqual(windowBytes / (PART_BYTES / 2));
+    expect(arrived.indexOf("small")).toBeLessThanOrEqual(BASE_WINDOW_BYTES / (PART_BYTES / 2));
     expect(near.drainCount).toBe(1);
   });
 
@@ -64,7 +65,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
   it("keeps writing beyond its flow-control window while its reading is paused, and signals when it has drained", async () => {
     const { far, acceptor } = await linked();
     acceptor.hold();
-    acceptor.send("binlogSync", 1, { term: 1, lastIndex: 1, entries: [Buffer.alloc(16 * windowBytes)] });
+    acceptor.send("binlogSync", 1, { term: 1, lastIndex: 1, entries: [Buffer.alloc(16 * BASE_WINDOW_BYTES)] });
     expect([acceptor.hasBulkRoom, acceptor.hasRoom]).toEqual([false, true]);
     await waitFor(() => acceptor.queuedBytes === 0);
     expect([far.drainCount, far.closed]).toEqual([1, []]);

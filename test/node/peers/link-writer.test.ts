@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { expect, it } from "vitest";
+import { LinkWindow, SharedWindows } from "../../../node/peers/core/link-window.ts";
 import { LinkWriter, type MessageRow, TURN_WRITE_BYTES } from "../../../node/peers/link-writer.ts";
 import { FrameWriter, PART_BYTES } from "../../../node/wire/frame.ts";
 import { MESSAGES } from "../../../node/wire/messages.ts";
@@ -17,7 +18,11 @@ const LOG = rowOf(MESSAGES.binlogSync.type);
 function open() {
   const written: Buffer[] = [];
   const socket = { writableLength: 0, write: (bytes: Buffer) => written.push(Buffer.from(bytes)) };
-  const writer: LinkWriter = new LinkWriter(socket as unknown as Socket, () => writer.pump());
+  const writer: LinkWriter = new LinkWriter(socket as unknown as Socket, {
+    window: new LinkWindow(new SharedWindows()),
+    clock: { monotonicMs: () => 0 },
+    pumpAgain: () => writer.pump(),
+  });
   const arrived = async () => {
     writer.pump();
     while (writer.largeBytes + writer.bulkBytes > 0) await new Promise(setImmediate);

@@ -196,7 +196,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
   it("stays open while a message is arriving slowly, and times out when no bytes arrive", async () => {
     const clock = new VirtualClock();
     // Without a window, as towards a peer of protocol 3: nothing at all comes back while the message is on its way.
-    const limits = { pingIntervalMs: 100, maxSilentIntervals: 5, windowBytes: Number.POSITIVE_INFINITY };
+    const limits = { pingIntervalMs: 100, maxSilentIntervals: 5, hasWindow: false };
     const sizes: number[] = [];
     const handlers = answering((argv) => {
       sizes.push(argv.lengthOf(1));

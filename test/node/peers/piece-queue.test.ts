@@ -15,7 +15,7 @@ it("a PieceQueue frames messages of any size, and emits at most about 2 × PART_
     const stream: Buffer[] = [];
     while (queue.has(16, 1)) {
       const out = new FrameWriter();
-      queue.takeFrames(out, 0);
+      queue.takeFrames(out, 0, PART_BYTES);
       expect(out.length).toBeLessThan(2 * PART_BYTES + FRAME_HEADER_BYTES);
       stream.push(out.written());
     }

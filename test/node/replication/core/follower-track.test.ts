@@ -77,3 +77,17 @@ it("the log after a snapshot is retained until the follower catches up or discon
   track.begin(55, 100);
   expect(track.needsLogForCopy).toBe(false);
 });
+
+it("a link's larger window replaces the stream's, but nothing follows a message that is appended in steps", () => {
+  const mib = 1024 * 1024;
+  const track = streaming(0, mib);
+  track.linkWindowBytes = 4 * mib;
+  track.sent(1, mib);
+  expect(track.roomBytes).toBe(3 * mib);
+  track.sent(1, 2 * mib + 1);
+  expect(track.roomBytes).toBe(0);
+  track.acknowledged(1, 0, 2);
+  expect(track.roomBytes).toBe(0);
+  track.acknowledged(2, 0, 2);
+  expect(track.roomBytes).toBe(4 * mib);
+});

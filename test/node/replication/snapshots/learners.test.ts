@@ -41,7 +41,8 @@ describe.each(["snapshot", "log"])("copying a slot to a learner by %s", (way) =>
   }
 
   test("shares the bandwidth limit with other copies, and speeds up when the limit is raised", async () => {
-    const cluster = await startFilled(3, 3);
+    // The sizes differ, because learners that catch up at the same moment share one report.
+    const cluster = await startFilled(3, 6);
     // The report of the new roles is over by then.
     await cluster.pass(500);
     const heartbeatNow = vi.spyOn(cluster.manager, "heartbeatNow");

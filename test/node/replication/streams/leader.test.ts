@@ -8,6 +8,7 @@ import { FollowerTrack } from "../../../../node/replication/core/follower-track.
 import { Gate } from "../../../../node/replication/gate.ts";
 import { ReplicationLeader } from "../../../../node/replication/streams/leader.ts";
 import { LeaderStream } from "../../../../node/replication/streams/leader-stream.ts";
+import { TableOutlets } from "../../../../node/replication/table-outlet.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
@@ -76,7 +77,7 @@ it("a diverged follower is offered a snapshot that need not be newer than its ow
   const channel = { peer: nodeIdOf(2), isOpen: true, hasBulkRoom: true, send, sendUrgent: send } as Channel;
   const stream = new LeaderStream({
     id: 1,
-    channel,
+    outlet: new TableOutlets(() => undefined).of(channel, TABLE),
     log,
     term: 2,
     startedAt: undefined,
