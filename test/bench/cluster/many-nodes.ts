@@ -1,22 +1,29 @@
 /**
  * 24 real nodes on loopback. It measures their idle CPU, kills one under writers, and reports the pause of
  * writes. It fails if an acknowledged write is missing, if there was no failover, or if the cluster does not become ready again.
+ *
+ *   --nodes 24 --slots 1024
+ *   --commits 9e146d74,f98ead51   measures these releases first, for a comparison within one run
  */
 
+import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { assert, present } from "../../../node/base/assert.ts";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
+import { ProgramCopy } from "../../releases/program-copy.ts";
 import { ListWriter } from "../../support/clients/list-writers.ts";
 import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
+import { BUILT_PIKA, setup as buildProgram } from "../../support/runner/built-program.ts";
 import { formatJudgement } from "../harness/judgement.ts";
 import { cpuSecondsOf } from "../harness/server-process.ts";
 
-const SLOT_COUNT = 1024;
 const WRITER_COUNT = 8;
 /** Of each writer before the kill, and again after it. */
 const WRITE_COUNT = 250;
 /** Between two writes of a writer, so that the load leaves the nodes some of a small machine's CPU. */
 const THINK_MS = 10;
+/** Nodes compile code for a while after their start. */
+const WARM_UP_MS = 10_000;
 const IDLE_MS = 15_000;
 const PATIENCE_MS = 180_000;
 const clock = new SystemClock({ keepsAlive: true });
@@ -25,20 +32,31 @@ const say = (line: string) => process.stdout.write(`${line}\n`);
 /** With `minInSyncReplicas: 1`, the death of one node may lose nothing. */
 function writeManifest(): string {
   const nodes = { replicas: nodeCount, config: { cacheBytes: "16Mi" } };
-  const table = { slots: SLOT_COUNT, replicas: 3, minInSyncReplicas: 1 };
+  const table = { slots: slotCount, replicas: 3, minInSyncReplicas: 1 };
   return cluster.write("cluster.yaml", cluster.manifestOf({ nodes }, { default: table }));
+}
+
+/** The CPU time of a process's main thread. The scheduler counts it in nanoseconds. */
+function mainThreadSecondsOf(pid: number): number {
+  return Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, "utf8"), 10) / 1e9;
 }
 
 async function measureIdleCpu(): Promise<void> {
   const nodes = Array.from({ length: nodeCount }, (_, node) => `node-${node}`);
-  const read = (names: readonly string[]) =>
-    names.reduce((sum, name) => sum + cpuSecondsOf(present(cluster.pidOf(name), name)), 0) / names.length;
-  const [ofNode, ofManager] = [read(nodes), read(["manager-0"])];
+  const average = (names: readonly string[], secondsOf: (pid: number) => number) =>
+    names.reduce((sum, name) => sum + secondsOf(present(cluster.pidOf(name), name)), 0) / names.length;
+  const read = () => [
+    average(nodes, cpuSecondsOf),
+    average(nodes, mainThreadSecondsOf),
+    average(["manager-0"], cpuSecondsOf),
+  ];
+  await delay(clock, WARM_UP_MS);
+  const before = read();
   await delay(clock, IDLE_MS);
-  const describe = (seconds: number) => `${((1e6 * seconds) / IDLE_MS).toFixed(1)} ms of CPU a second`;
-  say(
-    `an idle node takes ${describe(read(nodes) - ofNode)}, and the manager ${describe(read(["manager-0"]) - ofManager)}`,
+  const [node, thread, manager] = read().map((seconds, i) =>
+    ((1e6 * (seconds - (before[i] ?? 0))) / IDLE_MS).toFixed(1),
   );
+  say(`idle CPU in ms a second: a node ${node}, its main thread ${thread}, the manager ${manager}`);
 }
 
 async function killUnderLoad(): Promise<void> {
@@ -46,7 +64,7 @@ async function killUnderLoad(): Promise<void> {
   await cluster.keysLedBy(victim, 1);
   const writers = Array.from({ length: WRITER_COUNT }, (_, number) => {
     const port = cluster.clientPort(number % victim);
-    return new ListWriter({ name: `${number}`, port, listCount: SLOT_COUNT, isSerial: true, pauseMs: THINK_MS });
+    return new ListWriter({ name: `${number}`, port, listCount: slotCount, isSerial: true, pauseMs: THINK_MS });
   });
   const advance = () => Promise.all(writers.map((writer) => writer.advanced(WRITE_COUNT, PATIENCE_MS)));
   const longestMs = () => Math.max(...writers.map(({ longestPauseMs }) => longestPauseMs)) - THINK_MS;
@@ -74,25 +92,40 @@ async function fail(reason: string): Promise<never> {
   process.exit(1);
 }
 
-const { values } = parseArgs({ options: { nodes: { type: "string", default: "24" } } });
-const nodeCount = Number(values.nodes);
-if (!Number.isInteger(nodeCount) || nodeCount < 4 || nodeCount > 48)
-  throw new Error(`NODES is ${values.nodes}, and must be a whole number from 4 to 48`);
-const cluster = await LocalClusterProcess.create("c", nodeCount);
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => fail(`stopped by ${signal}`));
-const limit = clock.after(5 * PATIENCE_MS, () => fail("late: the run does not end"));
-try {
-  const startMs = clock.monotonicMs();
-  const { code, stderr } = await cluster.up(writeManifest());
-  if (code !== 0) throw new Error(stderr);
-  await cluster.ready(PATIENCE_MS);
-  say(
-    `${nodeCount} nodes with ${SLOT_COUNT} slots were ready after ${((clock.monotonicMs() - startMs) / 1000).toFixed(0)} s`,
-  );
-  await measureIdleCpu();
-  await killUnderLoad();
-} catch (error) {
-  await fail(String((error as Error).stack));
+/** Measures a release, or this checkout. Both are bundled, as users run them. */
+async function measure(commit: string | undefined): Promise<void> {
+  const copy = commit === undefined ? undefined : new ProgramCopy(commit);
+  await (copy?.bundle() ?? buildProgram());
+  cluster = await LocalClusterProcess.create("c", nodeCount);
+  cluster.program = copy?.program ?? BUILT_PIKA;
+  const limit = clock.after(5 * PATIENCE_MS, () => fail("late: the run does not end"));
+  try {
+    const startMs = clock.monotonicMs();
+    const { code, stderr } = await cluster.up(writeManifest());
+    if (code !== 0) throw new Error(stderr);
+    await cluster.ready(PATIENCE_MS);
+    const seconds = ((clock.monotonicMs() - startMs) / 1000).toFixed(0);
+    say(`${commit ?? "this checkout"}: ${nodeCount} nodes with ${slotCount} slots were ready after ${seconds} s`);
+    await measureIdleCpu();
+    await killUnderLoad();
+  } catch (error) {
+    await fail(String((error as Error).stack));
+  }
+  limit.cancel();
+  await cluster.remove();
+  copy?.remove();
 }
-limit.cancel();
-await cluster.remove();
+
+const { values } = parseArgs({
+  options: {
+    nodes: { type: "string", default: "24" },
+    slots: { type: "string", default: "1024" },
+    commits: { type: "string" },
+  },
+});
+const [nodeCount, slotCount] = [Number(values.nodes), Number(values.slots)];
+if (!Number.isInteger(nodeCount) || nodeCount < 4 || nodeCount > 48)
+  throw new Error(`--nodes is ${values.nodes}, and must be a whole number from 4 to 48`);
+let cluster: LocalClusterProcess;
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => fail(`stopped by ${signal}`));
+for (const commit of [...(values.commits?.split(",") ?? []), undefined]) await measure(commit);
