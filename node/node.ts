@@ -367,7 +367,7 @@ class PikaNode implements RunningNode {
   #createServer(what: { plane: DataPlane; source: TopologySource; calls: Calls; isProtected?: boolean }): ClientServer {
     const { plane, source, calls } = what;
     const storage = present(this.#storage, "the storage of a node that has a data plane");
-    const { host, port, maxClients, idleSeconds, slowlogMicros } = this.#options;
+    const { host, port, maxClients, idleSeconds, tcpKeepalive, slowlogMicros } = this.#options;
     const { openFileLimit, openFiles: files, memory } = this.#limits;
     const openFiles = { limit: openFileLimit, clients: files.clients };
     const sources = {
@@ -388,6 +388,7 @@ class PikaNode implements RunningNode {
         ioThreads: this.#limits.ioThreads,
         openFiles,
         idleSeconds,
+        tcpKeepalive,
         slowLogMicros: slowlogMicros,
         scripts: this.#options,
         dataDirectory: this.#options.dataDir,

@@ -33,7 +33,7 @@ import { ClientMemory } from "./connection/client-memory.ts";
 import type { SocketHost } from "./connection/client-socket.ts";
 import { ClientTls, type ClientTlsOptions } from "./connection/client-tls.ts";
 import { Uploads } from "./connection/input.ts";
-import { KEEP_ALIVE_MS, Listener, type ListenerSettings, SURPLUS_SOCKETS } from "./connection/listener.ts";
+import { Listener, type ListenerSettings, SURPLUS_SOCKETS } from "./connection/listener.ts";
 import { LocalSockets } from "./connection/local-sockets.ts";
 import { memoryOwnerOf } from "./connection/memory-use.ts";
 import {
@@ -67,6 +67,8 @@ export interface ClientServerOptions {
   readonly openFiles?: OpenFileRoom;
   /** Idle connections are closed after so many seconds; 0: never. */
   readonly idleSeconds: number;
+  /** The idle seconds after which a connection gets TCP keepalive probes. 0 disables them. */
+  readonly tcpKeepalive: number;
   /** The threshold of the slow log. A negative value disables the log. */
   readonly slowLogMicros: number;
   readonly cacheBytes: number;
@@ -367,7 +369,7 @@ function settingsOf(options: ClientServerOptions, statistics: Statistics, slowLo
   const listener: ListenerSettings = {
     maxClients: options.maxClients,
     idleMs: 1000 * options.idleSeconds,
-    keepAliveMs: KEEP_ALIVE_MS,
+    keepAliveMs: 1000 * options.tcpKeepalive,
     isProtected: options.isProtected ?? false,
   };
   const outputLimits = { normal: options.outputLimits ?? DEFAULT_OUTPUT_LIMITS, pubsub: DEFAULT_PUBSUB_LIMITS };

@@ -231,6 +231,14 @@ export const nodeOptions = {
     help: "close client connections that are idle for this long; 0: never",
     ...live("timeout"),
   },
+  tcpKeepalive: {
+    kind: "count",
+    default: 300,
+    min: 0,
+    max: 2 ** 31,
+    help: "idle seconds after which a client connection gets TCP keepalive probes; 0: none; the operator sets 60",
+    ...live("tcp-keepalive"),
+  },
   slowlogMicros: {
     kind: "count",
     default: 10_000,

@@ -106,6 +106,13 @@ function listenFlags(blueprint: ClusterBlueprint, template: UserTemplate): Reado
   return setsNetworkOption(blueprint, template, "PIKA_HOST") ? { host: "" } : {};
 }
 
+const KEEPALIVE_SINCE = "0.7.0";
+/**
+ * Load balancers and firewalls forget a connection that is idle for a few minutes, such as that of a blocked worker.
+ * Keepalive probes prevent that. `spec.nodes.config.tcpKeepalive` overrides this flag without a restart.
+ */
+const KEEPALIVE_SECONDS = 60;
+
 /** Builds the StatefulSet of a zone's nodes. `zone` is "" in a cluster without zones. */
 export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetChoice): PlannedChild {
   const { name, spec } = blueprint;
@@ -126,6 +133,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     ...(zone === "" ? {} : { zone }),
     ...forClients.flags,
     ...engineFlagsOf(blueprint.engine),
+    ...(runsAtLeast(blueprint, KEEPALIVE_SINCE) && { "tcp-keepalive": KEEPALIVE_SECONDS }),
     ...blueprint.nodeFlags,
   };
   const template = podTemplate(blueprint, {

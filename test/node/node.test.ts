@@ -189,3 +189,12 @@ it("on a node that presents itself as standalone Redis 7.4, WAITAOF syncs the lo
   expect(await redis.call("WAITAOF", 0, 1, 10)).toEqual([1, 0]);
   redis.disconnect();
 });
+
+it.each([
+  [{}, "300"],
+  [{ tcpKeepalive: "60" }, "60"],
+])("a node started with %o has a tcp-keepalive of %s s", async (values, seconds) => {
+  const client = await RespClient.connect((await start(values)).clientPort);
+  expect(await client.ask("CONFIG", "GET", "tcp-keepalive")).toEqual(["tcp-keepalive", seconds]);
+  client.close();
+});

@@ -43,6 +43,7 @@ interface ServerFacts {
   readonly portOf: () => number;
   readonly maxClients: number;
   readonly idleSeconds: number;
+  readonly tcpKeepalive: number;
   readonly slowLogMicros: number;
   readonly cacheBytes: number;
   readonly ioThreads?: number;
@@ -81,7 +82,7 @@ const EVENTS: Parameter = {
  * The options that the client server itself applies when CONFIG SET changes them.
  * The others are applied by `listPlaneParameters`, `listScriptParameters` and client-tls.ts.
  */
-type ServerOption = "maxClients" | "idleSeconds" | "slowlogMicros";
+type ServerOption = "maxClients" | "idleSeconds" | "tcpKeepalive" | "slowlogMicros";
 
 /** The parameters that act on the data plane and on the node around it. */
 export function listPlaneParameters(
@@ -111,6 +112,7 @@ export function listParameters(settings: ServerSettings, server: ServerFacts): r
   const ofOptions = listOptionParameters<ServerOption>(started, {
     maxClients: { apply: setMaxClients, read: () => String(listener.maxClients) },
     idleSeconds: (seconds) => (listener.idleMs = 1000 * seconds),
+    tcpKeepalive: (seconds) => (listener.keepAliveMs = 1000 * seconds),
     slowlogMicros: (micros) =>
       statistics.setThreshold("slowLog", micros < 0 ? Number.POSITIVE_INFINITY : micros / 1000),
   });
@@ -168,13 +170,6 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
     { name: "databases", value: "16", kind: "number", isFixed: true },
     { name: "cluster-enabled", value: "no", kind: "yesno", isFixed: true },
     { name: "appendonly", value: "yes", kind: "yesno" },
-    {
-      name: "tcp-keepalive",
-      value: String(listener.keepAliveMs / 1000),
-      kind: "number",
-      check: between(0, 2 ** 31),
-      apply: (value) => (listener.keepAliveMs = 1000 * Number(value)),
-    },
     { name: "port", value: "", read: port, kind: "number", check: chosenAtStart(port, CANNOT_LISTEN) },
     { name: "bind", value: server.host, kind: "text", check: chosenAtStart(() => server.host, CANNOT_BIND) },
     {

@@ -52,8 +52,6 @@ const SPARE_PART = 1 / 20;
 export const SURPLUS_SOCKETS = MAX_REFUSED + MAX_WAITING + ADMIN_CONNECTIONS;
 /** The length of the kernel's accept queue, like Redis's tcp-backlog. */
 const BACKLOG = 511;
-/** The default of `tcp-keepalive`, as in Redis. Keepalive probes start after this much idle time, and detect dead clients. */
-export const KEEP_ALIVE_MS = 300_000;
 
 const TLS_REQUIRED_TEXT = "ERR this port requires TLS: connect with rediss://, or with redis-cli --tls";
 

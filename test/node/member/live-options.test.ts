@@ -47,6 +47,7 @@ test("each declared live option sets its CONFIG parameter, and reverts to the st
     dataCheckSeconds: "3600",
     maxClients: "5",
     idleSeconds: "60",
+    tcpKeepalive: "30",
     slowlogMicros: "-1",
     busyReplyMs: "100",
     scriptLimitMs: "200",
@@ -70,6 +71,7 @@ test("each declared live option sets its CONFIG parameter, and reverts to the st
     "script-time-limit 200",
     "segment-bytes 8388608",
     "slowlog-log-slower-than -1",
+    "tcp-keepalive 30",
     "timeout 60",
     "tls-mode required",
   ]);
@@ -85,6 +87,7 @@ test("each declared live option sets its CONFIG parameter, and reverts to the st
     "script-time-limit 30000",
     "segment-bytes 67108864",
     "slowlog-log-slower-than 77",
+    "tcp-keepalive 300",
     "timeout 0",
     "tls-mode disabled",
   ]);

@@ -83,6 +83,12 @@ describe("the objects of a cluster", () => {
     await expect(render(children)).toMatchFileSnapshot(golden("three-zones"));
   });
 
+  test("nodes get a TCP keepalive of 60 s from version 0.7.0 on", () => {
+    const textAt = (version: string) => render(childrenOf(blueprintOf({}, { version })));
+    expect(textAt("0.7.0")).toMatch(/--tcp-keepalive\s+- "60"/);
+    expect(textAt("0.6.0")).not.toContain("tcp-keepalive");
+  });
+
   test("etcd members get no proxy variables, because their peer traffic would use the proxy", () => {
     const env = ["HTTPS_PROXY", "http_proxy", "no_proxy", "GOGC"].map((name) => ({ name, value: "1" }));
     const text = render(childrenOf(blueprintOf({ etcd: { managed: { podTemplate: { env } } } })));

@@ -83,21 +83,26 @@ describe.runIf(hasCommit(RELEASE, "the pod templates of release 0.2.0"))("an ope
   });
 });
 
-test.runIf(hasCommit("1636d83f", "the objects of release 0.5.0"))(
-  "an operator upgrade changes no workload, Service or NetworkPolicy of 0.5.0",
-  async ({ onTestFinished }) => {
-    const copy = new ProgramCopy("1636d83f");
-    onTestFinished(() => copy.remove());
-    const files = ["children", "archiver", "replicator", "restore-job"];
-    const released = Object.assign(
-      {},
-      ...(await Promise.all(files.map((file) => import(copy.path(`operator/resources/${file}.ts`))))),
-    );
-    for (const base of Object.values(SPECS)) {
-      const spec = { ...base, backup: { url: "s3://bucket" } };
-      expect(renderChildren(spec, "0.5.0")).toEqual(renderChildren(spec, "0.5.0", released));
-      expect(renderChildren(spec, "0.6.0")).not.toEqual(renderChildren(spec, "0.6.0", released));
-    }
-  },
-  60_000,
-);
+for (const [commit, version, next] of [
+  ["1636d83f", "0.5.0", "0.6.0"],
+  ["f98ead51", "0.6.0", "0.7.0"],
+] as const) {
+  test.runIf(hasCommit(commit, `the objects of release ${version}`))(
+    `an operator upgrade changes no workload, Service or NetworkPolicy of ${version}`,
+    async ({ onTestFinished }) => {
+      const copy = new ProgramCopy(commit);
+      onTestFinished(() => copy.remove());
+      const files = ["children", "archiver", "replicator", "restore-job"];
+      const released = Object.assign(
+        {},
+        ...(await Promise.all(files.map((file) => import(copy.path(`operator/resources/${file}.ts`))))),
+      );
+      for (const base of Object.values(SPECS)) {
+        const spec = { ...base, backup: { url: "s3://bucket" } };
+        expect(renderChildren(spec, version)).toEqual(renderChildren(spec, version, released));
+        expect(renderChildren(spec, next)).not.toEqual(renderChildren(spec, next, released));
+      }
+    },
+    60_000,
+  );
+}

@@ -120,6 +120,7 @@ export class LiveNode {
         port: 0,
         maxClients: 1000,
         idleSeconds: 0,
+        tcpKeepalive: 300,
         slowLogMicros: 0,
         cacheBytes: options.cacheBytes ?? 0,
         ...options.server,

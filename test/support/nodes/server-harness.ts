@@ -202,6 +202,7 @@ export class Harness {
         port: 0,
         maxClients: 100,
         idleSeconds: 0,
+        tcpKeepalive: 300,
         slowLogMicros: 10_000,
         cacheBytes: 0,
         idsFrom: 1_000_000 * index,

@@ -73,7 +73,15 @@ export class OrderedCluster extends Cluster implements Testbed {
   async serveClients({ machine, process: clock, calls }: NodeProcess): Promise<void> {
     const { plane } = machine.data;
     const idsFrom = 1_000_000 * this.machines.indexOf(machine);
-    const options = { host: machine.host, port: 1, maxClients: 100, idleSeconds: 0, slowLogMicros: -1, idsFrom };
+    const options = {
+      host: machine.host,
+      port: 1,
+      maxClients: 100,
+      idleSeconds: 0,
+      tcpKeepalive: 0,
+      slowLogMicros: -1,
+      idsFrom,
+    };
     const node = {
       infoLines: () => ({}),
       setActiveExpiry() {},
