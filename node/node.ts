@@ -468,6 +468,7 @@ class PikaNode implements RunningNode {
         metrics: this.#metrics,
         node,
         waitingFor: () => this.#wait.waitingFor,
+        isIsolated: () => this.#member?.peering?.cuts.isIsolated === true,
         isConverting: () => this.#storage?.isConverting === true,
         fatal: this.#fatal,
       },

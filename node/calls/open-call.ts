@@ -10,7 +10,8 @@
  * Invariants
  * 1. The call's `ReplyTaker` is answered exactly once. A call that was executed here is answered after its turn is in the log.
  * 2. A write is sent again only if the peer has reported that it did not execute the write. Some blocked pops are exempt.
- * 3. A call waits for a leader or a link until a deadline. It waits for buffer space without a deadline, as a Redis client does.
+ * 3. A call waits for a leader or a link until a deadline, but not across a lasting network cut.
+ *    It waits for buffer space without a deadline, as a Redis client does.
  */
 
 import { assert } from "../base/assert.ts";
@@ -417,12 +418,18 @@ export class OpenCall implements AskedCall, SharedRead {
   #route(): void {
     const { call } = this;
     const { routes } = this.lane.world;
-    const node = call.kind === "task" ? call.node : routes.table?.peerOf(call.table.id, call.slot);
+    const node = this.#findNode();
     if (this.lane.holds(call)) routes.scheduleRetry(this.lane.suspend());
     else if (!this.lane.mayForward || (call.kind === "task" && this.epoch !== routes.epoch)) this.answer(HANDED_BACK);
     else if (!call.table.exists) this.fail(noTableText(call.table.name));
     else if (node === undefined) this.#awaitRoute(NOT_SERVED);
     else if (this.lane.window.admits(call.weightBytes)) this.#send(node);
+  }
+
+  /** Returns the node to forward the call to. Returns undefined if no peer leads its slot. */
+  #findNode(): NodeId | undefined {
+    const { call } = this;
+    return call.kind === "task" ? call.node : this.lane.world.routes.table?.peerOf(call.table.id, call.slot);
   }
 
   #send(node: NodeId): void {
@@ -467,13 +474,17 @@ export class OpenCall implements AskedCall, SharedRead {
     else this.lane.world.routes.scheduleRetry(this.lane.suspend());
   }
 
-  /** Returns whether the call has waited too long for a leader, or for a link to it. The first check sets the deadline. */
+  /**
+   * Returns whether the call has waited too long for a leader or for a link to it, or would have to cross a lasting cut.
+   * The first check sets the deadline.
+   */
   protected checkDeadline(): boolean {
     const nowMs = this.lane.world.clock.monotonicMs();
     if (this.deadlineMs === 0) this.deadlineMs = this.lane.waitEndMs(nowMs);
     this.#stalls ??= new StallTime(nowMs);
-    if (this.#stalls.discount(nowMs) < this.deadlineMs) return false;
-    // The deadline has passed. In a consistent table, keep waiting anyway if a replica's node is alive but its thread is blocked.
+    const isLate = this.#stalls.discount(nowMs) >= this.deadlineMs;
+    if (!isLate && !this.lane.world.routes.isCutOff(this.call, this.#findNode())) return false;
+    // The wait is over. In a consistent table, keep waiting anyway if a replica's node is alive but its thread is blocked.
     // The leader may only be waiting for that voter to respond.
     return !(this.call.table.isConsistent && this.lane.world.held.hasBusyReplica(this.call));
   }

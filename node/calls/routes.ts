@@ -12,6 +12,7 @@ import type { Topology } from "../meta/topology/topology.ts";
 import { isConsistent } from "../meta/topology/voters.ts";
 import { RouteTable } from "./core/route.ts";
 import { findTakeovers } from "./core/takeovers.ts";
+import { NO_CUTS } from "./cuts.ts";
 import { Patience } from "./scheduling/patience.ts";
 import { Waiters } from "./scheduling/waiters.ts";
 import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
@@ -43,6 +44,7 @@ export class Routes {
    * Such a peer may have crashed and lost writes, even if the topology does not show it.
    */
   brokenLinkCount = 0;
+  cuts = NO_CUTS;
   readonly #patience: Patience;
   readonly #takeoverEpochs = new Map<TableId, Map<number, number>>();
   readonly #waiters: Waiters;
@@ -111,6 +113,18 @@ export class Routes {
    */
   holds({ table, slot }: CallTarget, askedEpoch: number): boolean {
     return (askedEpoch > this.epoch || this.willServe(table.id, slot)) && this.#patience.lasts(table.id);
+  }
+
+  /**
+   * Whether a call that cannot be served now should fail at once, because a network cut has outlasted `waitMs`.
+   * It should not while a failover or a hand-over may give its slot a leader that this node reaches.
+   * @param node the peer that the call is for, if any.
+   */
+  isCutOff({ table, slot }: CallTarget, node: NodeId | undefined): boolean {
+    if (this.cuts.isStranded(table.isConsistent)) return true;
+    if (node === undefined || !this.cuts.isCutFrom(node)) return false;
+    const { leases, assignments } = this.topology;
+    return !isBarred(leases, node) && assignments.get(table.id)?.[slot]?.successor === undefined;
   }
 
   /** Retries the calls that wait for a leader. Call this when the topology, the lease or a replica's role has changed. */

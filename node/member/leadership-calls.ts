@@ -40,6 +40,10 @@ export class LeadershipCalls implements ManagerPort {
     return this.#agent.topologySaver.kept;
   }
 
+  get lastReply(): ManagerPort["lastReply"] {
+    return this.#agent.lastReply;
+  }
+
   onKept(changed: () => void): () => void {
     return this.#agent.topologySaver.onKept(changed);
   }

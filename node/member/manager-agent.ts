@@ -19,6 +19,7 @@ import { codeOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import {
+  type HeartbeatReply,
   type HeartbeatRequest,
   heartbeatReplySchema,
   MAX_POLL_MS,
@@ -118,6 +119,8 @@ export class ManagerAgent implements Service, TopologySource {
   onWatched: (() => void) | undefined;
   /** The zone label of this node's machine, as a manager last reported it. */
   machineZone: string | undefined;
+  /** The reply to the latest heartbeat that got one. */
+  lastReply: HeartbeatReply | undefined;
   readonly #options: ManagerAgentOptions;
   readonly #deps: ManagerAgentDeps;
   readonly #link: ManagerLink;
@@ -296,6 +299,7 @@ export class ManagerAgent implements Service, TopologySource {
       isHedged,
     });
     for (const position of positions) this.#sent.set(position[0], position);
+    this.lastReply = reply;
     this.#wantsFull = reply.wantsFull;
     // Keep the known zone if the reply has none. A process never changes its machine.
     this.machineZone = reply.machineZone ?? this.machineZone;

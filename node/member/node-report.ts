@@ -266,7 +266,7 @@ export class NodeReporter implements NodeReport {
     const peering = this.#sources.peering();
     if (peering === undefined) return [];
     const { grants } = peering.replication;
-    return peering.peers().map(({ node, isLinked }) => {
+    return peering.peers().map(({ node, isLinked, lossPercent }) => {
       if (isLinked) this.#silentSince.delete(node);
       else if (!this.#silentSince.has(node)) this.#silentSince.set(node, nowMs);
       const since = this.#silentSince.get(node);
@@ -277,6 +277,7 @@ export class NodeReporter implements NodeReport {
         silentMs: since === undefined ? 0 : Math.round(nowMs - since),
         heardAgoMs: heardMs === undefined ? undefined : Math.round(nowMs - heardMs),
         isMissed: grants.isReportedMissed(node),
+        lossPercent,
       };
     });
   }

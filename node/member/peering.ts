@@ -23,6 +23,7 @@ import type { FollowerProgressSource } from "../replication/streams/follower-wai
 import { Freshness } from "../replication/streams/freshness.ts";
 import type { FollowerLag } from "../replication/streams/leader.ts";
 import { ALL_TABLES } from "../wire/replication/archive.ts";
+import { CutWatch } from "./cut-watch.ts";
 
 /** How often a starting node checks whether each peer has sent its initial state over the message bus between nodes. */
 const GREETING_POLL_MS = 5;
@@ -40,7 +41,7 @@ export interface PeeringOptions {
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
   readonly calls: Pick<
     Calls,
-    "forwardingClient" | "forwardingServer" | "held" | "followerReads" | "bus" | "noteRoles" | "turn"
+    "forwardingClient" | "forwardingServer" | "held" | "followerReads" | "bus" | "noteRoles" | "turn" | "routes"
   >;
   /** The certificate to present to peers, and the CA to verify them with. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
@@ -50,6 +51,7 @@ export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | 
 
 export class Peering implements Service {
   readonly replication: Replication;
+  readonly cuts: CutWatch;
   readonly #deps: PeeringDeps;
   readonly #pool: PeerPool;
   readonly #server: PeerServer;
@@ -73,11 +75,20 @@ export class Peering implements Service {
     const { follower, grants, consensus } = this.replication;
     deps.calls.followerReads.freshness = new Freshness({ clock, follower, heardMs: (node) => grants.watch(node) });
     const secret = createPeerSecret(options.secret);
-    const { explainsSilence, isBusy, isBlockedByCommand } = new BusyPeers({
+    const busy = new BusyPeers({
       clock,
       probe: deps.probeStall ?? (async () => NO_STALL),
       findNode: (id) => source.current()?.nodes.get(id),
     });
+    const { explainsSilence, isBusy, isBlockedByCommand } = busy;
+    this.cuts = new CutWatch({
+      ...deps,
+      routes: deps.calls.routes,
+      busy,
+      heardMs: (node) => grants.heardMs(node),
+      isLinked: (node) => this.#pool.link(node) !== undefined,
+    });
+    deps.calls.routes.cuts = this.cuts;
     held.isBusy = isBusy;
     consensus.blocked.probe = isBlockedByCommand;
     const shared = { clock, logger, secret, tls: deps.tls, explainsSilence };
@@ -129,6 +140,7 @@ export class Peering implements Service {
     this.#applyTopology();
     this.replication.start();
     this.#rounds = every(this.#deps.clock, RENEW_MS, () => {
+      this.cuts.noteRound();
       this.#deps.calls.forwardingClient.noteRound();
       this.#deps.calls.bus.noteRound(RENEW_MS, this.#detectionMs);
     });

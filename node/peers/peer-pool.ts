@@ -1,7 +1,7 @@
 /**
  * This node's outgoing links: one to every other node in the topology that is not retired.
  * A broken link is reconnected with backoff and jitter, or at once if the peer's address has changed.
- * The host name is resolved again for each attempt.
+ * The host name is resolved again for each attempt. The pool also measures the packet loss of each link.
  *
  * Invariants
  * - There is at most one link to each node, whether open or still connecting.
@@ -11,16 +11,18 @@
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { type BackoffOptions, backoffMs } from "../base/backoff.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, every, type Timer } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { readTcpCounters } from "../base/network/tcp-counters.ts";
 import type { TlsSource } from "../base/tls/credentials.ts";
 import { explainFailure } from "../base/tls/failures.ts";
 import type { ClusterId, NodeId } from "../meta/ids.ts";
 import type { Topology, TopologyNode } from "../meta/topology/topology.ts";
 import type { HandlersOf } from "../wire/messages.ts";
 import { DialerHandshake } from "./core/handshake.ts";
+import { LOSS_SAMPLE_MS, LossMeter } from "./core/loss-meter.ts";
 import { InboundTable } from "./inbound-table.ts";
 import {
   DEFAULT_LINK_LIMITS,
@@ -71,12 +73,18 @@ export interface PeerStatus {
   readonly wasTried: boolean;
   /** Why the last link closed, or why the last attempt to connect failed. */
   readonly lastFailure: string | undefined;
+  /** The share of packets to the peer that are lost. Undefined unless the link is known to be lossy. */
+  readonly lossPercent?: number | undefined;
 }
 
 interface Peer {
   node: TopologyNode;
   link: PeerLink | undefined;
+  /** The socket of the attempt to connect that is in progress. */
   socket: Socket | undefined;
+  /** The socket of `link`, or of the last link. */
+  linkSocket: Socket | undefined;
+  readonly loss: LossMeter;
   timer: Timer | undefined;
   attempts: number;
   wasTried: boolean;
@@ -91,6 +99,7 @@ const NOT_THERE_YET: readonly unknown[] = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGA
 
 const DEFAULT_BACKOFF: BackoffOptions = { initialMs: 50, maxMs: 2000 };
 const CONNECT_MS = 3000;
+const TIMED_OUT = "ETIMEDOUT";
 
 export class PeerPool implements Service {
   readonly #options: PeerPoolOptions;
@@ -99,6 +108,7 @@ export class PeerPool implements Service {
   readonly #peers = new Map<NodeId, Peer>();
   #isRunning = false;
   #startedMs = 0;
+  #lossTimer: Timer | undefined;
 
   constructor(options: PeerPoolOptions, deps: PeerPoolDeps) {
     this.#options = options;
@@ -109,11 +119,13 @@ export class PeerPool implements Service {
   async start(): Promise<void> {
     this.#isRunning = true;
     this.#startedMs = this.#deps.clock.monotonicMs();
+    this.#lossTimer = every(this.#deps.clock, LOSS_SAMPLE_MS, () => this.#measureLoss());
     for (const peer of this.#peers.values()) this.#dial(peer);
   }
 
   async stop(): Promise<void> {
     this.#isRunning = false;
+    this.#lossTimer?.cancel();
     for (const peer of this.#peers.values()) this.#hangUp(peer, "this node is shutting down");
   }
 
@@ -155,7 +167,13 @@ export class PeerPool implements Service {
       isLinked: peer.link?.isOpen ?? false,
       wasTried: peer.wasTried,
       lastFailure: peer.lastFailure,
+      lossPercent: peer.loss.lossPercent,
     }));
+  }
+
+  #measureLoss(): void {
+    for (const { link, linkSocket, loss } of this.#peers.values())
+      loss.take(link && linkSocket && readTcpCounters(linkSocket));
   }
 
   #add(node: TopologyNode): void {
@@ -163,6 +181,8 @@ export class PeerPool implements Service {
       node,
       link: undefined,
       socket: undefined,
+      linkSocket: undefined,
+      loss: new LossMeter(),
       timer: undefined,
       attempts: 0,
       wasTried: false,
@@ -195,7 +215,7 @@ export class PeerPool implements Service {
       socket.destroy();
       this.#failed(peer, reason, code);
     };
-    peer.timer = clock.after(CONNECT_MS, () => fail("the connection attempt timed out"));
+    peer.timer = clock.after(CONNECT_MS, () => fail("the connection attempt timed out", TIMED_OUT));
     socket.on("error", (error) => fail(explainFailure(error), codeOf(error)));
     socket.once(this.#deps.tls === undefined ? "connect" : "secureConnect", () => {
       if (peer.socket !== socket) return;
@@ -253,6 +273,8 @@ export class PeerPool implements Service {
       explainsSilence: this.#deps.explainsSilence,
     });
     peer.link = link;
+    peer.linkSocket = socket;
+    peer.loss.noteConnection();
     link.start();
   }
 
@@ -261,7 +283,9 @@ export class PeerPool implements Service {
     if (!this.#isRunning || this.#peers.get(peer.node.id) !== peer) return;
     peer.lastFailure = reason;
     this.#logFailure(peer, reason, code);
-    const waitMs = backoffMs(this.#options.backoff ?? DEFAULT_BACKOFF, peer.attempts++, this.#deps.random());
+    // An attempt that timed out has already waited. A further pause would only delay the link's return after a cut.
+    const attempt = code === TIMED_OUT ? 0 : peer.attempts++;
+    const waitMs = backoffMs(this.#options.backoff ?? DEFAULT_BACKOFF, attempt, this.#deps.random());
     peer.timer = this.#deps.clock.after(waitMs, () => this.#dial(peer));
   }
 

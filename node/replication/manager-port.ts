@@ -1,11 +1,14 @@
 /** The interface through which leases and hand-overs call the managers. member/leadership-calls.ts implements it. */
 
 import type { HandedSlot } from "../meta/api/leadership-api.ts";
+import type { HeartbeatReply } from "../meta/api/manager-api.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 
 export interface ManagerPort {
   /** The newest topology that is on this node's disk. */
   readonly kept: Topology | undefined;
+  /** The managers' reply to the latest heartbeat that got one. Each reply is a new object. */
+  readonly lastReply?: Pick<HeartbeatReply, "downPeers"> | undefined;
   /** Calls `changed` after each change of `kept`. Returns a function that unsubscribes. */
   onKept(changed: () => void): () => void;
   /**

@@ -22,6 +22,8 @@ export interface HttpThreadDeps extends Pick<AdminHttpDeps, "log" | "metrics"> {
   readonly waitingFor: () => string | undefined;
   /** Whether the database is being converted to another engine. It is polled every BEAT_MS. */
   readonly isConverting: () => boolean;
+  /** Whether the node is cut off from its cluster, for /servingz. It is polled every BEAT_MS. */
+  readonly isIsolated: () => boolean;
   /** Called if the HTTP thread has exited and cannot be restarted. */
   readonly fatal: (error: unknown) => void;
 }
@@ -64,6 +66,7 @@ export class HttpThread implements Service {
       const nowMs = clock.monotonicMs();
       this.#signs.beat(nowMs);
       this.#signs.set("isConverting", this.#deps.isConverting());
+      this.#signs.set("isIsolated", this.#deps.isIsolated());
       this.delays.add(Math.max(0, nowMs - lastMs - BEAT_MS));
       lastMs = nowMs;
     });

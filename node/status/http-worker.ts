@@ -38,6 +38,7 @@ const HANGING_MS = 30_000;
  * text.
  */
 const PATIENCE_MS: Readonly<Record<Question, number>> = { metrics: HANGING_MS, unready: 500 };
+const ISOLATED = "the node is cut off from its cluster: check its network";
 const BUSY = "the node's event loop is blocked";
 /**
  * The most HTTP requests that may wait for the main thread. Without a limit, pipelined requests could fill this thread's small
@@ -102,6 +103,7 @@ const http = new AdminHttp(options, {
   metrics: { contentType, text: () => ask("metrics") },
   hanging,
   unready,
+  unserved: async () => (signs.has("isIsolated") ? [ISOLATED] : await unready()),
   pulse: () => ({
     node: signs.has("isPeering") ? node : null,
     busyMs: signs.busyMs(clock.monotonicMs()),

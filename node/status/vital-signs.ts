@@ -18,9 +18,10 @@ const CELLS = {
   longTurnEndMs: 4,
   isWritingLog: 5,
   isConverting: 6,
+  isIsolated: 7,
 } as const;
 type Cell = keyof typeof CELLS;
-export type Flag = "isReady" | "isPeering" | "isWritingLog" | "isConverting";
+export type Flag = "isReady" | "isPeering" | "isWritingLog" | "isConverting" | "isIsolated";
 
 export class VitalSigns {
   readonly memory: SharedArrayBuffer;

@@ -142,6 +142,12 @@ const ROWS = {
     manual: "operations/troubleshoot.md#pikaeventloopdelayed",
     meaning: "One long command blocks a node's thread. The node is alive, and its other commands wait.",
   },
+  PeerLinkLossy: {
+    severity: "warning",
+    about: "cluster",
+    manual: "operations/failover.md#network-faults",
+    meaning: "A link between two nodes has lost at least a tenth of its packets for half a minute or more.",
+  },
   EtcdNoSpace: {
     severity: "error",
     about: "cluster",

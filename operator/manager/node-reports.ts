@@ -22,6 +22,7 @@ import {
   replaceUsedTerms,
 } from "./core/registration.ts";
 import { judgeLeading } from "./core/status.ts";
+import { listDownPeers } from "./failover/core/down-peers.ts";
 import { isUnresponsive } from "./failover/core/witnesses.ts";
 import type { HandOverGrace } from "./failover/hand-over-grace.ts";
 import type { Incidents } from "./failover/incidents.ts";
@@ -158,12 +159,15 @@ export class NodeReports {
     const hasGrants = state.settings.leases === undefined && !rebuilder.isRunning;
     const grantMs = isMember && hasGrants && this.#deps.isLeading() ? options.grantMs : 0;
     if (grantMs > 0) heartbeats.grant(request.nodeId, grantMs, nowMs);
+    const { isAlive } = this.#parts.observed;
+    const downPeers = listDownPeers(request.peers, { isAlive, reportOf: (node) => heartbeats.of(node) });
     const reply: HeartbeatReply = {
       epoch: state.epoch,
       state: record?.node.state ?? "active",
       mustRegister: !isCurrent,
       wantsFull: isMember && !isComplete,
       ...(insight.relay.isWatched && { isWatched: true }),
+      ...(downPeers.length > 0 && { downPeers }),
       grantMs,
       machineZone: describeMachine(state, request.machine).machineZone,
       managers: [...this.#deps.managerUrls()],

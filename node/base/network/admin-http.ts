@@ -1,5 +1,6 @@
 /**
- * A process's HTTP port for probes and metrics: /healthz, /readyz and /metrics. Nodes also serve /pulse to the managers.
+ * A process's HTTP port for probes and metrics: /healthz, /readyz and /metrics.
+ * Nodes also serve /pulse to the managers, and /servingz to load balancers.
  * Administration goes through the manager's API instead.
  * Limits: request bodies are not read. The connection count, the request time and the header size (Node's 16 KiB) are bounded.
  * At the connection limit, a new connection evicts the one that has been idle longest.
@@ -38,6 +39,8 @@ export interface AdminHttpDeps {
   /** `hanging` returns the reasons why /healthz fails, and `unready` those for /readyz. Each reason is one line. */
   readonly hanging: () => readonly string[];
   readonly unready: () => readonly string[] | Promise<readonly string[]>;
+  /** Returns the reasons why /servingz fails. If the function is absent, that path is not served. */
+  readonly unserved?: () => Promise<readonly string[]>;
   /** Returns the JSON body for the liveness probe `GET /pulse`. If the function is absent, that path is not served. */
   readonly pulse?: () => object;
 }
@@ -112,6 +115,8 @@ export class AdminHttp implements Service {
       response.setHeader("content-type", "application/json").end(JSON.stringify(this.#deps.pulse()));
       return;
     }
+    const { unserved } = this.#deps;
+    if (path === "/servingz" && unserved !== undefined) return sendProblems(response, await unserved());
     switch (path) {
       case "/healthz":
         return sendProblems(response, this.#deps.hanging());
@@ -120,7 +125,7 @@ export class AdminHttp implements Service {
       case "/metrics":
         return sendMetrics(response, this.#deps);
       default:
-        return send(response, 404, "known are /healthz, /readyz and /metrics\n");
+        return send(response, 404, `known are /healthz, /readyz${unserved ? ", /servingz" : ""} and /metrics\n`);
     }
   }
 }

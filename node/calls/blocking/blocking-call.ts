@@ -225,7 +225,8 @@ export class BlockingCall extends OpenCall {
     const nowMs = clock.monotonicMs();
     const hasLived =
       routes.table?.peerOf(table.id, slot) !== sentTo || forwardingClient.find(sentTo as NodeId) !== undefined;
-    const isLate = (released !== undefined || nowMs >= endMs) && nowMs >= sinceMs + routes.waitMs;
+    const hasWaited = nowMs >= sinceMs + routes.waitMs || routes.isCutOff(this.call, sentTo);
+    const isLate = (released !== undefined || nowMs >= endMs) && hasWaited;
     if (released === HANDED_BACK || routes.takeoverEpoch(table.id, slot) > this.epoch) this.onRefused();
     else if (hasLived || isLate) this.failInDoubt(why);
     else forwardingClient.scheduleRetry(() => this.#awaitTakeover(why, sinceMs));

@@ -5,7 +5,7 @@
  */
 
 /** Waiting calls poll at least ten times a second, so a gap of this length between two polls is a stall. */
-const MIN_STALL_MS = 1500;
+export const MIN_STALL_MS = 1500;
 /** The most that one wait is extended by. */
 const MAX_EXTENSION_MS = 60_000;
 

@@ -162,7 +162,7 @@ export interface ClusterView {
    * `offset` is the total number of log entries that it has applied in them.
    */
   describeFollowing(): { readonly isFresh: boolean; readonly offset: number };
-  /** Whether the local node has no link to `node`. */
+  /** Whether the local node has no link to `node`. For the local node itself: whether it is cut off from its cluster. */
   isDown(node: NodeId): boolean;
   /** Returns the node to which the table's clients are directed: the first leader, in slot order, that is up. */
   findEntryNode(): TopologyNode | undefined;

@@ -12,8 +12,9 @@ import type { Instance, Master, SentinelView } from "../commands/cluster/sentine
 
 export type Cluster = Pick<Calls, "routes" | "forwardingClient" | "tables">;
 
+/** Whether this node has no link to `node`. This node itself counts as down while it is cut off from its cluster. */
 export function isDown({ routes, forwardingClient }: Cluster, node: NodeId): boolean {
-  return node !== routes.self && forwardingClient.find(node) === undefined;
+  return node === routes.self ? routes.cuts.isIsolated : forwardingClient.find(node) === undefined;
 }
 
 function instancesOf(cluster: Cluster, nodes: readonly (TopologyNode | undefined)[]): Instance[] {

@@ -198,6 +198,8 @@ const peerReportSchema = z.object({
   heardAgoMs: countSchema.optional(),
   /** Whether the peer has been silent for the failure detection time. */
   isMissed: z.boolean().optional(),
+  /** The share of packets to the peer that are lost. Present only while the link is known to be lossy. */
+  lossPercent: countSchema.max(100).optional(),
 });
 export type PeerReport = z.infer<typeof peerReportSchema>;
 
@@ -277,6 +279,8 @@ export const heartbeatReplySchema = z.object({
   wantsFull: z.boolean(),
   /** Asks the node to poll the manager for questions, for example because a console is showing live figures (insight-relay.ts). */
   isWatched: z.boolean().optional(),
+  /** The peers that the node cannot reach because they are down, starting or stopping. Absent if there are none. */
+  downPeers: z.array(nodeIdSchema).optional(),
   /**
    * The duration of the manager's lease vote for this node, counted from when the request was sent.
    * Always 0 from feature level 2 on.

@@ -13,6 +13,7 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { findPlacementFaults } from "../moves/core/placement-findings.ts";
 import { findBrokenLinks, type LinkReports } from "./broken-links.ts";
+import { findLossyLinks, type LossReports } from "./lossy-links.ts";
 
 /** The session, cluster state and time on which a diagnosis is based. */
 interface Moment {
@@ -38,10 +39,11 @@ export function diagnoseSession(moment: Moment, replies: Pick<ClusterFacts, "sta
   });
 }
 
-export function linkReportsOf({ session, nowMs }: Moment): LinkReports {
+export function linkReportsOf({ session, nowMs }: Moment): LinkReports & LossReports {
   return {
     peersOf: (node) => session.heartbeats.of(node)?.peers ?? [],
     readyForMs: (node) => nowMs - (session.heartbeats.of(node)?.readySinceMs ?? nowMs),
+    silentForMs: (node) => nowMs - (session.heartbeats.of(node)?.lastHeardMs ?? nowMs),
   };
 }
 
@@ -54,6 +56,7 @@ function reportCluster(moment: Moment, nodes: readonly NodeReply[]): Finding[] {
     ...session.found.findings(state),
     ...session.setbacks.findings(state, nowMs),
     ...findBrokenLinks(members, linkReportsOf(moment)),
+    ...findLossyLinks(members, linkReportsOf(moment)),
   ];
   const { settlingReason } = session;
   if (settlingReason !== undefined) findings.push(describeSettling(settlingReason));

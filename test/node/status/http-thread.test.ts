@@ -13,9 +13,17 @@ import { waitFor } from "../../support/wait-for.ts";
 
 const node = nodeIdOf(1);
 
-async function start(text: () => Promise<string>, isConverting = () => false) {
+async function start(text: () => Promise<string>, isConverting = () => false, isIsolated = () => false) {
   const metrics = { contentType: "text/plain", text };
-  const deps = { node, metrics, log: silentLogger, waitingFor: () => "a test", isConverting, fatal: () => {} };
+  const deps = {
+    node,
+    metrics,
+    log: silentLogger,
+    waitingFor: () => "a test",
+    isConverting,
+    isIsolated,
+    fatal: () => {},
+  };
   const thread = new HttpThread({ host: "127.0.0.1", port: 0 }, deps);
   onTestFinished(() => thread.stop());
   await thread.start();
@@ -41,6 +49,25 @@ test("/healthz, /readyz and /pulse are answered while the main thread is blocked
   expect(pulseSchema.parse(replies[2]).running).toEqual(running);
   // The first /readyz has waited half a second of this turn.
   expect(pulseSchema.parse(replies[2]).busyMs).toBeGreaterThan(300);
+});
+
+test("/servingz fails while the node is not ready or is isolated, and /readyz ignores isolation", async () => {
+  let isIsolated = false;
+  const { thread, url } = await start(
+    async () => "",
+    undefined,
+    () => isIsolated,
+  );
+  const statusOf = async (path: string) => (await fetch(url + path)).status;
+  expect(await statusOf("/servingz")).toBe(503);
+  thread.set("isReady", true);
+  expect(await statusOf("/servingz")).toBe(200);
+  isIsolated = true;
+  await waitFor(async () => (await statusOf("/servingz")) === 503);
+  expect(await (await fetch(`${url}/servingz`)).text()).toContain("cut off");
+  expect([await statusOf("/readyz"), await statusOf("/healthz")]).toEqual([200, 200]);
+  isIsolated = false;
+  await waitFor(async () => (await statusOf("/servingz")) === 200);
 });
 
 test("/metrics recovers after a scrape fails on the main thread", async () => {

@@ -40,7 +40,8 @@ async function setStage(
   story: string | LargeRun | undefined,
 ): Promise<{ cluster: Cluster; name: string; play: () => Promise<void> }> {
   if (typeof story === "object") return setLargeStage(world, story);
-  // Only this story needs the client port, which takes long to load.
+  // Only these stories need the client port, which takes long to load.
+  if (story === "cuts") return (await import("./cuts/stories.ts")).setCutStage(world, seed);
   if (story === "ordered") return (await import("./ordered/story.ts")).setOrderedStage(world, seed);
   if (story?.startsWith(FAMILY)) {
     const { shape, name, play } = chooseConsistentScenario(world, seed, story);

@@ -136,7 +136,7 @@ function routeLines(): readonly string[] {
   const plain = ["node", "manager", "operator"].flatMap((process) =>
     PLAIN_ROUTES.map((path) => `http ${process} GET ${path}`),
   );
-  return [...calls, ...plain, "http node GET /pulse", "http manager GET /openapi.json"];
+  return [...calls, ...plain, "http node GET /pulse", "http node GET /servingz", "http manager GET /openapi.json"];
 }
 
 /** Schema lines of what users write, behind what it belongs to. */

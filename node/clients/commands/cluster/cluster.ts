@@ -185,9 +185,10 @@ function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const covered = all.flatMap(({ ranges }) => ranges).reduce((sum, { first, last }) => sum + last - first + 1, 0);
   const hasLeaderlessRange =
     session.access.table.ranges !== undefined && membersBySlot(session).some(({ leader }) => leader === undefined);
+  const isIsolated = session.cluster.isDown(session.cluster.self);
   const fields = {
     cluster_enabled: 1,
-    cluster_state: covered === REDIS_SLOT_COUNT && !hasLeaderlessRange ? "ok" : "fail",
+    cluster_state: covered === REDIS_SLOT_COUNT && !hasLeaderlessRange && !isIsolated ? "ok" : "fail",
     cluster_slots_assigned: REDIS_SLOT_COUNT,
     cluster_slots_ok: covered,
     cluster_slots_pfail: 0,

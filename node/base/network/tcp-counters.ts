@@ -1,0 +1,50 @@
+/** Reads the kernel's counters of a TCP connection (TCP_INFO). It needs no privileges, but works only on Linux with glibc. */
+
+import type { Socket } from "node:net";
+import { endianness } from "node:os";
+import { quietly } from "../process/quietly.ts";
+
+export interface TcpCounters {
+  /** The segments with data that were sent, including retransmissions. */
+  readonly sentCount: number;
+  /** The retransmitted segments, without those that the peer reported as duplicates. */
+  readonly lostCount: number;
+}
+
+const IPPROTO_TCP = 6;
+const TCP_INFO = 11;
+/** Byte offsets in `struct tcp_info` (linux/tcp.h). Linux 4.19 added the last field. */
+const TOTAL_RETRANS_AT = 100;
+const DATA_SEGS_OUT_AT = 156;
+const DSACK_DUPS_AT = 216;
+const INFO_BYTES = DSACK_DUPS_AT + 4;
+
+type GetSocketOption = (fd: number, level: number, name: number, value: Buffer, length: Buffer) => unknown;
+
+let getSocketOption: GetSocketOption | undefined;
+
+/** Returns the counters of a connected plain or TLS socket, or undefined if the system does not provide them. */
+export function readTcpCounters(socket: Socket): TcpCounters | undefined {
+  const fd = (socket as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
+  if (fd < 0) return undefined;
+  getSocketOption ??= findGetSocketOption();
+  const info = Buffer.alloc(INFO_BYTES);
+  const length = Buffer.alloc(4);
+  length.writeUInt32LE(INFO_BYTES);
+  if (getSocketOption(fd, IPPROTO_TCP, TCP_INFO, info, length) !== 0 || length.readUInt32LE() < INFO_BYTES)
+    return undefined;
+  return {
+    sentCount: info.readUInt32LE(DATA_SEGS_OUT_AT),
+    lostCount: info.readUInt32LE(TOTAL_RETRANS_AT) - info.readUInt32LE(DSACK_DUPS_AT),
+  };
+}
+
+function findGetSocketOption(): GetSocketOption {
+  if (process.platform !== "linux" || endianness() !== "LE") return () => -1;
+  try {
+    const signatures = { getsockopt: { arguments: ["i32", "i32", "i32", "buffer", "buffer"], return: "i32" } } as const;
+    return quietly(() => process.getBuiltinModule("node:ffi").dlopen("libc.so.6", signatures)).functions.getsockopt;
+  } catch {
+    return () => -1;
+  }
+}
