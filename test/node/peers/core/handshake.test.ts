@@ -89,8 +89,8 @@ describe("the peer handshake", () => {
 
   it("opens the link on both sides after four messages", () => {
     const { a, b, said } = talk(dialer(), acceptor());
-    expect(a).toEqual({ kind: "open", peer: B, version: 10 });
-    expect(b).toEqual({ kind: "open", peer: A, version: 10 });
+    expect(a).toEqual({ kind: "open", peer: B, version: 11 });
+    expect(b).toEqual({ kind: "open", peer: A, version: 11 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 
@@ -98,8 +98,8 @@ describe("the peer handshake", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
-      "8fa704f2c3c95d3f66c10b17125af16d255b860b7b4b41192eae30081f280cb8",
-      "0765dd81512fe21a5614aac554b131eb5f38d0437a1a39c46679f7981ab4019b",
+      "8dafb3509474facc892ee922231554084f05136b8c152069044666280318eed2",
+      "f90de7d866eb2fd30a389d1c2ff295806b7bfce0bdc1416bc14dd07adfdb777b",
     ]);
   });
 
