@@ -1,6 +1,6 @@
 /**
  * The node's write-ahead log. It runs recovery, and then sets up the writer, the syncer and the reader around one shared index.
- * Everything runs on the main thread, except background fsyncs and the deletion of segment files.
+ * Everything runs on the main thread, except background fsyncs, loads of old log and the deletion of segment files.
  */
 
 import { Pace } from "../base/time/pace.ts";
@@ -10,6 +10,7 @@ import type { FileSystem } from "./file-system.ts";
 import { LargeBodies } from "./large-bodies.ts";
 import type { LogPlace, SlotPositionRecord } from "./local-record.ts";
 import { type LogIndex, type Segment, SlotLog } from "./log-index.ts";
+import { LogLoader } from "./log-loader.ts";
 import type { RaftStates } from "./raft-states.ts";
 import { LogReader } from "./reader.ts";
 import { type RecoveryOptions, recoverLog } from "./recovery.ts";
@@ -55,6 +56,7 @@ export class Binlog {
   /** The results of recovery, which the node logs at startup. */
   readonly recovered: { readonly entryCount: number; readonly cutBytes: number; readonly end: LogPlace };
   readonly #files: FileSystem;
+  readonly #loader: LogLoader;
   readonly #staging: Staging;
   readonly #directory: string;
   #removals: Promise<void> = Promise.resolve();
@@ -77,7 +79,8 @@ export class Binlog {
     this.raftStates = recovered.raftStates;
     this.recovered = { entryCount: recovered.entryCount, cutBytes: recovered.cutBytes, end: recovered.durable };
     this.syncer = new LogSyncer(options.fsync, recovered.durable, deps);
-    this.reader = new LogReader(files, tail, largeBodies);
+    this.#loader = new LogLoader({ ...deps, index: this.index, writtenBytes: () => this.writer.writtenBytes });
+    this.reader = new LogReader({ files, tail, largeBodies, loader: this.#loader });
     this.reader.onDamage = deps.onDamage;
     this.writer = new LogWriter(
       {
@@ -134,6 +137,7 @@ export class Binlog {
 
   /** Syncs and closes the log. */
   async stop(): Promise<void> {
+    this.#loader.stop();
     this.#staging.stop();
     await this.syncer.stop();
     // A failed removal has already been reported to the caller of `dropBefore`.

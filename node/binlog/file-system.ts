@@ -6,12 +6,14 @@
  */
 
 import {
+  close,
   closeSync,
   fdatasync,
   fdatasyncSync,
   fstatSync,
   ftruncateSync,
   openSync,
+  read,
   readdirSync,
   readSync,
   renameSync,
@@ -19,6 +21,7 @@ import {
   writeSync,
 } from "node:fs";
 import { unlink } from "node:fs/promises";
+import { promisify } from "node:util";
 import { makeDirectory } from "../base/files/directories.ts";
 import { type FileSystemSpace, measureFileSystem } from "../base/files/file-system-space.ts";
 import { syncDirectory, syncDirectoryInBackground } from "../base/files/whole-file.ts";
@@ -44,6 +47,8 @@ export interface FileSystem {
   makeDirectory(directory: string): void;
   /** With mode `create`, the file must not exist. With `write` and `read`, it must exist. */
   open(path: string, mode: "create" | "write" | "read"): LogFile;
+  /** Like `LogFile.read`, but on another thread. The file may be removed meanwhile. */
+  readInBackground(path: string, buf: Buffer, position: number): Promise<number>;
   remove(path: string): void;
   /** Like `remove`, but on another thread. Freeing a segment's blocks can take a tenth of a second. */
   removeInBackground(path: string): Promise<void>;
@@ -55,6 +60,8 @@ export interface FileSystem {
   /** Bytes that this process may still write to the directory's disk, and the disk's size. */
   room(directory: string): FileSystemSpace;
 }
+
+const readFromFile = promisify(read);
 
 const OPEN_FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
 
@@ -137,6 +144,22 @@ export class NodeFileSystem implements FileSystem {
 
   open(path: string, mode: "create" | "write" | "read"): LogFile {
     return new NodeLogFile(openSync(path, OPEN_FLAGS[mode]), this.#onWriting);
+  }
+
+  async readInBackground(path: string, buf: Buffer, position: number): Promise<number> {
+    const fd = openSync(path, "r");
+    try {
+      let done = 0;
+      while (done < buf.length) {
+        const { bytesRead } = await readFromFile(fd, buf, done, buf.length - done, position + done);
+        if (bytesRead === 0) break;
+        done += bytesRead;
+      }
+      return done;
+    } finally {
+      // Close on another thread too. If the file has been removed meanwhile, closing it frees its blocks.
+      close(fd, () => {});
+    }
   }
 
   remove(path: string): void {

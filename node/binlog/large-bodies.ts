@@ -1,5 +1,5 @@
 /**
- * Loads the bodies of large entries, which the in-memory tail does not hold. Bodies are read from their files and checked in
+ * Loads the bodies of large entries, which the in-memory tail does not hold. Bodies are read on the thread pool and checked in
  * steps, one body at a time. They are cached only by weak references, so the garbage collector can always free them.
  */
 
@@ -10,12 +10,12 @@ import type { FileSystem } from "./file-system.ts";
 import type { Segment } from "./log-index.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
 
-/** How much of a large entry is read and checksummed in one turn. That takes 1 to 2 ms, mostly for page faults in the new buffer. */
-const LOAD_STEP_BYTES = 512 * 1024;
+/** How much of a large entry is read at once, and checksummed in one turn. */
+const LOAD_STEP_BYTES = 1024 * 1024;
 
 /**
  * Up to this size, a body that was just written from several buffers is concatenated in memory instead of read from the file.
- * Copying this much takes about as long as loading LOAD_STEP_BYTES.
+ * Copying this much takes 1 to 2 ms.
  */
 const MAX_JOINED_BYTES = 2 * 1024 * 1024;
 
@@ -81,8 +81,7 @@ export class LargeBodies {
    */
   load(record: LargeRecord): Promise<void> | undefined {
     if (this.#failed?.segment === record.segment && this.#failed.offset === record.offset) return undefined;
-    this.#loading ??= this.#pace
-      .finish(this.#read(record))
+    this.#loading ??= this.#readInSteps(record)
       .catch(() => undefined)
       .then((body) => {
         this.#loading = undefined;
@@ -96,29 +95,37 @@ export class LargeBodies {
 
   /** Reads the body in one go. Undefined where it is damaged. */
   readNow(record: LargeRecord): Buffer | undefined {
-    for (const steps = this.#read(record); ; ) {
-      const step = steps.next();
-      if (step.done) return step.value;
-    }
-  }
-
-  *#read({ segment, offset, sizeBytes, crc }: LargeRecord): Generator<void, Buffer | undefined> {
-    const start = offset + RECORD_HEADER_BYTES;
-    if (start + sizeBytes > segment.sizeBytes) return undefined;
-    this.#memory.makeRoom(sizeBytes);
-    const body = Buffer.allocUnsafeSlow(sizeBytes);
-    const file = this.#files.open(segment.path, "read");
+    const body = this.#allocate(record);
+    if (body === undefined) return undefined;
+    const file = this.#files.open(record.segment.path, "read");
     try {
-      let foundCrc = 0;
-      for (let at = 0; at < sizeBytes; at += LOAD_STEP_BYTES) {
-        yield;
-        const part = body.subarray(at, at + LOAD_STEP_BYTES);
-        if (file.read(part, start + at) < part.length) return undefined;
-        foundCrc = crc32(part, 0, part.length, foundCrc);
-      }
-      return foundCrc === crc ? body : undefined;
+      const isWhole = file.read(body, record.offset + RECORD_HEADER_BYTES) === body.length;
+      return isWhole && crc32(body, 0, body.length) === record.crc ? body : undefined;
     } finally {
       file.close();
     }
+  }
+
+  async #readInSteps(record: LargeRecord): Promise<Buffer | undefined> {
+    const { segment, offset, sizeBytes, crc } = record;
+    if (this.#pace.isOver()) await this.#pace.nextSlice();
+    const body = this.#allocate(record);
+    if (body === undefined) return undefined;
+    let foundCrc = 0;
+    for (let at = 0; at < sizeBytes; at += LOAD_STEP_BYTES) {
+      const part = body.subarray(at, at + LOAD_STEP_BYTES);
+      const readBytes = await this.#files.readInBackground(segment.path, part, offset + RECORD_HEADER_BYTES + at);
+      if (readBytes < part.length) return undefined;
+      await this.#pace.nextSlice();
+      foundCrc = crc32(part, 0, part.length, foundCrc);
+    }
+    return foundCrc === crc ? body : undefined;
+  }
+
+  /** Returns a buffer for the body, or undefined if the size in the record's header is impossible. */
+  #allocate({ segment, offset, sizeBytes }: LargeRecord): Buffer | undefined {
+    if (offset + RECORD_HEADER_BYTES + sizeBytes > segment.sizeBytes) return undefined;
+    this.#memory.makeRoom(sizeBytes);
+    return Buffer.allocUnsafeSlow(sizeBytes);
   }
 }

@@ -98,6 +98,7 @@ export class SlotLog {
    * If the old range were extended across them, a reader could return them.
    */
   #startsRange = false;
+  #savedStartsRange = false;
 
   constructor(table: TableId, slot: number, replica: ReplicaId) {
     this.table = table;
@@ -114,6 +115,7 @@ export class SlotLog {
     this.savedCrc = this.crc;
     this.savedReplica = this.replica;
     this.savedRanges = undefined;
+    this.#savedStartsRange = this.#startsRange;
   }
 
   /** Rolls back all changes since `save`. */
@@ -122,6 +124,7 @@ export class SlotLog {
     this.index = this.savedIndex;
     this.crc = this.savedCrc;
     this.replica = this.savedReplica;
+    this.#startsRange = this.#savedStartsRange;
     if (this.savedRanges) this.ranges = this.savedRanges;
     this.#cutRanges(this.index);
     this.savedRanges = undefined;

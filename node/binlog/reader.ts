@@ -1,25 +1,30 @@
 /**
- * Reads a slot's entries for replication and recovery. They come from the in-memory tail if it has them, and otherwise from the
- * files. Only written entries are visible, not those of a turn that is still being encoded.
- * A record that has been damaged since recovery causes the OperatingError BinlogCorrupt, which names the file and offset.
+ * Reads a slot's entries for replication and recovery. They come from the in-memory tail or the window of old log if those have
+ * them. Otherwise a read waits for log-loader.ts if its caller can wait, and reads the file on this thread if not.
+ * Only written entries are visible, not those of a turn that is still being encoded.
+ * A record that has been damaged since recovery, or that the disk cannot read, causes the OperatingError BinlogCorrupt, which
+ * names the file and offset.
  */
 
 import { assert } from "../base/assert.ts";
 import { crc32InView } from "../base/bytes/crc32.ts";
-import { OperatingError } from "../base/errors.ts";
+import { codeOf, OperatingError } from "../base/errors.ts";
 import { findFirst } from "../base/find-first.ts";
 import { ENTRY_HEADER_BYTES, KIND_RAFT_STATE, LARGE_ENTRY_BYTES, type Output, readU64, viewOf } from "./entry.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
-import type { LargeBodies, LargeRecord } from "./large-bodies.ts";
+import type { LargeBodies, LargeRecord, RecordPlace } from "./large-bodies.ts";
 import { FIRST_LOCAL_KIND } from "./local-record.ts";
 import type { Segment, SlotLog, SlotRange } from "./log-index.ts";
+import type { LogLoader } from "./log-loader.ts";
+import type { Piece } from "./log-window.ts";
+import type { ReadStop, WhenAhead } from "./read-cursor.ts";
 import { RECORD_HEADER_BYTES } from "./segment.ts";
 import type { LogTail } from "./tail.ts";
 
-/** The maximum read-ahead in a segment file. The reader uses this size while successive reads are close together. */
-const WINDOW_BYTES = 256 * 1024;
+/** The maximum read-ahead of a blocking read. The reader uses this size while successive reads are close together. */
+const READ_BYTES = 256 * 1024;
 /** The smallest read-ahead. It is used for the first read, and where a slot's entries are far apart. */
-const LEAST_WINDOW_BYTES = 16 * 1024;
+const LEAST_READ_BYTES = 16 * 1024;
 
 /**
  * The bytes of one log entry, in `buf[start, end)`. The buffer may be reused once the visitor has returned, unless the entry has
@@ -38,37 +43,79 @@ export class EntryBytes implements Output {
 /** Returns false to stop. */
 export type EntryVisitor = (entry: EntryBytes) => boolean;
 
+/** Lets a read stop before an entry that is not in memory, instead of blocking. */
+export interface ReadWait {
+  /**
+   * Identifies who reads, such as the link to a follower. The slots of one reader pass through old log together, so that it is
+   * read once. A reader must therefore keep asking for each slot that has more entries.
+   */
+  readonly reader: object;
+  /** The default is `wait`. */
+  readonly whenAhead?: WhenAhead | undefined;
+  /**
+   * Is called if the read has stopped for a load. Read again when `loaded` resolves. That promise never rejects.
+   * If `isLarge`, the load is that of a large entry, which stays in memory only until the microtasks end.
+   */
+  readonly onLoading: (loaded: Promise<void>, isLarge: boolean) => void;
+}
+
 export interface ReadSpan {
   readonly from: number;
   readonly to: number;
-  /**
-   * If this is set, the read stops before a large entry that is not in memory, starts loading it in steps, and calls this
-   * function.
-   * The caller must read again as soon as `loaded` resolves. That promise never rejects.
-   */
-  readonly onLoading?: ((loaded: Promise<void>) => void) | undefined;
-  /** The read ends before a large entry that is not in memory, and does not load it. */
-  readonly endsAtLarge?: boolean | undefined;
+  readonly wait?: ReadWait | undefined;
+  /** The read ends before an entry of this kind that is not in memory, and does not load it. */
+  readonly endsAtMissing?: "large" | "any" | undefined;
 }
 
-type LargeEntries = Pick<ReadSpan, "onLoading" | "endsAtLarge">;
+/** What a read does about a record that is not in memory. With neither field, it blocks. */
+interface Misses extends Pick<ReadSpan, "wait" | "endsAtMissing"> {
+  /** Whether small records are read on this thread in spite of `wait`. */
+  readonly mustBlock?: boolean;
+}
 
-/** The result of locating a record: its bytes are known to be valid, still need a CRC check, or are not in memory yet. */
-type Found = "checked" | "unchecked" | "loading";
+/** The part of a read that lies in one range. */
+interface RangeRead extends Misses {
+  readonly from: number;
+  readonly to: number;
+  /** The last index of the whole read. */
+  readonly lastIndex: number;
+  readonly visit: EntryVisitor;
+  /** Where the reader's previous read of this slot has stopped. */
+  readonly previous: ReadStop | undefined;
+}
+
+/**
+ * The result of locating a record: its bytes are known to be valid, still need a CRC check, or are not in memory.
+ * A `missing` record is small, or of unknown size.
+ */
+type Found = "checked" | "unchecked" | "missing" | "missingLarge";
+
+export interface LogReaderDeps {
+  readonly files: FileSystem;
+  readonly tail: LogTail;
+  readonly largeBodies: LargeBodies;
+  readonly loader: LogLoader;
+}
 
 export class LogReader {
   onDamage: ((error: OperatingError) => void) | undefined;
   readonly #files: FileSystem;
   readonly #tail: LogTail;
   readonly #largeBodies: LargeBodies;
+  readonly #loader: LogLoader;
   readonly #entry = new EntryBytes();
-  #window: Buffer = Buffer.alloc(0);
+  /** The piece of the window that `#entry` points into, if any. */
+  #piece: Piece | undefined;
+  /** The size of the last record that was not in memory, as far as it is known. */
+  #missingBytes = 0;
+  #buffer: Buffer = Buffer.alloc(0);
   #open: { readonly segment: Segment; readonly file: LogFile } | undefined;
 
-  constructor(files: FileSystem, tail: LogTail, largeBodies: LargeBodies) {
+  constructor({ files, tail, largeBodies, loader }: LogReaderDeps) {
     this.#largeBodies = largeBodies;
     this.#files = files;
     this.#tail = tail;
+    this.#loader = loader;
   }
 
   /**
@@ -76,22 +123,37 @@ export class LogReader {
    * Returns false, without calling `visit`, if the log no longer has `span.from` or does not have `span.to` yet.
    */
   read(log: SlotLog, span: ReadSpan, visit: EntryVisitor): boolean {
-    if (span.from > span.to) return true;
-    if (span.from < log.firstIndex() || span.to > log.index) return false;
-    let next = span.from;
+    const { from, to, wait, endsAtMissing } = span;
+    const isHeld = from > to || (from >= log.firstIndex() && to <= log.index);
+    const loader = this.#loader;
+    const cursor = wait && loader.find(wait.reader, log);
+    const mustBlock = loader.isStopped || cursor?.mustBlock === true;
+    const previous = cursor?.stop;
+    let end: ReadStop | "stopped" | undefined;
     try {
+      let next = from;
       for (const range of log.ranges) {
+        if (!isHeld || next > to || end !== undefined) break;
         if (range.lastIndex < next) continue;
-        const last = Math.min(range.lastIndex, span.to);
-        if (!this.#readRange(log, range, { ...span, from: next, to: last, visit })) return true;
+        const last = Math.min(range.lastIndex, to);
+        const read = { from: next, to: last, lastIndex: to, wait, endsAtMissing, mustBlock, visit, previous };
+        end = this.#readRange(log, range, read);
         next = last + 1;
-        if (next > span.to) return true;
       }
+      assert(!isHeld || next > to || end !== undefined, "the ranges of a slot have no gaps");
     } finally {
       this.#close();
+      if (wait !== undefined && typeof end === "object" && !loader.isStopped) {
+        const moved = loader.move(wait.reader, log, { stop: end, whenAhead: wait.whenAhead ?? "wait" });
+        if (end.isMissing) wait.onLoading(moved.loaded, false);
+      } else if (wait !== undefined && cursor !== undefined) loader.forget(wait.reader, log);
     }
-    assert(next > span.to, "the ranges of a slot have no gaps");
-    return true;
+    return isHeld;
+  }
+
+  /** Declares that `reader` does not go on with this slot. Its wait ends, and its other slots stop waiting for this one. */
+  leave(log: SlotLog, reader: object): void {
+    this.#loader.forget(reader, log);
   }
 
   /** The crc and term of the entry at `index`, or undefined where the log does not hold it. */
@@ -119,9 +181,9 @@ export class LogReader {
 
   /** Like `readRecord`, but returns undefined for a large record that would have to be read from the file. */
   readSmallRecord(segment: Segment, offset: number): EntryBytes | undefined {
-    const found = this.#point(segment, offset, { endsAtLarge: true });
+    const found = this.#point(segment, offset, { endsAtMissing: "large" });
     if (found === "unchecked") this.#check(segment, offset);
-    return found === "loading" ? undefined : this.#entry;
+    return found === "checked" || found === "unchecked" ? this.#entry : undefined;
   }
 
   /** Closes the file that `readRecord` left open. */
@@ -130,35 +192,48 @@ export class LogReader {
   }
 
   /**
-   * Visits the entries of `span` that lie in `range`.
-   * Returns false if it stopped early, because the visitor returned false or a large entry is not in memory yet.
+   * Visits the entries of `read`, which lie in `range`. Returns undefined if it has visited them all, and the visitor wants more.
+   * Otherwise it returns where it has stopped, or just `stopped` if a later read will not need the window to go on from there.
    */
-  #readRange(log: SlotLog, range: SlotRange, span: ReadSpan & { readonly visit: EntryVisitor }): boolean {
-    const { segment } = range;
-    const { markIndexes, markOffsets } = range;
+  #readRange(log: SlotLog, range: SlotRange, read: RangeRead): ReadStop | "stopped" | undefined {
+    const { segment, markIndexes, markOffsets } = range;
+    const { from, previous, lastIndex: to } = read;
     const entry = this.#entry;
-    let mark = markBefore(range, span.from);
+    let mark = markBefore(range, from);
     let next = markIndexes[mark] as number;
-    for (let at = 0; next <= span.to; ) {
+    let at = markOffsets[mark++] as number;
+    // Resume behind the previous read if that is nearer than the mark, whose bytes may have left the window.
+    if (previous?.range === range && previous.index <= from) {
+      const isPassed = !previous.isMissing && previous.index < from;
+      const index = previous.index + (isPassed ? 1 : 0);
+      if (index > next) [next, at] = [index, previous.offset + (isPassed ? previous.sizeBytes : 0)];
+    }
+    while (next <= read.to) {
       if (markIndexes[mark] === next) at = markOffsets[mark++] as number;
-      const found = this.#point(segment, at, span);
-      if (found === "loading") return false;
+      const found = this.#point(segment, at, read);
+      if (found === "missing" || found === "missingLarge") {
+        return { range, index: next, offset: at, sizeBytes: this.#missingBytes, to, isMissing: found === "missing" };
+      }
+      const piece = this.#piece;
       const { view, start, end } = entry;
+      const sizeBytes = RECORD_HEADER_BYTES + end - start;
       if (isEntryOf(view, { start, end }, log) && readU64(view, start + 16) === next) {
         if (found === "unchecked") this.#check(segment, at);
-        if (next >= span.from) {
-          entry.index = next;
-          if (!span.visit(entry)) return false;
+        entry.index = next;
+        if (next >= from && !read.visit(entry)) {
+          const isInMemory = found === "checked" && sizeBytes < LARGE_ENTRY_BYTES;
+          if (isInMemory || next === log.index) return "stopped";
+          return { range, index: next, offset: at, sizeBytes, to, isMissing: false };
         }
         next++;
-      }
-      at += RECORD_HEADER_BYTES + end - start;
+        at += sizeBytes;
+      } else at = piece === undefined ? at + sizeBytes : skipOtherSlots(piece, at + sizeBytes, log.slot);
     }
-    return true;
+    return undefined;
   }
 
   /** Locates the record at `offset` of `segment`, in memory or in the file, and sets the reusable `#entry` to its bytes. */
-  #point(segment: Segment, offset: number, large: LargeEntries = {}): Found {
+  #point(segment: Segment, offset: number, misses: Misses = {}): Found {
     const entry = this.#entry;
     const chunk = this.#tail.find(segment, offset);
     if (chunk) {
@@ -168,29 +243,66 @@ export class LogReader {
       entry.start = at + RECORD_HEADER_BYTES;
       entry.end = entry.start + chunk.view.getUint32(at);
       entry.crc = chunk.view.getUint32(at + 4);
+      this.#piece = undefined;
       return "checked";
     }
-    const at = this.#loadWindow(segment, offset, RECORD_HEADER_BYTES);
+    const place = { segment, offset };
+    const at = this.#locate(place, RECORD_HEADER_BYTES, misses);
+    if (at === undefined) return "missing";
     const size = entry.view.getUint32(at);
-    if (size >= LARGE_ENTRY_BYTES) {
-      return this.#pointAtLarge({ segment, offset, sizeBytes: size, crc: entry.view.getUint32(at + 4) }, large);
-    }
-    const again = this.#loadWindow(segment, offset, RECORD_HEADER_BYTES + size);
+    const crc = entry.view.getUint32(at + 4);
+    if (size >= LARGE_ENTRY_BYTES) return this.#pointAtLarge({ segment, offset, sizeBytes: size, crc }, misses);
+    const again = this.#locate(place, RECORD_HEADER_BYTES + size, misses);
+    if (again === undefined) return "missing";
     entry.start = again + RECORD_HEADER_BYTES;
     entry.end = entry.start + size;
-    entry.crc = entry.view.getUint32(again + 4);
+    entry.crc = crc;
     return "unchecked";
   }
 
-  #pointAtLarge(record: LargeRecord, { onLoading, endsAtLarge }: LargeEntries): Found {
-    const known = this.#largeBodies.find(record);
-    if (known === undefined && endsAtLarge) return "loading";
-    const loaded = known === undefined && onLoading !== undefined ? this.#largeBodies.load(record) : undefined;
-    if (loaded !== undefined) {
-      onLoading?.(loaded);
-      return "loading";
+  /**
+   * Points `#entry` at a buffer with the `sizeBytes` bytes at `place`, and returns their position in it.
+   * Returns undefined if they are not in memory, and the read must not block.
+   */
+  #locate(place: RecordPlace, sizeBytes: number, misses: Misses): number | undefined {
+    const { segment, offset } = place;
+    const { window } = this.#loader;
+    const entry = this.#entry;
+    const piece = window.find(segment, offset);
+    if (piece?.isLoaded && offset + sizeBytes <= piece.end) {
+      this.#piece = piece;
+      entry.buf = piece.buf;
+      entry.view = piece.view;
+      return offset - piece.start;
     }
-    const buf = known ?? this.#largeBodies.readNow(record);
+    this.#piece = undefined;
+    const extent = { segment, start: offset, end: offset + sizeBytes };
+    if (piece !== undefined && window.stateOf(extent) === "loaded") {
+      entry.buf = window.join(extent);
+      entry.view = viewOf(entry.buf);
+      return 0;
+    }
+    // A large entry of the current turn is neither in the tail nor in the file yet.
+    if (offset >= segment.sizeBytes && misses.endsAtMissing !== undefined) return undefined;
+    if (extent.end > segment.sizeBytes) throw this.#corrupt(segment.path, offset);
+    const mayBlock = misses.endsAtMissing !== "any" && (misses.wait === undefined || misses.mustBlock);
+    // A large body that is in memory has just been written or loaded, so the page cache has its header.
+    if (mayBlock || this.#largeBodies.find(place) !== undefined) return this.#readFile(segment, offset, sizeBytes);
+    this.#missingBytes = sizeBytes;
+    return undefined;
+  }
+
+  #pointAtLarge(record: LargeRecord, { wait, endsAtMissing }: Misses): Found {
+    const known = this.#largeBodies.find(record);
+    this.#missingBytes = RECORD_HEADER_BYTES + record.sizeBytes;
+    if (known === undefined && endsAtMissing !== undefined) return "missingLarge";
+    const loaded = known === undefined && wait !== undefined ? this.#largeBodies.load(record) : undefined;
+    if (loaded !== undefined) {
+      wait?.onLoading(loaded, true);
+      return "missingLarge";
+    }
+    this.#piece = undefined;
+    const buf = known ?? unlessUnreadable(() => this.#largeBodies.readNow(record));
     if (buf === undefined) throw this.#corrupt(record.segment.path, record.offset);
     Object.assign(this.#entry, { buf, view: viewOf(buf), start: 0, end: buf.length, crc: record.crc });
     return "checked";
@@ -207,41 +319,40 @@ export class LogReader {
     return error;
   }
 
-  #windowSegment: Segment | undefined;
-  #windowOffset = 0;
-  #windowBytes = 0;
+  #bufferSegment: Segment | undefined;
+  #bufferOffset = 0;
+  #bufferBytes = 0;
 
-  /** Loads `sizeBytes` bytes at `offset` into the read buffer `#window`. Returns their position in that buffer. */
-  #loadWindow(segment: Segment, offset: number, sizeBytes: number): number {
+  /** Loads `sizeBytes` bytes at `offset` into the read buffer `#buffer`. Returns their position in that buffer. */
+  #readFile(segment: Segment, offset: number, sizeBytes: number): number {
     const entry = this.#entry;
     const isHeld =
-      this.#windowSegment === segment &&
-      offset >= this.#windowOffset &&
-      offset + sizeBytes <= this.#windowOffset + this.#windowBytes;
+      this.#bufferSegment === segment &&
+      offset >= this.#bufferOffset &&
+      offset + sizeBytes <= this.#bufferOffset + this.#bufferBytes;
     if (!isHeld) {
-      if (offset + sizeBytes > segment.sizeBytes) throw this.#corrupt(segment.path, offset);
       // Open the file before enlarging the read buffer. `#fileOf` frees an enlarged buffer when it switches to another file.
       const file = this.#fileOf(segment);
-      if (this.#window.length < sizeBytes) this.#window = Buffer.allocUnsafeSlow(Math.max(WINDOW_BYTES, sizeBytes));
-      const wantedBytes = Math.max(sizeBytes, this.#nextWindowBytes(segment, offset));
-      this.#windowBytes = file.read(this.#window.subarray(0, wantedBytes), offset);
-      this.#windowBytes = Math.min(this.#windowBytes, segment.sizeBytes - offset);
-      this.#windowSegment = segment;
-      this.#windowOffset = offset;
-      if (this.#windowBytes < sizeBytes) throw this.#corrupt(segment.path, offset);
+      if (this.#buffer.length < sizeBytes) this.#buffer = Buffer.allocUnsafeSlow(Math.max(READ_BYTES, sizeBytes));
+      const wantedBytes = Math.max(sizeBytes, this.#nextReadBytes(segment, offset));
+      this.#bufferBytes = unlessUnreadable(() => file.read(this.#buffer.subarray(0, wantedBytes), offset)) ?? 0;
+      this.#bufferBytes = Math.min(this.#bufferBytes, segment.sizeBytes - offset);
+      this.#bufferSegment = segment;
+      this.#bufferOffset = offset;
+      if (this.#bufferBytes < sizeBytes) throw this.#corrupt(segment.path, offset);
     }
-    if (entry.buf !== this.#window) {
-      entry.buf = this.#window;
-      entry.view = viewOf(this.#window);
+    if (entry.buf !== this.#buffer) {
+      entry.buf = this.#buffer;
+      entry.view = viewOf(this.#buffer);
     }
-    return offset - this.#windowOffset;
+    return offset - this.#bufferOffset;
   }
 
-  /** Returns the size of the next read-ahead. It doubles, up to WINDOW_BYTES, while each read is near the previous window. */
-  #nextWindowBytes(segment: Segment, offset: number): number {
-    const distance = offset - this.#windowOffset - this.#windowBytes;
-    const isNear = this.#windowSegment === segment && Math.abs(distance) <= this.#windowBytes;
-    return isNear ? Math.min(WINDOW_BYTES, 2 * this.#windowBytes) : LEAST_WINDOW_BYTES;
+  /** Returns the size of the next read-ahead. It doubles, up to READ_BYTES, while each read is near the previous one. */
+  #nextReadBytes(segment: Segment, offset: number): number {
+    const distance = offset - this.#bufferOffset - this.#bufferBytes;
+    const isNear = this.#bufferSegment === segment && Math.abs(distance) <= this.#bufferBytes;
+    return isNear ? Math.min(READ_BYTES, 2 * this.#bufferBytes) : LEAST_READ_BYTES;
   }
 
   #fileOf(segment: Segment): LogFile {
@@ -255,16 +366,39 @@ export class LogReader {
   #close(): void {
     this.#open?.file.close();
     this.#open = undefined;
-    this.#windowSegment = undefined;
+    this.#bufferSegment = undefined;
     // Free the read buffer if it was enlarged for a large entry.
-    if (this.#window.length > WINDOW_BYTES) this.#window = Buffer.alloc(0);
+    if (this.#buffer.length > READ_BYTES) this.#buffer = Buffer.alloc(0);
+    this.#piece = undefined;
     if (this.#entry.buf.length >= LARGE_ENTRY_BYTES) Object.assign(this.#entry, new EntryBytes());
+  }
+}
+
+/** Returns the result of `read`, or undefined after an I/O error. The background check counts that error as damage too. */
+function unlessUnreadable<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (codeOf(error) !== "EIO") throw error;
+    return undefined;
   }
 }
 
 /** Finds the last entry at or before `index` whose file offset is indexed. Returns its position in `range.markIndexes`. */
 function markBefore(range: SlotRange, index: number): number {
   return findFirst(1, range.markIndexes.length, (at) => (range.markIndexes[at] as number) > index) - 1;
+}
+
+/** Returns the offset of the first record from `offset` on that may be of `slot`, or that does not lie wholly in the piece. */
+function skipOtherSlots({ view, start }: Piece, offset: number, slot: number): number {
+  const { byteLength } = view;
+  let at = offset - start;
+  while (at + RECORD_HEADER_BYTES + 4 <= byteLength && view.getUint16(at + RECORD_HEADER_BYTES + 2) !== slot) {
+    const end = at + RECORD_HEADER_BYTES + view.getUint32(at);
+    if (end > byteLength) break;
+    at = end;
+  }
+  return start + at;
 }
 
 /** Whether the record `body` is a log entry of the slot `log`. Local records and Raft states do not count. */

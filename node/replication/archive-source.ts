@@ -11,6 +11,7 @@
 
 import { assert } from "../base/assert.ts";
 import { codeOf } from "../base/errors.ts";
+import type { ReadWait } from "../binlog/reader.ts";
 import { LONG_RECORDS_LEVEL } from "../meta/protocol-version.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 import type { ReplicaLog } from "../shard/replica/replica-log.ts";
@@ -37,6 +38,20 @@ const MAX_OPEN_COPIES = 64;
 const REFUSED: SlotAnswer = { state: "refused", from: { term: 0, index: 0, crc: 0 }, nowMs: 0, entries: [] };
 const UNKNOWN: SlotAnswer = { ...REFUSED, state: "unknown" };
 
+interface FetchRequest {
+  readonly channel: Channel;
+  readonly id: number;
+  readonly ask: ArchiveFetch;
+}
+
+/** A slot's next entry is not in memory. */
+interface SlotLoad {
+  readonly loaded: Promise<void>;
+  readonly isLarge: boolean;
+  /** An answer without entries. */
+  readonly meanwhile: SlotAnswer;
+}
+
 export class ArchiveSource {
   readonly #host: ReplicaFinder;
   readonly #topology: () => Topology | undefined;
@@ -52,7 +67,7 @@ export class ArchiveSource {
   }
 
   readonly handlers = {
-    archiveFetch: (channel: Channel, id: number, ask: ArchiveFetch): void => this.#answer(channel, id, ask),
+    archiveFetch: (channel: Channel, id: number, ask: ArchiveFetch): void => this.#answer({ channel, id, ask }, true),
     archiveCopy: (channel: Channel, id: number, ask: ArchiveCopy): void => this.#copy(channel, id, ask),
     archiveKeep: (_channel: Channel, _id: number, keep: ArchiveKeep): void => {
       if (!this.#isArchived(keep)) return;
@@ -85,27 +100,37 @@ export class ArchiveSource {
     return (known?.isArchived ? known.hashSeed : this.#ends?.findFormerSeed(table)) === hashSeed.toString("hex");
   }
 
-  #answer(channel: Channel, id: number, ask: ArchiveFetch): void {
+  /** @param mayPostpone whether an answer without any entries waits for the loads of old log that it has started. */
+  #answer(request: FetchRequest, mayPostpone: boolean): void {
+    const { channel, id, ask } = request;
     if (!channel.isOpen) return;
     const isArchived = this.#isArchived(ask);
     const slots: SlotAnswer[] = [];
+    const loads: Promise<void>[] = [];
     let leftBytes = ANSWER_BYTES;
     let leftReads = ANSWER_READS;
     for (const { slot, known } of ask.slots) {
       const log = isArchived ? this.#host.find(ask.table, slot) : undefined;
       const mayAnswer = log !== undefined && (log.isServing || (ask.acceptsFollower && log.role !== "recovering"));
-      const answer = mayAnswer ? readSlot(log, known, leftBytes) : REFUSED;
-      if (answer instanceof Promise) {
+      // An archiver that polls a leader accepts an empty answer, and goes on to its other slots.
+      // In any other request, it would take an empty answer for a gap in the log.
+      const whenAhead = !ask.acceptsFollower && known.length === 1 ? "poll" : "overtake";
+      const read = mayAnswer ? readSlot(log, known, { maxBytes: leftBytes, reader: channel, whenAhead }) : REFUSED;
+      if ("loaded" in read && (read.isLarge || whenAhead === "overtake")) {
         if (slots.length > 0) break;
-        void answer.then(() => this.#answer(channel, id, ask));
+        void read.loaded.then(() => this.#answer(request, mayPostpone));
         return;
       }
+      if ("loaded" in read) loads.push(read.loaded);
+      const answer = "loaded" in read ? read.meanwhile : read;
       slots.push(answer);
       for (const entry of answer.entries) leftBytes -= entry.length;
       if (answer.entries.length > 0 || known.length > 1) leftReads--;
       if (leftBytes <= 0 || leftReads === 0) break;
     }
-    this.#outlets.of(channel, ask.table).send("archiveEntries", id, { slots });
+    if (mayPostpone && loads.length > 0 && leftBytes === ANSWER_BYTES) {
+      void Promise.all(loads).then(() => this.#answer(request, false));
+    } else this.#outlets.of(channel, ask.table).send("archiveEntries", id, { slots });
   }
 
   #copy(channel: Channel, id: number, ask: ArchiveCopy): void {
@@ -133,11 +158,12 @@ export class ArchiveSource {
   }
 }
 
-/**
- * Reads a slot's next entries for an archiver. Returns a promise if a large entry must be loaded first.
- * Call again when it resolves.
- */
-function readSlot(log: ReplicaLog, known: readonly LogPosition[], maxBytes: number): SlotAnswer | Promise<void> {
+/** Reads a slot's next entries for an archiver, unless the first of them must be loaded. */
+function readSlot(
+  log: ReplicaLog,
+  known: readonly LogPosition[],
+  { maxBytes, reader, whenAhead }: Omit<ReadWait, "onLoading"> & { readonly maxBytes: number },
+): SlotAnswer | SlotLoad {
   const { last } = log;
   const endIndex = Math.min(last.index, log.commitIndex);
   const answer = (from: LogPosition, entries: readonly Buffer[]): SlotAnswer => {
@@ -154,13 +180,18 @@ function readSlot(log: ReplicaLog, known: readonly LogPosition[], maxBytes: numb
     for (const from of known) {
       if (from.index === last.index && from.crc === last.crc && from.term === last.term) return answer(from, []);
       if (from.index >= last.index) continue;
-      let loaded: Promise<void> | undefined;
-      const entries = log.entriesFrom(from.index + 1, maxBytes, (loading) => {
-        loaded = loading;
-      });
+      let load: SlotLoad | undefined;
+      const onLoading = (loaded: Promise<void>, isLarge: boolean): void => {
+        load = {
+          loaded,
+          isLarge,
+          meanwhile: { state: "more", from, nowMs: log.isServing ? log.nowMs : 0, entries: [] },
+        };
+      };
+      const entries = log.entriesFrom(from.index + 1, maxBytes, { reader, whenAhead, onLoading });
       if (entries === undefined) break;
       const [first] = entries;
-      if (first === undefined) return loaded ?? REFUSED;
+      if (first === undefined) return load ?? REFUSED;
       if (previousCrcOf(first) === from.crc) return answer(from, entries.slice(0, Math.max(0, endIndex - from.index)));
     }
     return UNKNOWN;

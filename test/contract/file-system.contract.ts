@@ -29,6 +29,19 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       again.close();
     });
 
+    test("reads in the background up to the file's end, even if the file is removed meanwhile", async () => {
+      const { files, directory } = open();
+      files.makeDirectory(directory);
+      const file = files.open(`${directory}/a`, "create");
+      file.write(Buffer.from("hello"), ALL, 0);
+      file.close();
+      const bytes = Buffer.alloc(10);
+      const read = files.readInBackground(`${directory}/a`, bytes, 1);
+      files.remove(`${directory}/a`);
+      expect(bytes.toString("latin1", 0, await read)).toBe("ello");
+      await expect(files.readInBackground(`${directory}/a`, bytes, 0)).rejects.toMatchObject({ code: "ENOENT" });
+    });
+
     test("truncates a file, and reopens it for writing without losing its contents", () => {
       const { files, directory } = open();
       files.makeDirectory(directory);

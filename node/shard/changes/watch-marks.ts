@@ -124,13 +124,10 @@ export function areUnchanged(node: ShardNode, slot: WatchedSlot, watched: readon
   const first = watched[0];
   if (first === undefined || !watched.every(({ mark }) => hasSameExpiries(mark, nowMs))) return false;
   const scan = new LogScan(node, watched);
-  // With `onLoading` the reader stops at a large entry instead of reading it in this turn.
-  const span = { from: first.mark.position.index + 1, to: log.index, onLoading: () => {} };
+  const span = { from: first.mark.position.index + 1, to: log.index, endsAtMissing: "large" } as const;
   try {
     node.log.reader.read(log, span, (entry) => scan.passes(entry));
   } catch (thrown) {
-    // The reader throws BinlogCorrupt for a large entry of the current turn, because its file is not written yet.
-    // Treat the keys as changed then.
     if (codeOf(thrown) !== "BinlogCorrupt") throw thrown;
     return false;
   }

@@ -34,7 +34,7 @@ const LEAST_GAIN = 8;
 /** A callback for each log entry ahead of the replay. It returns false to stop the iteration. */
 type Visitor = (data: SlotData, entry: EntryBytes) => boolean;
 
-/** Visits the replay's next `distance` entries, except those that an earlier call has visited. It may leave out large entries. */
+/** Visits the replay's next `distance` entries, except those that an earlier call has visited. It may stop where the log is not in memory. */
 export type Lookahead = (distance: number, visit: Visitor) => void;
 
 const header = new EntryHeader();

@@ -9,7 +9,7 @@ import { REPLAY_CODE } from "../../base/activity.ts";
 import { assert } from "../../base/assert.ts";
 import { Pace } from "../../base/time/pace.ts";
 import type { SlotLog } from "../../binlog/log-index.ts";
-import type { EntryBytes } from "../../binlog/reader.ts";
+import type { EntryBytes, ReadWait } from "../../binlog/reader.ts";
 import { LONG } from "../../commands/steps/reply-part.ts";
 import { DraftedWrite } from "../long-runs/drafted-write.ts";
 import type { QueuePlace } from "../named-queues.ts";
@@ -37,6 +37,9 @@ const SLICE_BYTES = 256 * 1024;
  */
 const TIMED_ENTRY_BYTES = 1024;
 
+/** The replays that pass through old log together. A slot that is about to lead does not wait for the slots that follow. */
+const READERS = { leading: {}, following: {} };
+
 export interface ReplayedSlot extends ReplayedData {
   readonly log: SlotLog;
   readonly isClosed: boolean;
@@ -44,12 +47,30 @@ export interface ReplayedSlot extends ReplayedData {
   replay(entry: EntryBytes, mayMiss: boolean, mayBeLong: boolean): boolean;
 }
 
+interface SliceOptions extends Pick<ReadWait, "whenAhead"> {
+  readonly to: number;
+  readonly missCount: number;
+  readonly pace: Pace;
+}
+
 /** Why a slice ended early: the next entry is long, is still being loaded, or had a cache miss. */
 interface SliceEnd {
   long?: LongEntry | LongBatch | undefined;
+  /** The load of a large entry. */
   loading?: Promise<void>;
+  /** The load of old log. */
+  loadingLog?: Promise<void>;
   /** How many cache misses the next entry has had so far. */
   missCount: number;
+}
+
+/** Ends a replay's wait for the other slots' replays, so that it notices a change of its role. */
+export function leaveOtherReplays({ log }: ShardNode, slot: ReplayedSlot): void {
+  log.reader.leave(slot.log, readerOf(slot));
+}
+
+function readerOf({ role }: ReplayedSlot): object {
+  return role === "leader" ? READERS.leading : READERS.following;
 }
 
 /** Applies the slot's written log entries up to the index `limit()`. It works in time slices, and rereads the limit for each. */
@@ -65,7 +86,8 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
       if (pace.isOver() && !isJustLoaded) await pace.nextSlice();
       const to = findEnd();
       if (slot.isClosed || state.index >= to) return;
-      const end = replaySlice(node, slot, { to, missCount, pace });
+      // A replay that has its turn in the queue of large writes must not wait for slots that may be queued behind it.
+      const end = replaySlice(node, slot, { to, missCount, pace, whenAhead: place ? "overtake" : "wait" });
       if (end.long === undefined) pace.end();
       missCount = end.missCount;
       isJustLoaded = end.loading !== undefined && place !== undefined;
@@ -75,6 +97,7 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
         place = node.draftQueues.enter(slot.role === "leader" ? "replay to lead" : "replay");
         await place.before;
       } else if (end.loading) await end.loading;
+      else if (end.loadingLog) await Promise.all([end.loadingLog, data.relief()]);
       else {
         if (end.long) {
           await ("bytes" in end.long
@@ -95,6 +118,7 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
       }
     }
   } finally {
+    leaveOtherReplays(node, slot);
     place?.leave();
     readAhead?.close();
   }
@@ -105,26 +129,23 @@ function lookAhead({ log }: ShardNode, slot: ReplayedSlot, findEnd: () => number
   return (distance, visit) => {
     const { index } = slot.state;
     const to = Math.min(findEnd(), index + distance);
-    log.reader.read(slot.log, { from: Math.max(visitedIndex, index) + 1, to, endsAtLarge: true }, (entry) => {
+    log.reader.read(slot.log, { from: Math.max(visitedIndex, index) + 1, to, endsAtMissing: "any" }, (entry) => {
       visitedIndex = entry.index;
       return visit(slot.data, entry);
     });
   };
 }
 
-function replaySlice(
-  node: ShardNode,
-  slot: ReplayedSlot,
-  { to, missCount, pace }: { readonly to: number; readonly missCount: number; readonly pace: Pace },
-): SliceEnd {
+function replaySlice(node: ShardNode, slot: ReplayedSlot, { to, missCount, pace, whenAhead }: SliceOptions): SliceEnd {
   const { log } = node.deps;
   const end: SliceEnd = { missCount };
   let count = 0;
   let sizeBytes = 0;
-  const onLoading = (loaded: Promise<void>) => {
-    end.loading = loaded;
+  const onLoading = (loaded: Promise<void>, isLarge: boolean) => {
+    end[isLarge ? "loading" : "loadingLog"] = loaded;
   };
-  const isHeld = log.reader.read(slot.log, { from: slot.state.index + 1, to, onLoading }, (entry) => {
+  const wait = { reader: readerOf(slot), whenAhead, onLoading };
+  const isHeld = log.reader.read(slot.log, { from: slot.state.index + 1, to, wait }, (entry) => {
     const isTimed = entry.end - entry.start > TIMED_ENTRY_BYTES;
     if (isTimed) {
       end.long = readLongEntry(node, entry);

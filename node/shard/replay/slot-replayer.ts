@@ -2,7 +2,7 @@
 
 import type { ShardNode } from "../shard-node.ts";
 import { ReplayPause } from "./pause.ts";
-import { type ReplayedSlot, replayUpTo } from "./slot-replay.ts";
+import { leaveOtherReplays, type ReplayedSlot, replayUpTo } from "./slot-replay.ts";
 
 interface CommittedSlot extends ReplayedSlot {
   /** A follower replays no entry beyond this index. */
@@ -45,6 +45,7 @@ export class SlotReplayer {
 
   resume(): void {
     this.#pause?.end();
+    if (this.#held) leaveOtherReplays(this.#node, this.#slot);
   }
 
   /**

@@ -13,6 +13,7 @@ import { KIND_COMMANDS } from "../../binlog/entry.ts";
 import type { FileSystem } from "../../binlog/file-system.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { MIN_TERM_LEAP } from "../../meta/topology/voters.ts";
+import { readEntries } from "./load-entries.ts";
 import { type LostWrites, writeLostWrites } from "./lost-writes.ts";
 import type { ReplicaLog } from "./replica-log.ts";
 
@@ -99,7 +100,9 @@ export class LostTail {
       // Check the log's start in each round, because retention may delete old segments meanwhile.
       isWhole &&= next >= log.firstIndex;
       const firstIndex = Math.max(next, log.firstIndex);
-      const bodies = log.entriesFrom(firstIndex, FILE_BYTES)?.slice(0, Math.max(0, end - firstIndex)) ?? [];
+      const read = await readEntries(log, firstIndex, FILE_BYTES);
+      if (read === undefined && log.firstIndex > firstIndex) continue;
+      const bodies = read?.slice(0, Math.max(0, end - firstIndex)) ?? [];
       if (bodies.some(([kind]) => kind === KIND_COMMANDS)) path = this.#write({ firstIndex, bodies });
       next = firstIndex + Math.max(1, bodies.length);
     }

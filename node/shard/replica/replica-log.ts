@@ -12,6 +12,7 @@ import type { Pace } from "../../base/time/pace.ts";
 import type { WorkKind } from "../../base/time/work-kinds.ts";
 import type { GroupLink } from "../../binlog/group-link.ts";
 import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
+import type { ReadWait } from "../../binlog/reader.ts";
 import type { SlotRecord } from "../../engine/format/slot-record.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import type { StandbySlot } from "../standby/standby-slot.ts";
@@ -219,15 +220,11 @@ export interface ReplicaLog extends ConsistentLog {
   /**
    * Returns the bodies of the entries from `index` on: about `maxBytes`, and at least one.
    * Returns undefined if the log lacks `index`.
-   * With `onLoading`, the list ends before a large entry that must be loaded first, so it may be empty.
-   * Call again when `loaded` resolves.
+   * With `wait`, the list ends before an entry that is not in memory, so it may be empty. Call again when `loaded` resolves.
+   * Without it, such an entry is read on this thread.
    */
-  entriesFrom(
-    index: number,
-    maxBytes: number,
-    onLoading?: (loaded: Promise<void>) => void,
-  ): readonly Buffer[] | undefined;
-  /** The position of the entry at `index`; undefined where the log does not hold it. */
+  entriesFrom(index: number, maxBytes: number, wait?: ReadWait | ReadWait["onLoading"]): readonly Buffer[] | undefined;
+  /** The position of the entry at `index`; undefined where the log does not hold it. It may block (see load-entries.ts). */
   positionAt(index: number): LogPosition | undefined;
   /**
    * Appends the leader's entries in this turn, and applies them in the background afterwards.

@@ -16,6 +16,7 @@ import { EntryHeader, isWellFormedEntry, KIND_RAFT_STATE, LARGE_ENTRY_BYTES } fr
 import type { GroupLink } from "../../binlog/group-link.ts";
 import { appendAsOne } from "../../binlog/group-writer.ts";
 import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
+import type { ReadWait } from "../../binlog/reader.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import { hashSlot } from "../hash/slot-hash.ts";
 import type { StoredSlot } from "../hash/stored-slot.ts";
@@ -274,14 +275,12 @@ export class SlotReplica implements ReplicaLog {
     this.shard.archiveNeedsFrom = fromIndex;
   }
 
-  entriesFrom(
-    index: number,
-    maxBytes: number,
-    onLoading?: (loaded: Promise<void>) => void,
-  ): readonly Buffer[] | undefined {
+  entriesFrom(index: number, maxBytes: number, how?: ReadWait | ReadWait["onLoading"]): readonly Buffer[] | undefined {
+    const wait = typeof how === "function" ? { reader: this.#deps.node, onLoading: how } : how;
     const bodies: Buffer[] = [];
     let sizeBytes = 0;
-    const span = { from: index, to: this.last.index, onLoading };
+    // A look-up of one entry says so, because nothing after that entry is then worth loading.
+    const span = { from: index, to: maxBytes > 1 ? this.last.index : Math.min(index, this.last.index), wait };
     const isHeld = this.#deps.node.log.reader.read(this.shard.log, span, (entry) => {
       const { buf, start, end } = entry;
       bodies.push(end - start < LARGE_ENTRY_BYTES ? copyOfRange(buf, start, end) : buf.subarray(start, end));

@@ -22,7 +22,7 @@ async function firstBody(log: Binlog, slot: number): Promise<Buffer> {
     const loads: Promise<void>[] = [];
     log.reader.read(
       log.slot(TABLE, slot, REPLICA),
-      { from: 1, to: 1, onLoading: (loaded) => loads.push(loaded) },
+      { from: 1, to: 1, wait: { reader: loads, onLoading: (loaded) => loads.push(loaded) } },
       (entry) => {
         body = entry.buf.subarray(entry.start, entry.end);
         return true;
@@ -74,7 +74,7 @@ test("a leader serves a large entry that it has just written from memory, withou
   const onLoading = () => expect.unreachable("the body was read from the file");
   log.reader.read(
     slot,
-    { from: 1, to: 1, onLoading },
+    { from: 1, to: 1, wait: { reader: {}, onLoading } },
     ({ buf, start, end }) => bodies.push(buf.subarray(start, end)) > 0,
   );
   expect(bodies.map((body) => crc32(body, 0, body.length))).toEqual([slot.crc]);

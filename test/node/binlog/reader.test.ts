@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { Argv } from "../../../node/base/argv.ts";
 import { appendSet, LOG_DIRECTORY, REPLICA, readValues, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
 test("reading from an index that the log no longer holds returns undefined", async () => {
@@ -53,6 +54,37 @@ test("reading the entries of one slot out of 512 reads less than a third of the 
   expect(readValues(log, 300)).toHaveLength(40);
   expect(readBytes).toBeGreaterThan(0);
   expect(readBytes).toBeLessThan(log.sizeBytes() / 3);
+});
+
+test("a truncated entry stays void if the first write after the truncation fails", () => {
+  const machine = new TestLog();
+  const log = machine.open();
+  const { term, index, crc } = appendSet(log, 0, "kept");
+  const slot = appendSet(log, 0, "void");
+  log.writer.endTurn();
+  log.writer.cutBehind(slot, { term, index, crc });
+  log.writer.endTurn();
+  machine.files.failWriteWith = "ENOSPC";
+  appendSet(log, 0, "refused");
+  expect(() => log.writer.endTurn()).toThrow();
+  machine.files.failWriteWith = undefined;
+  appendSet(log, 0, "new");
+  log.writer.endTurn();
+  expect(readValues(log, 0)).toEqual(["kept", "new"]);
+});
+
+test("a read that ends at large entries does not take one of the current turn for damage", () => {
+  const log = new TestLog().open();
+  log.reader.onDamage = () => expect.unreachable("the log is intact");
+  const slot = appendSet(log, 0, "small");
+  log.writer.appendPrepared(
+    slot,
+    { nowMs: 1, seed: 0, level: 1 },
+    log.writer.prepare([Argv.of("SET", "k", Buffer.alloc(1e6))]),
+  );
+  const seen: number[] = [];
+  log.reader.read(slot, { from: 1, to: 2, endsAtMissing: "large" }, ({ index }) => seen.push(index) > 0);
+  expect(seen).toEqual([1]);
 });
 
 test("reading stops when the visitor returns false", () => {

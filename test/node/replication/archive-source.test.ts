@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
+import { present } from "../../../node/base/assert.ts";
+import { crc32 } from "../../../node/base/bytes/crc32.ts";
+import { nextTurn } from "../../../node/base/clock.ts";
 import { ArchiveSource } from "../../../node/replication/archive-source.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import type { ArchiveEntries, ArchiveFetch } from "../../../node/wire/replication/archive.ts";
 import { ArchiverWorld, ORDERS } from "../../support/backup/archiver-world.ts";
+import { leadOldLog } from "../../support/replication/old-log.ts";
 
 const START = { term: 0, index: 0, crc: 0 };
 const TABLE = { table: ORDERS.id, hashSeed: Buffer.from(ORDERS.hashSeed, "hex") };
@@ -83,5 +87,34 @@ test.each([
     source.handlers.archiveCopy(link, 2, { ...TABLE, slot: 0, leastIndex: 0 });
     expect(sent.some(({ name }) => name === "snapshotAbort")).toBe(isRefused);
     source.onClose(link);
+  },
+);
+
+test.each([false, true])(
+  "an archiver that is far behind makes the node read its log about once, without blocking: acceptsFollower=%s",
+  async (acceptsFollower) => {
+    const { topology } = await ArchiverWorld.create();
+    const { machine, replicas, readsSince } = await leadOldLog();
+    const source = new ArchiveSource(machine.host, () => topology);
+    const answers: ArchiveEntries[] = [];
+    const send = (_name: string, _id: number, message: unknown) => void answers.push(message as ArchiveEntries);
+    const channel: Channel = { peer: undefined, isOpen: true, hasBulkRoom: true, send, sendUrgent: send };
+    const behind = replicas.map((log) => ({ slot: log.slot, known: [START], log }));
+    // The clock stands still, so this ends only if no slot waits for a time limit.
+    while (behind.length > 0) {
+      source.handlers.archiveFetch(channel, 1, { ...TABLE, acceptsFollower, slots: behind });
+      while (answers.length === 0) await nextTurn();
+      for (const { state, from, entries } of answers.pop()?.slots ?? []) {
+        const asked = present(behind.shift(), "an asked slot");
+        const last = entries.at(-1);
+        expect(from).toEqual(asked.known[0]);
+        if (acceptsFollower) expect(last).toBeDefined();
+        if (last) asked.known = [{ term: 1, index: from.index + entries.length, crc: crc32(last, 0, last.length) }];
+        if (state === "all") expect(asked.known).toEqual([asked.log.last]);
+        else behind.push(asked);
+      }
+    }
+    expect(readsSince().blockingCount).toBe(0);
+    expect(readsSince().passes).toBeLessThan(3);
   },
 );

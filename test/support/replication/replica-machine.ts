@@ -44,9 +44,13 @@ export class ReplicaMachine {
   }
 
   /** A started machine with empty replicas of the slots from 0 on. Their ids count up from `firstId`. */
-  static async withReplicas(count: number, firstId = 1): Promise<ReplicaMachine> {
+  static async withReplicas(
+    count: number,
+    firstId = 1,
+    options: Partial<DataPlaneOptions> = {},
+  ): Promise<ReplicaMachine> {
     const machine = new ReplicaMachine();
-    await machine.start();
+    await machine.start(options);
     await machine.host.create(
       Array.from({ length: count }, (_, slot) => ({ table: TABLE, slot, replica: replicaId(firstId + slot) })),
     );

@@ -31,9 +31,14 @@ export class MemoryFileSystem implements FileSystem {
   freeBytes = Number.POSITIVE_INFINITY;
   /** The next writes fail with this code, after writing half. */
   failWriteWith: string | undefined;
+  failReadWith: string | undefined;
   failSyncWith: string | undefined;
   failTruncateWith: string | undefined;
   syncCount = 0;
+  readonly blockingReads = { count: 0, sizeBytes: 0 };
+  readonly backgroundReads = { count: 0, sizeBytes: 0 };
+  /** Delays each background read, or fails it by rejecting. */
+  beforeBackgroundRead: (() => Promise<void>) | undefined;
   /** Set: background syncs wait until `releaseSyncs` is called. */
   holdsSyncs = false;
   #held: (() => void)[] = [];
@@ -58,6 +63,17 @@ export class MemoryFileSystem implements FileSystem {
     const file = known ?? { bytes: Buffer.alloc(0), sizeBytes: 0, synced: Buffer.alloc(0), isEntrySynced: false };
     this.files.set(path, file);
     return new MemoryLogFile(this, file, path);
+  }
+
+  async readInBackground(path: string, buf: Buffer, position: number): Promise<number> {
+    const file = this.files.get(path);
+    if (!file) throw new FileError("ENOENT", path);
+    await this.beforeBackgroundRead?.();
+    if (this.failReadWith) throw new FileError(this.failReadWith, path);
+    this.backgroundReads.count++;
+    const sizeBytes = copyOut(file, buf, position);
+    this.backgroundReads.sizeBytes += sizeBytes;
+    return sizeBytes;
   }
 
   remove(path: string): void {
@@ -145,6 +161,11 @@ export class MemoryFileSystem implements FileSystem {
   }
 }
 
+function copyOut(file: MemoryFile, buf: Buffer, position: number): number {
+  const end = Math.min(file.sizeBytes, position + buf.length);
+  return position >= end ? 0 : file.bytes.copy(buf, 0, position, end);
+}
+
 /** What a disk holds after a power failure: the synced bytes, and of the rest some pages of 512 bytes, others zero. */
 function keepSome(file: MemoryFile, prng: Prng): Buffer {
   const extra = Math.max(0, file.sizeBytes - file.synced.length);
@@ -187,8 +208,11 @@ class MemoryLogFile implements LogFile {
 
   read(buf: Buffer, position: number): number {
     this.#check();
-    const end = Math.min(this.#file.sizeBytes, position + buf.length);
-    return position >= end ? 0 : this.#file.bytes.copy(buf, 0, position, end);
+    if (this.#system.failReadWith) throw new FileError(this.#system.failReadWith, this.#path);
+    const sizeBytes = copyOut(this.#file, buf, position);
+    this.#system.blockingReads.count++;
+    this.#system.blockingReads.sizeBytes += sizeBytes;
+    return sizeBytes;
   }
 
   truncate(sizeBytes: number): void {

@@ -5,6 +5,7 @@ import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts
 import { readText } from "../../../contract/transaction.contract.ts";
 import { leadSlots, openSlots } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 
 async function pair() {
   const leader = await leadSlots();
@@ -61,6 +62,7 @@ test("a restarted follower applies its logged entries only once the leader confi
   again.becomeFollower(again.term);
   expect(again.applied.index).toBe(0);
   expect(again.appendFromLeader([])).toEqual({ kind: "appended", last: from.last });
+  await waitFor(() => again.applied.index > 0);
   expect(again.applied).toEqual(from.last);
 });
 

@@ -1,0 +1,44 @@
+/** Logs that are several times the in-memory tail and larger than the window of old log, and the reads that they cause. */
+
+import { Argv } from "../../../node/base/argv.ts";
+import { Prng } from "../../../node/base/prng.ts";
+import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
+import { executeAt } from "../storage/test-data-plane.ts";
+import { ReplicaMachine } from "./replica-machine.ts";
+
+export const OLD_LOG = { slotCount: 16, sizeBytes: 30_000_000, segmentBytes: 8 * 1024 * 1024 };
+const VALUE = Buffer.alloc(6000, "v");
+
+/** Overwrites a few keys at the leader of all slots. The first slots get most of the writes. */
+export function writeOldLog(machine: ReplicaMachine, afterTurn: () => void = () => {}): void {
+  const prng = new Prng(1);
+  const { log, executors } = machine.plane;
+  for (const endBytes = log.writer.writtenBytes + OLD_LOG.sizeBytes; log.writer.writtenBytes < endBytes; ) {
+    for (let i = 0; i < 20; i++) {
+      const slot = prng.nextBelow(1 + prng.nextBelow(OLD_LOG.slotCount));
+      executeAt(machine.replica(slot).shard, Argv.of("SET", `key-${i}`, VALUE.subarray(prng.nextBelow(1000))));
+    }
+    executors.endTurn();
+    afterTurn();
+  }
+}
+
+/** Returns a function that reports the reads since now. `passes` is the bytes read, divided by the size of `writeOldLog`'s log. */
+export function countReads({ disk }: ReplicaMachine): () => { blockingCount: number; passes: number } {
+  const { blockingReads, backgroundReads } = disk.files;
+  const readBytes = () => blockingReads.sizeBytes + backgroundReads.sizeBytes;
+  const [count, sizeBytes] = [blockingReads.count, readBytes()];
+  return () => ({ blockingCount: blockingReads.count - count, passes: (readBytes() - sizeBytes) / OLD_LOG.sizeBytes });
+}
+
+export async function startWithSlots(firstId = 1): Promise<{ machine: ReplicaMachine; replicas: SlotReplica[] }> {
+  const machine = await ReplicaMachine.withReplicas(OLD_LOG.slotCount, firstId, { segmentBytes: OLD_LOG.segmentBytes });
+  return { machine, replicas: Array.from({ length: OLD_LOG.slotCount }, (_, slot) => machine.replica(slot)) };
+}
+
+export async function leadOldLog() {
+  const { machine, replicas } = await startWithSlots();
+  for (const replica of replicas) await replica.becomeLeader(1);
+  writeOldLog(machine);
+  return { machine, replicas, readsSince: countReads(machine) };
+}
