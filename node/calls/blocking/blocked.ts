@@ -12,7 +12,8 @@
  *    that start after the same stream id. Once one waiter finds nothing, the rest of its queue is not tried.
  * 6. If a pop's client may have disconnected unnoticed, the pop takes nothing until an offer has confirmed that the client is
  *    still there (offer.ts). All waiters for which there are elements get their offers at once, but pop in their order.
- *    A pop does not time out while an offer may still serve it.
+ * 7. A pop does not time out while it may still get an element that was on offer at its deadline. Later offers do not delay it.
+ * 8. No element expires on offer. Once its key has at most `OFFER_MS` left, the pops run without waiting for answers.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -77,6 +78,8 @@ const WANTED_TYPES: Readonly<Record<string, string>> = { list: "+list\r\n", "sor
 
 /** The delay before another attempt to read a key's TTL, if the TTL cannot be read now. */
 const EXPIRY_RETRY_MS = 100;
+/** The reply of PTTL for a key that does not expire. */
+const NO_TTL = -1;
 
 /** A key on which calls are blocked, with its waiters in the order of arrival. */
 interface WatchedKey extends DatabaseKey {
@@ -88,9 +91,12 @@ interface WatchedKey extends DatabaseKey {
    */
   readonly waiters: Map<Waiter, Retry | undefined>;
   readonly offers: Map<Waiter, Offer>;
+  /** How many pops this key has served. */
+  popCount: number;
   forget: () => void;
   /**
-   * A timer that retries the commands blocked on this key. It has two uses:
+   * A timer that retries the commands blocked on this key. It has three uses:
+   * - It fires `OFFER_MS` before the key expires, if a pop is waiting for the answer to an offer.
    * - It fires when the key expires, if that must end a wait, as for XREADGROUP.
    * - It fires `OFFER_MS` after one node was notified that the key has elements, so that the next node gets its chance.
    */
@@ -113,7 +119,13 @@ interface Waiter {
   timer: Timer | undefined;
   /** The key at which this waiter has an offer, if any. */
   offeredAt: WatchedKey | undefined;
-  isOverdue: boolean;
+  /**
+   * Set once the waiter's timeout has passed. For each key in `watched`, it has the `popCount` at which the elements that were
+   * then on offer are gone.
+   */
+  overdueUntil: readonly number[] | undefined;
+  /** Undoes `ReservedKeys.noteBlocked`. Undefined for a read, which gets no offers. */
+  readonly noteEnded: (() => void) | undefined;
 }
 
 /** One walk over the waiters of a key. */
@@ -121,6 +133,8 @@ interface Round {
   readonly watched: WatchedKey;
   /** Whether this node's clients were just checked for closed connections, so that their pops need no offer. */
   readonly isPolled: boolean;
+  /** Whether the key expires too soon to wait for the answer to an offer. */
+  readonly isExpiring: boolean;
   /**
    * The number of elements that are left for later waiters, after subtracting those reserved by the offers so far.
    * Keyed by `Retry.queue`. A queue has an entry only once an offer has reserved some of its elements.
@@ -159,10 +173,19 @@ export class BlockedCalls {
 
   /** Registers a waiter for a blocking command that has just found no data. */
   add(blocked: BlockedCommand, owner: BlockedOwner): BlockedWait {
-    const waiter: Waiter = { blocked, owner, watched: [], timer: undefined, offeredAt: undefined, isOverdue: false };
+    const { call } = blocked;
+    const waiter: Waiter = {
+      blocked,
+      owner,
+      watched: [],
+      timer: undefined,
+      offeredAt: undefined,
+      overdueUntil: undefined,
+      noteEnded: call.isWrite ? this.reserved.noteBlocked(call.table.id, call) : undefined,
+    };
     this.#waiters.add(waiter);
-    for (const key of awaitedKeys(blocked.call)) {
-      const watched = this.#watch({ database: blocked.call.argv.database, key }, this.#executorOf(key, blocked));
+    for (const key of awaitedKeys(call)) {
+      const watched = this.#watch({ database: call.argv.database, key }, this.#executorOf(key, blocked));
       watched.waiters.set(waiter, undefined);
       waiter.watched.push(watched);
       if (needsKey(waiter) && watched.expiry === undefined) this.#awaitExpiry(watched);
@@ -209,8 +232,8 @@ export class BlockedCalls {
   }
 
   #expire(waiter: Waiter): void {
-    waiter.isOverdue = true;
-    if (waiter.offeredAt !== undefined || (waiter.blocked.call.isWrite && waiter.watched.some(hasBindingOffer))) return;
+    waiter.overdueUntil ??= waiter.watched.map((watched) => watched.popCount + countBindingOffers(watched));
+    if (mayStillPop(waiter)) return;
     this.#forget(waiter);
     if (waiter.watched.every(({ executor }) => executor.isServing)) waiter.owner.onTimeout();
     else waiter.owner.onMoved();
@@ -220,13 +243,20 @@ export class BlockedCalls {
     if (watched.waiters.size === 0) return;
     this.#listen(watched);
     const emptied = new Set<string>();
-    const round: Round = { watched, isPolled, freeCounts: new Map(), covered: new Set() };
+    const mayOffer = watched.offers.size > 0 || watched.waiters.keys().some((one) => needsOffer(one, isPolled));
+    const ttlMs = (mayOffer ? this.#readTtl(watched) : undefined) ?? NO_TTL;
+    const isExpiring = ttlMs >= 0 && ttlMs <= OFFER_MS;
+    const round: Round = { watched, isPolled, isExpiring, freeCounts: new Map(), covered: new Set() };
+    const waiters = [...watched.waiters];
+    // Nobody is asked before the key expires, so the clients of a stalled node come last.
+    if (isExpiring) waiters.sort(([a], [b]) => Number(isStalled(a)) - Number(isStalled(b)));
     const overdue: Waiter[] = [];
     let isTakerDue = false;
     let hasMissed = false;
-    for (const [waiter, known] of [...watched.waiters]) {
+    let hasOffered = false;
+    for (const [waiter, known] of waiters) {
       if (!this.#waiters.has(waiter)) continue;
-      if (waiter.isOverdue) overdue.push(waiter);
+      if (waiter.overdueUntil !== undefined) overdue.push(waiter);
       const { group, reading } = waiter.blocked.call.command;
       if (reading === undefined && emptied.has(group)) continue;
       const retry = known ?? this.#prepareRetry(waiter, watched);
@@ -234,6 +264,7 @@ export class BlockedCalls {
       const outcome =
         this.#offerIfNeeded(waiter, retry, round) ??
         (this.#hasType(watched, group) ? this.#serveWaiter(waiter, watched, retry) : "block");
+      hasOffered ||= outcome === "offered";
       if (outcome === "offered") continue;
       hasMissed ||= outcome === "miss";
       if (outcome === "miss") this.#serveOnceLoaded(watched);
@@ -251,8 +282,12 @@ export class BlockedCalls {
     }
     watched.expiry?.cancel();
     watched.expiry = undefined;
-    if (isTakerDue && watched.waiters.size > 0) {
-      watched.expiry = this.#clock.after(OFFER_MS, () => this.#serveAgain(watched));
+    const delayMs = Math.min(
+      isTakerDue ? OFFER_MS : Number.POSITIVE_INFINITY,
+      hasOffered && ttlMs > OFFER_MS ? ttlMs - OFFER_MS : Number.POSITIVE_INFINITY,
+    );
+    if (Number.isFinite(delayMs) && watched.waiters.size > 0) {
+      watched.expiry = this.#clock.after(delayMs, () => this.#serveAgain(watched));
     } else if (watched.waiters.keys().some(needsKey)) this.#awaitExpiry(watched);
   }
 
@@ -266,8 +301,9 @@ export class BlockedCalls {
     const { watched, freeCounts } = round;
     const { client } = waiter.blocked;
     const known = watched.offers.get(waiter);
+    if (round.isExpiring && (known !== undefined || !waiter.offeredAt?.offers.get(waiter)?.isBinding)) return undefined;
     if (waiter.offeredAt !== undefined && (known === undefined || known.state === "void")) return "offered";
-    const mustAsk = known ? known.state !== "claimed" : client !== undefined && !(client.isLocal && round.isPolled);
+    const mustAsk = known ? known.state !== "claimed" : needsOffer(waiter, round.isPolled);
     if (!mustAsk && !freeCounts.has(retry.queue)) return undefined;
     const freeCount = freeCounts.get(retry.queue) ?? countElements(watched, retry);
     if (typeof freeCount !== "number") return freeCount;
@@ -351,7 +387,8 @@ export class BlockedCalls {
     return woken;
   }
 
-  #serveWaiter(waiter: Waiter, { executor }: WatchedKey, retry: Retry): Outcome {
+  #serveWaiter(waiter: Waiter, watched: WatchedKey, retry: Retry): Outcome {
+    const { executor } = watched;
     const { call } = waiter.blocked;
     // A retry is normally narrowed to the one key that changed, and so to one slot.
     // Only a command such as BLMOVE keeps its original arguments, and may still span slots.
@@ -364,6 +401,7 @@ export class BlockedCalls {
         : executor.execute(retry.command, retry.argv, reply);
     });
     if (call.isAcross) call.writtenSlots = isAcross ? executor.writtenSlots : [executor.slot];
+    if (outcome === "done" && call.isWrite) watched.popCount++;
     if (outcome === "done") this.#endOffer(waiter, []);
     if (outcome === "done" || outcome === "refused") this.#forget(waiter);
     if (outcome === "done") waiter.owner.onExecuted([bytes]);
@@ -394,9 +432,14 @@ export class BlockedCalls {
    * Nothing else would wake them, because no command writes to the key at that moment.
    */
   #awaitExpiry(watched: WatchedKey): void {
+    const ttlMs = this.#readTtl(watched) ?? EXPIRY_RETRY_MS;
+    if (ttlMs !== NO_TTL) watched.expiry = this.#clock.after(Math.max(1, ttlMs), () => this.#serveAgain(watched));
+  }
+
+  /** Returns the reply of PTTL, or undefined if the key cannot be read now. */
+  #readTtl(watched: WatchedKey): number | undefined {
     const ttl = renderShort(2, (reply) => watched.executor.execute(this.#ttlCommand, askOf("PTTL", watched), reply));
-    const ttlMs = ttl.length === 0 ? EXPIRY_RETRY_MS : Number(ttl.toString("latin1", 1));
-    if (ttlMs !== -1) watched.expiry = this.#clock.after(Math.max(1, ttlMs), () => this.#serveAgain(watched));
+    return ttl.length === 0 ? undefined : Number(ttl.toString("latin1", 1));
   }
 
   #hasType(watched: WatchedKey, group: string): boolean {
@@ -424,6 +467,7 @@ export class BlockedCalls {
       executor,
       waiters: new Map(),
       offers: new Map(),
+      popCount: 0,
       forget: () => {},
       expiry: undefined,
     };
@@ -440,6 +484,7 @@ export class BlockedCalls {
   #forget(waiter: Waiter): void {
     if (!this.#waiters.delete(waiter)) return;
     waiter.timer?.cancel();
+    waiter.noteEnded?.();
     if (waiter.offeredAt !== undefined) this.#endOffer(waiter, [waiter.offeredAt]);
     for (const watched of waiter.watched) {
       watched.waiters.delete(waiter);
@@ -451,8 +496,25 @@ export class BlockedCalls {
   }
 }
 
-function hasBindingOffer({ offers }: WatchedKey): boolean {
-  return offers.values().some(({ isBinding }) => isBinding);
+function countBindingOffers({ offers }: WatchedKey): number {
+  return offers.values().reduce((count, { isBinding }) => count + Number(isBinding), 0);
+}
+
+/** Whether an overdue waiter has an offer, or would get one if earlier waiters declined theirs (invariant 7). */
+function mayStillPop({ blocked, offeredAt, watched, overdueUntil }: Waiter): boolean {
+  if (offeredAt !== undefined) return true;
+  const isOnOffer = (key: WatchedKey, i: number): boolean =>
+    key.popCount < (overdueUntil?.[i] ?? 0) && key.offers.values().some(({ isBinding }) => isBinding);
+  return blocked.call.isWrite && watched.some(isOnOffer);
+}
+
+/** Whether the waiter's client may have closed unnoticed. @param isPolled as in `Round`. */
+function needsOffer({ blocked: { client } }: Waiter, isPolled: boolean): boolean {
+  return client !== undefined && !(client.isLocal && isPolled);
+}
+
+function isStalled({ blocked: { client } }: Waiter): boolean {
+  return client !== undefined && client.node.lateCount > 0;
 }
 
 /**

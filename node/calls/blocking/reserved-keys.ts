@@ -8,8 +8,11 @@
  *    waited too, a job queue could deliver only one job per network round trip.
  * 2. Some writes, such as scripts and FLUSHDB, may change keys that they do not name. They wait for every offer in the slots
  *    that they can reach.
- * 3. A write that may cause a new offer does not overtake a call that waits here for one of its keys. So a busy job queue
- *    cannot starve that call, and a delayed pop does not see elements that were pushed after it arrived.
+ * 3. A write does not overtake a call that waits here if it may cause an offer that would delay that call again. So a busy job
+ *    queue cannot starve that call.
+ * 4. A write to a queue does not overtake a waiting call that names the same key. So a delayed pop does not see elements that
+ *    were pushed after it arrived.
+ * 5. No other call waits. In particular, a waiting script delays no write to a key on which no pop is blocked.
  */
 
 import type { DataCommand } from "../../commands/table/command.ts";
@@ -20,6 +23,7 @@ import { nameOf, nameOfKey } from "../../meta/tables/databases.ts";
 import type { BatchStep, SlotExecutor } from "../../shard/executor.ts";
 import { stepsOf } from "../scripts/sliced-call.ts";
 import { mayLeaveSlot, type SlotCall } from "../slot-call.ts";
+import { AwaitedKeys } from "./awaited-keys.ts";
 
 const QUEUE_GROUPS: ReadonlySet<CommandGroup> = new Set([
   "list",
@@ -45,12 +49,14 @@ interface Reservation {
 
 /** The keys that a call may use. */
 interface KeyUse {
+  readonly table: TableId;
   /** The only slot that the call can access, or undefined if it can access any slot. */
   readonly slot: number | undefined;
   /** The keys that the call names. A key maps to a push command if that push is all that the call does to the key. */
   readonly named: Map<string, Push | undefined>;
   readonly mayWriteAnyKey: boolean;
-  readonly mayCauseOffer: boolean;
+  /** Whether the call may add elements to a key, which causes an offer if a pop is blocked on that key. */
+  readonly mayFillQueue: boolean;
 }
 
 interface TableReservations {
@@ -67,6 +73,19 @@ export class ReservedKeys {
    * the front of the queue.
    */
   readonly #resumed = new WeakSet<SlotCall>();
+  readonly #awaited = new AwaitedKeys();
+
+  /** Records that a pop has blocked, so that a write to its keys may cause an offer. Returns a function that undoes this. */
+  noteBlocked(table: TableId, pop: BatchStep): () => void {
+    const names = namesOf(pop);
+    // A command without `overKey` waits only for its first key. A second key is the destination of a command such as BLMOVE.
+    const keys =
+      pop.command.overKey === undefined
+        ? { sources: names.slice(0, 1), destination: names[1] }
+        : { sources: names, destination: undefined };
+    this.#awaited.count(table, keys, 1);
+    return () => this.#awaited.count(table, keys, -1);
+  }
 
   /**
    * Reserves the pop's keys, and returns a function that releases them.
@@ -90,7 +109,8 @@ export class ReservedKeys {
   holds(call: SlotCall): boolean {
     if (call.kind === "command" && !mayUseQueue(call)) return false;
     const table = this.#tables.get(call.table.id);
-    return table !== undefined && mustWait(table, keyUseOf(call), this.#resumed.has(call) ? 0 : table.waiting.length);
+    if (table === undefined) return false;
+    return this.#mustWait(table, keyUseOf(call), this.#resumed.has(call) ? 0 : table.waiting.length);
   }
 
   /** Calls `resume` when a call that is held may be tried again. */
@@ -109,7 +129,7 @@ export class ReservedKeys {
     // Resume each call that no longer has to wait. `resume` runs the call synchronously, which can add reservations and extend
     // `waiting`. So each iteration reads both again.
     for (let at = 0, next = waiting[0]; next !== undefined; next = waiting[at]) {
-      if (mustWait(table, next.use, at)) at++;
+      if (this.#mustWait(table, next.use, at)) at++;
       else {
         waiting.splice(at, 1);
         this.#resumed.add(next.call);
@@ -119,28 +139,34 @@ export class ReservedKeys {
     if (byName.size === 0) this.#tables.delete(id);
     this.isAny = this.#tables.size > 0;
   }
-}
 
-/**
- * Whether a call that uses these keys must wait, either for a reservation or behind an earlier waiting call.
- * @param place the number of entries in `waiting` that are ahead of the call.
- */
-function mustWait({ byName, waiting }: TableReservations, use: KeyUse, place: number): boolean {
-  if (use.mayWriteAnyKey && byName.values().some(({ slot }) => mayShareSlot(use.slot, slot))) return true;
-  for (const [name, push] of use.named) {
-    const reservation = byName.get(name);
-    if (reservation !== undefined && (push === undefined || push !== reservation.safePush)) return true;
+  /**
+   * Whether a call that uses these keys must wait, either for a reservation or behind an earlier waiting call.
+   * @param place the number of entries in `waiting` that are ahead of the call.
+   */
+  #mustWait({ byName, waiting }: TableReservations, use: KeyUse, place: number): boolean {
+    if (use.mayWriteAnyKey && byName.values().some(({ slot }) => mayShareSlot(use.slot, slot))) return true;
+    for (const [name, push] of use.named) {
+      const reservation = byName.get(name);
+      if (reservation !== undefined && (push === undefined || push !== reservation.safePush)) return true;
+    }
+    if (!use.mayFillQueue || place === 0) return false;
+    const mayCauseOffer = use.named.keys().some((name) => this.#awaited.has(use.table, name));
+    return waiting.some((earlier, at) => at < place && this.#mustFollow(earlier.use, use, mayCauseOffer));
   }
-  return use.mayCauseOffer && waiting.some((earlier, at) => at < place && mayShareKey(earlier.use, use));
+
+  /** Whether a write to a queue must stay behind an earlier waiting call (invariants 3 and 4). */
+  #mustFollow(earlier: KeyUse, write: KeyUse, mayCauseOffer: boolean): boolean {
+    const mayMeetUnnamed = write.mayWriteAnyKey || (earlier.mayWriteAnyKey && mayCauseOffer);
+    if (mayMeetUnnamed && mayShareSlot(earlier.slot, write.slot)) return true;
+    // An offer to BLMOVE also reserves its destination, so a push to its source can delay a call that names only the destination.
+    const delaying = mayCauseOffer ? this.#awaited.withSources(earlier.table, earlier.named.keys()) : earlier.named;
+    return delaying.keys().some((name) => write.named.has(name));
+  }
 }
 
 function mayShareSlot(a: number | undefined, b: number | undefined): boolean {
   return a === undefined || b === undefined || a === b;
-}
-
-function mayShareKey(a: KeyUse, b: KeyUse): boolean {
-  if (!mayShareSlot(a.slot, b.slot)) return false;
-  return a.mayWriteAnyKey || b.mayWriteAnyKey || a.named.keys().some((name) => b.named.has(name));
 }
 
 function keyUseOf(call: SlotCall): KeyUse {
@@ -152,9 +178,10 @@ function keyUseOf(call: SlotCall): KeyUse {
     for (const name of namesOf(step)) named.set(name, named.has(name) && named.get(name) !== push ? undefined : push);
   }
   const mayWriteAnyKey = steps.some(({ command }) => mayWriteUnnamedKey(command));
-  const mayCauseOffer =
+  const mayFillQueue =
     mayWriteAnyKey || steps.some(({ command }) => command.isWrite && QUEUE_GROUPS.has(command.group));
-  return { slot: mayLeaveSlot(call) ? undefined : call.slot, named, mayWriteAnyKey, mayCauseOffer };
+  const slot = mayLeaveSlot(call) ? undefined : call.slot;
+  return { table: call.table.id, slot, named, mayWriteAnyKey, mayFillQueue };
 }
 
 /**

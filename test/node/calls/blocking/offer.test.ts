@@ -398,6 +398,145 @@ describe("while the leader waits for a node to confirm that its blocked worker i
   });
 });
 
+test("a script that waits for an offer delays only the writes that could cause another offer", async () => {
+  const tables = [{ name: "default", slots: 1 }];
+  const harness = await openHarness({ nodeCount: 2, tables, clock: new VirtualClock() });
+  const script = "EVAL return(redis.call('exists','jobs')) 0";
+  const [scripter, other] = [await harness.client(0, script), await harness.client(0)];
+  const wait = async (key: string) =>
+    await block({ worker: await harness.client(1), neighbour: await harness.client(1) }, "BLPOP @ 0", key);
+  const workers = [await wait("b"), await wait("jobs")];
+  const waits = vi.spyOn(harness.node(0).calls.blocked.reserved, "wait");
+  const release = harness.links.hold("answers");
+  await other.ask("RPUSH", "b", "x");
+  const scripted = scripter.pipeline(script);
+  await waitFor(() => waits.mock.calls.length === 1);
+
+  const unrelated = ["RPUSH list 1 2", "LREM list 1 1", "EXPIRE list 100", "DEL list", "ZADD rank 1 m", "UNLINK rank"];
+  expect(await other.askAll(unrelated)).toEqual([2, 1, 1, 1, 1, 1]);
+  const pushed = other.ask("RPUSH", "jobs", "y");
+  await waitFor(() => waits.mock.calls.length === 2);
+  release();
+  expect([await scripted, await pushed]).toEqual([[0], 1]);
+  expect(`${await Promise.all(workers.map(({ replies }) => replies))}`).toBe("b,x,jobs,y");
+});
+
+describe("an element does not expire while it is on offer", () => {
+  /** Returns a function that moves the keys' time together with the timers. Otherwise that time stands still. */
+  function controlTime({ clock }: MovingSlots): (durationMs: number) => Promise<void> {
+    const now = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 1000);
+    onTestFinished(() => now.mockRestore());
+    return async (durationMs) => {
+      for (let ms = 0; ms < durationMs; ms += 10) {
+        now.mockReturnValue(Date.now() + 10);
+        await clock.advanceAsync(10);
+      }
+    };
+  }
+
+  test.each(QUEUE_KINDS.filter(({ pop }) => !pop.includes("idle")))("$pop", async (kind) => {
+    const { slots, harness, wait, producer } = await start();
+    const pass = controlTime(slots);
+    for (const ttlMs of [1, 5 * OFFER_MS]) {
+      await producer.askAll([(kind.create ?? "PING").replaceAll("@", "b")]);
+      const { reply } = await wait(1, kind.pop);
+      const release = harness.links.hold("answers");
+      await producer.askAll(["MULTI", kind.push.replace("@", "b"), `PEXPIRE b ${ttlMs}`, "EXEC"]);
+      await pass(ttlMs + 10);
+      release();
+      await slots.settle();
+      await producer.askAll([kind.push.replace("@", "b").replace("job", "later"), "DEL b"]);
+      expect(`${await reply}`).toContain("job");
+    }
+  });
+
+  test("it goes to a worker whose node answers, rather than to one on a stalled node", async () => {
+    const { slots, wait, producer } = await start();
+    const pass = controlTime(slots);
+    slots.node(1).calls.sockets.pollThreads = () => {};
+    await wait(1);
+    const workers = [await wait(2), await wait(2)];
+    await producer.ask("RPUSH", "b", "first");
+    await pass(OFFER_MS);
+    await workers[0]?.reply;
+    await producer.askAll(["MULTI", "RPUSH b second", "PEXPIRE b 1", "EXEC"]);
+    await pass(10);
+    await producer.ask("RPUSH", "b", "later");
+    expect(await workers[1]?.reply).toEqual(["b", "second"]);
+  });
+
+  test("a worker that has closed still takes no job whose TTL leaves time to ask", async () => {
+    const { harness, wait, producer } = await start();
+    const [stopped, next] = [await wait(1), await wait(2)];
+    const release = harness.links.hold("requests");
+    stopped.worker.socket.end();
+    await producer.askAll(["MULTI", "RPUSH b job", "EXPIRE b 1000", "EXEC"]);
+    release();
+    expect(await next.reply).toEqual(["b", "job"]);
+  });
+});
+
+describe("while offers overlap, because each job is pushed before the previous offer is answered", () => {
+  const WORKER_COUNT = 6;
+
+  /** Blocks the workers at node 1. `overlap` returns how many offers were answered before `event` happened. */
+  async function startWorkers(...pops: string[]) {
+    const started = await start();
+    const { slots, wait, producer } = started;
+    for (const pop of pops) for (let i = 0; i < WORKER_COUNT; i++) await wait(1, pop);
+    const answers: (() => void)[] = [];
+    slots.node(1).calls.sockets.pollThreads = (done) => answers.push(done);
+    const settle = async (): Promise<void> => {
+      for (let i = 0; i < 2; i++) await slots.settle();
+    };
+    const push = (): Promise<void> => {
+      void producer.pipeline("RPUSH b job").catch(() => undefined);
+      return settle();
+    };
+    const overlap = async (event: Promise<unknown>): Promise<number> => {
+      let [answerCount, hasHappened] = [0, false];
+      void event.then(() => (hasHappened = true));
+      await settle();
+      for (; !hasHappened && answerCount < 2 * WORKER_COUNT; answerCount++) {
+        await push();
+        answers.shift()?.();
+        await settle();
+      }
+      return answerCount;
+    };
+    return { ...started, answers, settle, push, overlap };
+  }
+
+  test("an LREM on the destination of BLMOVE waits only for the offer that it found", async () => {
+    const { harness, push, overlap } = await startWorkers("BLMOVE b {b}taken LEFT RIGHT 0");
+    await push();
+    const removed = (await harness.client(0)).ask("LREM", "{b}taken", 0, "job");
+    expect([await overlap(removed), await removed]).toEqual([1, 1]);
+  });
+
+  test("an LREM at the end of a chain of BLMOVEs waits only for the jobs that are in flight", async () => {
+    const pops = ["BLMOVE b {b}2 LEFT RIGHT 0", "BLMOVE {b}2 {b}3 LEFT RIGHT 0"];
+    const { harness, answers, settle, push } = await startWorkers(...pops);
+    await push();
+    answers.shift()?.();
+    await settle();
+    const removed = (await harness.client(0)).ask("LREM", "{b}3", 0, "job");
+    await settle();
+    await push();
+    expect(answers).toHaveLength(1);
+    answers.shift()?.();
+    expect(await removed).toBe(1);
+  });
+
+  test("another worker's timeout waits only for the offer that it found", async () => {
+    const { slots, wait, push, overlap } = await startWorkers("BLPOP b 0");
+    const { reply } = await wait(2, "BLPOP b 0.01");
+    await push();
+    await slots.clock.advanceAsync(10);
+    expect([await overlap(reply), await reply]).toEqual([1, null]);
+  });
+});
+
 test.each(seeds({ first: 1, count: 3 }))(
   "each job is delivered once under stops, stalls, timeouts and hand-overs, seed %i",
   async (seed) => {
