@@ -75,6 +75,7 @@ export class Lane implements CallLane, Pace {
   caller = PATIENT_CALLER;
   origin: CallOrigin | undefined;
   hasInputEnded = false;
+  waitedAtInputEndMs: number | undefined;
   /** The reply dependency of the last call that `call()` executed synchronously. Not set in a peer's lane. */
   dependency = NO_DEPENDENCY;
   /** In a peer's lane, the topology epoch with which the peer sent the latest call. */

@@ -55,6 +55,8 @@ export interface Pace extends GatePace {
   readonly origin?: CallOrigin | undefined;
   /** The client's hard output limit. A reply is not built beyond this size. */
   readonly outputLimitBytes?: number;
+  /** How long the client had waited for its last command when it stopped sending. Undefined while it may still send. */
+  readonly waitedAtInputEndMs?: number | undefined;
   /** If CLIENT PAUSE holds the call, returns a promise that resolves when the pause may have ended. Otherwise returns undefined. */
   findPause?(call: SlotCall): Promise<void> | undefined;
 }

@@ -40,7 +40,22 @@ type Stored = Omit<PatternPosition, "found"> & { readonly found: Buffer };
 export class PatternPositions {
   /** Each table's positions are in the order of their last use. */
   readonly #tables = new Map<TableId, Map<string, Stored>>();
+  /** The newest walk of each table and name, while it runs. */
+  readonly #newestWalks = new Map<string, object>();
   #count = 0;
+
+  /** Records that a walk has begun. Call the returned function when it ends. */
+  noteWalk(table: TableId, name: string, walk: object): () => void {
+    this.#newestWalks.set(`${table} ${name}`, walk);
+    return () => {
+      if (this.isNewestWalk(table, name, walk)) this.#newestWalks.delete(`${table} ${name}`);
+    };
+  }
+
+  /** Whether no walk with the same name has begun after this running one. */
+  isNewestWalk(table: TableId, name: string, walk: object): boolean {
+    return this.#newestWalks.get(`${table} ${name}`) === walk;
+  }
 
   find(table: TableId, name: string): PatternPosition | undefined {
     const stored = this.#tables.get(table)?.get(name);

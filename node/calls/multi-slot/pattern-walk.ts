@@ -8,6 +8,8 @@
  * 2. If any slot returns an error, the client gets that error. Some keys may already have been deleted.
  * 3. Each step is an ordinary call to a slot. So it follows a change of leader, and passes the same checks as a client's DEL.
  * 4. No deletion begins while CLIENT PAUSE holds the client's writes.
+ * 5. The position is saved after each step, and the walk stops between two steps once its client has left. So retries neither
+ *    pile up nor start again from the first slot. The steps are bounded, so nothing goes on at a peer either.
  */
 
 import { hash } from "node:crypto";
@@ -40,7 +42,16 @@ import { Parts } from "./parts.ts";
 import type { PatternPositions, SlotCursor } from "./pattern-positions.ts";
 import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
+/**
+ * A client that stops sending after it has waited this long has timed out. If it stops sooner, it may only have half-closed, and
+ * still want the reply.
+ */
+export const SHORTEST_TIMEOUT_MS = 100;
+export const CLIENT_LEFT =
+  "ERR PKPATTERNMATCHDEL was stopped because this connection stopped sending, and may have deleted keys: repeat it and keep the connection open";
+
 const SCAN = commandNamed("scan");
+const CLIENT_LEFT_REPLY = errorReply(CLIENT_LEFT);
 const NO_INDEX_REPLY = errorReply(NO_INDEX);
 const SCAN_START: SlotCursor = { kind: "scan", from: "0" };
 /** The most slots whose indexes one step reads. The key limit of one piece is divided among them. */
@@ -54,8 +65,8 @@ interface PatternRequest extends PatternDelete {
 export class PatternWalk {
   readonly #world: CallWorld;
   /**
-   * The lane of the client that sent the command. The deletions run in other lanes, but use this one for two things: to obey
-   * CLIENT PAUSE, and to identify the client for CLIENT TRACKING's NOLOOP option.
+   * The lane of the client that sent the command. The deletions run in other lanes, but use this one to notice that the client
+   * has left, to obey CLIENT PAUSE, and to identify the client for CLIENT TRACKING's NOLOOP option.
    */
   readonly #lane: Pace | undefined;
   readonly #positions: PatternPositions;
@@ -66,6 +77,7 @@ export class PatternWalk {
   readonly #slotStart: SlotCursor;
   /** The name under which the walk's position is saved in `PatternPositions`. */
   readonly #name: string;
+  readonly #startMs: number;
   readonly #found: string[];
   #slotIndex: number;
   #cursor: SlotCursor | undefined;
@@ -87,6 +99,7 @@ export class PatternWalk {
     this.#lane = world.local.pace;
     this.#positions = positions;
     this.#request = request;
+    this.#startMs = world.clock.monotonicMs();
     this.#calls = new WalkCalls(world, table.id);
     const search = { ...searchOfPattern({ buf: pattern, start: 0, end: pattern.length }), type };
     this.#search = search;
@@ -101,26 +114,41 @@ export class PatternWalk {
   }
 
   start(): RunningTask {
-    return this.#calls.run(() => this.#walk());
+    const noteEnded = this.#positions.noteWalk(this.#request.table.id, this.#name, this);
+    return this.#calls.run(() => this.#walk().finally(noteEnded));
   }
 
   async #walk(): Promise<Buffer> {
     const { table, maxCount } = this.#request;
     const found = this.#found;
     const hasMore = (): boolean => this.#leftSlots > 0 || found.length > 0;
+    // Delete the keys of an earlier call first. Otherwise calls that always time out might never delete a few scattered keys.
+    let mayRead = found.length === 0;
     while (this.#deletedCount < maxCount && hasMore()) {
       const wantedCount = maxCount - this.#deletedCount;
-      const needsKeys = found.length < wantedCount && this.#leftSlots > 0;
-      const error = await this.#calls.inTurn(() =>
-        needsKeys ? this.#read() : this.#delete(found.splice(0, wantedCount)),
-      );
+      const needsKeys = mayRead && found.length < wantedCount && this.#leftSlots > 0;
+      const error = await this.#calls.inTurn(() => {
+        if (this.#hasClientLeft()) return CLIENT_LEFT_REPLY;
+        return needsKeys ? this.#read() : this.#delete(found.splice(0, wantedCount));
+      });
       if (error !== undefined) return error;
+      mayRead = true;
+      if (hasMore())
+        this.#positions.save(table.id, this.#name, { slotIndex: this.#slotIndex, cursor: this.#cursor, found });
+      else this.#positions.forget(table.id, this.#name);
     }
     assert(this.#deletedCount <= maxCount, "a call deletes at most max keys");
-    if (hasMore())
-      this.#positions.save(table.id, this.#name, { slotIndex: this.#slotIndex, cursor: this.#cursor, found });
-    else this.#positions.forget(table.id, this.#name);
     return renderShort(2, (reply) => reply.integer(this.#deletedCount));
+  }
+
+  /**
+   * Whether the client has timed out, or has stopped sending and the command has been repeated.
+   * A quick command is always finished, like any other write that a client sends before it closes.
+   */
+  #hasClientLeft(): boolean {
+    const waitedMs = this.#lane?.waitedAtInputEndMs;
+    if (waitedMs === undefined || this.#world.clock.monotonicMs() - this.#startMs < SHORTEST_TIMEOUT_MS) return false;
+    return waitedMs >= SHORTEST_TIMEOUT_MS || !this.#positions.isNewestWalk(this.#request.table.id, this.#name, this);
   }
 
   /** Finds the next keys, or returns an error reply. */

@@ -154,12 +154,14 @@ export class Ending {
 
   /**
    * Reports to the lane that the client closed the connection, and how long it had waited.
-   * calls/abandoned-calls.ts uses this to detect clients that time out while waiting for a single reply.
+   * calls/abandoned-calls.ts and calls/multi-slot/pattern-walk.ts use this to detect clients that time out.
    */
   #noteGivenUp(): void {
     const { session, lastActiveMs } = this.#connection;
+    const waitedMs = this.#clock.monotonicMs() - lastActiveMs;
+    session.lane.waitedAtInputEndMs ??= waitedMs;
     if (this.hasEnded || this.#parts.source.hasMore || session.replyMode !== "on") return;
-    session.lane.noteInputEnd(this.#clock.monotonicMs() - lastActiveMs);
+    session.lane.noteInputEnd(waitedMs);
   }
 
   /** Releases the closed connection after ORPHAN_MS. The delay is repeated while a write still waits for a lock or runs in steps. */

@@ -1,9 +1,10 @@
 /** PKPATTERNMATCHDEL in a cluster, as clients see it. */
 
 import assert from "node:assert/strict";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import { SystemClock } from "../../../../node/base/clock.ts";
 import { Parts } from "../../../../node/calls/multi-slot/parts.ts";
-import { PatternWalk } from "../../../../node/calls/multi-slot/pattern-walk.ts";
+import { CLIENT_LEFT, PatternWalk, SHORTEST_TIMEOUT_MS } from "../../../../node/calls/multi-slot/pattern-walk.ts";
 import { STOPPED } from "../../../../node/calls/multi-slot/walk-calls.ts";
 import { errorReply, NO_REPLICAS, UNREPLICATED_WRITE } from "../../../../node/calls/replies/refusals.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
@@ -25,6 +26,7 @@ const PATTERNS = [
   ["\xff*", /^\xff/],
   ["[ab]*", /^[ab]/],
 ] as const;
+const LAST_PAGE = Buffer.from("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n");
 const errorWith = (text: string) => ({ error: expect.stringContaining(text) });
 
 afterEach(() => void vi.restoreAllMocks());
@@ -219,6 +221,89 @@ test("other clients are served during an endless PKPATTERNMATCHDEL, and CLIENT K
   expect(await walks.mock.results[0]?.value.reply).toBe(STOPPED);
 });
 
+describe.each([
+  ["at the leader", 0],
+  ["at a node that forwards", 2],
+])("a PKPATTERNMATCHDEL %s, whose client stops sending,", (_, at) => {
+  /** Each SCAN finds nothing and advances its cursor by one, until `end` is called. `wait` moves the nodes' clock. */
+  async function startEndless() {
+    const clock = new SystemClock();
+    let skippedMs = 0;
+    clock.monotonicMs = () => performance.now() + skippedMs;
+    const nodes = await openNodes({ slots: 1, clock });
+    await nodes.client(0).call("SET a v");
+    const walks = vi.spyOn(PatternWalk.prototype, "start");
+    const cursors: number[] = [];
+    const scans = vi.spyOn(commandNamed("scan"), "execute").mockImplementation(({ argv, reply }) => {
+      const next = `${Number(argv.text(1)) + 1}`;
+      cursors.push(Number(argv.text(1)));
+      reply.raw(Buffer.from(`*2\r\n$${next.length}\r\n${next}\r\n*0\r\n`));
+    });
+    const scanOn = async (): Promise<void> => {
+      const count = cursors.length;
+      await waitFor(() => cursors.length > count + 10);
+    };
+    const call = async ({ isHalfClosed = false } = {}) => {
+      const [client, count] = [nodes.client(at), walks.mock.calls.length];
+      const reply = client.call("PKPATTERNMATCHDEL a*").catch(() => undefined);
+      if (isHalfClosed) client.socket.end();
+      await waitFor(() => walks.mock.calls.length > count);
+      await scanOn();
+      return { client, reply, stopped: walks.mock.results[count]?.value.reply as Promise<Buffer> };
+    };
+    const wait = (): void => {
+      skippedMs += SHORTEST_TIMEOUT_MS;
+    };
+    const end = () => scans.mockImplementation(({ reply }) => reply.raw(LAST_PAGE));
+    return { nodes, scans, cursors, call, scanOn, wait, end };
+  }
+
+  test.each(["destroy", "resetAndDestroy"] as const)(
+    "stops after a timeout, and its retry continues at the same position (%s)",
+    async (close) => {
+      const { cursors, call, wait, end } = await startEndless();
+      for (let i = 0; i < 3; i++) {
+        const { client, stopped } = await call();
+        wait();
+        client.socket[close]();
+        expect(await stopped).toEqual(errorReply(CLIENT_LEFT));
+      }
+      const { reply } = await call();
+      end();
+      expect(await reply).toBe(1);
+      expect(cursors).toEqual([...cursors.keys()]);
+    },
+  );
+
+  test("leaves the keys that it has found to its retry, which deletes them before it searches", async () => {
+    const { nodes, scans, call, scanOn, wait } = await startEndless();
+    const { client, stopped } = await call();
+    scans.mockImplementationOnce(({ reply }) => reply.raw(Buffer.from("*2\r\n$1\r\n7\r\n*1\r\n$1\r\na\r\n")));
+    await scanOn();
+    wait();
+    client.close();
+    await stopped;
+    await call();
+    expect(await nodes.client(0).call("EXISTS a")).toBe(0);
+  });
+
+  test("goes on if the client has half-closed at once, until the command is repeated", async () => {
+    const { call, scanOn, wait, end } = await startEndless();
+    // The node must not seem to have waited between the command and the end of the input.
+    const now = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+    const first = await call({ isHalfClosed: true });
+    wait();
+    await scanOn();
+    const second = await call({ isHalfClosed: true });
+    now.mockRestore();
+    expect(await first.reply).toEqual({ error: CLIENT_LEFT });
+    wait();
+    await scanOn();
+    end();
+    expect(await second.reply).toBe(1);
+  });
+});
+
 test.each(["PKPATTERNMATCHDEL *", "DEL a b c d"])(
   "if slots fail with different errors, the client gets `outcome unknown`: %s",
   async (line) => {
@@ -247,7 +332,7 @@ test.each(["UNPAUSE", "KILL"])(
     void client.call("PKPATTERNMATCHDEL a*").catch(() => undefined);
     await waitFor(() => scans.mock.calls.length > 1);
     await other.call("CLIENT PAUSE 600000 WRITE");
-    scans.mockImplementation(({ reply }) => reply.raw(Buffer.from("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n")));
+    scans.mockImplementation(({ reply }) => reply.raw(LAST_PAGE));
     await waitFor(async () => String(await other.call(`CLIENT LIST ID ${id}`)).includes("flags=b"));
     expect(await other.call("EXISTS a")).toBe(1);
     const isKilled = end === "KILL";
