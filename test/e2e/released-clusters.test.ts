@@ -1,4 +1,4 @@
 import { describeReleasedCluster } from "../releases/released-clusters.ts";
-import { OUTER_RELEASES } from "../releases/releases.ts";
+import { outerReleasesWith } from "../releases/releases.ts";
 
-for (const release of OUTER_RELEASES) describeReleasedCluster(release);
+for (const release of outerReleasesWith("cluster-stopped.tar.br")) describeReleasedCluster(release);

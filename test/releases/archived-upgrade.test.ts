@@ -1,12 +1,12 @@
 /**
- * A cluster of 0.5.0 with a backup and a standby is upgraded, rolled back, upgraded again and raised to today's level, under load.
+ * A released cluster with a backup and a standby is upgraded, rolled back, upgraded again and raised to today's level, under load.
  * Its processes restart one at a time. The standby's cluster runs under `pika up`, and also takes the restores.
  * A redis-server gets the same values and edits, and is the model. The tests are the stages of one story.
  */
 
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import { LONG_RECORDS_LEVEL, MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { RespClient, type Words } from "../support/clients/resp-client.ts";
 import { underLoad } from "../support/processes/cluster-load.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
@@ -19,11 +19,12 @@ import { createDiskStore } from "../support/storage/disk-stores.ts";
 import { readForms } from "../support/storage/stored-forms.ts";
 import { HASTY_LEVEL, NAMES, restartsWith } from "./mixed-versions.ts";
 import { hasCommit, ProgramCopy } from "./program-copy.ts";
+import { levelOf, NEWEST_RELEASE } from "./releases.ts";
 import { largeValues, type SizedValue, valuesAtLimits } from "./sized-values.ts";
 import { type Digests, readDigests } from "./value-digests.ts";
 
-const RELEASE = "1636d83f";
-const HELD_LEVEL = 5;
+/** The newest release, and 0.5.0, whose values change their forms at level 6. */
+const UPGRADED = ["1636d83f", NEWEST_RELEASE];
 const TABLES = ["default", "consistent"];
 /** With so few slots, `spec.restore` sends whole slots. */
 const SLOTS = 4;
@@ -38,11 +39,11 @@ let source: ProcessCluster;
 let spare: LocalClusterProcess;
 let model: RedisServer;
 let archiver: PikaProcess | undefined;
-const values: SizedValue[] = [];
+let values: SizedValue[];
 /** The contents at each named backup, by `BACKUP TABLE`. */
-const backups = new Map<string, Digests>();
-const spareTables: Record<string, object> = {};
-let spareLevel = `${HELD_LEVEL}`;
+let backups: Map<string, Digests>;
+let spareTables: Record<string, object>;
+let spareLevel: string;
 
 async function expectSuccess(command: Promise<CommandResult>): Promise<void> {
   const { code, stdout, stderr } = await command;
@@ -144,11 +145,22 @@ async function checkRestore(backup: string, table: string, slots: number): Promi
 }
 
 /** Each row has the start of some keys, and the stored form for each size at the end of the story. */
-const FORMS_AT_LIMITS: readonly (readonly [string, Record<string, string>])[] = [
-  [
-    "raised unedited string",
-    { "2046 bytes": "short", "2047 bytes": "split", "16384 bytes": "split", "16385 bytes": "tree" },
-  ],
+type Forms = readonly (readonly [string, Record<string, string>])[];
+
+const TYPES = ["hash", "set", "zset", "list"];
+
+/** The forms of values that were created at level 6 or later. */
+function formsAtLevelSix(prefix: string): Forms {
+  const bySize = { "2046 bytes": "short", "2047 bytes": "split", "16384 bytes": "split", "16385 bytes": "tree" };
+  const byCount = { "256 elements": "split", "257 elements": "tree" };
+  return [
+    [`${prefix} unedited string`, bySize],
+    ...TYPES.map((type) => [`${prefix} unedited ${type}`, { ...bySize, ...byCount }] as const),
+  ];
+}
+
+/** The forms of values that were created at level 5. Only a write folds their trees. */
+const FORMS_FROM_LEVEL_FIVE: Forms = [
   ["released rising expiring-hash", { "2049 bytes": "tree" }],
   [
     "released rising list",
@@ -161,128 +173,133 @@ const FORMS_AT_LIMITS: readonly (readonly [string, Record<string, string>])[] = 
         { "224 elements": "split", "225 elements": "tree", "14000 bytes": "split", "14337 bytes": "tree" },
       ] as const,
   ),
-  ...["hash", "set", "zset", "list"].flatMap(
-    (type) =>
-      [
-        [`released unedited ${type}`, { "2048 bytes": "whole", "2049 bytes": "tree" }],
-        [`upgraded unedited ${type}`, { "2048 bytes": "whole", "2049 bytes": "tree" }],
-        [
-          `raised unedited ${type}`,
-          { "2046 bytes": "short", "2047 bytes": "split", "16384 bytes": "split", "16385 bytes": "tree" },
-        ],
-        [`raised unedited ${type}`, { "256 elements": "split", "257 elements": "tree" }],
-      ] as const,
+  ...["released", "upgraded"].flatMap((prefix) =>
+    TYPES.map((type) => [`${prefix} unedited ${type}`, { "2048 bytes": "whole", "2049 bytes": "tree" }] as const),
   ),
 ];
 
-describe.runIf(hasCommit(RELEASE, "an upgrade with a backup and a standby"))(
-  `an archived cluster of ${RELEASE}`,
-  () => {
-    beforeAll(async () => {
-      released = new ProgramCopy(RELEASE);
-      source = new ProcessCluster();
-      spare = await LocalClusterProcess.create("spare", 1);
-      model = await RedisServer.start({}, findRedisServer("7.4"));
-      await released.bundle();
-    });
-    afterAll(async () => {
-      await Promise.all([source?.remove(), model?.stop()]);
-      await spare?.remove();
-      released?.remove();
-    });
-    let hasFailed = false;
-    beforeEach(({ skip, onTestFailed }) => {
-      skip(hasFailed, "an earlier stage has failed");
-      onTestFailed(() => {
-        hasFailed = true;
+function describeStory(release: string): void {
+  const heldLevel = levelOf(release);
+  describe.runIf(hasCommit(release, "an upgrade with a backup and a standby"))(
+    `an archived cluster of ${release}`,
+    () => {
+      beforeAll(async () => {
+        [values, backups, spareTables, spareLevel, archiver] = [[], new Map(), {}, `${heldLevel}`, undefined];
+        released = new ProgramCopy(release);
+        source = new ProcessCluster();
+        spare = await LocalClusterProcess.create("spare", 1);
+        model = await RedisServer.start({}, findRedisServer("7.4"));
+        await released.bundle();
       });
-    });
+      afterAll(async () => {
+        await Promise.all([source?.remove(), model?.stop()]);
+        await spare?.remove();
+        released?.remove();
+      });
+      let hasFailed = false;
+      beforeEach(({ skip, onTestFailed }) => {
+        skip(hasFailed, "an earlier stage has failed");
+        onTestFailed(() => {
+          hasFailed = true;
+        });
+      });
 
-    test("is filled with values of every size, and gets a standby", async () => {
-      const { program } = released;
-      await source.startManager({ program });
-      for (const name of NAMES) await source.startNode({ name, program });
-      await source.create({ slots: SLOTS, replicas: 2 }, { featureLevel: HELD_LEVEL, backup: { tables: ["default"] } });
-      await source.putTable("consistent", { slots: SLOTS, replicas: 3, consistency: "Consistent" });
-      await source.whenReady();
-      await create([...largeValues(), ...valuesAtLimits("released")]);
-      await restartArchiver(program);
-      spareTables.standby = { replicas: 1, replicaOf: { url: spare.archiveUrl, table: "default" } };
-      await restartSpare(program);
-      await load([() => source.whenReady()]);
-      await checkAll("released", HELD_LEVEL);
-    });
+      test("is filled with values of every size, and gets a standby", async () => {
+        const { program } = released;
+        await source.startManager({ program });
+        for (const name of NAMES) await source.startNode({ name, program });
+        await source.create(
+          { slots: SLOTS, replicas: 2 },
+          { featureLevel: heldLevel, backup: { tables: ["default"] } },
+        );
+        await source.putTable("consistent", { slots: SLOTS, replicas: 3, consistency: "Consistent" });
+        await source.whenReady();
+        await create([...largeValues(), ...valuesAtLimits("released")]);
+        await restartArchiver(program);
+        spareTables.standby = { replicas: 1, replicaOf: { url: spare.archiveUrl, table: "default" } };
+        await restartSpare(program);
+        await load([() => source.whenReady()]);
+        await checkAll("released", heldLevel);
+      });
 
-    test("is upgraded while its level is held", async () => {
-      // Today's program makes the base copy of the table `consistent`, which the release must restore later.
-      const archiveAll = (): Promise<void> => source.putCluster({ featureLevel: HELD_LEVEL, backup: {} });
-      await load([...changeTo(PIKA), () => create(valuesAtLimits("upgraded")).then(archiveAll)]);
-      await checkAll("upgraded", HELD_LEVEL);
-    });
+      test("is upgraded while its level is held", async () => {
+        // Today's program makes the base copy of the table `consistent`, which the release must restore later.
+        const archiveAll = (): Promise<void> => source.putCluster({ featureLevel: heldLevel, backup: {} });
+        await load([...changeTo(PIKA), () => create(valuesAtLimits("upgraded")).then(archiveAll)]);
+        await checkAll("upgraded", heldLevel);
+      });
 
-    test("is rolled back, and copies slots between the versions on the way", async () => {
-      const addReplicas = (): Promise<unknown> =>
-        source.putTable("default", { slots: SLOTS, replicas: 3 }).then(() => source.whenReady());
-      await load(changeTo(released.program).toReversed().toSpliced(2, 0, addReplicas));
-      await checkAll("rolled-back", HELD_LEVEL);
-    });
+      test("is rolled back, and copies slots between the versions on the way", async () => {
+        const addReplicas = (): Promise<unknown> =>
+          source.putTable("default", { slots: SLOTS, replicas: 3 }).then(() => source.whenReady());
+        await load(changeTo(released.program).toReversed().toSpliced(2, 0, addReplicas));
+        await checkAll("rolled-back", heldLevel);
+      });
 
-    test("is restored by the release from what today's program has archived", async () => {
-      await expectSuccess(run(released.program, ["backup", "verify", "--url", spare.archiveUrl]));
-      await checkRestore("rolled-back", "consistent", SLOTS);
-    });
+      test("is restored by the release from what today's program has archived", async () => {
+        await expectSuccess(run(released.program, ["backup", "verify", "--url", spare.archiveUrl]));
+        await checkRestore("rolled-back", "consistent", SLOTS);
+      });
 
-    test("is upgraded again", async () => {
-      await load(changeTo(PIKA));
-      await checkAll("upgraded-again", HELD_LEVEL);
-    });
+      test("is upgraded again", async () => {
+        await load(changeTo(PIKA));
+        await checkAll("upgraded-again", heldLevel);
+      });
 
-    test("rises to today's level after its standby", async () => {
-      const raiseSpare = async (): Promise<void> => {
-        spareLevel = "";
-        await expectSuccess(spare.apply(writeSpareManifest()));
-        await expect.poll(() => spare.ask(), PATIENCE).toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
-      };
-      const raiseSource = async (): Promise<void> => {
-        await source.putCluster({ backup: {} });
-        // A node accepts this command once it has learned the level.
-        for (const name of NAMES)
+      test("rises to today's level after its standby", async () => {
+        const raiseSpare = async (): Promise<void> => {
+          spareLevel = "";
+          await expectSuccess(spare.apply(writeSpareManifest()));
+          await expect.poll(() => spare.ask(), PATIENCE).toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
+        };
+        const raiseSource = async (): Promise<void> => {
+          await source.putCluster({ backup: {} });
           await expect
-            .poll(() => source.at(name, (redis) => redis.call("PKPATTERNMATCHDEL", "none")), PATIENCE)
-            .toBe(0);
-      };
-      // After the restarts, the nodes read the new forms from their disks.
-      await load([raiseSpare, raiseSource, () => create(valuesAtLimits("raised")), ...restartsWith(source, PIKA)]);
-      await checkAll("raised", MAX_FEATURE_LEVEL);
-    });
+            .poll(() => source.ask((client) => client.status()), PATIENCE)
+            .toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
+          // A node accepts this command once it has learned of level 6, which changes the forms of values.
+          for (const name of NAMES)
+            await expect
+              .poll(() => source.at(name, (redis) => redis.call("PKPATTERNMATCHDEL", "none")), PATIENCE)
+              .toBe(0);
+        };
+        // After the restarts, the nodes read the new forms from their disks.
+        await load([raiseSpare, raiseSource, () => create(valuesAtLimits("raised")), ...restartsWith(source, PIKA)]);
+        await checkAll("raised", MAX_FEATURE_LEVEL);
+      });
 
-    test("is restored from the release's base copy and the log of both versions", async () => {
-      await expectSuccess(run(PIKA, ["backup", "verify", "--url", spare.archiveUrl]));
-      await checkRestore("raised", "default", SLOTS);
-      await checkRestore("raised", "default", 2 * SLOTS);
-      await checkRestore("rolled-back", "default", SLOTS);
-    });
+      test("is restored from the release's base copy and the log of both versions", async () => {
+        await expectSuccess(run(PIKA, ["backup", "verify", "--url", spare.archiveUrl]));
+        await checkRestore("raised", "default", SLOTS);
+        await checkRestore("raised", "default", 2 * SLOTS);
+        await checkRestore("rolled-back", "default", SLOTS);
+      });
 
-    test("is replaced by its promoted standby", async () => {
-      await expectSuccess(spare.pika("promote", "standby"));
-      expect(await readSpare("standby")).toEqual(backups.get("raised default"));
-    });
+      test("is replaced by its promoted standby", async () => {
+        await expectSuccess(spare.pika("promote", "standby"));
+        expect(await readSpare("standby")).toEqual(backups.get("raised default"));
+      });
 
-    test("has stored each value in the form that its size and its level call for", async () => {
-      await archiver?.stop();
-      await source.end("SIGTERM");
-      const expected = Object.fromEntries(
-        FORMS_AT_LIMITS.flatMap(([start, forms]) =>
-          Object.entries(forms).map(([size, form]) => [`${start} ${size}`, form]),
-        ),
-      );
-      for (const name of NAMES) {
-        const store = createDiskStore("RocksDB", join(source.dataOf(name), "database"));
-        await store.open();
-        const { forms, bufferCount } = await readForms(store).finally(() => store.close());
-        expect(forms).toMatchObject(expected);
-        expect(bufferCount).toBeGreaterThan(0);
-      }
-    });
-  },
-);
+      test("has stored each value in the form that its size and its level call for", async () => {
+        await archiver?.stop();
+        await source.end("SIGTERM");
+        const held =
+          heldLevel < LONG_RECORDS_LEVEL ? FORMS_FROM_LEVEL_FIVE : ["released", "upgraded"].flatMap(formsAtLevelSix);
+        const expected = Object.fromEntries(
+          [...held, ...formsAtLevelSix("raised")].flatMap(([start, forms]) =>
+            Object.entries(forms).map(([size, form]) => [`${start} ${size}`, form]),
+          ),
+        );
+        for (const name of NAMES) {
+          const store = createDiskStore("RocksDB", join(source.dataOf(name), "database"));
+          await store.open();
+          const { forms, bufferCount } = await readForms(store).finally(() => store.close());
+          expect(forms).toMatchObject(expected);
+          expect(bufferCount).toBeGreaterThan(0);
+        }
+      });
+    },
+  );
+}
+
+for (const release of UPGRADED) describeStory(release);

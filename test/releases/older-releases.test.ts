@@ -1,8 +1,12 @@
-/** The clusters of released versions that CI has no time for. */
+/** The clusters, archives and standbys of released versions that CI has no time for. */
 
 import { describeMixedVersions } from "./mixed-versions.ts";
+import { describeReleasedArchive } from "./released-archives.ts";
 import { describeReleasedCluster } from "./released-clusters.ts";
-import { MIDDLE_RELEASES, RELEASES } from "./releases.ts";
+import { describeReleasedStandby } from "./released-standbys.ts";
+import { middleReleasesWith, RELEASES } from "./releases.ts";
 
 for (const release of RELEASES.slice(0, -1)) describeMixedVersions(release);
-for (const release of MIDDLE_RELEASES) describeReleasedCluster(release);
+for (const release of middleReleasesWith("cluster-stopped.tar.br")) describeReleasedCluster(release);
+for (const release of middleReleasesWith("archive.tar.br")) describeReleasedArchive(release);
+for (const release of middleReleasesWith("standby.tar.br")) describeReleasedStandby(release);

@@ -8,9 +8,15 @@ export const RELEASES: readonly string[] = ["a8365fb", "40b0731", "9e146d74", "b
 
 export const NEWEST_RELEASE: string = RELEASES.at(-1) as string;
 
-/** CI opens whole clusters of the oldest and the newest release. The nightly run adds the middle ones. */
-export const MIDDLE_RELEASES: readonly string[] = RELEASES.slice(1, -1);
-export const OUTER_RELEASES: readonly string[] = RELEASES.filter((release) => !MIDDLE_RELEASES.includes(release));
+/** The oldest and the newest release that have this file. CI opens their clusters, archives and standbys. */
+export function outerReleasesWith(name: string): readonly string[] {
+  return releasesWith(name).filter((release) => !middleReleasesWith(name).includes(release));
+}
+
+/** The other releases that have this file, which the nightly run opens. */
+export function middleReleasesWith(name: string): readonly string[] {
+  return releasesWith(name).slice(1, -1);
+}
 
 /** Releases that have this file or directory. */
 export function releasesWith(name: string): readonly string[] {
