@@ -71,6 +71,7 @@ test-tools: install ## install, once a machine, the programs that the longer tes
 	  nft:nftables ip:iproute2 nsenter:util-linux setpriv:util-linux openssl \
 	  gcc /usr/include/stdio.h:libc6-dev /usr/include/fuse3:libfuse3-dev mkfs.ext4:e2fsprogs losetup:mount strace
 	@$(NODE) test/kube/build-tools.ts
+	@$(NODE) test/releases/released-packages.ts
 
 .PHONY: test-long
 test-long: test-tools build ## run one of the long tests: PART=help lists them

@@ -1,6 +1,5 @@
 /** The program that a swarm tests. It is bundled, because the sources take several times as long to start. */
 
-import { execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { readFileSync, realpathSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -33,12 +32,7 @@ export async function prepareProgram({
 }): Promise<PreparedProgram> {
   if (path !== "") return describeProgram(realpathSync(path));
   if (commit === "") return await buildProgram();
-  const copy = new ProgramCopy(commit, ["backup", "console", "rolldown.config.ts", "tsconfig.json"]);
-  execFileSync(join(ROOT, "node_modules/.bin/rolldown"), ["-c"], {
-    cwd: copy.path("."),
-    stdio: ["ignore", "ignore", "inherit"],
-  });
-  // The launcher prefers the sources.
-  rmSync(copy.path("bin/pika-start.ts"));
+  const copy = new ProgramCopy(commit);
+  await copy.bundle();
   return describeProgram(copy.program, () => copy.remove());
 }
