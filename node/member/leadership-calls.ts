@@ -9,17 +9,13 @@ import {
   type HandedSlot,
   type HandOverReply,
   handOverReplySchema,
+  RELIEF_LIMIT_MS,
 } from "../meta/api/leadership-api.ts";
 import { GRANT_MS } from "../meta/lease-rules.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 import type { ManagerPort } from "../replication/manager-port.ts";
 import type { ManagerAgent } from "./manager-agent.ts";
 
-/**
- * How long a stopping node waits for its hand-overs. A pod is killed 60 s after it is asked to stop, and the rest of the shutdown
- * needs time too.
- */
-const RELIEF_LIMIT_MS = 15_000;
 /** How long a node that stops waits for managers that are electing a leader. */
 const ELECTION_WAIT_MS = 5000;
 const ASK_AGAIN_MS = 25;

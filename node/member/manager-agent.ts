@@ -71,6 +71,8 @@ export interface NodeReport {
   blockedReplicas?(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms">;
   /** Returns the evidence that followers can take over without loss: peers' stop records, and the local followers that are intact. */
   completeReplicas?(): Pick<HeartbeatRequest, "stopRecords" | "intactReplicas">;
+  /** Measures the replicas' replay backlogs. */
+  backlogs?(): Pick<HeartbeatRequest, "backlogs">;
   /** Whether clients are served. */
   isReady(): boolean;
 }
@@ -284,6 +286,7 @@ export class ManagerAgent implements Service, TopologySource {
       ...report.moves?.(isFull),
       ...report.blockedReplicas?.(),
       ...report.completeReplicas?.(),
+      ...report.backlogs?.(),
       peers: [...report.peers()],
       keptEpoch: kept?.epoch ?? 0,
       promises: report.promises(kept),

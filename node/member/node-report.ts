@@ -142,6 +142,11 @@ export class NodeReporter implements NodeReport {
     return { ...(stopRecords.length > 0 && { stopRecords }), ...(intactReplicas.length > 0 && { intactReplicas }) };
   }
 
+  backlogs(): Pick<HeartbeatRequest, "backlogs"> {
+    const backlogs = this.#sources.peering()?.replication.backlogs.measure() ?? [];
+    return backlogs.length > 0 ? { backlogs } : {};
+  }
+
   moves(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies"> {
     const { plane, peering, clock, featureLevel } = this.#sources;
     if (featureLevel() < FAILOVER_LEVEL) return {};

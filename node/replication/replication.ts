@@ -34,6 +34,7 @@ import type { ManagerPort } from "./manager-port.ts";
 import { Histories } from "./replicas/histories.ts";
 import { IntactReplicas } from "./replicas/intact-replicas.ts";
 import { RemovedReplicas } from "./replicas/removed-replicas.ts";
+import { ReplayBacklogs } from "./replicas/replay-backlogs.ts";
 import { ReplicaRoles } from "./replicas/replica-roles.ts";
 import { SuspectReplicas } from "./replicas/suspect-replicas.ts";
 import { ShownReplicas } from "./shown-replicas.ts";
@@ -94,6 +95,7 @@ export class Replication {
   readonly clocks: ClockWatch;
   readonly suspects: SuspectReplicas;
   readonly intact: IntactReplicas;
+  readonly backlogs: ReplayBacklogs;
   readonly cleanStop: CleanStop;
   readonly archiveEnds: ArchiveEnds;
   readonly candidacies: Candidacies;
@@ -153,6 +155,7 @@ export class Replication {
     this.clocks = clocks;
     this.suspects = new SuspectReplicas({ ...deps, follower });
     this.intact = new IntactReplicas({ ...deps, follower, epochOf: (node) => grants.epochOf(node) });
+    this.backlogs = new ReplayBacklogs(clock, host);
     const own = deps.stopRecords && {
       startId: deps.stopRecords.startId,
       records: new StopRecords({ ...deps.stopRecords, host: shown, logger }),
@@ -165,10 +168,10 @@ export class Replication {
     this.#standbys = new StandbyCalls({ clock, logger, leader, host: shown, topology: () => source.current() });
     this.#applies = new ApplyCalls(clock, follower);
     this.#handOvers = new HandOvers({ ...deps, leader, follower, grants, applies: this.#applies });
-    const fitness = { isUnfit: () => judgeFitness({ disk: deps.disk?.report, clock: clocks.report }) !== FIT };
     const consensus = new Consensus({
       ...deps,
-      ...fitness,
+      isUnfit: () => judgeFitness({ disk: deps.disk?.report, clock: clocks.report }) !== FIT,
+      applies: this.#applies,
       leader,
       follower,
       isMissed: (node) => grants.isMissed(node),

@@ -8,6 +8,7 @@ import type { DataPlane } from "../data-plane.ts";
 import { countExecuted } from "../member/command-rate.ts";
 import type { Peering } from "../member/peering.ts";
 import type { DiskState } from "../meta/reports/disk-report.ts";
+import type { ReplayBacklog } from "../meta/reports/replay-backlog.ts";
 import type { DiskHealth } from "../shard/disk/health.ts";
 import type { NodeStorage } from "../storage/node-storage.ts";
 import type { NodeFigures } from "./node-figures.ts";
@@ -86,6 +87,7 @@ export function observeNode(metrics: Metrics, node: ObservedNode): void {
   observeResources(metrics, node);
   if (peering !== undefined) {
     observePeering(observe, peering, figures);
+    observeBacklogs(metrics, observe, peering);
     observeConsensus(observe, figures);
   }
   observeTables(metrics, figures.series);
@@ -139,6 +141,19 @@ function observePeering(observe: Observe, peering: Peering, figures: NodeFigures
     "followers_lag_entries",
     "total replication lag of this node's followers, in log entries",
     () => figures.census.followersLagEntries,
+  );
+}
+
+function observeBacklogs(metrics: Metrics, observe: Observe, { replication }: Peering): void {
+  let backlogs: readonly ReplayBacklog[] = [];
+  metrics.beforeReading(async () => {
+    backlogs = replication.backlogs.measure();
+  });
+  observe("replay_backlog_entries", "log entries that this node's replicas have received and not applied yet", () =>
+    backlogs.reduce((sum, [, entryCount]) => sum + entryCount, 0),
+  );
+  observe("replay_backlog_seconds", "time since the oldest entry of the replay backlog arrived", () =>
+    backlogs.reduce((most, [, , ageMs]) => Math.max(most, ageMs / 1000), 0),
   );
 }
 

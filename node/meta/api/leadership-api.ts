@@ -22,6 +22,12 @@ export const grantReplySchema = z.object({ grantMs: countSchema });
  */
 export const MAX_HANDED_SLOTS = 1024;
 
+/**
+ * How long a stopping node waits for its hand-overs. A pod is killed 60 s after it is asked to stop, and the rest of the shutdown
+ * needs time too.
+ */
+export const RELIEF_LIMIT_MS = 15_000;
+
 /** A slot that its leader has handed over, as `[table id, slot, the term in which it led]`. */
 const handedSlotSchema = z.tuple([tableIdSchema, countSchema, countSchema]);
 export type HandedSlot = z.infer<typeof handedSlotSchema>;
@@ -48,7 +54,7 @@ export const handOverReplySchema = z.object({
   ...changedReplySchema.shape,
   /** Slots that are being handed over, or whose follower is catching up. */
   pending: countSchema,
-  /** The number of slots that the node keeps leading, because no other node can take them over. */
+  /** The number of slots that the node keeps leading, because no other node can take them over within RELIEF_LIMIT_MS. */
   kept: countSchema,
 });
 export type HandOverReply = z.infer<typeof handOverReplySchema>;

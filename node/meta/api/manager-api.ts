@@ -13,6 +13,7 @@ import { failingCopiesSchema } from "../reports/failing-copies.ts";
 import { nodeBusySchema } from "../reports/node-busy.ts";
 import { orderedKeysReportSchema, orderedKeysStatusSchema } from "../reports/ordered-keys-report.ts";
 import { heldQuotaSchema, quotaReportSchema, quotaStatusSchema } from "../reports/quota-report.ts";
+import { replayBacklogSchema } from "../reports/replay-backlog.ts";
 import { threadReportSchema, threadShareSchema } from "../reports/thread-report.ts";
 import {
   anySlotCountSchema,
@@ -261,6 +262,8 @@ export const heartbeatRequestSchema = z.object({
    * An intact follower still has every entry that it acknowledged for `minInSyncReplicas`.
    */
   intactReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
+  /** The replicas that have a replay backlog. Absent if there are none, and from nodes before 0.7.0. */
+  backlogs: z.array(replayBacklogSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
   usedTerms: z.array(usedTermSchema).max(MAX_POSITIONS).optional(),
   /** The load of each slot that the node leads, except empty idle slots. Sent with every full report, and every few seconds. */
@@ -655,5 +658,10 @@ export const restartSafetyReplySchema = z.object({
   /** The slots that could not take writes while the node restarts, each with the reason. At most 100 are listed. */
   blockers: z.array(z.object({ table: tableNameSchema, slot: countSchema, reason: z.string() })),
   blockerCount: countSchema,
+  /**
+   * The number of slots that the node leads and whose successors all need over 5 s to replay their logs, and the longest such
+   * pause. It has no effect on `isSafe`. Absent if there are none, and from managers before 0.7.0.
+   */
+  slowSuccessors: z.object({ slots: countSchema, replayMs: countSchema }).optional(),
 });
 export type RestartSafetyReply = z.infer<typeof restartSafetyReplySchema>;

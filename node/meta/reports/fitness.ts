@@ -11,7 +11,7 @@ export const FIT = 0;
 /** The node's clock is wrong. It still accepts writes, and normally corrects its time (shard/time/node-time.ts). */
 const WRONG_CLOCK = 1;
 /** The node refuses its clients' writes, but can still follow and vote. */
-const DISK_FULL = 2;
+export const DISK_FULL = 2;
 /** The node refuses its clients' writes, and cannot even write its log. */
 export const DISK_UNWRITABLE = 3;
 

@@ -1,6 +1,11 @@
-/** Decides when a voter without a leader campaigns. The timing does not affect safety. It only avoids competing campaigns. */
+/**
+ * Decides when a voter without a leader campaigns. The timing does not affect safety.
+ * It avoids competing campaigns, and lets the voter win that can serve first.
+ */
 
 import type { NodeId } from "../../meta/ids.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import { countUnapplied } from "../replicas/replay-backlogs.ts";
 import type { CampaignResult } from "./campaign.ts";
 import type { Electorate, GroupName } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";
@@ -17,18 +22,27 @@ const RETRY = { initialMs: 40, maxMs: 640 };
 /** How long a voter does not campaign after it has promised its vote, or has yielded to another voter. */
 const PATIENCE_MS = 1000;
 const MAX_YIELDS = 3;
+/**
+ * A voter does not campaign while it has committed entries to apply. It checks that every `pollMs`.
+ * The wait costs little, because it could not serve earlier. It is limited, because a leader replays large writes faster.
+ */
+const REPLAY_WAIT = { pollMs: 20, limitMs: 30_000 };
+/** A restarted voter does not know which of its entries are committed. With this many unapplied ones, it campaigns last. */
+const LONG_TAIL_ENTRIES = 10_000;
 
 export class CampaignTiming {
   readonly #world: GroupWorld;
   readonly #name: GroupName;
+  readonly #logs: readonly ReplicaLog[];
   /** `#leaderlessSinceMs` is when this voter lost its leader. It does not campaign before `#quietUntilMs`. Both are monotonic ms. */
   #leaderlessSinceMs: number | undefined;
   #quietUntilMs = 0;
   #lostCount = 0;
   #yieldCount = 0;
 
-  constructor(world: GroupWorld, name: GroupName) {
+  constructor(world: GroupWorld, name: GroupName, logs: readonly ReplicaLog[]) {
     this.#world = world;
+    this.#logs = logs;
     this.#name = name;
   }
 
@@ -49,9 +63,16 @@ export class CampaignTiming {
     );
     const freeMs = Math.max(this.#leaderlessSinceMs, boundUntilMs + BOUND_MARGIN_MS);
     // An unfit node campaigns after all others, unless a hand-over has named it.
-    const isLast = this.#world.isUnfit?.() === true && this.#successorOf(electorate) !== self;
+    const isNamed = this.#successorOf(electorate) === self;
+    const tailCount = this.#logs.reduce((sum, log) => sum + log.appendedIndex - log.applied.index, 0);
+    const isLast = (this.#world.isUnfit?.() === true || tailCount >= LONG_TAIL_ENTRIES) && !isNamed;
     const rank = before.length + (isLast ? electorate.voters.length : 0);
-    return Math.max(freeMs + rank * STAGGER_MS, this.#quietUntilMs) - nowMs;
+    const waitMs = Math.max(freeMs + rank * STAGGER_MS, this.#quietUntilMs) - nowMs;
+    if (waitMs > 0 || nowMs >= freeMs + REPLAY_WAIT.limitMs) return waitMs;
+    // The successor of a hand-over has just applied its log. One of an earlier term may have fallen behind since.
+    const { term } = announcements.endedOf(this.#name);
+    if (isNamed && this.#logs.every((log) => log.term <= term)) return waitMs;
+    return this.#logs.some((log) => countUnapplied(log) > 0) ? REPLAY_WAIT.pollMs : waitMs;
   }
 
   /**

@@ -27,6 +27,7 @@ import type {
 } from "../../wire/replication/consensus.ts";
 import { type Channel, slotKey } from "../channel.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
+import type { ApplyCalls } from "../leadership/apply-calls.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { FollowingStatus, ReplicationFollower } from "../streams/follower.ts";
 import type { ReplicationLeader } from "../streams/leader.ts";
@@ -57,6 +58,7 @@ export interface ConsensusDeps {
   readonly manager: ManagerPort;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
+  readonly applies: ApplyCalls;
   /** Reports whether this node's logs may have lost unsynced entries. If absent, no log is suspect. */
   readonly syncMark?: Pick<SyncMark, "isSuspect"> | undefined;
   readonly isMissed: (node: NodeId) => boolean;

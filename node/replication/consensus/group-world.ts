@@ -6,6 +6,7 @@ import type { Logger } from "../../base/log.ts";
 import type { SyncMark } from "../../binlog/sync-mark.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
+import type { ApplyCalls } from "../leadership/apply-calls.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
 import type { ReplicationLeader } from "../streams/leader.ts";
@@ -38,6 +39,7 @@ export interface GroupWorld {
   readonly manager: Pick<ManagerPort, "kept" | "heartbeatNow">;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
+  readonly applies: ApplyCalls;
   readonly dialled: Links;
   readonly announcements: LeaderAnnouncements;
   readonly blocked: BlockedPeers;

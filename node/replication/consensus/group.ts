@@ -92,7 +92,7 @@ export class Group {
     this.name = name;
     this.logs = logs;
     this.#first = logs[0] as ReplicaLog;
-    this.#timing = new CampaignTiming(world, name);
+    this.#timing = new CampaignTiming(world, name, logs);
     this.#startBoundMs = boundUntilMs;
   }
 

@@ -1,6 +1,6 @@
 /**
  * Prepares an elected leader's hand-over, so that no client sees an error.
- * The successor catches up, the leader stops taking commands (the fence), and the pending writes are committed.
+ * The successor catches up and applies its log, the leader stops taking commands (the fence), and the pending writes are committed.
  */
 
 import { delay, nextTurn } from "../../base/clock.ts";
@@ -8,7 +8,7 @@ import type { Voter } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";
 import type { LedGroup } from "./led-group.ts";
 
-/** Before the leader is fenced, the successor must reach the leader's current index within this time. */
+/** Before the leader is fenced, the successor must reach the leader's current index within this time, and then apply its log. */
 const CATCH_UP_MS = 1000;
 /**
  * How long a fenced leader waits for its last commits, and then again for its successor.
@@ -27,6 +27,9 @@ export async function prepareHandOver(world: GroupWorld, led: LedGroup, successo
     return waitFor(world, () => led.isKeptBy(successor, indexes), timeoutMs);
   };
   if (!(await catchUp(CATCH_UP_MS))) return false;
+  // A successor with a replay backlog would win the election, and then serve nothing until it has applied its log.
+  const slots = led.logs.map(({ table, slot }) => ({ table, slot }));
+  if (!(await world.applies.ask(successor.node, slots, CATCH_UP_MS))) return false;
   if ((await drain(world, led)) && (await catchUp(FENCE_MS))) return true;
   led.lift();
   return false;

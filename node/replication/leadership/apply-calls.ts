@@ -48,6 +48,14 @@ export class ApplyCalls {
 
   /** Asks the node to execute its logs of the slots. Returns whether it confirmed that within `timeoutMs`. */
   async ask(node: NodeId, slots: ApplyAsk["slots"], timeoutMs: number): Promise<boolean> {
+    // A `Together` table is handed over as a whole, and can have more slots than one request may name.
+    const parts = Array.from({ length: Math.ceil(slots.length / MAX_HANDED_SLOTS) }, (_, i) =>
+      this.#askPart(node, slots.slice(i * MAX_HANDED_SLOTS, (i + 1) * MAX_HANDED_SLOTS), timeoutMs),
+    );
+    return (await Promise.all(parts)).every(Boolean);
+  }
+
+  async #askPart(node: NodeId, slots: ApplyAsk["slots"], timeoutMs: number): Promise<boolean> {
     const channel = this.#channels.get(node);
     if (channel === undefined) return false;
     const { promise, resolve } = Promise.withResolvers<boolean>();
