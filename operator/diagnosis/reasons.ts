@@ -204,6 +204,19 @@ const ROWS = {
     meaning:
       "A follower needs a full copy of a slot, and at least two attempts in a row have failed for the same reason.",
   },
+  NoFollowerReady: {
+    severity: "warning",
+    about: "table",
+    manual: "operations/troubleshoot.md#pikanofollowerready",
+    meaning: "The running followers of some slots are all out of sync, or need over 5 s to replay their logs.",
+  },
+  ReplayBacklog: {
+    severity: "warning",
+    about: "node",
+    manual: "operations/troubleshoot.md#pikareplaybacklog",
+    meaning:
+      "A node needs over 5 s to apply the log entries that it has received. It is an error if it leads those slots.",
+  },
   ReplicasBehind: {
     severity: "warning",
     about: "table",

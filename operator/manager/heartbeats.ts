@@ -10,7 +10,7 @@ import {
   type ReplicaPosition,
 } from "../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../node/meta/ids.ts";
-import type { ObservedPosition } from "./core/cluster-state.ts";
+import type { ObservedBacklog, ObservedPosition } from "./core/cluster-state.ts";
 import type { NodeReport } from "./failover/core/leases.ts";
 import { ReplicaHistories } from "./failover/replica-histories.ts";
 
@@ -19,6 +19,8 @@ export interface NodeObservation extends NodeReport {
   readonly isReady: boolean;
   readonly load: NodeLoad | undefined;
   readonly secretIds: readonly string[] | undefined;
+  /** Absent if the node has reported no replay backlog. */
+  readonly backlogs?: ReadonlyMap<ReplicaId, ObservedBacklog> | undefined;
   /** The names of the tables whose data the node still holds, although their ids now belong to other tables. See HeartbeatRequest. */
   readonly displacedTables: readonly string[];
   /**
@@ -121,6 +123,9 @@ export class HeartbeatBook {
         new Map(
           request.stopRecords.map(({ node, startId, replicas }) => [node, { startId, replicas: new Set(replicas) }]),
         ),
+      backlogs:
+        request.backlogs &&
+        new Map(request.backlogs.map(([id, entryCount, ageMs, replayMs]) => [id, { entryCount, ageMs, replayMs }])),
       secretIds: request.secretIds,
       displacedTables: request.displacedTables ?? [],
       // `lastSyncMs` is when one of the node's replicas last caught up. Only an incremental heartbeat shows that.

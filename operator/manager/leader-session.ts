@@ -300,6 +300,10 @@ export class LeaderSession {
       positionOf: (replica) => this.heartbeats.positionOf(replica),
       isSuspect: ({ id, node }) => this.heartbeats.of(node)?.suspectReplicas?.has(id) === true,
       unfitnessOf: (node) => judgeFitness(this.heartbeats.of(node)?.load ?? {}),
+      backlogOf: ({ id, node }) => {
+        const backlog = this.heartbeats.of(node)?.backlogs?.get(id);
+        return backlog && this.liveness.isAlive(node) ? backlog : undefined;
+      },
     };
   }
 

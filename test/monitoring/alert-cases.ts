@@ -79,6 +79,7 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
     pika_manager_nodes_desired_count: steady(3),
   }),
   PikaSlotsUnderReplicated: gauge("pika_manager_slots_under_replicated_count", 15),
+  PikaNoFollowerReady: gauge("pika_manager_slots_without_successor_count", 5),
   PikaDiskFillingUp: withInputs(gauge(FULL_IN, 5, [3 * DAY, 2 * DAY]), {}, { [FULL_IN]: steady(0) }),
   PikaFailoversRepeat: {
     fires: [{ pika_manager_failovers_total: `0 0 1 2 3 ${steady(4)}` }],
@@ -185,6 +186,7 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
   PikaClockWrong: gauge("pika_node_clock_wrong", 1),
   PikaSlotTimeAhead: gauge("pika_node_slots_time_ahead", 1, [0, 4]),
   PikaCommitsSlow: gauge("pika_node_consensus_commit_lag_seconds", 5, [0.5, 1]),
+  PikaReplayBacklog: gauge("pika_node_replay_backlog_seconds", 5, [10, 20]),
   PikaWritesSlowed: {
     ...gauge("pika_node_write_delay_seconds", 10, [0.01, 0.05]),
     fires: [{ pika_node_write_delay_seconds: steady(0.05), pika_node_engine_write_stall_seconds_total: rising(1) }],

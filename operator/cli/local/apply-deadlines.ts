@@ -7,7 +7,7 @@ export interface Progress {
   readonly text: string;
   /** A message about the metadata store. Set while `apply` is waiting because the store is down or being rebuilt. */
   readonly fault?: string;
-  /** Whether `apply` is waiting for a conversion to another storage engine, which may take hours. */
+  /** Whether `apply` is waiting for a conversion to another storage engine, which may take hours, or delays a restart. */
   readonly isConverting?: boolean;
 }
 
@@ -104,6 +104,11 @@ export class ApplyDeadlines {
    */
   noteConversion(): void {
     this.#conversionEndMs = this.#clock.monotonicMs() + RESTART_MS;
+  }
+
+  /** Suspends the deadlines as a conversion does. Call it while the apply delays a restart on purpose. */
+  suspend(): void {
+    this.noteConversion();
   }
 
   get isConverting(): boolean {

@@ -29,6 +29,7 @@ import type { LocalNode, LocalPlan } from "./plan.ts";
 import { listBatches } from "./restart-batches.ts";
 import { findMembers, reconcileDrains, type ScalingDeps, shrink } from "./scaling.ts";
 import type { ClusterRecord } from "./state-directory.ts";
+import { awaitSuccessors } from "./successor-wait.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
 import {
   hasEvictionPolicy,
@@ -43,6 +44,7 @@ import {
 export type ManagerPort = ScalingDeps["manager"] &
   TablePort & {
     restartBatch: ManagerClient["restartBatch"];
+    restartSafety: ManagerClient["restartSafety"];
     moves(): Promise<Pick<MovesReply, "count">>;
     cluster(): Promise<Pick<ClusterReply, "generation"> & Partial<Pick<ClusterReply, "spec">>>;
     putCluster(request: PutClusterRequest): Promise<unknown>;
@@ -198,7 +200,11 @@ export class LocalCluster {
     due: readonly LocalNode[],
   ): AsyncIterable<readonly LocalNode[]> {
     const { manager } = this.#deps;
-    return listBatches(due, plan.maxUnavailable ?? 1, { manager, report: (text) => deadlines.report(text) });
+    return listBatches(due, plan.maxUnavailable ?? 1, {
+      manager,
+      report: (text) => deadlines.report(text),
+      awaitSuccessors: ({ name }) => awaitSuccessors(name, deadlines, this.#deps),
+    });
   }
 
   /**
@@ -351,6 +357,7 @@ export class LocalCluster {
       await this.#untilReady(deadlines, plan);
       deadlines.signal.throwIfAborted();
       if (!(await findMisplaced()).includes(node)) continue;
+      await awaitSuccessors(node.name, deadlines, this.#deps);
       await this.#restart(plan, node);
       deadlines.begin();
       while ((await findMisplaced()).includes(node)) await deadlines.wait(`${node.name} restarts to change its zone`);

@@ -9,6 +9,8 @@ interface BatchDeps {
   readonly manager: Pick<ManagerClient, "restartBatch">;
   /** Prints a message about the batch of nodes that the manager has chosen to restart. */
   readonly report: (text: string) => void;
+  /** Resolves when the node's successors are ready for its restart. The manager checks that for the other nodes of a batch. */
+  readonly awaitSuccessors?: (node: LocalNode) => Promise<void>;
 }
 
 type Choice = Pick<RestartBatchReply, "nodes" | "limit">;
@@ -21,10 +23,11 @@ type Choice = Pick<RestartBatchReply, "nodes" | "limit">;
 export async function* listBatches(
   due: readonly LocalNode[],
   maxUnavailable: number,
-  { manager, report }: BatchDeps,
+  { manager, report, awaitSuccessors }: BatchDeps,
 ): AsyncGenerator<readonly LocalNode[]> {
   let left = due;
   for (let first = left[0]; first !== undefined; first = left[0]) {
+    await awaitSuccessors?.(first);
     const candidates = left.slice(1).map(({ name }) => name);
     const isAlone = left === due || maxUnavailable === 1 || candidates.length === 0;
     const choice = isAlone

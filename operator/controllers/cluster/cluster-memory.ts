@@ -4,6 +4,7 @@
  * repeated.
  */
 
+import { ReplayWaits } from "../../manager/restarts/core/replay-wait.ts";
 import { MissingPods } from "../pods/pod-refusals.ts";
 import { PauseReporter } from "../status/pause-reporter.ts";
 import { ClaimWatch } from "../volumes/claim-watch.ts";
@@ -12,6 +13,7 @@ import { type MonitoringDeps, MonitoringReconciler } from "./monitoring-reconcil
 
 export class ClusterMemory {
   readonly missingPods = new MissingPods();
+  readonly replayWaits = new ReplayWaits();
   readonly claims: ClaimWatch;
   readonly pauses: PauseReporter;
   readonly monitoring: MonitoringReconciler;

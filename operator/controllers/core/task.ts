@@ -74,8 +74,14 @@ export const WAITING_FOR_LEVEL = "WaitingForFeatureLevel";
  */
 export const CONVERTING_ENGINE = "ConvertingEngine";
 
+/**
+ * The `Ready` reason while a node's restart waits for its successors' replay.
+ * No progress deadline applies, because the wait has its own limit, which is as long as the default deadline.
+ */
+export const WAITING_FOR_REPLAY = "WaitingForReplay";
+
 export function hasDeadline(reason: string | undefined): boolean {
-  return reason !== WAITING_FOR_LEVEL && reason !== CONVERTING_ENGINE;
+  return reason !== WAITING_FOR_LEVEL && reason !== CONVERTING_ENGINE && reason !== WAITING_FOR_REPLAY;
 }
 
 /**

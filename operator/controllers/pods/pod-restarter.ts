@@ -4,6 +4,7 @@
  * - The managers and the budget must allow the restart. This is checked before the pod's StatefulSet switches to the new
  *   revision, and again just before the eviction.
  * - `update.allowInterruption` decides whether a restart may interrupt slots.
+ * - A restart waits for a limited time while the node's successors have a replay backlog, even with `allowInterruption`.
  * - If `update.maxUnavailable` is above 1, further nodes can restart at the same time (batch-restarter.ts).
  */
 
@@ -13,7 +14,7 @@ import { statusOf } from "../../kube/api-error.ts";
 import { PODS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { isSpecCurrent } from "../cluster/presence.ts";
-import { type Blocker, POLL_MS, retry } from "../core/task.ts";
+import { type Blocker, POLL_MS, retry, WAITING_FOR_REPLAY } from "../core/task.ts";
 import { forbiddenOf, isRightMissing } from "../forbidden.ts";
 import { isTransient } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
@@ -81,13 +82,15 @@ export async function restartPod(step: PodRestart, call: RestartCall): Promise<B
 /** Whether the managers and the spec allow a node to restart, and how many slots the restart would interrupt. */
 async function judgeRestart(
   { pod, role, isBroken }: PodRestart,
-  { port, spec }: RestartCall,
+  { port, spec, holdForReplay }: RestartCall,
 ): Promise<{ readonly blocker?: Blocker; readonly interrupted: number }> {
   if (role !== "node" || isBroken) return { interrupted: 0 };
   const name = pod.metadata.name ?? "";
   const safety = port && (await askSafety(port, name));
   if (!safety)
     return { blocker: retry("Updating", `no manager can confirm that ${name} is safe to restart`), interrupted: 0 };
+  const wait = holdForReplay?.({ name, id: pod.metadata.uid ?? name, safety });
+  if (wait !== undefined) return { blocker: retry(WAITING_FOR_REPLAY, wait), interrupted: 0 };
   const { isSafe, blockerCount, blockers } = safety;
   if (isSafe) return { interrupted: 0 };
   if (spec.update.allowInterruption) return { interrupted: blockerCount };

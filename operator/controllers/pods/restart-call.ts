@@ -1,6 +1,7 @@
 /** The context that the functions which restart a cluster's pods share. */
 
 import type { KubeObject } from "../../kube/core/api-object.ts";
+import type { DueRestart } from "../../manager/restarts/core/replay-wait.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import type { ClusterSpec } from "../core/cluster-observation.ts";
 import type { ManagerPort } from "../manager-port.ts";
@@ -11,4 +12,6 @@ export interface RestartCall {
   readonly cluster: KubeObject;
   readonly spec: ClusterSpec;
   readonly signal: AbortSignal;
+  /** Returns why the restart waits for its successors' replay, or undefined if it may go on. If absent, no restart waits. */
+  readonly holdForReplay?: (restart: DueRestart) => string | undefined;
 }

@@ -20,6 +20,7 @@ import type { NodeObservation } from "../heartbeats.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { holdingsOf } from "../moves/core/holdings.ts";
 import { describeSpread } from "../moves/core/replica-spread.ts";
+import { findSlowSuccessors } from "../restarts/core/slow-successors.ts";
 import { describeOrderedKeys } from "../tables/core/ordered-keys-status.ts";
 import { viewOrderedKeys } from "../tables/ordered-keys-view.ts";
 import { sumQuotas } from "../tables/quota-status.ts";
@@ -229,7 +230,8 @@ export function answerRestartSafety(question: Question, idOrName: string): ApiRe
   if (!verdict.isSafe && settlingReason !== undefined) return fault("ManagerSettling", settlingReason);
   const undialable = findUndialable(question).find(({ id }) => id !== record.node.id);
   if (undialable !== undefined) return fault("ManagerSettling", `not all peers have a link to ${undialable.name} yet`);
-  return answer(verdict);
+  const slowSuccessors = findSlowSuccessors(state, record.node.id, session.shown);
+  return answer({ ...verdict, ...(slowSuccessors && { slowSuccessors }) });
 }
 
 /**

@@ -10,6 +10,7 @@ import { makeFinding } from "../../diagnosis/finding.ts";
 import { describeSettling } from "../../diagnosis/rules/control-plane.ts";
 import { findConsensusFaults } from "../consensus/core/consensus-findings.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
+import { type BacklogView, findBacklogFaults } from "../failover/core/backlog-findings.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { findPlacementFaults } from "../moves/core/placement-findings.ts";
 import { findBrokenLinks, type LinkReports } from "./broken-links.ts";
@@ -47,6 +48,15 @@ export function linkReportsOf({ session, nowMs }: Moment): LinkReports & LossRep
   };
 }
 
+export function backlogViewOf({ observed, shown, heartbeats, clock }: LeaderSession): BacklogView {
+  return {
+    ...observed,
+    positionOf: (replica) => shown.positionOf(replica),
+    nowMs: clock.monotonicMs(),
+    reportOf: (node) => heartbeats.of(node),
+  };
+}
+
 function reportCluster(moment: Moment, nodes: readonly NodeReply[]): Finding[] {
   const { session, state, nowMs } = moment;
   const members = nodes.filter((node) => node.state !== "retired");
@@ -60,6 +70,7 @@ function reportCluster(moment: Moment, nodes: readonly NodeReply[]): Finding[] {
   ];
   const { settlingReason } = session;
   if (settlingReason !== undefined) findings.push(describeSettling(settlingReason));
+  else findings.push(...findBacklogFaults(state, backlogViewOf(session)));
   if (state.settings.desired?.spec.failover && state.settings.featureLevel < FAILOVER_LEVEL) {
     const text = `spec.failover takes effect at feature level ${FAILOVER_LEVEL} (docs/operations/upgrade.md)`;
     findings.push(makeFinding("FeatureLevelTooLow", { title: "There is no failover yet", text }));

@@ -14,6 +14,7 @@ import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
 import { changeSlots, ledBy } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";
+import { LONG_REPLAY_MS, replayMsOf } from "../failover/core/backlogs.ts";
 import {
   explainBlocker,
   type FailoverView,
@@ -169,9 +170,12 @@ async function replaceLeader(
       ({ node }) => (replacement.to ?? node) === node && unfitnessOf(node, view) > unfitnessOf(replacement.node, view),
     ),
   );
+  const hasSlowFollower = left.some(({ slot }) =>
+    slot.replicas.some((one) => (replacement.to ?? one.node) === one.node && replayMsOf(one, view) > LONG_REPLAY_MS),
+  );
   const ofLeader = isInProgress
     ? "their followers are catching up, and will then take over"
-    : `no follower${replacement.to ? " on that node" : ""} is in sync and ready to lead${hasUnfitFollower ? "; a node with a full disk or a wrong clock is given no slot" : ""}`;
+    : `no follower${replacement.to ? " on that node" : ""} is in sync and ready to lead${hasUnfitFollower ? "; a node with a full disk or a wrong clock is given no slot" : ""}${hasSlowFollower ? "; a follower with a replay backlog must apply it first" : ""}`;
   const blocker = isReachable ? undefined : explainBlocker(now, replacement, leadership.viewOf(now));
   const ofAbsent = blocker ? describeFinding(blocker) : "the other nodes did not answer in time: try again";
   const reason = isReachable ? ofLeader : ofAbsent;

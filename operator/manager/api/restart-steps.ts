@@ -18,6 +18,7 @@ const LIMITS: Readonly<Record<BatchLimit, string>> = {
   FirstNode: "the first node's slots cannot spare it",
   SharedSlot: "a slot shared with a node that is down or restarting",
   NotInSync: "not ready, or a replica that is behind or cannot lead",
+  Backlog: "followers with a replay backlog",
   MaxUnavailable: "maxUnavailable is reached",
   Majority: "a majority must stay",
   Interruption: "the restart would interrupt slots",

@@ -164,6 +164,15 @@ export interface Observations {
   isSuspect?(replica: Replica): boolean;
   /** How unfit the node is to lead, according to its last heartbeat. Without this method, all nodes are fit. */
   unfitnessOf?(node: NodeId): Unfitness;
+  /** The replica's replay backlog. Undefined if it has none, or if its node is down or does not report backlogs. */
+  backlogOf?(replica: Replica): ObservedBacklog | undefined;
+}
+
+/** See node/meta/reports/replay-backlog.ts. */
+export interface ObservedBacklog {
+  readonly entryCount: number;
+  readonly ageMs: number;
+  readonly replayMs: number;
 }
 
 /**

@@ -5,7 +5,9 @@
 
 import type { Metrics } from "../../../node/base/metrics.ts";
 import { countAllSlots } from "../api/answers.ts";
+import { backlogViewOf } from "../api/cluster-diagnosis.ts";
 import type { LeaderSession } from "../leader-session.ts";
+import { listWithoutSuccessor } from "./core/backlog-findings.ts";
 
 export function observeFailovers(metrics: Metrics, current: () => LeaderSession | undefined): void {
   const observe = (name: string, help: string, read: (session: LeaderSession) => number): void =>
@@ -32,6 +34,11 @@ export function observeFailovers(metrics: Metrics, current: () => LeaderSession 
     "slots_without_majority_count",
     "Slots of consistent tables that have no majority of voters",
     (session) => countAllSlots(session).withoutMajority ?? 0,
+  );
+  observe(
+    "slots_without_successor_count",
+    "Slots whose running followers are all out of sync, or need over 5 s to replay their logs",
+    (session) => (session.state ? listWithoutSuccessor(session.state, backlogViewOf(session)).length : 0),
   );
   observe("hand_overs_total", "Slots that were handed over", ({ shown }) => shown.handedCount);
   observe("moves_total", "Replicas that were moved or removed", ({ mover }) => mover.running.finishedCount);

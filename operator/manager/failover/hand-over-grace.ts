@@ -9,7 +9,7 @@ import type { Clock } from "../../../node/base/clock.ts";
 import { REPLICA_COPYING, REPLICA_ELECTED, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
-import type { ClusterState, Observations, ObservedPosition } from "../core/cluster-state.ts";
+import type { ClusterState, Observations, ObservedBacklog, ObservedPosition } from "../core/cluster-state.ts";
 import { isReplicaInSync } from "../core/plan.ts";
 
 const GRACE_MS = 5000;
@@ -41,6 +41,10 @@ export class HandOverGrace implements Observations {
 
   isSuspect(replica: Replica): boolean {
     return this.#observed.isSuspect?.(replica) === true;
+  }
+
+  backlogOf(replica: Replica): ObservedBacklog | undefined {
+    return this.#observed.backlogOf?.(replica);
   }
 
   positionOf(replica: ReplicaId): ObservedPosition | undefined {

@@ -30,7 +30,14 @@ import {
   planFailover,
   type Replacement,
 } from "./core/failover.ts";
-import { cancelHandOvers, finishHandOvers, planRelief, relieveUnfit, settleMarks } from "./core/hand-overs.ts";
+import {
+  cancelHandOvers,
+  finishHandOvers,
+  planRelief,
+  relieveReplaying,
+  relieveUnfit,
+  settleMarks,
+} from "./core/hand-overs.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
 import { isFenced, type NodeReports, planLeases } from "./core/leases.ts";
 import type { LossView } from "./core/loss-window.ts";
@@ -189,7 +196,8 @@ export class Leadership {
     const { clock, heartbeats } = this.#deps;
     const threadOf = (node: NodeId) => heartbeats.of(node)?.load?.thread;
     const loadView = { ...view, wallMs: clock.wallMs(), threadOf, isLeftAlone };
-    const loaded = this.#loadSpread.plan(relieveUnfit(relieved, hasFailed, view), loadView);
+    const rescued = relieveReplaying(relieveUnfit(relieved, hasFailed, view), hasFailed, view);
+    const loaded = this.#loadSpread.plan(rescued, loadView);
     return spreadLeaders(loaded, { isLeftAlone, guard: this.#loadSpread.guardOf(loaded) }, view);
   }
 

@@ -130,6 +130,14 @@ function redundancyAlerts(select: Select): Alert[] {
       description: "Followers are down or catching up.",
     },
     {
+      name: "PikaNoFollowerReady",
+      expr: `${manager("slots_without_successor_count")} > 0`,
+      for: "5m",
+      severity: "warning",
+      summary: `No follower is ready to take over {{ $value }} slots of ${THE_CLUSTER}.`,
+      description: "If their leader fails, these slots stop. pika status names the followers that are behind.",
+    },
+    {
       name: "PikaDiskFillingUp",
       expr: `min by (${CLUSTER}) (${select("pika_manager_node_disk_full_in_seconds")} > 0) < ${3 * 86_400}`,
       for: "5m",
@@ -456,6 +464,14 @@ function overloadAlerts(select: Select): Alert[] {
       severity: "warning",
       summary: `Writes to consistent tables on node ${THE_NODE} wait more than half a second for a majority.`,
       description: "Check the disks of this node and its followers, and the network between them.",
+    },
+    {
+      name: "PikaReplayBacklog",
+      expr: `${node("replay_backlog_seconds")} > 10`,
+      for: "5m",
+      severity: "warning",
+      summary: `Node ${THE_NODE} applies its leaders' writes {{ $value | humanizeDuration }} after it receives them.`,
+      description: "It must apply them before it can take over a slot. Check its disk, memory and CPU.",
     },
     {
       name: "PikaWritesSlowed",

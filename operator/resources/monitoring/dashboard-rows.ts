@@ -377,6 +377,7 @@ function trafficPanels(names: Names): Panel[] {
     chart(["Error replies", "ops"], "All errors, including redirects.", rated("command_errors_total")),
     chart(["Forwarded commands in flight", "short"], "Sent to peers and not answered.", value("forwards_in_flight")),
     chart(["Replication lag in entries", "short"], "Of this node's followers.", value("followers_lag_entries")),
+    chart(["Replay backlog", "s"], "The age of the oldest unapplied log entry.", value("replay_backlog_seconds")),
     chart(
       ["Commit lag of consistent tables", "s"],
       "The age of the oldest write that waits for a majority.",

@@ -929,6 +929,15 @@ spec:
             summary: "{{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} have fewer replicas in sync than desired."
             description: Followers are down or catching up.
             runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikaslotsunderreplicated
+        - alert: PikaNoFollowerReady
+          expr: max by (namespace, pika_io_cluster) (pika_manager_slots_without_successor_count) > 0 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: No follower is ready to take over {{ $value }} slots of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }}.
+            description: If their leader fails, these slots stop. pika status names the followers that are behind.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikanofollowerready
         - alert: PikaDiskFillingUp
           expr: min by (namespace, pika_io_cluster) (pika_manager_node_disk_full_in_seconds > 0) < 259200 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
           for: 5m
@@ -1200,6 +1209,15 @@ spec:
             summary: Writes to consistent tables on node {{ $labels.namespace }}/{{ $labels.pod }} wait more than half a second for a majority.
             description: Check the disks of this node and its followers, and the network between them.
             runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikacommitsslow
+        - alert: PikaReplayBacklog
+          expr: pika_node_replay_backlog_seconds > 10 unless on (job, instance) (up{pika_io_cluster!="",service!=""} and on (instance) up{pika_io_cluster!="",service=""}) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: Node {{ $labels.namespace }}/{{ $labels.pod }} applies its leaders' writes {{ $value | humanizeDuration }} after it receives them.
+            description: It must apply them before it can take over a slot. Check its disk, memory and CPU.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikareplaybacklog
         - alert: PikaWritesSlowed
           expr: pika_node_write_delay_seconds > 0.01 unless on (job, instance) (up{pika_io_cluster!="",service!=""} and on (instance) up{pika_io_cluster!="",service=""}) unless on (namespace, pika_io_cluster) pika:cluster_rules:present
           for: 10m

@@ -12,6 +12,7 @@ import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { replacedNode } from "./node-replacement.ts";
+import { slowFollower, slowReturn, slowSuccessor } from "./replay-backlogs.ts";
 import { shapeOfStop, stopOfEverything } from "./stop-of-everything.ts";
 import { Transactions } from "./transactions.ts";
 import { fullDisk, wrongClock } from "./unfit-leaders.ts";
@@ -422,6 +423,9 @@ export const OTHER_STORIES = [
   quickRestarts,
   stopOfEverything,
   replacedNode,
+  slowFollower,
+  slowReturn,
+  slowSuccessor,
   ...TRANSACTION_STORIES,
 ];
 
@@ -435,6 +439,9 @@ const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<
   // With three nodes there is no spare one.
   [replacedNode, (_, seed) => ({ nodes: 3 + (seed % 3), replicas: 3 })],
   [quickRestarts, () => ({ nodes: 3, replicas: 3, minInSyncReplicas: 0, fsync: "no", leaders: "Spread" })],
+  [slowFollower, () => ({ nodes: 3, replicas: 3 })],
+  [slowReturn, () => ({ nodes: 3, replicas: 3, slots: 4, leaders: "Spread" })],
+  [slowSuccessor, () => ({ replicas: 2, minInSyncReplicas: 0 })],
   [cutThenDeath, () => ({ replicas: 2, minInSyncReplicas: 0 })],
   [powerCutBesideDeath, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
 ]);

@@ -15,6 +15,7 @@ import type { CopyReport } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import { BOUND_MS, isBarred } from "../../../node/meta/lease-rules.ts";
 import type { FitnessReports } from "../../../node/meta/reports/fitness.ts";
+import type { ReplayBacklog } from "../../../node/meta/reports/replay-backlog.ts";
 import type { ThreadReport } from "../../../node/meta/reports/thread-report.ts";
 import { encodeTopology } from "../../../node/meta/topology/codec.ts";
 import { matchRoute } from "../../../operator/manager/api/routes.ts";
@@ -47,6 +48,8 @@ class ScriptedNode {
   index = 10;
   /** What its followers report; absent: that they keep up. */
   followerState: number | undefined;
+  /** The replay time of the backlog that each of its followers reports. */
+  replayMs: number | undefined;
   /** Its learners stay in the middle of their copies, and may report that these fail. */
   copying: Omit<CopyReport, "replica"> | undefined;
   roomBytes: number | undefined;
@@ -286,6 +289,7 @@ export class ScriptedNodes {
       isFull: true,
       machine: node.machine,
       positions: this.#positions(node),
+      backlogs: this.#backlogs(node),
       suspectReplicas: [...node.restored],
       load: {
         opsPerSecond: 0,
@@ -324,6 +328,15 @@ export class ScriptedNodes {
       startId,
       slots: marked.map(({ table, index, slot }) => [table, index, slot.term]),
     });
+  }
+
+  #backlogs({ nodeId, replayMs }: ScriptedNode): ReplayBacklog[] | undefined {
+    if (replayMs === undefined) return undefined;
+    return this.slots.flatMap(({ replicas, leader }) =>
+      replicas
+        .filter(({ node }, i) => node === nodeId && i !== leader)
+        .map(({ id }): ReplayBacklog => [id, 1000, 20_000, replayMs]),
+    );
   }
 
   #threadReport({ nodeId }: ScriptedNode): ThreadReport | undefined {

@@ -11,5 +11,10 @@ export async function restartPods(context: PlannedCluster): Promise<StepResult> 
 }
 
 export function restartCallOf(context: PlannedCluster): RestartCall {
-  return { ...context, port: connectManagers(context), spec: context.observation.spec };
+  return {
+    ...context,
+    port: connectManagers(context),
+    spec: context.observation.spec,
+    holdForReplay: (restart) => context.memory.replayWaits.hold(restart, context.clock.monotonicMs()),
+  };
 }

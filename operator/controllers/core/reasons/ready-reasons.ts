@@ -82,6 +82,8 @@ export const READY_REASONS = {
   WaitingForLeaders: "Slots are getting their leaders for the first time, or after a suspension.",
   WaitingForManagers: "The managers are starting for the first time, or after a suspension.",
   WaitingForNodes: "Nodes are starting or recovering.",
+  WaitingForReplay:
+    "A node's restart waits for up to ten minutes, because its followers have a replay backlog. This wait never becomes `Stalled`.",
   WaitingForReplicas: "Followers are syncing for the first time, or after a suspension.",
   WaitingForSource: "The replicator of a new standby has not found its source in the archive yet.",
   WaitingForTables: "Tables are being created, or are returning after a suspension.",

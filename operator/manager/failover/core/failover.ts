@@ -33,9 +33,11 @@ import {
   slotsLedBy,
 } from "../../core/slot-changes.ts";
 import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "../../core/together.ts";
+import { listSoonest, PROMPT_REPLAY_MS, replayMsOf } from "./backlogs.ts";
 import { findCompleteFollowers, hearsEnough } from "./complete-followers.ts";
 import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { type LossView, LossWindow } from "./loss-window.ts";
+import { isUnresponsive } from "./witnesses.ts";
 
 /** A request to fail over the slots that a node leads. */
 export interface Replacement {
@@ -274,11 +276,14 @@ class SuccessorChoice {
   }
 
   #fitting({ table, slot }: PlacedSlot): Replica[] {
-    const { to, acceptsLoss } = this.#replacement;
+    const { to, acceptsLoss, isRestarted } = this.#replacement;
     const isHeard = ({ id, node }: Replica) =>
       this.#present.has(node) && (this.#view.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
     const heard = slot.replicas.filter(isHeard);
-    const wanted = heard.filter(({ node }) => to === undefined || node === to);
+    // A leader that is running again after a restart serves sooner than a follower with a replay backlog.
+    const isSlower = (replica: Replica) =>
+      isRestarted && slot.consensus === undefined && replayMsOf(replica, this.#view) > PROMPT_REPLAY_MS;
+    const wanted = heard.filter((replica) => (to ?? replica.node) === replica.node && !isSlower(replica));
     if (acceptsLoss) return wanted;
     // A table with `replicas: 1` has a follower only during a move. Do not fail over to it automatically.
     // Such a table never loses writes to an automatic failover, and a move must not change that.
@@ -300,7 +305,7 @@ class SuccessorChoice {
 
   /**
    * Chooses the slot's new leader. Only followers that have confirmed the revocation of the old leader's lease qualify.
-   * The longest log wins, and then the node with the lowest unfitness.
+   * The shortest replay wins, then the longest log, and then the node with the lowest unfitness.
    * Before the successor leads, it fetches any newer entries from the other replicas.
    */
   choose({ slot }: PlacedSlot): Replica | undefined {
@@ -319,7 +324,10 @@ class SuccessorChoice {
         .flatMap(({ slot }) => replicaOn(slot, node) ?? [])
         .reduce((sum, { id }) => sum + (view.positionOf(id)?.index ?? 0), 0);
     const countOf = (node: NodeId) => this.#chosenCounts.get(node) ?? 0;
-    const [chosen] = nodes
+    // Rank by replay before checking the confirmations, so that a slow node does not win by confirming first.
+    // Waiting for the faster node costs nothing. The slow node replays meanwhile, and qualifies when it has caught up.
+    const isDoubtful = (node: NodeId) => slots.some(({ slot }) => this.#mayMissEntries(slot, node, nodes));
+    const [chosen] = listSoonest({ slots, nodes, isDoubtful }, view)
       .filter(hasPromised)
       .toSorted(
         (a, b) =>
@@ -330,6 +338,23 @@ class SuccessorChoice {
       );
     if (chosen !== undefined) this.#chosenCounts.set(chosen, countOf(chosen) + slots.length);
     return chosen;
+  }
+
+  /**
+   * Whether one of `rivals` has a longer log than the node, and the node might not fetch the difference promptly.
+   * Those entries may have been confirmed by WAIT, so a shorter replay is no reason to choose this node.
+   */
+  #mayMissEntries(slot: SlotAssignment, node: NodeId, rivals: readonly NodeId[]): boolean {
+    const positionOn = (one: NodeId) => {
+      const replica = replicaOn(slot, one);
+      return replica && this.#view.positionOf(replica.id);
+    };
+    const { index = 0, state } = positionOn(node) ?? {};
+    // A forced failover also considers followers that are far behind, and that may need a snapshot.
+    const isFarBehind = this.#replacement.acceptsLoss && state !== REPLICA_IN_SYNC && state !== REPLICA_ORPHANED;
+    const peers = this.#view.reportOf(node)?.peers ?? [];
+    const isReached = (rival: NodeId) => peers.some((peer) => peer.node === rival && !isUnresponsive(peer));
+    return rivals.some((rival) => (positionOn(rival)?.index ?? 0) > index && (isFarBehind || !isReached(rival)));
   }
 
   #isReady(slot: SlotAssignment, replica: Replica): boolean {

@@ -6,7 +6,12 @@
  * - In a consistent table, `successor` only requests an election, and may be removed at any time.
  */
 
-import type { HandOverReply, HandOverRequest, SteppedDownRequest } from "../../../../node/meta/api/leadership-api.ts";
+import {
+  type HandOverReply,
+  type HandOverRequest,
+  RELIEF_LIMIT_MS,
+  type SteppedDownRequest,
+} from "../../../../node/meta/api/leadership-api.ts";
 import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../../node/meta/ids.ts";
 import { isBarred } from "../../../../node/meta/lease-rules.ts";
@@ -25,7 +30,8 @@ import {
 import { isReplicaInSync, loadsOf } from "../../core/plan.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
-import { changeGroups, commonNodes, handingTo, nodeOf } from "../../core/together.ts";
+import { changeGroups, commonNodes, groupSlots, handingTo, nodeOf } from "../../core/together.ts";
+import { LONG_REPLAY_MS, listSoonest, PROMPT_REPLAY_MS, replayMsOf, replayMsOn } from "./backlogs.ts";
 import type { FailoverView } from "./failover.ts";
 import type { NodeReports } from "./leases.ts";
 import { isUnresponsive } from "./witnesses.ts";
@@ -56,8 +62,13 @@ export class Takers {
     this.#view = view;
   }
 
-  /** The in-sync followers that may take the slot. Empty while the leader is not serving, or a hand-over is already running. */
+  /** The followers that may take the slot in an optional hand-over: those of `inSyncOf` that have no replay backlog. */
   of(slot: SlotAssignment): Replica[] {
+    return this.inSyncOf(slot).filter((replica) => replayMsOf(replica, this.#view) <= PROMPT_REPLAY_MS);
+  }
+
+  /** The in-sync followers that may take the slot. Empty while the leader is not serving, or a hand-over is already running. */
+  inSyncOf(slot: SlotAssignment): Replica[] {
     if (slot.successor !== undefined || !isLed(slot, this.#view)) return [];
     if (slot.consensus !== undefined && slot.consensus !== "on") return [];
     return slot.replicas.filter(
@@ -94,7 +105,8 @@ export interface SuccessorRequest {
 
 /**
  * Starts hand-overs, by setting `successor` on each requested slot that has a suitable follower.
- * It prefers the node with the lowest `unfitnessOf`, and then the node that leads the fewest slots.
+ * It prefers the shortest replay, then the lowest `unfitnessOf`, and then the node that leads the fewest slots.
+ * A node with a long replay ahead is chosen only if the leader is evicted or unfit. The leader still serves until it has caught up.
  * A node that is more unfit than the leader is chosen only if the leader has to go, because it is evicted or being moved.
  */
 export function nameSuccessors(state: ClusterState, request: SuccessorRequest, view: FailoverView): ClusterState {
@@ -106,16 +118,18 @@ export function nameSuccessors(state: ClusterState, request: SuccessorRequest, v
     const isGoing = (node: NodeId) =>
       Number(state.nodes.get(node)?.node.state === "draining" || node === nodeOf(slot, slot.move?.from));
     const leader = leaderNodeOf(slot);
-    const mustGo =
-      leader === undefined || state.nodes.get(leader)?.isRelieved || leader === nodeOf(slot, slot.move?.from);
+    const isEvicted = leader === undefined || state.nodes.get(leader)?.isRelieved;
+    const mustGo = isEvicted || leader === nodeOf(slot, slot.move?.from);
     const unfitness = (node: NodeId | undefined) => unfitnessOf(node, view);
-    const [chosen] = commonNodes(group, (placed) =>
-      takers.of(placed.slot).filter((one) => request.accepts?.(one) ?? true),
+    const isUrgent = isEvicted || unfitness(leader) !== FIT;
+    const nodes = commonNodes(group, (placed) =>
+      takers.inSyncOf(placed.slot).filter((one) => request.accepts?.(one) ?? true),
     )
       .filter((node) => (request.to ?? node) === node && (mustGo || unfitness(node) <= unfitness(leader)))
-      .toSorted(
-        (a, b) => unfitness(a) - unfitness(b) || isGoing(a) - isGoing(b) || loads.leaders(a) - loads.leaders(b),
-      );
+      .filter((node) => isUrgent || replayMsOn(node, group, view) <= LONG_REPLAY_MS);
+    const [chosen] = listSoonest({ slots: group, nodes }, view).toSorted(
+      (a, b) => unfitness(a) - unfitness(b) || isGoing(a) - isGoing(b) || loads.leaders(a) - loads.leaders(b),
+    );
     if (chosen !== undefined) for (const _ of group) loads.addReplica(chosen, true);
     return chosen && handingTo(chosen);
   });
@@ -144,6 +158,24 @@ export function relieveUnfit(
   const leaving = new Set(slots.map(({ slot }) => joiningOf(slot) === undefined && slot.move?.from));
   const accepts = ({ id, node }: Replica) =>
     unfitnessOf(node, view) === FIT && isJudged(node) && !hasFailed(id) && !leaving.has(id);
+  return nameSuccessors(state, { slots, accepts }, view);
+}
+
+/**
+ * Hands over the slots whose new leader has a long replay ahead, if a follower could serve at once.
+ * That happens when the only follower took over with a backlog, and the former leader has come back.
+ */
+export function relieveReplaying(
+  state: ClusterState,
+  hasFailed: (replica: ReplicaId) => boolean,
+  view: FailoverView,
+): ClusterState {
+  const isReplaying = (slot: SlotAssignment) => replayMsOf(slot.replicas[slot.leader], view) > LONG_REPLAY_MS;
+  const leaders = new Set(findSlots(state, isReplaying).map(({ slot }) => leaderNodeOf(slot)));
+  if (leaders.size === 0) return state;
+  const groups = groupSlots(state, slotsLedBy(state, ...leaders));
+  const slots = groups.filter((group) => group.some(({ slot }) => isReplaying(slot))).flat();
+  const accepts = (replica: Replica) => replayMsOf(replica, view) <= PROMPT_REPLAY_MS && !hasFailed(replica.id);
   return nameSuccessors(state, { slots, accepts }, view);
 }
 
@@ -180,7 +212,13 @@ export function countRelief(
         view.positionOf(replica.id)?.state !== REPLICA_COPYING,
     );
   const isGiving = state.nodes.get(node)?.isRelieved === true && view.isAlive(node);
-  const pending = isGiving ? slots.filter(({ slot }) => slot.successor !== undefined || mayBeTaken(slot)).length : 0;
+  // A stopping node does not wait for followers that cannot finish their replay before it stops anyway.
+  const isTooLate = (slot: SlotAssignment) =>
+    slot.replicas.every(
+      (one) => one.node === node || !view.isAlive(one.node) || replayMsOf(one, view) > RELIEF_LIMIT_MS,
+    ) && slot.replicas.some((one) => replayMsOf(one, view) > RELIEF_LIMIT_MS);
+  const isPending = ({ slot }: PlacedSlot) => (slot.successor !== undefined || mayBeTaken(slot)) && !isTooLate(slot);
+  const pending = isGiving ? slots.filter(isPending).length : 0;
   return { pending, kept: slots.length - pending };
 }
 

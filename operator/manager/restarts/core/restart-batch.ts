@@ -20,6 +20,7 @@ import { locate } from "../../core/locations.ts";
 import { isReplicaInSync } from "../../core/plan.ts";
 import { isLed, judgeRestart } from "../../core/status.ts";
 import { wantsTogether } from "../../core/together.ts";
+import { findSlowSuccessors } from "./slow-successors.ts";
 
 export interface BatchRequest {
   readonly first: NodeId;
@@ -34,7 +35,14 @@ export interface BatchView extends Observations {
 }
 
 /** The reason why a node cannot join the current restart batch. */
-export type BatchLimit = "FirstNode" | "NotInSync" | "SharedSlot" | "MaxUnavailable" | "Majority" | "Interruption";
+export type BatchLimit =
+  | "FirstNode"
+  | "NotInSync"
+  | "Backlog"
+  | "SharedSlot"
+  | "MaxUnavailable"
+  | "Majority"
+  | "Interruption";
 
 export interface RestartBatch {
   /** The nodes that may restart at the same time as `BatchRequest.first`, which is not listed itself. */
@@ -59,6 +67,7 @@ export function chooseBatch(state: ClusterState, request: BatchRequest, view: Ba
     if (!mayFirstGo) return "FirstNode";
     if (!areNeighboursUp(node)) return "SharedSlot";
     if (!view.isServing(node) || weak.has(node)) return "NotInSync";
+    if (findSlowSuccessors(state, node, view) !== undefined) return "Backlog";
     const stays = (id: NodeId) => id !== node && up.has(id);
     if (members.length - members.filter(stays).length > maxUnavailable) return "MaxUnavailable";
     if (electorates.some((voters) => voters.filter(stays).length < countNeededToStay(voters.length))) return "Majority";

@@ -49,6 +49,7 @@ class ScriptedCluster {
       drain: () => expect.unreachable(),
       retire: () => expect.unreachable(),
       restartBatch: () => expect.unreachable(),
+      restartSafety: async () => ({ isSafe: true, blockers: [], blockerCount: 0 }),
       nodes: async () =>
         this.nodes.map(({ engine, requested }, i) =>
           memberReply(`demo-nodes-${i}`, { load: { storage: { engine, requested } } as NodeLoad }),

@@ -66,6 +66,7 @@ function setUp(manager: Partial<ManagerPort>, clock = new VirtualClock(), tables
       drain: () => expect.unreachable(),
       retire: () => expect.unreachable(),
       restartBatch: () => expect.unreachable(),
+      restartSafety: async () => ({ isSafe: true, blockers: [], blockerCount: 0 }),
       tables: async () => [],
       putTable: async (name, request) => void calls.push(`table ${name} ${request.spec.passwordHashes.join()}`),
       status: async () => statusOf(true),

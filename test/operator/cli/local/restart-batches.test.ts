@@ -19,6 +19,17 @@ test.each([
   expect(batches.map((batch) => batch.map(({ name }) => name).join(""))).toEqual(wanted);
 });
 
+test("a batch waits for the successors of its first node before the manager reserves any node", async () => {
+  const calls: string[] = [];
+  const restartBatch = (name: string, request: RestartBatchRequest) => {
+    calls.push(`reserve ${name}`);
+    return takeLast(name, request);
+  };
+  const awaitSuccessors = async ({ name }: LocalNode) => void calls.push(`wait ${name}`);
+  await Array.fromAsync(listBatches(due, 2, { manager: { restartBatch }, report: () => {}, awaitSuccessors }));
+  expect(calls).toEqual(["wait a", "wait b", "reserve b", "wait c", "reserve c"]);
+});
+
 test("each restart batch is reported, with the reason why other nodes wait", async () => {
   const replies = [{ nodes: [], limit: "a majority must stay (3)" }, undefined, { nodes: ["e"] }];
   const restartBatch = async () => (replies.shift() as RestartBatchReply | undefined) ?? refuse();

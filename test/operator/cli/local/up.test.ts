@@ -56,6 +56,7 @@ async function start(manifest = MANIFEST, answers: Partial<ManagerPort> = {}) {
     drain: () => expect.unreachable(),
     retire: () => expect.unreachable(),
     restartBatch: () => expect.unreachable(),
+    restartSafety: async () => ({ isSafe: true, blockers: [], blockerCount: 0 }),
     tables: async () => [],
     putTable: async () => undefined,
     status: async () => ({ isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 0 } }) as never,

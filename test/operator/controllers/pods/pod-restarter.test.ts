@@ -6,6 +6,7 @@ import { findRestartBlocker, restartPod } from "../../../../operator/controllers
 import type { RestartCall } from "../../../../operator/controllers/pods/restart-call.ts";
 import { ApiError } from "../../../../operator/kube/api-error.ts";
 import type { Resource } from "../../../../operator/kube/core/api-object.ts";
+import { REPLAY_WAIT_MS, ReplayWaits } from "../../../../operator/manager/restarts/core/replay-wait.ts";
 
 const pod = { metadata: { namespace: "team", name: "demo-nodes-1", uid: "p" } };
 const blocker = { table: "t", slot: 3, reason: "it is the only replica" };
@@ -76,6 +77,22 @@ test("a healthy node whose restart would interrupt slots is evicted only with al
   const interrupted = await renew({ isSafe: false, allowInterruption: true });
   expect(interrupted).toMatchObject({ evicted: 1, reported: expect.stringContaining("1 slots") });
   expect(await renew({ isSafe: false, allowInterruption: false }, true)).toMatchObject({ evicted: 1 });
+});
+
+test("a restart waits for its successors' replay even with allowInterruption, but not for over ten minutes", async () => {
+  const { call, evicted } = open({ isSafe: true, allowInterruption: true });
+  const safety = { isSafe: true, blockers: [], blockerCount: 0, slowSuccessors: { slots: 2, replayMs: 9000 } };
+  const waits = new ReplayWaits();
+  const at = (nowMs: number): RestartCall => ({
+    ...call,
+    port: { restartSafety: async () => safety } as never,
+    holdForReplay: (restart) => waits.hold(restart, nowMs),
+  });
+  const step = { pod, role: "node", isBroken: false } as const;
+  expect(await findRestartBlocker({ ...step, isBroken: true }, at(0))).toBeUndefined();
+  expect(reasonOf(await findRestartBlocker(step, at(0)))).toBe("WaitingForReplay");
+  expect([reasonOf(await restartPod(step, at(REPLAY_WAIT_MS - 1))), evicted]).toEqual(["WaitingForReplay", []]);
+  expect([await restartPod(step, at(REPLAY_WAIT_MS)), evicted]).toEqual([undefined, [pod.metadata.name]]);
 });
 
 test("a node restarts only after a manager has answered the safety check, even with `allowInterruption`", async () => {

@@ -2,6 +2,7 @@
 
 import { present } from "../../../../node/base/assert.ts";
 import { replacedNode } from "../node-replacement.ts";
+import { slowFollower } from "../replay-backlogs.ts";
 import { fullDisk, wrongClock } from "../unfit-leaders.ts";
 import type { SimulatedWorld } from "../world.ts";
 import { acceptedLoss } from "./accepted-loss.ts";
@@ -105,6 +106,7 @@ const STORIES: Readonly<Record<string, Story>> = {
   },
   hiddenLeader,
   slowSyncs,
+  slowFollower,
   unopenedTerm,
   deathAtPromise,
   tornTails,
@@ -139,6 +141,7 @@ const NEEDED_SHAPES: Readonly<Record<string, Partial<ConsistentShape>>> = {
   // Each node then leads a slot of the asynchronous table.
   stalledLeader: { nodes: 3, slots: 4 },
   joiningWithoutLeader: { consistency: "Asynchronous" },
+  slowFollower: { nodes: 3 },
   onlyLearner: { nodes: 4 },
   outdatedVoters: { nodes: 5, leaders: "Together" },
   unawareVoters: { nodes: 5, leaders: "Together" },
