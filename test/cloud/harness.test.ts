@@ -2,11 +2,13 @@
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
+import { cpuSecondsOf } from "../bench/harness/server-process.ts";
 import { printFigures, startInCloud } from "../support/cloud/scenario.ts";
 import { stallDiskCalls } from "../support/cloud/stall.ts";
 import { runTool } from "../support/cloud/tools.ts";
+import { Volume } from "../support/cloud/volume.ts";
 
 const clock = new SystemClock({ keepsAlive: true });
 const MB = 1_000_000;
@@ -58,11 +60,14 @@ test("a cluster feels the limits of its links, volumes and CPU, a cut and a stal
   expect(coldReadMs).toBeGreaterThanOrEqual(400);
   await volume.limit("gp3");
 
-  // The script computes for far longer than the 5 ms that the node gets in each 100 ms.
-  const compute = () => redis.eval("local sum = 0 for i = 1, 1000000 do sum = sum + i end", 0);
+  const compute = () => redis.eval("local sum = 0 for i = 1, 100000 do sum = sum + i end", 0);
   cloud.limitCpu(cluster.member(leader), 50);
+  const { pid } = cluster.member(leader).process;
+  const cpuBefore = cpuSecondsOf(pid);
   const throttledMs = await measureMs(compute);
-  expect(throttledMs).toBeGreaterThanOrEqual(200);
+  const millicores = Math.round((1e6 * (cpuSecondsOf(pid) - cpuBefore)) / throttledMs);
+  // The kernel counts CPU time in steps of 10 ms.
+  expect(millicores).toBeLessThan(100);
   cloud.limitCpu(cluster.member(leader), Infinity);
 
   await cluster.putTable("synced", { slots: 1, replicas: 1, consistency: "Consistent" });
@@ -75,7 +80,23 @@ test("a cluster feels the limits of its links, volumes and CPU, a cut and a stal
   await Promise.all(resumes.map((resume) => resume()));
   expect(await write).toBe("OK");
 
-  printFigures({ roundTripMs, megabyteMs, coldReadMs, throttledMs });
+  printFigures({ roundTripMs, megabyteMs, coldReadMs, millicores });
   await cluster.remove();
   expect(existsSync(volume.home)).toBe(false);
+});
+
+test("a new volume removes those that a run has left, but none that is in use", async () => {
+  const create = async () => {
+    const volume = await Volume.create("gp3");
+    onTestFinished(() => volume.remove());
+    return volume;
+  };
+  const used = await create();
+  const script = `const { Volume } = await import("${new URL("../support/cloud/volume.ts", import.meta.url)}");
+    process.stdout.write((await Volume.create("degraded")).home);`;
+  const left = await runTool([process.execPath, "--input-type=module", "--eval", script]);
+  expect(left).toContain("pika-volume-");
+  await create();
+  expect([existsSync(left), existsSync(used.path)]).toEqual([false, true]);
+  await expect(used.limit({ iops: 1, megabytesPerSecond: 100, latencyMs: 0 })).rejects.toThrow("may not be slower");
 });

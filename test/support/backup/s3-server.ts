@@ -43,6 +43,11 @@ export function hasS3Server(): boolean {
   return canRun("tests on a real S3 server", isThere ? "" : MICROMAMBA_ADVICE);
 }
 
+/** Installs the server if it is missing, and returns its path. */
+export function installS3Server(): string {
+  return installCondaProgram(SEAWEEDFS, "weed");
+}
+
 function identity(name: string, keys: typeof KEYS, actions: readonly string[]): object {
   return { name, credentials: [{ accessKey: keys.accessKeyId, secretKey: keys.secretAccessKey }], actions };
 }
@@ -106,7 +111,7 @@ async function prepareBucket(endpoint: string, hasExited: () => boolean): Promis
 
 /** Installs the server if the cache does not have it, starts it, and waits until its bucket takes objects. */
 export async function startS3Server(): Promise<S3Server> {
-  const program = installCondaProgram(SEAWEEDFS, "weed");
+  const program = installS3Server();
   const directory = await mkdtemp(join(tmpdir(), "pika-s3-"));
   const port = await freePort();
   const endpoint = `http://127.0.0.1:${port}`;

@@ -3,8 +3,6 @@
  * A machine has its member's name, and keeps its limits when the member restarts. The manager's has only a link. Needs root.
  */
 
-import { mkdirSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
 import { present } from "../../../node/base/assert.ts";
 import { CpuGroup } from "../limits/cpu-group.ts";
 import { MemoryGroup } from "../limits/memory-group.ts";
@@ -66,7 +64,7 @@ export class Cloud implements Machines {
   /** Limits a running member, and its later processes. `Infinity` lifts the limit. */
   limitCpu({ name, process }: { name: string; process: { pid: number } }, millicores: number): void {
     const machine = this.#machine(name);
-    machine.cpu ??= new CpuGroup(machine.memory);
+    machine.cpu ??= CpuGroup.create(machine.memory);
     machine.cpu.limit(millicores);
     machine.cpu.add(process.pid);
   }
@@ -108,9 +106,7 @@ export class Cloud implements Machines {
     }
     if (volume !== undefined) {
       machine.volume = await Volume.create(volume);
-      const data = join(machine.volume.path, "data");
-      mkdirSync(data);
-      symlinkSync(data, dataDirectory);
+      machine.volume.linkFrom(dataDirectory);
     }
     return machine;
   }

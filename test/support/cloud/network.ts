@@ -6,7 +6,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { type CommandLine, requireCloudTools, runTool } from "./tools.ts";
+import { configure, requireCloudTools, runTool } from "./tools.ts";
 import { enterNetworkOf, FAR_DEVICE, Wire } from "./wire.ts";
 
 const MAX_HOSTS = 32;
@@ -50,7 +50,7 @@ export class Network {
     const number = ++this.#hostCount;
     if (number > MAX_HOSTS) throw new RangeError(`a network has at most ${MAX_HOSTS} hosts`);
     const [address, port] = [this.#addressOf(number), `port${number}`];
-    const link = await Wire.create(port, this.#switch);
+    const link = await Wire.create(port, { near: this.#switch });
     this.#links.push(link);
     await runTool([...link.far, "sh", "-c", WITHOUT_IPV6]);
     await configure(this.#switch, [
@@ -126,11 +126,6 @@ export class Network {
   #nft(commands: readonly string[]): Promise<string> {
     return runTool([...this.#switch, "nft", commands.join("; ")]);
   }
-}
-
-/** Runs commands of `ip` in a namespace. */
-export async function configure(namespace: CommandLine, commands: readonly string[]): Promise<void> {
-  await runTool([...namespace, "ip", "-batch", "-"], `${commands.join("\n")}\n`);
 }
 
 function macOf(number: number): string {

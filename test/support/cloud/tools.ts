@@ -36,6 +36,11 @@ export async function runTool([program, ...args]: CommandLine, input = ""): Prom
   return (await running).stdout;
 }
 
+/** Runs commands of `ip` in a namespace. */
+export async function configure(namespace: CommandLine, commands: readonly string[]): Promise<void> {
+  await runTool([...namespace, "ip", "-batch", "-"], `${commands.join("\n")}\n`);
+}
+
 /** Compiles a program of this folder, once for each version of its source, and returns its path. */
 export async function buildTool(name: "volume" | "wire"): Promise<string> {
   const source = join(import.meta.dirname, `${name}.c`);

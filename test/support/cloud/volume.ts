@@ -61,13 +61,21 @@ export interface VolumeCounts {
 
 const PREFIX = join(tmpdir(), "pika-volume-");
 /** The image is sparse. */
-const SIZE_BYTES = 20 * 2 ** 30;
+const DEFAULT_SIZE_BYTES = 20 * 2 ** 30;
 const SECTOR_BYTES = 512;
 /** Twice the interval at which the server reads its limits. */
 const LIMITS_APPLY_MS = 200;
 /** A cloud's volume counts a larger request as several operations, and merges adjacent small ones. */
 const QUEUE_SETTINGS = { max_sectors_kb: 256, read_ahead_kb: 128, nomerges: 0 };
 const clock = new SystemClock({ keepsAlive: true });
+
+/** The volume that the variable `VOLUME` names, if it is set. @throws Error for an unknown name. */
+export function readVolumeVariable(): keyof typeof VOLUMES | undefined {
+  const name = process.env.VOLUME;
+  if (!name) return undefined;
+  if (Object.hasOwn(VOLUMES, name)) return name as keyof typeof VOLUMES;
+  throw new Error(`VOLUME is "${name}", and must be one of ${Object.keys(VOLUMES).join(", ")}`);
+}
 
 export class Volume {
   /** Holds the image, the limits and the mount point. */
@@ -79,7 +87,7 @@ export class Volume {
     this.home = home;
   }
 
-  static async create(kind: VolumeKind): Promise<Volume> {
+  static async create(kind: VolumeKind, sizeBytes = DEFAULT_SIZE_BYTES): Promise<Volume> {
     requireCloudTools();
     await Volume.removeAbandoned();
     const volume = new Volume(mkdtempSync(PREFIX));
@@ -88,7 +96,7 @@ export class Volume {
     volume.#lock = tryLock(volume.#file("new-lock"));
     renameSync(volume.#file("new-lock"), volume.#file("lock"));
     try {
-      await volume.#mount();
+      await volume.#mount(sizeBytes);
       await volume.limit(kind);
       return volume;
     } catch (error) {
@@ -135,6 +143,12 @@ export class Volume {
     };
   }
 
+  /** Makes `path` a link to a new directory on the volume, for a node's data. */
+  linkFrom(path: string): void {
+    mkdirSync(join(this.path, "data"));
+    symlinkSync(join(this.path, "data"), path);
+  }
+
   dropPageCache(): Promise<void> {
     return dropPageCache(this.path);
   }
@@ -151,13 +165,14 @@ export class Volume {
     this.#lock = undefined;
   }
 
-  async #mount(): Promise<void> {
+  async #mount(sizeBytes: number): Promise<void> {
     const [image, device] = [this.#file("image"), this.#file("device")];
     for (const file of [image, device]) writeFileSync(file, "");
-    truncateSync(image, SIZE_BYTES);
+    truncateSync(image, sizeBytes);
     mkdirSync(this.path);
     // Lazy initialization would write in the background, and spoil the counts.
-    await runTool(["mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image]);
+    const eager = ["-E", "lazy_itable_init=0,lazy_journal_init=0"];
+    await runTool(["mkfs.ext4", "-q", "-T", "default", "-m", "0", ...eager, image]);
     const [nice, ...priority] = AT_HIGH_PRIORITY;
     // In a session of its own, the server does not get the terminal's signals.
     spawn(nice, [...priority, await buildTool("volume"), this.home], { detached: true, stdio: "ignore" }).unref();

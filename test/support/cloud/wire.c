@@ -1,4 +1,5 @@
-// `wire NEAR FAR` creates the tap device NEAR in its network namespace and FAR in a new one, and carries packets between them.
+// `wire NEAR FAR [local]` creates the tap device NEAR in its network namespace and FAR in a new one, and carries packets between
+// them. With `local`, both devices are in its namespace.
 // Each line of its input sets the limits: "MILLISECONDS MBIT/S LOSS% MTU", where 0 is no limit. It prints a line when the devices
 // exist, and after each line of input. It ends with its input.
 //
@@ -83,9 +84,9 @@ static double deliver(struct direction *way, int tap) {
 }
 
 int main(int count, char **arguments) {
-  if (count != 3) return 2;
+  if (count != 3 && count != 4) return 2;
   int near = create_tap(arguments[1]);
-  if (unshare(CLONE_NEWNET)) fail("unshare");
+  if (count == 3 && unshare(CLONE_NEWNET)) fail("unshare");
   struct pollfd inputs[3] = {{near, POLLIN}, {create_tap(arguments[2]), POLLIN}, {STDIN_FILENO, POLLIN}};
   // A buffered line would not wake ppoll.
   setvbuf(stdin, NULL, _IONBF, 0);

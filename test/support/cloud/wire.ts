@@ -23,6 +23,13 @@ export interface LinkCounts {
   readonly receivedBytes: number;
 }
 
+export interface WireOptions {
+  /** Runs a command in the namespace of the near end. The default is this process's namespace. */
+  readonly near?: CommandLine;
+  /** The far end stays in that namespace too. */
+  readonly isLocal?: boolean;
+}
+
 /** The name of the device in the new namespace. */
 export const FAR_DEVICE = "wire";
 /** The kernel passes this many packets at once, which saves CPU. */
@@ -35,8 +42,9 @@ export class Wire {
   readonly #device: string;
   readonly #near: CommandLine;
 
-  private constructor(program: string, device: string, near: CommandLine) {
-    const [command, ...args] = [...near, ...AT_HIGH_PRIORITY, program, device, FAR_DEVICE] as const;
+  private constructor(program: string, device: string, { near = ["env"], isLocal }: WireOptions) {
+    const words = [program, device, FAR_DEVICE, ...(isLocal ? ["local"] : [])];
+    const [command, ...args] = [...near, ...AT_HIGH_PRIORITY, ...words] as const;
     this.#process = spawn(command, args, { stdio: ["pipe", "pipe", "inherit"] });
     // `#readLine` reports a process that has ended.
     this.#process.stdin.on("error", () => undefined);
@@ -46,12 +54,9 @@ export class Wire {
     this.#near = near;
   }
 
-  /**
-   * Both devices are down, and have no address.
-   * @param near runs a command in the namespace that gets `device`. The default is this process's namespace.
-   */
-  static async create(device: string, near: CommandLine = ["env"]): Promise<Wire> {
-    const wire = new Wire(await buildTool("wire"), device, near);
+  /** Both devices are down, and have no address. @param device the name of the near end. */
+  static async create(device: string, options: WireOptions): Promise<Wire> {
+    const wire = new Wire(await buildTool("wire"), device, options);
     await wire.#readLine();
     return wire;
   }

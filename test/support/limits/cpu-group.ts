@@ -12,11 +12,15 @@ export class CpuGroup {
   readonly path: string;
   readonly #isShared: boolean;
 
+  /** Refers to an existing group, which another process may have created. */
+  constructor(path: string, isShared = false) {
+    this.path = path;
+    this.#isShared = isShared;
+  }
+
   /** @param memory the group that its processes are in. Under cgroup v2 a process has only one group, so both limits share it. */
-  constructor(memory?: MemoryGroup) {
-    const shared = isCgroupV2() ? memory?.path : undefined;
-    this.#isShared = shared !== undefined;
-    this.path = shared ?? createTestGroup("cpu");
+  static create(memory?: MemoryGroup): CpuGroup {
+    return memory && isCgroupV2() ? new CpuGroup(memory.path, true) : new CpuGroup(createTestGroup("cpu"));
   }
 
   /** @param millicores at least 10, or `Infinity` for no limit. */

@@ -13,12 +13,15 @@ import { canRun } from "../not-run.ts";
 export class SmallDisk {
   readonly path: string;
 
-  /** @param path an empty directory, made where it is not there. */
-  constructor(path: string, sizeMib: number) {
+  /**
+   * @param path an empty directory, made where it is not there.
+   * @param source the MiB of a new tmpfs, or the mount point of a small file system that exists.
+   */
+  constructor(path: string, source: number | string) {
     this.path = path;
     mkdirSync(path, { recursive: true });
-    const { status, stderr } = mount(path, sizeMib);
-    if (status !== 0) throw new OperatingError("NoMount", `cannot mount a tmpfs on ${path}: ${stderr}`);
+    const { status, stderr } = mount(path, source);
+    if (status !== 0) throw new OperatingError("NoMount", `cannot mount a small disk on ${path}: ${stderr}`);
   }
 
   get availableBytes(): number {
@@ -67,7 +70,8 @@ export function canMount(): boolean {
   return canRun("tests on a real small file system", lacks);
 }
 
-function mount(path: string, sizeMib: number) {
-  const result = spawnSync("mount", ["-t", "tmpfs", "-o", `size=${sizeMib}m`, "tmpfs", path], { encoding: "utf8" });
+function mount(path: string, source: number | string) {
+  const what = typeof source === "string" ? ["--bind", source] : ["-t", "tmpfs", "-o", `size=${source}m`, "tmpfs"];
+  const result = spawnSync("mount", [...what, path], { encoding: "utf8" });
   return { status: result.status, stderr: result.stderr };
 }
