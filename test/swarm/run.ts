@@ -18,6 +18,9 @@ import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { runSealed } from "../support/processes/sealed.ts";
 import { buildChecker } from "./checks/porcupine.ts";
+import { createEquipment } from "./cluster/node-limits.ts";
+import type { Fault } from "./faults/fault.ts";
+import { FAULTS } from "./faults/faults.ts";
 import { searchMutants, type Trial } from "./mutant-search.ts";
 import { MUTANTS, mutate } from "./mutants.ts";
 import { parseForced } from "./plan/forced.ts";
@@ -43,9 +46,12 @@ async function runSeed(
   const whole = drawPlan(seed, parseForced(WITH));
   const plan = planForVersion(stages ? keepStages(whole, stages) : whole, rest.program.version);
   print(describePlan(plan));
+  await using cleanup = new AsyncDisposableStack();
+  const needs = plan.steps.flatMap(({ fault }) => (FAULTS[fault] as Fault).needs ?? []);
   const options: SwarmOptions = {
     ...rest,
     plan,
+    equipment: await createEquipment(needs, cleanup),
     checker: buildChecker(),
     patienceMs: 1000 * readNumber("PATIENCE", 60),
   };

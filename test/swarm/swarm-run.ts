@@ -39,6 +39,7 @@ import { readSequences } from "./clients/read-sequence.ts";
 import { startSubscribers } from "./clients/subscribers.ts";
 import { DIGITS, WORKLOADS } from "./clients/workloads.ts";
 import { MemoryWatch } from "./cluster/memory-watch.ts";
+import type { Equipment } from "./cluster/node-limits.ts";
 import { StarvationWatch } from "./cluster/starvation.ts";
 import { type Program, SwarmCluster } from "./cluster/swarm-cluster.ts";
 import type { Fault, Scene } from "./faults/fault.ts";
@@ -62,6 +63,7 @@ const WARM_UP: Step = { fault: "edit", delayMs: 0, lengthMs: 0, table: "one", ro
 export interface SwarmOptions {
   readonly plan: Plan;
   readonly program: Program;
+  readonly equipment?: Equipment;
   /** The program that `buildChecker` has built. */
   readonly checker: string;
   /** No step begins after a violation. */
@@ -90,7 +92,7 @@ export class SwarmRun {
     this.#options = options;
     this.#plan = options.plan;
     this.verdict = new SeedVerdict(options.patienceMs, (line) => process.stderr.write(line));
-    this.cluster = new SwarmCluster(options.program, options.plan);
+    this.cluster = new SwarmCluster(options.program, { ...options.plan, equipment: options.equipment ?? {} });
     this.#load = new Load(options.plan, () => this.cluster.setup);
   }
 

@@ -77,6 +77,11 @@ export function whenNodeFails({ cluster, table, isOnVictim }: Situation): TableP
   return { loss: mayLose ? "saved" : "none", mayFail: true, mustServe: failsOver && hasSpareReplica(table) };
 }
 
+/** A node runs, but its link, disk or CPU is too slow. It may be replaced as a leader, or keep its slots and serve them badly. */
+export function whenNodeStruggles(situation: Situation): TablePromise {
+  return { ...whenNodeFails(situation), mustServe: !situation.isOnVictim };
+}
+
 /** A node hands over its slots and stops. */
 export function whenNodeStops({ table, isOnVictim }: Situation): TablePromise {
   return !isOnVictim || hasSpareReplica(table) ? UNDISTURBED : INTERRUPTED;

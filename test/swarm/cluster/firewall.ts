@@ -4,6 +4,7 @@
  */
 
 import { execFileSync } from "node:child_process";
+import type { LinkTraffic } from "../../support/cloud/loopback-link.ts";
 import { groupOf } from "./machine-state.ts";
 
 function nft(lines: readonly string[]): void {
@@ -30,13 +31,12 @@ export class Firewall {
 
   /** Drops what some send to others, on the connections that either side has opened. */
   cutOneWay(senders: readonly string[], receivers: readonly string[]): void {
-    const rules = senders.flatMap((from) =>
-      receivers.flatMap((to) => [
-        `ct mark ${groupOf(from)} tcp dport ${this.#ports.get(to)}`,
-        `ct mark ${groupOf(to)} tcp sport ${this.#ports.get(from)}`,
-      ]),
-    );
-    nft(rules.map((rule) => `add rule ip swarm cuts ${rule} drop`));
+    nft(this.#match(senders, receivers).map((match) => `add rule ip swarm cuts ${match} drop`));
+  }
+
+  /** All that a process exchanges with these others. */
+  peerTrafficOf(process: string, others: readonly string[]): LinkTraffic {
+    return { outbound: this.#match([process], others), inbound: this.#match(others, [process]) };
   }
 
   cut(some: readonly string[], others: readonly string[]): void {
@@ -46,5 +46,14 @@ export class Firewall {
 
   heal(): void {
     nft(["flush chain ip swarm cuts"]);
+  }
+
+  #match(senders: readonly string[], receivers: readonly string[]): string[] {
+    return senders.flatMap((from) =>
+      receivers.flatMap((to) => [
+        `ct mark ${groupOf(from)} tcp dport ${this.#ports.get(to)}`,
+        `ct mark ${groupOf(to)} tcp sport ${this.#ports.get(from)}`,
+      ]),
+    );
   }
 }

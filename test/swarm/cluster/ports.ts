@@ -1,5 +1,6 @@
 /** The default ports of `pika up`, which are free in the sealed network. */
 
+export const ALL_NODES = ["node-0", "node-1", "node-2", "node-3", "node-4", "node-5"];
 /** That of the first manager. The others follow it. */
 export const MANAGER_PORT = 9200;
 const FIRST_CLIENT_PORT = 9221;

@@ -28,10 +28,10 @@ import { SwarmEtcd } from "./etcd.ts";
 import { Firewall } from "./firewall.ts";
 import { Machine } from "./machine.ts";
 import { MACHINES_VARIABLE } from "./machine-state.ts";
-import { clientPortOf, MANAGER_PORT, numberOf } from "./ports.ts";
+import { type Equipment, NodeLimits } from "./node-limits.ts";
+import { ALL_NODES, clientPortOf, MANAGER_PORT, numberOf } from "./ports.ts";
 import { S3_HOSTS, startS3StandIn } from "./s3-stand-in.ts";
 
-const ALL_NODES = ["node-0", "node-1", "node-2", "node-3", "node-4", "node-5"];
 const DISK_MIB = 192;
 const MACHINES = "/run/machines";
 const PRELOAD = "/run/machine-preload.mjs";
@@ -57,10 +57,12 @@ export interface SwarmClusterOptions {
   readonly seed: number;
   /** The nodes keep their data on the machine's disk, which no fault can fill or damage. */
   readonly hasRealDisks?: true;
+  readonly equipment?: Equipment;
 }
 
 export class SwarmCluster {
   readonly firewall = new Firewall();
+  readonly limits: NodeLimits;
   /** The processes of the managers. */
   readonly managers: readonly string[];
   readonly manager: ManagerClient;
@@ -84,6 +86,7 @@ export class SwarmCluster {
   constructor(program: Program, options: SwarmClusterOptions) {
     this.#program = program;
     this.#options = options;
+    this.limits = new NodeLimits(options.equipment ?? {});
     this.#local.program = program.path;
     this.setup = options.setup;
     this.managers = clusterSettings(this.setup).hasEtcd ? ["manager-0", "manager-1", "manager-2"] : ["manager-0"];
@@ -129,7 +132,8 @@ export class SwarmCluster {
     for (const name of [...ALL_NODES, ...this.managers]) this.#machines.set(name, new Machine(MACHINES, name));
     for (const name of ALL_NODES) {
       if (memoryBytes !== undefined) this.machine(name).set({ memoryBytes });
-      if (!this.#options.hasRealDisks) this.#disks.set(name, new SmallDisk(`/run/disks/${name}`, DISK_MIB));
+      const source = this.limits.findVolume(name)?.path ?? DISK_MIB;
+      if (!this.#options.hasRealDisks) this.#disks.set(name, new SmallDisk(`/run/disks/${name}`, source));
     }
     if (hasEtcd) this.#etcd = await SwarmEtcd.create();
     const ports = new Map<string, readonly number[]>(this.#etcd?.listPorts());
@@ -182,6 +186,10 @@ export class SwarmCluster {
 
   log(process: string): string {
     return this.#local.log(process);
+  }
+
+  pidOf(process: string): number {
+    return present(this.#local.pidOf(process), `the process of ${process}`);
   }
 
   machine(process: string): Machine {
@@ -329,6 +337,7 @@ export class SwarmCluster {
   }
 
   async #killAll(): Promise<void> {
+    await this.limits.lift();
     await this.#up?.stop("SIGKILL");
     await this.end(
       (this.record?.children ?? []).map(({ name }) => name),

@@ -4,6 +4,7 @@ import type { Outage } from "../checks/episode.ts";
 import type { Situation, TablePromise } from "../checks/promises.ts";
 import type { ListProblems } from "../checks/verdict.ts";
 import type { Load } from "../clients/load.ts";
+import type { Equipment } from "../cluster/node-limits.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import type { Dice } from "../plan/dice.ts";
 import type { Step } from "../plan/plan.ts";
@@ -52,6 +53,8 @@ export interface Fault {
   readonly overlapsErrands?: true;
   /** The fault needs a low rate of writes, so the busy clients and the cache's writer hold back. */
   readonly needsCalm?: true;
+  /** What the nodes of a seed with this fault must have from their start. */
+  readonly needs?: keyof Equipment;
   /** The beginnings of the error replies that it may cause, beside those of an unavailable slot. */
   readonly errors?: readonly string[];
   promise(situation: Situation): TablePromise;

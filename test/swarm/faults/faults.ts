@@ -1,6 +1,7 @@
 /** All faults that a step can be. */
 
 import { ARCHIVE_FAULTS } from "./archive-faults.ts";
+import { CLOUD_FAULTS } from "./cloud-faults.ts";
 import { CONTROL_FAULTS } from "./control-faults.ts";
 import { DISK_FAULTS } from "./disk-faults.ts";
 import { GROWTH_FAULTS } from "./growth-faults.ts";
@@ -17,6 +18,7 @@ export const FAULTS = {
   ...REPLACEMENT_FAULTS,
   ...RESTART_FAULTS,
   ...DISK_FAULTS,
+  ...CLOUD_FAULTS,
   ...GROWTH_FAULTS,
   ...SPEC_FAULTS,
   ...READ_ONLY_FAULTS,

@@ -1,0 +1,79 @@
+/** One node gets a slow link, a slow or stalled disk, or too little CPU. It keeps running, and the managers still reach it. */
+
+import type { LinkLimits } from "../../support/cloud/wire.ts";
+import { UNDISTURBED, whenNodeStruggles } from "../checks/promises.ts";
+import type { Fault, Scene } from "./fault.ts";
+
+/** Longer than the detection time and the loss window. The step's own length follows it. */
+const HOLD_MS = 7000;
+
+const end = ({ cluster }: Scene) => cluster.limits.lift();
+
+async function limitLink(scene: Scene, limits: LinkLimits): Promise<void> {
+  const { cluster, victim } = scene;
+  const countBytes = await cluster.limits.limitLink(cluster.firewall.peerTrafficOf(victim, scene.others), limits);
+  await scene.wait(HOLD_MS);
+  scene.note(`the link of ${victim} has ${JSON.stringify(limits)}, and has carried ${countBytes()} bytes`);
+  if (countBytes() === 0) scene.fail("test", `no packet has crossed the link of ${victim}`);
+}
+
+export const CLOUD_FAULTS = {
+  /** The node is as far away as another zone, or a nearby region. */
+  "distant-link": {
+    promise: () => UNDISTURBED,
+    begin: (scene) => limitLink(scene, { delayMs: scene.dice.pick([2, 2, 10]) }),
+    end,
+  },
+  "narrow-link": {
+    promise: whenNodeStruggles,
+    begin(scene) {
+      scene.hit(scene.victim);
+      return limitLink(scene, { delayMs: 2, megabitsPerSecond: scene.dice.pick([2, 10]) });
+    },
+    end,
+  },
+  "lossy-link": {
+    promise: whenNodeStruggles,
+    begin(scene) {
+      scene.hit(scene.victim);
+      return limitLink(scene, { delayMs: 2, lossPercent: scene.dice.pick([2, 20]) });
+    },
+    end,
+  },
+  /** All nodes of such a seed are on gp3. The victim's volume gets slower, and its files leave the page cache. */
+  "slow-volume": {
+    needs: "volumes",
+    promise: whenNodeStruggles,
+    async begin({ cluster, victim, dice, hit, note, wait }) {
+      const kind = dice.pick(["small", "degraded"] as const);
+      hit(victim);
+      note(`the volume of ${victim} is ${kind}`);
+      await cluster.limits.limitVolume(victim, kind);
+      await wait(HOLD_MS);
+    },
+    end,
+  },
+  "stalled-disk": {
+    promise: whenNodeStruggles,
+    async begin({ cluster, victim, dice, hit, note, wait }) {
+      const holdsReads = dice.chance(0.5);
+      hit(victim);
+      note(`the ${holdsReads ? "syncs and reads" : "syncs"} of ${victim} stall`);
+      await cluster.limits.stallDisk(cluster.pidOf(victim), { holdsReads });
+      await wait(HOLD_MS);
+    },
+    end,
+  },
+  "low-cpu": {
+    needs: "cpuGroups",
+    promise: whenNodeStruggles,
+    async begin({ cluster, victim, dice, hit, note, wait }) {
+      const millicores = dice.pick([50, 100]);
+      hit(victim);
+      note(`${victim} has ${millicores}m of CPU`);
+      cluster.limits.limitCpu({ node: victim, pid: cluster.pidOf(victim) }, millicores);
+      await wait(HOLD_MS);
+    },
+    end,
+  },
+} as const satisfies Record<string, Fault>;
