@@ -5,6 +5,8 @@
  *   MINUTES=30       how long it runs after the fill. Below about ten, the processes are still warming up when it judges them
  *   TEST_SEED=1234   the order of the faults, and the keys; new for each run by default
  *   DATA_MIB=768     the data on each node; three times its memory limit by default
+ *   VOLUME=gp3       each node has such a limited volume; by default they share the local disk
+ *   DELAY_MS=2       the round trip between two nodes; by default that of loopback
  *   LEAKS=memory     plants leaks of patches.ts, separated by commas
  *
  * The samples, the table of verdicts and the processes' logs are kept in out/soak/.
@@ -17,7 +19,9 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
+import { installS3Server } from "../support/backup/s3-server.ts";
 import { ListWriter } from "../support/clients/list-writers.ts";
+import { readVolumeVariable } from "../support/cloud/volume.ts";
 import { readLostWrites } from "../support/processes/lost-writes.ts";
 import { ROOT } from "../support/processes/program.ts";
 import { seedOr } from "../support/random-budget.ts";
@@ -33,6 +37,7 @@ const FAULT_PERIOD_MS = 120_000;
 const SAMPLE_PERIOD_MS = 15_000;
 const LEAST_SAMPLE_COUNT = 60;
 const HEAP_SAMPLE_COUNT = 36;
+const OWN_NETWORK = "--in-own-network";
 
 function readPositive(name: string, fallback: number): number {
   const value = Number(process.env[name] || fallback);
@@ -43,6 +48,8 @@ function readPositive(name: string, fallback: number): number {
 const durationMs = 60_000 * readPositive("MINUTES", 30);
 const dataMib = readPositive("DATA_MIB", (3 * LIMIT_BYTES) / 2 ** 20);
 const leakNames = (process.env.LEAKS ?? "").split(",").filter((name) => name !== "");
+const volume = readVolumeVariable();
+const delayMs = Number(process.env.DELAY_MS || 0) === 0 ? 0 : readPositive("DELAY_MS", 0);
 const seed = seedOr(randomInt(1_000_000_000));
 const output = join(ROOT, "out/soak", `${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}-${seed}`);
 const clock = new SystemClock({ keepsAlive: true });
@@ -119,7 +126,7 @@ async function checkWrites(setup: Setup, load: Load, during: () => Promise<void>
 
 async function soak(): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
-  const setup = await startSetup(leakNames, cleanup);
+  const setup = await startSetup({ leakNames, volume, delayMs }, cleanup);
   const { cluster } = setup;
   cleanup.defer(() => {
     for (const name of PROCESSES) writeFileSync(join(output, `${name}.log`), cluster.log(name));
@@ -150,6 +157,16 @@ async function soak(): Promise<void> {
   }
   checkProcesses(setup);
   for (const [message, count] of load.errorCounts) print(`clients got ${count} times: ${message}`);
+  for (const [node, { counts }] of setup.volumes.entries()) print(`volume of node-${node}: ${inspect(counts)}`);
+  if (setup.link) print(`between the nodes: ${inspect(setup.link.wire.counts)}`);
+}
+
+/** Replaces this process by the same script in a new network namespace, from which no tool can be downloaded. */
+function enterOwnNetwork(): void {
+  installS3Server();
+  const script = 'ip link set lo up && exec "$0" "$@"';
+  const command = ["env", "unshare", "--net", "sh", "-c", script, process.execPath, import.meta.filename, OWN_NETWORK];
+  process.execve?.("/usr/bin/env", command);
 }
 
 /** Prints the table of all series, and returns those that are not level. */
@@ -169,9 +186,11 @@ function judgeSeries(): string[] {
   });
 }
 
+if (delayMs > 0 && !process.argv.includes(OWN_NETWORK)) enterOwnNetwork();
 for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => interrupted.abort(new Error(`stopped by ${name}`)));
 mkdirSync(output, { recursive: true });
-print(`make soak MINUTES=${durationMs / 60_000} TEST_SEED=${seed} DATA_MIB=${dataMib} LEAKS=${leakNames}`);
+const machine = `DATA_MIB=${dataMib} VOLUME=${volume ?? ""} DELAY_MS=${delayMs}`;
+print(`make soak MINUTES=${durationMs / 60_000} TEST_SEED=${seed} ${machine} LEAKS=${leakNames}`);
 const failures: string[] = [];
 await soak().catch((error) => failures.push(inspect(error, { depth: 4 })));
 failures.push(...(samples.length > 0 ? judgeSeries() : ["no sample was taken after the warm-up"]));

@@ -10,8 +10,11 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { StateDirectory } from "../../operator/cli/local/state-directory.ts";
 import { type S3Proxy, startS3Proxy } from "../support/backup/s3-proxy.ts";
 import { type S3Server, startS3Server } from "../support/backup/s3-server.ts";
+import { LoopbackLink } from "../support/cloud/loopback-link.ts";
+import { Volume, type VolumeKind } from "../support/cloud/volume.ts";
 import { MemoryGroup } from "../support/limits/memory-group.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { ROOT } from "../support/processes/program.ts";
@@ -26,10 +29,22 @@ export const NODES = ["node-0", "node-1", "node-2"] as const;
 export const REPLICATOR = "replicator-standby";
 export const PROCESSES = [...NODES, "manager-0", "archiver", REPLICATOR] as const;
 
+export interface SetupOptions {
+  readonly leakNames: readonly string[];
+  /** Each node gets one. Without it, they share the local disk. */
+  readonly volume: VolumeKind | undefined;
+  /** The round trip between two nodes. Above 0, this process must have a network namespace of its own. */
+  readonly delayMs: number;
+}
+
 export interface Setup {
   readonly cluster: LocalClusterProcess;
   /** By the nodes' numbers. */
   readonly groups: readonly MemoryGroup[];
+  /** By the nodes' numbers; empty on the local disk. */
+  readonly volumes: readonly Volume[];
+  /** It carries all traffic between the nodes. */
+  readonly link: LoopbackLink | undefined;
   readonly store: S3Server;
   /** Each of the two has its own way to the store, which counts its requests. */
   readonly proxies: Readonly<Record<"archiver" | typeof REPLICATOR, S3Proxy>>;
@@ -54,8 +69,14 @@ function writeManifest({ cluster, store, proxies }: Setup): string {
   return cluster.write("soak.yaml", cluster.manifestOf(spec, tables));
 }
 
+async function delayPeers(cluster: LocalClusterProcess, link: LoopbackLink, delayMs: number): Promise<void> {
+  const ports = `{ ${NODES.map((_, node) => cluster.clientPort(node) + 1).join(", ")} }`;
+  await link.carry({ outbound: [`tcp dport ${ports}`], inbound: [`tcp sport ${ports}`] }, { delayMs });
+}
+
 /** Everything that it starts is stopped and removed by `cleanup`, also if it throws. */
-export async function startSetup(leakNames: readonly string[], cleanup: AsyncDisposableStack): Promise<Setup> {
+export async function startSetup(options: SetupOptions, cleanup: AsyncDisposableStack): Promise<Setup> {
+  const { leakNames, volume, delayMs } = options;
   const folder = join(ROOT, `node_modules/.cache/soak-${process.pid}`);
   cleanup.defer(() => rmSync(folder, { recursive: true, force: true }));
   const program = await buildPackage(folder, patchProgram(leakNames));
@@ -65,13 +86,20 @@ export async function startSetup(leakNames: readonly string[], cleanup: AsyncDis
     group.forbidSwap();
     return group;
   });
+  const createVolume = async (kind: VolumeKind) => cleanup.adopt(await Volume.create(kind), (one) => one.remove());
+  const volumes: Volume[] = [];
+  while (volume && volumes.length < NODES.length) volumes.push(await createVolume(volume));
+  const link = delayMs > 0 ? cleanup.adopt(await LoopbackLink.create(), (one) => one.remove()) : undefined;
   const store = cleanup.adopt(await startS3Server(), (one) => one.stop());
   const startProxy = async () => cleanup.adopt(await startS3Proxy(store.port), (one) => one.stop());
   const proxies = { archiver: await startProxy(), [REPLICATOR]: await startProxy() };
   const cluster = cleanup.adopt(await LocalClusterProcess.create("soak", NODES.length), (one) => one.remove());
   cluster.program = program;
+  new StateDirectory(cluster.dataDir, cluster.cluster).prepare();
+  for (const [node, one] of volumes.entries()) one.linkFrom(cluster.dataOf(`node-${node}`));
+  if (link) await delayPeers(cluster, link, delayMs);
   Object.assign(process.env, store.env, { NODE_GROUPS: groups.map(({ path }) => path).join(":") });
-  const setup: Setup = { cluster, groups, store, proxies, pids: new Map() };
+  const setup: Setup = { cluster, groups, volumes, link, store, proxies, pids: new Map() };
   const { code, stderr } = await cluster.up(writeManifest(setup));
   if (code !== 0) throw new Error(`pika up failed: ${stderr}`);
   await awaitHealth(setup);
