@@ -50,5 +50,6 @@ function sumUp(results: readonly SliceResult[], before: Usage, after: Usage): Lo
     threadUs: each("threadUs"),
     readBytes: each("readBytes"),
     writtenBytes: each("writtenBytes"),
+    diskOperations: each("diskOperations"),
   };
 }

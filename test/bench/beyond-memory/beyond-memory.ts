@@ -50,7 +50,7 @@ export async function benchBeyondMemory(
     }
     if (data.collectionLoads.length > 0) {
       for (const server of servers) await server.restart(LIMIT_MIB);
-      for (const server of servers) server.forgetFiles();
+      for (const server of servers) await server.forgetFiles();
     }
     for (const load of data.collectionLoads) await compare(load, load.itemCount);
     const text = formatReport(data, rows, space);

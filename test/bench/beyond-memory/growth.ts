@@ -63,7 +63,7 @@ export async function benchGrowth(full: GrowthCase, options: GrowthOptions): Pro
       await fill(server, data);
       await server.restart(data.limitMib);
       // Pages that another control group has read would not count against the limit.
-      server.forgetFiles();
+      await server.forgetFiles();
     }
     const slice = { load: "get-numbered", keys: keyCount, bytes: data.valueBytes, seconds: ROUND_SECONDS };
     await alternate(servers, [{ ...slice, seconds: WARM_UP_SECONDS }]);

@@ -1,9 +1,10 @@
 /** The servers of the benchmark beyond memory, each in a control group whose limit includes the page cache, and their load. */
 
-import { execFile, execFileSync, spawnSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { dropPageCache } from "../../support/cloud/page-cache.ts";
 import { installCondaProgram } from "../../support/conda.ts";
 import { MemoryGroup } from "../../support/limits/memory-group.ts";
 import { pause, pikaNode, rssAnonBytesOf, type ServerCommand, ServerProcess } from "../harness/server-process.ts";
@@ -13,6 +14,8 @@ export const KVROCKS = { name: "kvrocks", version: "2.14.0" };
 const MIB = 2 ** 20;
 /** A server that uses less of a core than this has finished its compactions. */
 const IDLE_SHARE = 0.15;
+/** On a limited volume, a compaction may wait for the disk instead. An idle server causes fewer operations in a step. */
+const IDLE_OPERATIONS = 10;
 const SETTLE_STEP_MS = 250;
 const SAMPLE_MS = 100;
 const MAX_SETTLE_STEPS = 1200;
@@ -46,6 +49,8 @@ export interface Usage {
   readonly threadUs: number;
   readonly readBytes: number;
   readonly writtenBytes: number;
+  /** The reads and writes of its limited volume; 0 without one. */
+  readonly diskOperations: number;
 }
 
 export interface SliceResult extends LoadReport {
@@ -114,15 +119,19 @@ export class LimitedServer {
   }
 
   /** Empties the kernel's cache of its files. */
-  forgetFiles(): void {
-    const forget = ["dd", "if={}", "iflag=nocache", "count=0", "status=none", ";"];
-    spawnSync("find", [join(this.process.directory, this.#contender.database), "-type", "f", "-exec", ...forget]);
+  forgetFiles(): Promise<void> {
+    return dropPageCache(join(this.process.directory, this.#contender.database));
   }
 
   async remove(): Promise<void> {
     await this.process.kill("SIGKILL");
     await this.process.remove();
     this.#group.remove();
+  }
+
+  get #diskOperations(): number {
+    const { reads = 0, writes = 0 } = this.process.volume?.counts ?? {};
+    return reads + writes;
   }
 
   usage(): Usage {
@@ -134,6 +143,7 @@ export class LimitedServer {
       threadUs: Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/schedstat`, "utf8"), 10) / 1000,
       readBytes: bytesOf("read_bytes"),
       writtenBytes: bytesOf("write_bytes"),
+      diskOperations: this.#diskOperations,
     };
   }
 
@@ -141,9 +151,10 @@ export class LimitedServer {
   async settle(): Promise<void> {
     if (this.isNode) await promisify(execFile)("redis-cli", ["-p", `${this.process.port}`, "save"]);
     for (let step = 0, idleCount = 0; step < MAX_SETTLE_STEPS && idleCount < 2; step++) {
-      const before = this.process.cpuSeconds();
+      const [before, operationsBefore] = [this.process.cpuSeconds(), this.#diskOperations];
       await pause(SETTLE_STEP_MS);
-      idleCount = 1000 * (this.process.cpuSeconds() - before) < IDLE_SHARE * SETTLE_STEP_MS ? idleCount + 1 : 0;
+      const isCpuIdle = 1000 * (this.process.cpuSeconds() - before) < IDLE_SHARE * SETTLE_STEP_MS;
+      idleCount = isCpuIdle && this.#diskOperations - operationsBefore < IDLE_OPERATIONS ? idleCount + 1 : 0;
     }
   }
 }

@@ -1,6 +1,7 @@
 /** What the benchmarks print about the machine and about loads on several servers. */
 
 import { cpus, loadavg, release, totalmem } from "node:os";
+import { readVolumeVariable } from "../../support/cloud/volume.ts";
 import type { Measured } from "./side-by-side.ts";
 import { formatSpread } from "./statistics.ts";
 
@@ -9,7 +10,9 @@ export function describeMachine(): string {
   const [cpu] = cpus();
   const memory = Math.round(totalmem() / 2 ** 30);
   const day = new Date().toISOString().slice(0, 10);
-  return `${day}: ${cpus().length} × ${cpu?.model.trim() ?? "unknown CPU"}, ${memory} GiB, Linux ${release()}, Node ${process.version}; load average at the end ${loadavg()[1]?.toFixed(1)}.`;
+  const volume = readVolumeVariable();
+  const storage = volume ? `, servers on ${volume} volumes` : "";
+  return `${day}: ${cpus().length} × ${cpu?.model.trim() ?? "unknown CPU"}, ${memory} GiB, Linux ${release()}, Node ${process.version}${storage}; load average at the end ${loadavg()[1]?.toFixed(1)}.`;
 }
 
 /** One row for each load and server: rate, CPU, latency, and the ratios to the first server. */

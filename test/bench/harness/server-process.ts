@@ -1,12 +1,16 @@
-/** Servers under measurement as child processes on loopback: start until they answer, CPU and memory, stop by pid. */
+/**
+ * Servers under measurement as child processes on loopback: start until they answer, CPU and memory, stop by pid.
+ * With the variable `VOLUME`, such as `gp3`, each server's directory is a limited volume of its own.
+ */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
+import { readVolumeVariable, Volume } from "../../support/cloud/volume.ts";
 import { findPortBase } from "../../support/processes/local-cluster.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
@@ -68,27 +72,36 @@ export class ServerProcess {
   readonly name: string;
   readonly port: number;
   readonly directory: string;
+  readonly volume: Volume | undefined;
   /** Of the last start: milliseconds until it answered. */
   startMs = 0;
   /** CPU that it used until then, all threads: steadier on a busy machine. */
   startCpuSeconds = 0;
   readonly #command: ServerCommand;
-  readonly #isKept: boolean;
+  readonly #isTemporary: boolean;
   #child: ChildProcess | undefined;
 
-  private constructor(command: ServerCommand, port: number, kept: string | undefined) {
+  private constructor(command: ServerCommand, port: number, place: string | Volume | undefined) {
     this.#command = command;
     this.name = command.name;
     this.port = port;
-    this.directory = kept ?? mkdtempSync(join(tmpdir(), "pika-bench-"));
-    this.#isKept = kept !== undefined;
+    this.volume = place instanceof Volume ? place : undefined;
+    this.directory = place instanceof Volume ? place.path : (place ?? mkdtempSync(join(tmpdir(), "pika-bench-")));
+    this.#isTemporary = place === undefined;
   }
 
   /** @param kept a directory to use instead of a temporary one. `remove` leaves it. */
   static async start(command: ServerCommand, kept?: string): Promise<ServerProcess> {
-    const server = new ServerProcess(command, await findPortBase(0), kept);
-    await server.startAgain();
-    return server;
+    const kind = readVolumeVariable();
+    if (kind && kept !== undefined) throw new Error(`VOLUME cannot limit ${kept}, which is kept after the run`);
+    const server = new ServerProcess(command, await findPortBase(0), kind ? await Volume.create(kind) : kept);
+    try {
+      await server.startAgain();
+      return server;
+    } catch (error) {
+      await server.remove();
+      throw error;
+    }
   }
 
   /** Starts over the same directory; milliseconds until it answered PING with anything but LOADING. */
@@ -98,6 +111,7 @@ export class ServerProcess {
     this.#child = spawn(this.#command.command, [...this.#command.args(this.port, this.directory)], {
       stdio: ["ignore", log, log],
     });
+    closeSync(log);
     while (!(await answers(this.port))) {
       if (this.#child.exitCode !== null || performance.now() - startedAt > START_DEADLINE_MS) {
         await this.kill("SIGKILL");
@@ -140,7 +154,8 @@ export class ServerProcess {
   /** Stops it and removes its directory. */
   async remove(): Promise<void> {
     await this.kill("SIGTERM");
-    if (!this.#isKept) rmSync(this.directory, { recursive: true, force: true });
+    await this.volume?.remove();
+    if (this.#isTemporary) rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

@@ -83,7 +83,7 @@ async function measure(server: LimitedServer, round: number, isCold: boolean): P
       seconds: FILL_SECONDS,
     });
     await server.settle();
-    if (isCold) server.forgetFiles();
+    if (isCold) await server.forgetFiles();
     const stored = server.usage();
     await removeExpired(server, client);
     const after = server.usage();

@@ -12,10 +12,13 @@
  *   --rounds 5 --seconds 3 --scan-seconds 0.5
  *   --node-flags="--a b"       further flags for the nodes
  *   --json FILE                the results, rewritten after each shape. publish.ts puts them into the manual
+ *
+ * With `VOLUME=gp3`, `small` or `degraded`, each server has such a volume, and its operations for each command are shown too.
  */
 
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { readVolumeVariable } from "../../support/cloud/volume.ts";
 import { alternate, type LoadResult } from "../beyond-memory/alternate.ts";
 import type { LoadFlags } from "../beyond-memory/load.ts";
 import type { LimitedServer } from "../beyond-memory/servers.ts";
@@ -38,9 +41,11 @@ interface Row extends LoadResult {
 
 const PHASES = ["write", "read", "scan"];
 const FILL_SLICES = 6;
+const HAS_VOLUME = readVolumeVariable() !== undefined;
 const COLUMNS = [
   ...["phase", "server", "per second", "the first against it", "p99 ms", "CPU µs", "main thread µs"],
   ...["bytes read", "bytes written", "disk MB"],
+  ...(HAS_VOLUME ? ["disk operations"] : []),
 ];
 
 const { values } = parseArgs({
@@ -101,7 +106,15 @@ async function measure(servers: readonly LimitedServer[], shape: Shape, phase: s
 
 function formatRow(row: Row, index: number): string {
   const costs = [row.p99Ms, row.cpuUs, row.threadUs, row.readBytes, row.writtenBytes, row.diskBytes / 1e6];
-  return rowOf([row.phase, row.server, row.rate, index === 0 ? "" : formatSpread(row.ratio, 2), ...costs]);
+  const operations = HAS_VOLUME ? [row.diskOperations.toFixed(3)] : [];
+  return rowOf([
+    row.phase,
+    row.server,
+    row.rate,
+    index === 0 ? "" : formatSpread(row.ratio, 2),
+    ...costs,
+    ...operations,
+  ]);
 }
 
 const rows: Row[] = [];
