@@ -46,7 +46,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   logins: tests(["programs/logins.test.ts"], "real clients log in with only a password"),
   shapes: script("shapes/run.ts", 'data beyond the cache, through a failover and a scale-out: ARGS="--megabytes 400"'),
   cloud: {
-    about: 'real processes on limited volumes and links: ARGS="-t lossy" RELEASE=f98ead51',
+    about: 'real processes on limited volumes and links: ARGS="-t memory" RELEASE=f98ead51 MEGABYTES=800',
     args: [VITEST, "run", "--maxWorkers=1", "test/cloud/"],
   },
   "ordered-keys": script("swarm/ordered-keys.ts", 'ordered keys beside their model, under faults: ARGS="--minutes 5"'),
