@@ -15,7 +15,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { readTcpCounters } from "../base/network/tcp-counters.ts";
+import { measureRoundTripMs, readTcpCounters } from "../base/network/tcp-counters.ts";
 import type { TlsSource } from "../base/tls/credentials.ts";
 import { explainFailure } from "../base/tls/failures.ts";
 import type { ClusterId, NodeId } from "../meta/ids.ts";
@@ -172,8 +172,14 @@ export class PeerPool implements Service {
   }
 
   #measureLoss(): void {
-    for (const { link, linkSocket, loss } of this.#peers.values())
+    for (const { node, link, linkSocket, loss } of this.#peers.values()) {
       loss.take(link && linkSocket && readTcpCounters(linkSocket));
+      if (!loss.needsRoundTrip) continue;
+      // Use the HTTP port, because the peer port would log a connection that ends without a handshake.
+      void measureRoundTripMs({ host: node.host, port: node.httpPort }, this.#deps.clock).then((roundTripMs) => {
+        if (roundTripMs !== undefined) loss.noteRoundTrip(roundTripMs);
+      });
+    }
   }
 
   #add(node: TopologyNode): void {

@@ -1,7 +1,8 @@
 /** Reads the kernel's counters of a TCP connection (TCP_INFO). It needs no privileges, but works only on Linux with glibc. */
 
-import type { Socket } from "node:net";
+import { connect, type Socket } from "node:net";
 import { endianness } from "node:os";
+import type { Clock } from "../clock.ts";
 import { quietly } from "../process/quietly.ts";
 
 export interface TcpCounters {
@@ -9,15 +10,20 @@ export interface TcpCounters {
   readonly sentCount: number;
   /** The retransmitted segments, without those that the peer reported as duplicates. */
   readonly lostCount: number;
+  /** The shortest round trip of the last five minutes. It is over an hour while the kernel has measured none. */
+  readonly leastRoundTripMs: number;
 }
 
 const IPPROTO_TCP = 6;
 const TCP_INFO = 11;
 /** Byte offsets in `struct tcp_info` (linux/tcp.h). Linux 4.19 added the last field. */
 const TOTAL_RETRANS_AT = 100;
+const MIN_RTT_AT = 148;
 const DATA_SEGS_OUT_AT = 156;
 const DSACK_DUPS_AT = 216;
 const INFO_BYTES = DSACK_DUPS_AT + 4;
+/** Linux repeats a lost SYN after one second, so a connection that opens sooner has timed its first one. */
+const CONNECT_MS = 900;
 
 type GetSocketOption = (fd: number, level: number, name: number, value: Buffer, length: Buffer) => unknown;
 
@@ -36,7 +42,23 @@ export function readTcpCounters(socket: Socket): TcpCounters | undefined {
   return {
     sentCount: info.readUInt32LE(DATA_SEGS_OUT_AT),
     lostCount: info.readUInt32LE(TOTAL_RETRANS_AT) - info.readUInt32LE(DSACK_DUPS_AT),
+    leastRoundTripMs: info.readUInt32LE(MIN_RTT_AT) / 1000,
   };
+}
+
+/**
+ * Measures the network's round trip with the handshake of a new connection. The two kernels time it, so neither a busy process nor
+ * the backlog of another connection adds to it. Resolves with undefined if the handshake fails or loses a packet.
+ */
+export function measureRoundTripMs(address: { host: string; port: number }, clock: Clock): Promise<number | undefined> {
+  const { promise, resolve } = Promise.withResolvers<number | undefined>();
+  const socket = connect(address, () => resolve(readTcpCounters(socket)?.leastRoundTripMs));
+  const timer = clock.after(CONNECT_MS, () => resolve(undefined));
+  socket.on("error", () => resolve(undefined));
+  return promise.finally(() => {
+    timer.cancel();
+    socket.destroy();
+  });
 }
 
 function findGetSocketOption(): GetSocketOption {

@@ -1,10 +1,11 @@
 /**
  * Decides from TCP's retransmissions whether the path to one peer loses packets (docs/decisions/0090-cuts-and-lossy-links.md).
- * Pure. Delay plays no part, so neither a long round trip nor a slow peer counts as loss.
+ * Pure. Neither a long round trip nor a slow peer causes such retransmissions.
  *
  * Invariants
  * 1. All samples have the same weight, so one burst of traffic or one short outage cannot decide the result.
  * 2. The verdict starts at LOSSY_SHARE and ends only below HEALTHY_SHARE, so that it does not flap.
+ * 3. Loss does not count while packets queue on the path, because a saturated link drops packets without being faulty.
  */
 
 import type { TcpCounters } from "../../base/network/tcp-counters.ts";
@@ -14,27 +15,40 @@ export const LOSS_SAMPLE_MS = 5000;
 /** A sample is extended until it has this many segments. The heartbeats of an idle link send them in 5 to 10 s. */
 const MIN_SEGMENTS = 20;
 const MAX_SAMPLES = 12;
-/** TCP loses a few percent of its packets on a link that it saturates, so the threshold is well above that. */
 const LOSSY_SHARE = 0.1;
 const HEALTHY_SHARE = 0.03;
-const NOTHING: TcpCounters = { sentCount: 0, lostCount: 0 };
+/** A round trip that exceeds the path's shortest one by this much shows a queue. */
+const QUEUED_MS = 10;
+const NOTHING = { sentCount: 0, lostCount: 0 };
 
 export class LossMeter {
   /** The share of lost packets in percent while the path is lossy, and otherwise undefined. */
   lossPercent: number | undefined;
+  /** Whether the last sample had loss. The caller should then measure the round trip, and call `noteRoundTrip`. */
+  needsRoundTrip = false;
   /** The lost share of each recent sample, oldest first. */
   readonly #shares: number[] = [];
   #last = NOTHING;
   #open = NOTHING;
   #missedCount = 0;
+  /** The number of samples since the last one that had loss. */
+  #cleanCount = 0;
+  #leastRoundTripMs = Number.POSITIVE_INFINITY;
+  #isQueued = false;
 
   /** Call this for each new connection, whose counters start at zero. The samples are kept, because a lossy link breaks often. */
   noteConnection(): void {
     this.#last = NOTHING;
   }
 
+  noteRoundTrip(roundTripMs: number): void {
+    this.#leastRoundTripMs = Math.min(this.#leastRoundTripMs, roundTripMs);
+    this.#isQueued = roundTripMs > this.#leastRoundTripMs + QUEUED_MS;
+  }
+
   /** @param counters those of the current connection. Undefined if there is none, or if the system has no counters. */
   take(counters: TcpCounters | undefined): void {
+    this.needsRoundTrip = false;
     if (counters === undefined) {
       if (++this.#missedCount === MAX_SAMPLES) this.#forget();
       return;
@@ -45,7 +59,14 @@ export class LossMeter {
     this.#last = counters;
     this.#missedCount = 0;
     this.#open = sentCount < MIN_SEGMENTS ? { sentCount, lostCount } : NOTHING;
-    if (sentCount >= MIN_SEGMENTS) this.#add(Math.min(1, Math.max(0, lostCount / sentCount)));
+    if (sentCount < MIN_SEGMENTS) return;
+    const share = Math.min(1, Math.max(0, lostCount / sentCount));
+    this.needsRoundTrip = share >= HEALTHY_SHARE;
+    this.#cleanCount = share > 0 ? 0 : this.#cleanCount + 1;
+    // Accept a longer shortest round trip only from a path without loss. On a saturated path, it would include the queue.
+    if (this.#cleanCount >= MAX_SAMPLES || counters.leastRoundTripMs < this.#leastRoundTripMs)
+      this.#leastRoundTripMs = counters.leastRoundTripMs;
+    this.#add(this.#isQueued ? 0 : share);
   }
 
   #add(share: number): void {
@@ -60,6 +81,7 @@ export class LossMeter {
   #forget(): void {
     this.#shares.length = 0;
     this.#open = NOTHING;
+    this.#leastRoundTripMs = Number.POSITIVE_INFINITY;
     this.lossPercent = undefined;
   }
 }

@@ -11,6 +11,8 @@ class Path {
   readonly meter = new LossMeter();
   readonly changes: boolean[] = [];
   counters = { sentCount: 0, lostCount: 0 };
+  /** The shortest recent round trip, and that of a new connection. */
+  roundTripMs = 2;
   readonly #random = new Prng(1);
 
   run(seconds: number, segmentCount: number, lossShare: number): void {
@@ -18,7 +20,8 @@ class Path {
       let { lostCount } = this.counters;
       for (let i = 0; i < segmentCount; i++) if (this.#random.nextFloat() < lossShare) lostCount++;
       this.counters = { sentCount: (this.counters.sentCount + segmentCount) >>> 0, lostCount };
-      this.meter.take(this.counters);
+      this.meter.take({ ...this.counters, leastRoundTripMs: this.roundTripMs });
+      if (this.meter.needsRoundTrip) this.meter.noteRoundTrip(this.roundTripMs);
       const isLossy = this.meter.lossPercent !== undefined;
       if (isLossy !== (this.changes.at(-1) ?? false)) this.changes.push(isLossy);
     }
@@ -42,10 +45,28 @@ test.each(RATES)("a loss at the threshold does not make the verdict flap (%i seg
   expect(path.changes).toEqual([true]);
 });
 
-test.each(RATES)("the loss of a saturated link is not reported (%i segments in an interval)", (rate) => {
+test.each(RATES)("a loss of a few percent is not reported (%i segments in an interval)", (rate) => {
   const path = new Path();
   path.run(HOUR_S, rate, 0.04);
   expect(path.changes).toEqual([]);
+});
+
+test("the loss of a saturated link is not reported, because its packets queue", () => {
+  const path = new Path();
+  path.run(60, 33, 0);
+  path.roundTripMs = 50;
+  path.run(HOUR_S, 200, 0.2);
+  expect(path.changes).toEqual([]);
+});
+
+test("a path that has become longer for good is not taken for a saturated one", () => {
+  const path = new Path();
+  path.run(60, 33, 0);
+  path.roundTripMs = 300;
+  path.run(60, 33, 0);
+  expect(path.meter.needsRoundTrip).toBe(false);
+  path.run(45, 33, 0.2);
+  expect(path.changes).toEqual([true]);
 });
 
 test("a short outage is not reported, however many segments it loses", () => {
@@ -72,7 +93,7 @@ test("the samples of successive connections add up, and are forgotten after a mi
 test("a counter that wraps around does not disturb the measurement", () => {
   const path = new Path();
   path.counters = { sentCount: 2 ** 32 - 100, lostCount: 0 };
-  path.meter.take(path.counters);
+  path.meter.take({ ...path.counters, leastRoundTripMs: 2 });
   path.run(30, 2000, 0.2);
   expect(path.changes).toEqual([true]);
 });
