@@ -96,7 +96,7 @@ test("a new volume removes those that a run has left, but none that is in use", 
     process.stdout.write((await Volume.create("degraded")).home);`;
   const left = await runTool([process.execPath, "--input-type=module", "--eval", script]);
   expect(left).toContain("pika-volume-");
-  await create();
+  expect((await create()).counts.writtenBytes).toBeLessThan(MB);
   expect([existsSync(left), existsSync(used.path)]).toEqual([false, true]);
   await expect(used.limit({ iops: 1, megabytesPerSecond: 100, latencyMs: 0 })).rejects.toThrow("may not be slower");
 });

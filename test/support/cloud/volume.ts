@@ -39,7 +39,7 @@ export interface VolumeLimits {
   readonly latencyMs: number;
 }
 
-export const VOLUMES = {
+const VOLUMES = {
   /** AWS's gp3. Google's balanced disks are similar. */
   gp3: { iops: 3000, megabytesPerSecond: 125, latencyMs: 0.7 },
   /** Azure's Standard SSD. */
@@ -132,8 +132,9 @@ export class Volume {
   }
 
   get counts(): VolumeCounts {
-    const fields = readFileSync(this.#file("block/stat"), "utf8").trim().split(/\s+/);
-    const field = (index: number) => Number(fields[index]);
+    const read = (name: string) => readFileSync(this.#file(name), "utf8").trim().split(/\s+/);
+    const [first, now] = [read("first-stat"), read("block/stat")];
+    const field = (index: number) => Number(now[index]) - Number(first[index]);
     return {
       reads: field(0),
       readBytes: field(2) * SECTOR_BYTES,
@@ -177,6 +178,7 @@ export class Volume {
     // In a session of its own, the server does not get the terminal's signals.
     spawn(nice, [...priority, await buildTool("volume"), this.home], { detached: true, stdio: "ignore" }).unref();
     await waitFor(() => statSync(device).size > 0, { what: `FUSE to mount ${device}` });
+    await createLoopNodes();
     const loop = (await runTool(["losetup", "--find", "--show", "--direct-io=on", device])).trim();
     try {
       symlinkSync(`/sys/block/${basename(loop)}`, this.#file("block"));
@@ -184,6 +186,8 @@ export class Volume {
         writeFileSync(this.#file(`block/queue/${name}`), `${value}`);
       }
       await runTool(["mount", loop, this.path]);
+      // A loop device keeps the counts of its earlier users.
+      writeFileSync(this.#file("first-stat"), readFileSync(this.#file("block/stat")));
     } finally {
       // The kernel detaches a mounted loop device at its unmount.
       await runTool(["losetup", "--detach", loop]);
@@ -192,6 +196,16 @@ export class Volume {
 
   #file(name: string): string {
     return join(this.home, name);
+  }
+}
+
+/** A container's /dev has only the loop devices that existed at its start. */
+async function createLoopNodes(): Promise<void> {
+  // This makes the kernel add a device if none is free. Some versions then fail, because it has no node.
+  await runTool(["losetup", "--find"]).catch(() => undefined);
+  for (const folder of globSync("/sys/block/loop*")) {
+    const [node, numbers] = [`/dev/${basename(folder)}`, readFileSync(`${folder}/dev`, "utf8").trim().split(":")];
+    if (!existsSync(node)) await runTool(["mknod", "--mode=600", node, "b", ...numbers]);
   }
 }
 
