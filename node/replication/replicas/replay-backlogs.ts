@@ -8,10 +8,17 @@ import { BacklogMeter } from "../core/backlog-meter.ts";
 /** Unapplied entries count as a backlog from this age on. Under steady writes, every follower has some younger ones. */
 const LEAST_AGE_MS = 100;
 
-type MeasuredLog = Pick<ReplicaLog, "replica" | "role" | "isServing" | "appendedIndex" | "commitIndex" | "applied">;
+type MeasuredLog = Pick<
+  ReplicaLog,
+  "replica" | "role" | "isReplaying" | "isServing" | "appendedIndex" | "commitIndex" | "applied"
+>;
 
-/** The number of entries that the replica may apply now, and has not applied. A follower applies only committed entries. */
+/**
+ * The number of entries that the replica's running replay has left. A follower applies only committed entries.
+ * It is 0 while no replay runs, because those who wait for a backlog rely on it to shrink.
+ */
 export function countUnapplied(log: MeasuredLog): number {
+  if (!log.isReplaying) return 0;
   const endIndex = log.role === "leader" ? log.appendedIndex : Math.min(log.appendedIndex, log.commitIndex);
   return Math.max(0, endIndex - log.applied.index);
 }

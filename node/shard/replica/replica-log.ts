@@ -177,6 +177,8 @@ export interface ReplicaLog extends ConsistentLog {
   /** The interface for a standby's replicator. Each call fails unless this replica serves a slot of a standby. */
   readonly standby: Omit<StandbySlot, "confirm">;
 
+  /** Whether it applies its log now. A restarted replica does not, until it leads or has heard from a leader. */
+  readonly isReplaying: boolean;
   /** Whether it executes clients' commands now. */
   readonly isServing: boolean;
   /**

@@ -144,6 +144,10 @@ export class SlotReplica implements ReplicaLog {
     return this.#durable.at(this.#deps.node.log.syncer.durable);
   }
 
+  get isReplaying(): boolean {
+    return this.role === "leader" ? this.shard.hasRestToReplay : this.#isExecuting;
+  }
+
   get isServing(): boolean {
     return this.shard.isServing;
   }

@@ -6,6 +6,7 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 const FOLLOWER = {
   replica: replicaId(7),
   role: "follower",
+  isReplaying: true,
   isServing: false,
   appendedIndex: 30,
   commitIndex: Number.POSITIVE_INFINITY,
@@ -17,6 +18,7 @@ test.each([
   ["only the committed entries of a voter", { commitIndex: 12 }, [[7, 2, 500, 1000]]],
   ["the whole log of a leader that does not serve yet", { role: "leader", commitIndex: 12 }, [[7, 20, 500, 10_000]]],
   ["nothing for an idle slot", { appendedIndex: 10 }, []],
+  ["nothing for a restarted replica that waits for its role", { isReplaying: false }, []],
   ["nothing for a leader that serves", { role: "leader", isServing: true }, []],
   ["nothing for a replica that is being dropped", { replica: 0 as never }, []],
 ] as const)("the report has %s, from the second sample on", (_, change, wanted) => {
