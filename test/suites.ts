@@ -25,7 +25,7 @@ const SLOW = [
   "operator/manager/{consensus/reconciler,manager,moves/move-writes,moves/mover,moves/node-steps}",
   "packaging/tagged-version",
   "releases/{archives,released-forms,released-nodes}",
-  "sim/{cuts,large,ordered-keys,restored-metadata,stories}",
+  "sim/{cuts,large,narrow-links,ordered-keys,restored-metadata,stories}",
 ].map((pattern) => `test/${pattern}.test.ts`);
 
 /** A file belongs to the first project that takes it. */

@@ -311,7 +311,7 @@ export class Lane implements CallLane, Pace {
     this.#count(open, state, 1);
     if (state === "sent") {
       this.#sentBy = this.world.routes.table;
-      this.#mustDrain = call.weightBytes > LARGE_BYTES;
+      this.#mustDrain = call.weightBytes > LARGE_BYTES && !this.window.isWide;
     } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
     if (state === "done" && call.isWrite) this.#writeCount--;
     if (state === "done") this.heldBytes -= call.weightBytes;

@@ -423,7 +423,7 @@ export class OpenCall implements AskedCall, SharedRead {
     else if (!this.lane.mayForward || (call.kind === "task" && this.epoch !== routes.epoch)) this.answer(HANDED_BACK);
     else if (!call.table.exists) this.fail(noTableText(call.table.name));
     else if (node === undefined) this.#awaitRoute(NOT_SERVED);
-    else if (this.lane.window.admits(call.weightBytes)) this.#send(node);
+    else if (this.lane.window.admits(call)) this.#send(node);
   }
 
   /** Returns the node to forward the call to. Returns undefined if no peer leads its slot. */
@@ -441,6 +441,7 @@ export class OpenCall implements AskedCall, SharedRead {
       this.epoch = routes.epoch;
       this.laneNumber = lane.wireNumber();
       this.#wasSentFirst = lane.window.count === 0;
+      lane.window.noteLink(peer.link.windowBytes);
       this.become("sent");
       peer.sendOutputLimit(lane.outputLimitBytes);
       peer.send(this);

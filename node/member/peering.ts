@@ -13,6 +13,7 @@ import type { Calls } from "../calls/calls.ts";
 import type { NodeId } from "../meta/ids.ts";
 import { DEFAULT_DETECTION_MS, RENEW_MS } from "../meta/lease-rules.ts";
 import { BusyPeers, NO_STALL, type StallProbe } from "../peers/busy-peers.ts";
+import { SharedWindows } from "../peers/core/link-window.ts";
 import type { PeerLink, PeerLinkLimits } from "../peers/peer-link.ts";
 import { type PeerIdentity, PeerPool, type PeerStatus } from "../peers/peer-pool.ts";
 import { createPeerSecret } from "../peers/peer-secret.ts";
@@ -27,6 +28,8 @@ import { CutWatch } from "./cut-watch.ts";
 
 /** How often a starting node checks whether each peer has sent its initial state over the message bus between nodes. */
 const GREETING_POLL_MS = 5;
+/** The share of the node's working memory that all links together may have in flight beyond their base windows. */
+const WINDOWS_SHARE = 1 / 8;
 
 export interface PeeringOptions {
   readonly identity: PeerIdentity;
@@ -41,7 +44,15 @@ export interface PeeringOptions {
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
   readonly calls: Pick<
     Calls,
-    "forwardingClient" | "forwardingServer" | "held" | "followerReads" | "bus" | "noteRoles" | "turn" | "routes"
+    | "forwardingClient"
+    | "forwardingServer"
+    | "held"
+    | "followerReads"
+    | "bus"
+    | "noteRoles"
+    | "turn"
+    | "routes"
+    | "memory"
   >;
   /** The certificate to present to peers, and the CA to verify them with. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
@@ -91,7 +102,8 @@ export class Peering implements Service {
     deps.calls.routes.cuts = this.cuts;
     held.isBusy = isBusy;
     consensus.blocked.probe = isBlockedByCommand;
-    const shared = { clock, logger, secret, tls: deps.tls, explainsSilence };
+    const windows = new SharedWindows(() => WINDOWS_SHARE * deps.calls.memory.capacityBytes);
+    const shared = { clock, logger, secret, tls: deps.tls, windows, explainsSilence };
     const linkOptions = { identity, ...(limits === undefined ? {} : { limits }) };
     this.#pool = new PeerPool(linkOptions, {
       ...shared,

@@ -22,6 +22,7 @@ import type { ClusterId, NodeId } from "../meta/ids.ts";
 import type { Topology, TopologyNode } from "../meta/topology/topology.ts";
 import type { HandlersOf } from "../wire/messages.ts";
 import { DialerHandshake } from "./core/handshake.ts";
+import type { SharedWindows } from "./core/link-window.ts";
 import { LOSS_SAMPLE_MS, LossMeter } from "./core/loss-meter.ts";
 import { InboundTable } from "./inbound-table.ts";
 import {
@@ -62,6 +63,7 @@ export interface PeerPoolDeps {
   /** The credentials for mutual TLS. A peer's certificate must match the dialled host. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
   readonly explainsSilence?: ExplainsSilence | undefined;
+  readonly windows?: SharedWindows | undefined;
 }
 
 /** The state of the link to one peer, for this node's readiness check and for display. */
@@ -277,6 +279,7 @@ export class PeerPool implements Service {
       clock,
       atTurnEnd,
       explainsSilence: this.#deps.explainsSilence,
+      windows: this.#deps.windows,
     });
     peer.link = link;
     peer.linkSocket = socket;

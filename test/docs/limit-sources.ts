@@ -268,6 +268,12 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "keeps its peer links": ["busy-peers: MAX_STALL_MS"],
 
   // Between nodes
+  "large values in flight on one link": [
+    "link-window: MIN_WINDOW_BYTES",
+    "link-window: MAX_WINDOW_BYTES",
+    "frame: PART_BYTES",
+    "WINDOWS_SHARE",
+  ],
   "watches of one link": ["MAX_WATCHES", "MAX_WATCHED_BYTES"],
   "binlog that an EXEC checks": ["watch-marks: MAX_SCAN_BYTES", "watch-marks: ARGUMENT_BYTES", MEASURED],
   "at once to followers": ["leader: MAX_SNAPSHOTS"],

@@ -77,10 +77,18 @@ interface Mark {
   readonly kind: "data" | "probe" | "quietProbe";
 }
 
+/** When an answer arrived, and how many bytes the link had then had acknowledged in all. */
+interface Answer {
+  readonly atMs: number;
+  readonly totalBytes: number;
+}
+
 export class LinkWindow {
   sizeBytes = BASE_WINDOW_BYTES;
   readonly #shared: SharedWindows;
   readonly #marks: Mark[] = [];
+  /** The answers of the last round trip, and the one before them. */
+  readonly #answers: Answer[] = [];
   /** The least round trips since the last probe, and since the handshake or the last probe of a quiet node. */
   #recentTripMs = Number.POSITIVE_INFINITY;
   #provenTripMs = Number.POSITIVE_INFINITY;
@@ -169,10 +177,11 @@ export class LinkWindow {
     this.#recentTripMs = mark.kind === "data" ? Math.min(this.#recentTripMs, tripMs) : tripMs;
     this.#provenTripMs = mark.kind === "quietProbe" ? tripMs : Math.min(this.#provenTripMs, tripMs);
     if (mark.kind === "quietProbe") this.#shared.quietTripMs = tripMs;
+    const recentBytesPerMs = this.#measureRecentRate(nowMs, mark.sizeBytes);
     if (mark.kind !== "data") return 0;
     this.#flightBytes -= mark.sizeBytes;
     this.#addMarked(-mark.heldBytes);
-    this.#resize(mark.flightBytes / tripMs, tripMs);
+    this.#resize(Math.max(mark.flightBytes / tripMs, recentBytesPerMs), tripMs);
     return mark.sizeBytes;
   }
 
@@ -188,6 +197,21 @@ export class LinkWindow {
 
   get #heldBytes(): number {
     return this.#markedBytes + this.#unmarkedHeldBytes;
+  }
+
+  /**
+   * Returns the rate of about the last round trip of a long link. While TCP is still doubling its own window, a Mark's whole wait
+   * shows a far lower rate. Returns 0 on a narrow link, where so short a time would miss the turns of other links.
+   */
+  #measureRecentRate(nowMs: number, sizeBytes: number): number {
+    const answers = this.#answers;
+    const fromMs = nowMs - this.#leastTripMs;
+    const totalBytes = (answers.at(-1)?.totalBytes ?? 0) + sizeBytes;
+    answers.push({ atMs: nowMs, totalBytes });
+    while (answers.length > MAX_MARKS || (answers.length > 2 && (answers[1] as Answer).atMs <= fromMs)) answers.shift();
+    const first = answers[0] as Answer;
+    if (this.isNarrow || this.#leastTripMs < LONG_TRIP_MS || first.atMs > fromMs) return 0;
+    return (totalBytes - first.totalBytes) / (nowMs - first.atMs);
   }
 
   #resize(bytesPerMs: number, tripMs: number): void {

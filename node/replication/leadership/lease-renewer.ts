@@ -64,6 +64,12 @@ const FULL_RATE_ROUNDS = 20;
  */
 const QUIET_ROUNDS = GRANT_MS / RENEW_MS + 1;
 
+/**
+ * A link that has carried this much in one round is not silent, although its heartbeats are late. They wait behind its window,
+ * which can take seconds if a fast link has suddenly become narrow.
+ */
+const FLOWING_BYTES = 4096;
+
 interface Peer {
   readonly schedule: IdleSchedule;
   channel: Channel | undefined;
@@ -85,6 +91,8 @@ interface Peer {
   skippedRounds: number;
   /** Silence in addition to the whole `silentRounds`. It is 0, except when the peer reaches the detection time between two rounds. */
   extraSilenceMs: number;
+  /** The link's `carriedBytes` in the last round. */
+  carriedBytes: number;
 }
 
 function silenceMsOf(peer: Peer): number {
@@ -232,6 +240,10 @@ export class LeaseRenewer {
     this.#detectionTimer?.cancel();
     const detectionMs = this.#detectionMs;
     for (const [node, peer] of this.#peers) {
+      const carriedBytes = peer.channel?.carriedBytes ?? 0;
+      if (carriedBytes - peer.carriedBytes >= FLOWING_BYTES && silenceMsOf(peer) < detectionMs)
+        peer.silentRounds = Math.min(peer.silentRounds, 1);
+      peer.carriedBytes = carriedBytes;
       const [silenceMs, reportedMs] = [silenceMsOf(peer), reportedSilenceMsOf(peer)];
       const maySkip = peer.channel !== undefined && peer.schedule.nextRound(peer.channel, nowMs);
       const isSkipped = maySkip && isIdleRate && !isShort;
@@ -290,6 +302,7 @@ export class LeaseRenewer {
         silentRounds: 0,
         skippedRounds: 0,
         extraSilenceMs: 0,
+        carriedBytes: 0,
       };
       this.#peers.set(node, peer);
     }

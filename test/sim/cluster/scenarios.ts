@@ -11,6 +11,7 @@ import { hasSucceeded } from "./clients.ts";
 import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
+import { crowdedLink, longLink, shapeOfNarrowLinks } from "./narrow-links.ts";
 import { replacedNode } from "./node-replacement.ts";
 import { slowFollower, slowReturn, slowSuccessor } from "./replay-backlogs.ts";
 import { shapeOfStop, stopOfEverything } from "./stop-of-everything.ts";
@@ -426,11 +427,15 @@ export const OTHER_STORIES = [
   slowFollower,
   slowReturn,
   slowSuccessor,
+  crowdedLink,
+  longLink,
   ...TRANSACTION_STORIES,
 ];
 
 /** What a story needs of its cluster. The seed chooses the rest. */
 const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<Shape>>([
+  [crowdedLink, shapeOfNarrowLinks],
+  [longLink, shapeOfNarrowLinks],
   [stopOfEverything, shapeOfStop],
   // Simulated clocks drift by up to 1 %, which over hours would be a reason to hand over.
   [managersDownForHours, () => ({ clocks: 1 })],
