@@ -25,20 +25,18 @@ const INFO_BYTES = DSACK_DUPS_AT + 4;
 /** Linux repeats a lost SYN after one second, so a connection that opens sooner has timed its first one. */
 const CONNECT_MS = 900;
 
-type GetSocketOption = (fd: number, level: number, name: number, value: Buffer, length: Buffer) => unknown;
+/** Fills `info` with the socket's `struct tcp_info`. Returns false if that fails. */
+type ReadInfo = (fd: number, info: Buffer) => boolean;
 
-let getSocketOption: GetSocketOption | undefined;
+let readInfo: ReadInfo | undefined;
 
 /** Returns the counters of a connected plain or TLS socket, or undefined if the system does not provide them. */
 export function readTcpCounters(socket: Socket): TcpCounters | undefined {
   const fd = (socket as { _handle?: { fd?: number } | null })._handle?.fd ?? -1;
   if (fd < 0) return undefined;
-  getSocketOption ??= findGetSocketOption();
+  readInfo ??= findReadInfo();
   const info = Buffer.alloc(INFO_BYTES);
-  const length = Buffer.alloc(4);
-  length.writeUInt32LE(INFO_BYTES);
-  if (getSocketOption(fd, IPPROTO_TCP, TCP_INFO, info, length) !== 0 || length.readUInt32LE() < INFO_BYTES)
-    return undefined;
+  if (!readInfo(fd, info)) return undefined;
   return {
     sentCount: info.readUInt32LE(DATA_SEGS_OUT_AT),
     lostCount: info.readUInt32LE(TOTAL_RETRANS_AT) - info.readUInt32LE(DSACK_DUPS_AT),
@@ -61,12 +59,19 @@ export function measureRoundTripMs(address: { host: string; port: number }, cloc
   });
 }
 
-function findGetSocketOption(): GetSocketOption {
-  if (process.platform !== "linux" || endianness() !== "LE") return () => -1;
+function findReadInfo(): ReadInfo {
+  if (process.platform !== "linux" || endianness() !== "LE") return () => false;
   try {
     const signatures = { getsockopt: { arguments: ["i32", "i32", "i32", "buffer", "buffer"], return: "i32" } } as const;
-    return quietly(() => process.getBuiltinModule("node:ffi").dlopen("libc.so.6", signatures)).functions.getsockopt;
+    const { getsockopt } = quietly(() =>
+      process.getBuiltinModule("node:ffi").dlopen("libc.so.6", signatures),
+    ).functions;
+    return (fd, info) => {
+      const length = Buffer.alloc(4);
+      length.writeUInt32LE(info.length);
+      return getsockopt(fd, IPPROTO_TCP, TCP_INFO, info, length) === 0 && length.readUInt32LE() === info.length;
+    };
   } catch {
-    return () => -1;
+    return () => false;
   }
 }
