@@ -1,5 +1,6 @@
 /** Adapts a `ReplicaLog` to the `LogView` of core/log-comparison.ts. */
 
+import { codeOf } from "../base/errors.ts";
 import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import type { LogView } from "./core/log-comparison.ts";
 
@@ -15,7 +16,17 @@ export function viewLog(log: ReplicaLog): LogView {
     last: log.last,
     firstIndex: log.firstIndex,
     isConsistent: log.isConsistent,
-    positionAt: (index) => log.positionAt(index),
-    previousCrcAt: (index) => log.entriesFrom(index, 1)?.map(previousCrcOf)[0],
+    positionAt: (index) => unlessCorrupt(() => log.positionAt(index)),
+    previousCrcAt: (index) => unlessCorrupt(() => log.entriesFrom(index, 1)?.map(previousCrcOf)[0]),
   };
+}
+
+/** A damaged entry cannot be compared, like one that the log no longer holds. The reader has already reported the damage. */
+function unlessCorrupt<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (codeOf(error) !== "BinlogCorrupt") throw error;
+    return undefined;
+  }
 }

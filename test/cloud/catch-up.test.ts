@@ -35,25 +35,25 @@ test("a leader on gp3 reads 150 MB of cold log for 64 slots at most three times,
   const { pid } = cluster.member(leader).process;
   const before = { processBytes: readBytesOf(pid), ...volume.counts };
 
-  await cluster.bringBack(follower);
-  const startMs = clock.monotonicMs();
-  let isCaughtUp = false;
-  // WAIT covers the last write of this connection in each slot.
-  const waited = redis.wait(1, 80_000).finally(() => {
-    isCaughtUp = true;
-  });
-  // The PINGs do not wait for each other, so that a pause of the leader counts for as long as it lasts.
   const pinger = cluster.client(leader);
   await pinger.ping();
+  let isCaughtUp = false;
+  // WAIT covers the last write of this connection in each slot.
+  const waited = Promise.all([redis.wait(1, 80_000), cluster.bringBack(follower)]).finally(() => {
+    isCaughtUp = true;
+  });
+  // PINGs count from the first reads on. They do not wait for each other, so a pause of the leader counts for as long as it lasts.
+  let startMs: number | undefined;
   const pings: Promise<number>[] = [];
   for (; !isCaughtUp; await delay(clock, PING_EVERY_MS)) {
     if (volume.counts.readBytes < before.readBytes + MB) continue;
     const sentMs = clock.monotonicMs();
+    startMs ??= sentMs;
     pings.push(pinger.ping().then(() => Math.round(clock.monotonicMs() - sentMs)));
   }
   const pingsMs = (await Promise.all(pings)).sort((a, b) => a - b);
   const figures = {
-    catchUpMs: Math.round(clock.monotonicMs() - startMs),
+    catchUpMs: Math.round(clock.monotonicMs() - (startMs ?? 0)),
     readMb: Math.round((readBytesOf(pid) - before.processBytes) / MB),
     diskMb: Math.round((volume.counts.readBytes - before.readBytes) / MB),
     diskReads: volume.counts.reads - before.reads,
@@ -62,7 +62,7 @@ test("a leader on gp3 reads 150 MB of cold log for 64 slots at most three times,
     p90PingMs: pingsMs[Math.floor(0.9 * pingsMs.length)],
   };
   printFigures(figures);
-  expect(await waited).toBe(1);
+  expect((await waited)[0]).toBe(1);
   expect(figures.diskMb, "the follower got the log, and it was cold").toBeGreaterThan((0.8 * LOG_BYTES) / MB);
   expect(Math.max(figures.readMb, figures.diskMb)).toBeLessThanOrEqual((3 * LOG_BYTES) / MB);
   expect(figures.p90PingMs).toBeLessThan(50);

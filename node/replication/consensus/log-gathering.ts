@@ -8,6 +8,7 @@ import { delay, nextTurn } from "../../base/clock.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { EntryHeader, readHeaderOf } from "../../binlog/entry.ts";
 import { isGrouped, readGroupLink } from "../../binlog/group-link.ts";
+import { readEntries } from "../../shard/replica/load-entries.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { BestLog } from "./core/ballot.ts";
 import { findLastWhole, type UncommittedTail } from "./core/broken-links.ts";
@@ -80,7 +81,7 @@ async function readTail(log: ReplicaLog): Promise<UncommittedTail> {
   const links: UncommittedTail["links"][number][] = [];
   while (commitIndex + terms.length < log.last.index) {
     if (terms.length > 0) await nextTurn();
-    const bodies = log.entriesFrom(commitIndex + terms.length + 1, SLICE_BYTES);
+    const bodies = await readEntries(log, commitIndex + terms.length + 1, SLICE_BYTES);
     if (!bodies?.length) throw new OperatingError("BinlogMissing", "the binlog lacks uncommitted entries");
     for (const body of bodies) {
       readHeaderOf(body, header);

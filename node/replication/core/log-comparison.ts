@@ -52,22 +52,27 @@ export function compareLogs(log: LogView, theirs: LogPosition): Comparison {
   return { kind: "probe", firstIndex: 0, lastIndex: Math.min(theirs.index, log.last.index) };
 }
 
+/** Returns the positions at `probeIndexes`. */
+export function probePositions(log: LogView, firstIndex: number, lastIndex: number): LogPosition[] {
+  return probeIndexes(log, firstIndex, lastIndex).flatMap((index) => positionOf(log, index) ?? []);
+}
+
 /**
- * Returns evenly spaced positions from `firstIndex` to `lastIndex` inclusive.
+ * Returns evenly spaced indexes from `firstIndex` to `lastIndex` inclusive.
  * The range is clamped to the entries that the log holds.
  */
-export function probePositions(log: LogView, firstIndex: number, lastIndex: number): LogPosition[] {
+export function probeIndexes(
+  log: Pick<LogView, "firstIndex" | "last">,
+  firstIndex: number,
+  lastIndex: number,
+): number[] {
   const high = Math.min(lastIndex, log.last.index);
   const lowest = log.firstIndex <= 1 ? 0 : Math.min(log.firstIndex, log.last.index);
   const low = Math.max(firstIndex, lowest);
-  const positions: LogPosition[] = [];
   const count = Math.min(MAX_PROBE_POSITIONS, high - low + 1);
-  for (let i = 0; i < count; i++) {
-    const index = count === 1 ? high : low + Math.floor((i * (high - low)) / (count - 1));
-    const position = positionOf(log, index);
-    if (position !== undefined) positions.push(position);
-  }
-  return positions;
+  return Array.from({ length: count }, (_, i) =>
+    count === 1 ? high : low + Math.floor((i * (high - low)) / (count - 1)),
+  );
 }
 
 /**

@@ -24,6 +24,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { isGrouped } from "../../binlog/group-link.ts";
 import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
+import { loadEntries } from "../../shard/replica/load-entries.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type {
   BinlogSync,
@@ -345,6 +346,14 @@ export class FollowerStream {
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "probing")) return;
     this.unledSinceMs = undefined;
     this.#state = "probing";
+    const { id } = this;
+    const indexes = message.positions.map(({ index }) => index);
+    const loaded = loadEntries(this.log, indexes, this.#host);
+    if (loaded === undefined) this.#resolveProbe(message);
+    else void loaded.then(() => this.id === id && this.#state === "probing" && this.#resolveProbe(message));
+  }
+
+  #resolveProbe(message: BinlogSyncProbe): void {
     const step = resolveProbe(viewLog(this.log), this.#bounds, message.positions);
     if (step.kind === "ask") {
       this.#bounds = step.bounds;

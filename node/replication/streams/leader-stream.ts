@@ -7,6 +7,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
+import { loadEntries } from "../../shard/replica/load-entries.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import { CLOUD_LINKS_VERSION } from "../../wire/protocol-version.ts";
 import type {
@@ -22,7 +23,7 @@ import type { CopyBackoff, CopyPause, LogSample } from "../core/copy-backoff.ts"
 import { logOutrunText } from "../core/copy-progress.ts";
 import type { FollowerTrack } from "../core/follower-track.ts";
 import { isSnapshotCheaper } from "../core/learners.ts";
-import { compareLogs, probePositions } from "../core/log-comparison.ts";
+import { compareLogs, probeIndexes, probePositions } from "../core/log-comparison.ts";
 import type { Gate } from "../gate.ts";
 import { viewLog } from "../log-view.ts";
 import type { CopyThrottle } from "../snapshots/copy-throttle.ts";
@@ -36,6 +37,13 @@ import type { TableOutlet } from "../table-outlet.ts";
 const MESSAGE_BYTES = 128 * 1024;
 /** How often a paused copy checks whether it may begin. */
 const PAUSE_POLL_MS = 500;
+
+const throttledReaders = new WeakMap<Channel, object>();
+
+/** Returns with which other streams a stream passes through old log. Throttled streams must not slow down the link's others. */
+function readerOf(channel: Channel, isThrottled: boolean): object {
+  return isThrottled ? throttledReaders.getOrInsert(channel, {}) : channel;
+}
 
 export interface LeaderStreamOptions {
   readonly id: number;
@@ -77,7 +85,7 @@ export class LeaderStream {
   #isQueued = false;
   /** The bytes of a throttled message that had to wait for its turn. The throttle is charged for them with the next message. */
   #unpaidBytes = 0;
-  /** The next entry is large, and the log is reading it in steps. */
+  /** The next entry is not in memory, and the log is loading it. */
   #isLoading = false;
   readonly #onLoading = (loaded: Promise<void>): void => {
     this.#isLoading = true;
@@ -101,14 +109,23 @@ export class LeaderStream {
 
   /** Starts the stream from the position that the follower has reported. */
   open(message: BinlogSyncOpen): void {
-    const { log, track } = this.#options;
     this.#windowBytes = message.windowBytes;
     this.#canResume = message.canResume;
     this.#openedAtIndex = message.last.index;
-    if (message.wantsSnapshot) {
-      this.#copy("diverged");
-      return;
-    }
+    if (message.wantsSnapshot) this.#copy("diverged");
+    else this.#afterLoading([message.last.index], () => this.#compare(message));
+  }
+
+  /** Calls `run` when the entries at `indexes` can be read without the disk, unless the stream is closed by then. */
+  #afterLoading(indexes: readonly number[], run: () => void): void {
+    const { log, learner } = this.#options;
+    const loaded = loadEntries(log, indexes, readerOf(this.channel, learner !== undefined));
+    if (loaded === undefined) run();
+    else void loaded.then(() => this.#isClosed || run());
+  }
+
+  #compare(message: BinlogSyncOpen): void {
+    const { log, track } = this.#options;
     const comparison = compareLogs(viewLog(log), message.last);
     switch (comparison.kind) {
       case "stream":
@@ -231,8 +248,9 @@ export class LeaderStream {
   #readEntries(): readonly Buffer[] | undefined {
     const { log, track } = this.#options;
     const maxBytes = Math.min(MESSAGE_BYTES, this.channel.partBytes ?? MESSAGE_BYTES, track.roomBytes);
+    const reader = readerOf(this.channel, this.#usedBytes !== undefined);
     try {
-      return log.entriesFrom(track.sentIndex + 1, maxBytes, this.#onLoading);
+      return log.entriesFrom(track.sentIndex + 1, maxBytes, { reader, onLoading: this.#onLoading });
     } catch (error) {
       if (codeOf(error) === "BinlogCorrupt") return undefined;
       throw error;
@@ -296,7 +314,9 @@ export class LeaderStream {
 
   #sendProbe(firstIndex: number, lastIndex: number): void {
     const { outlet, id, log, term } = this.#options;
-    outlet.send("binlogSyncProbe", id, { term, positions: probePositions(viewLog(log), firstIndex, lastIndex) });
+    this.#afterLoading(probeIndexes(log, firstIndex, lastIndex), () => {
+      outlet.send("binlogSyncProbe", id, { term, positions: probePositions(viewLog(log), firstIndex, lastIndex) });
+    });
   }
 
   #copy(cause: SnapshotCause): void {

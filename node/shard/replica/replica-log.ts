@@ -225,7 +225,7 @@ export interface ReplicaLog extends ConsistentLog {
    * With `wait`, the list ends before an entry that is not in memory, so it may be empty. Call again when `loaded` resolves.
    * Without it, such an entry is read on this thread.
    */
-  entriesFrom(index: number, maxBytes: number, wait?: ReadWait | ReadWait["onLoading"]): readonly Buffer[] | undefined;
+  entriesFrom(index: number, maxBytes: number, wait?: ReadWait): readonly Buffer[] | undefined;
   /** The position of the entry at `index`; undefined where the log does not hold it. It may block (see load-entries.ts). */
   positionAt(index: number): LogPosition | undefined;
   /**

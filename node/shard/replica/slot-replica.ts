@@ -279,8 +279,7 @@ export class SlotReplica implements ReplicaLog {
     this.shard.archiveNeedsFrom = fromIndex;
   }
 
-  entriesFrom(index: number, maxBytes: number, how?: ReadWait | ReadWait["onLoading"]): readonly Buffer[] | undefined {
-    const wait = typeof how === "function" ? { reader: this.#deps.node, onLoading: how } : how;
+  entriesFrom(index: number, maxBytes: number, wait?: ReadWait): readonly Buffer[] | undefined {
     const bodies: Buffer[] = [];
     let sizeBytes = 0;
     // A look-up of one entry says so, because nothing after that entry is then worth loading.

@@ -10,10 +10,13 @@ export const OLD_LOG = { slotCount: 16, sizeBytes: 30_000_000, segmentBytes: 8 *
 const VALUE = Buffer.alloc(6000, "v");
 
 /** Overwrites a few keys at the leader of all slots. The first slots get most of the writes. */
-export function writeOldLog(machine: ReplicaMachine, afterTurn: () => void = () => {}): void {
+export function writeOldLog(
+  machine: ReplicaMachine,
+  { sizeBytes = OLD_LOG.sizeBytes, afterTurn = () => {} } = {},
+): void {
   const prng = new Prng(1);
   const { log, executors } = machine.plane;
-  for (const endBytes = log.writer.writtenBytes + OLD_LOG.sizeBytes; log.writer.writtenBytes < endBytes; ) {
+  for (const endBytes = log.writer.writtenBytes + sizeBytes; log.writer.writtenBytes < endBytes; ) {
     for (let i = 0; i < 20; i++) {
       const slot = prng.nextBelow(1 + prng.nextBelow(OLD_LOG.slotCount));
       executeAt(machine.replica(slot).shard, Argv.of("SET", `key-${i}`, VALUE.subarray(prng.nextBelow(1000))));
@@ -23,7 +26,7 @@ export function writeOldLog(machine: ReplicaMachine, afterTurn: () => void = () 
   }
 }
 
-/** Returns a function that reports the reads since now. `passes` is the bytes read, divided by the size of `writeOldLog`'s log. */
+/** Returns a function that reports the reads since now. `passes` is the bytes read, divided by OLD_LOG.sizeBytes. */
 export function countReads({ disk }: ReplicaMachine): () => { blockingCount: number; passes: number } {
   const { blockingReads, backgroundReads } = disk.files;
   const readBytes = () => blockingReads.sizeBytes + backgroundReads.sizeBytes;
@@ -36,9 +39,9 @@ export async function startWithSlots(firstId = 1): Promise<{ machine: ReplicaMac
   return { machine, replicas: Array.from({ length: OLD_LOG.slotCount }, (_, slot) => machine.replica(slot)) };
 }
 
-export async function leadOldLog() {
+export async function leadOldLog(sizeBytes = OLD_LOG.sizeBytes) {
   const { machine, replicas } = await startWithSlots();
   for (const replica of replicas) await replica.becomeLeader(1);
-  writeOldLog(machine);
+  writeOldLog(machine, { sizeBytes });
   return { machine, replicas, readsSince: countReads(machine) };
 }

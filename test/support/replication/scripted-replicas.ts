@@ -44,6 +44,7 @@ export interface ScriptOptions {
   /** Node 0 leads every slot, node 1 follows, and node 2 holds nothing. By default each node has all slots, and leads one. */
   readonly isPair?: boolean;
   readonly slotCount?: number;
+  readonly segmentBytes?: number;
   /** With these the cluster is at feature level 2. */
   readonly copyLimits?: CopyLimits;
   readonly table?: TopologyTable;
@@ -141,7 +142,8 @@ export class ScriptedReplicas {
     const known = this.#persisted[node];
     if (!this.areManagersUp && known === undefined) return;
     const { featureLevel } = this.topology;
-    await this.machine(node).start({ level: () => featureLevel });
+    const { segmentBytes } = this.#options;
+    await this.machine(node).start({ level: () => featureLevel, ...(segmentBytes && { segmentBytes }) });
     this.#watch(node);
     this.onStart(this.machine(node));
     const isRestart = known !== undefined;

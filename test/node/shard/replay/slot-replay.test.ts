@@ -1,22 +1,23 @@
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { nextTurn } from "../../../../node/base/clock.ts";
-import { countReads, startWithSlots, writeOldLog } from "../../../support/replication/old-log.ts";
+import { countReads, OLD_LOG, startWithSlots, writeOldLog } from "../../../support/replication/old-log.ts";
 
 /** A follower that has appended a long log in its leader's order, and has applied none of it. */
-async function appendBacklog() {
+async function appendBacklog(sizeBytes = OLD_LOG.sizeBytes) {
   const [leader, follower] = [await startWithSlots(), await startWithSlots(1001)];
   for (const replica of leader.replicas) await replica.becomeLeader(1);
   for (const replica of follower.replicas) {
     replica.becomeFollower(1);
     replica.shard.pauseReplay();
   }
-  writeOldLog(leader.machine, () => {
+  const afterTurn = () => {
     for (const replica of follower.replicas) {
       replica.appendFromLeader(leader.machine.replica(replica.slot).entriesFrom(replica.last.index + 1, 1e9) ?? []);
     }
     follower.machine.plane.executors.endTurn();
-  });
+  };
+  writeOldLog(leader.machine, { sizeBytes, afterTurn });
   return { leader, ...follower };
 }
 
@@ -31,7 +32,7 @@ test("a follower replays a long backlog with about one pass over its log, and wi
 });
 
 test("a slot that becomes the leader stops waiting for the replay of a slot that follows", async () => {
-  const { replicas } = await appendBacklog();
+  const { replicas } = await appendBacklog(16_000_000);
   const [stuck, chosen] = [present(replicas[0], "a slot"), present(replicas[1], "a slot")];
   // The clock stands still, so the time limit for a blocked slot never ends the wait.
   stuck.shard.data.relief = () => new Promise(() => {});

@@ -3,15 +3,15 @@ import { loadEntries, readEntries } from "../../../../node/shard/replica/load-en
 import { leadOldLog } from "../../../support/replication/old-log.ts";
 
 test("loadEntries and readEntries get old entries without a blocking read, and recent ones without a wait", async () => {
-  const { machine, readsSince } = await leadOldLog();
+  const { machine, readsSince } = await leadOldLog(10_000_000);
   const log = machine.replica(0);
   const { index } = log.last;
   expect(loadEntries(log, [0, index - 1, index, index + 1], {})).toBeUndefined();
-  const indexes = [1, 300, 700];
+  const indexes = [1, 100, 200];
   await loadEntries(log, indexes, {});
   expect(indexes.map((at) => log.positionAt(at)?.index)).toEqual(indexes);
   expect(readsSince().passes).toBeLessThan(0.01);
-  const bodies = await readEntries(log, 2, 3_000_000);
+  const bodies = await readEntries(log, 2, 1_500_000);
   expect(readsSince().blockingCount).toBe(0);
-  expect(Buffer.concat(bodies ?? []).equals(Buffer.concat(log.entriesFrom(2, 3_000_000) ?? []))).toBe(true);
+  expect(Buffer.concat(bodies ?? []).equals(Buffer.concat(log.entriesFrom(2, 1_500_000) ?? []))).toBe(true);
 });
