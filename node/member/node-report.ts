@@ -15,6 +15,7 @@ import {
   type ReplicaPosition,
 } from "../meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
+import { FOLLOWER_LAG_MS, RENEW_MS } from "../meta/lease-rules.ts";
 import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/reports/clock-report.ts";
 import type { EngineReport } from "../meta/reports/engine-report.ts";
@@ -32,9 +33,6 @@ import { ThreadLoad } from "./thread-load.ts";
 
 /** A learner is not in sync while it has more entries than this to execute: a hand-over would have to wait for them. */
 const LEARNER_LAG_ENTRIES = 20_000;
-
-/** A follower may replace its lost leader only if it was in sync at most this long before the leader went silent. */
-const ORPHAN_LAG_MS = 2000;
 
 /**
  * A returning leader saves its lost writes slot by slot. They are reported as one loss, once the count has been stable for this
@@ -114,12 +112,12 @@ export class NodeReporter implements NodeReport {
       return status.isLearner && status.lagEntries > LEARNER_LAG_ENTRIES ? REPLICA_CATCHING_UP : REPLICA_IN_SYNC;
     }
     if (state === "copying") return REPLICA_COPYING;
-    const heardMs = this.#sources.peering()?.replication.grants.heardMs(leader) ?? Number.POSITIVE_INFINITY;
+    const askedMs = this.#sources.peering()?.replication.grants.askedMs(leader) ?? Number.POSITIVE_INFINITY;
     // The follower may take over if it was in sync shortly before its leader was last active.
     // From `unledSinceMs` on, the leader's node still answered but did not lead, so it wrote nothing that the follower could
     // miss.
     const mayTakeOver =
-      wholeMs >= Math.min(heardMs, unledSinceMs ?? heardMs) - ORPHAN_LAG_MS &&
+      wholeMs >= Math.min(askedMs, unledSinceMs ?? askedMs) - FOLLOWER_LAG_MS &&
       this.#sources.featureLevel() >= FAILOVER_LEVEL;
     return mayTakeOver ? REPLICA_ORPHANED : REPLICA_CATCHING_UP;
   }
@@ -276,11 +274,13 @@ export class NodeReporter implements NodeReport {
       else if (!this.#silentSince.has(node)) this.#silentSince.set(node, nowMs);
       const since = this.#silentSince.get(node);
       const heardMs = grants.heardMs(node);
+      const delayMs = Math.round((heardMs ?? 0) - (grants.askedMs(node) ?? 0));
       return {
         node,
         isReachable: isLinked,
         silentMs: since === undefined ? 0 : Math.round(nowMs - since),
         heardAgoMs: heardMs === undefined ? undefined : Math.round(nowMs - heardMs),
+        delayMs: delayMs > RENEW_MS ? delayMs : undefined,
         isMissed: grants.isReportedMissed(node),
         lossPercent,
       };

@@ -14,6 +14,8 @@ export const RENEW_MS = 150;
 /** How long a lease vote binds the voter. The receiver relies on the vote for only GRANT_MS, which allows for 1 % of clock drift. */
 export const BOUND_MS = GRANT_MS * 1.01 + 1;
 export const DEFAULT_DETECTION_MS = 2000;
+/** A follower may replace its leader only if it lagged by at most this time when the leader last answered a heartbeat. */
+export const FOLLOWER_LAG_MS = 1500;
 
 /**
  * The revocation of a node's lease: from `epoch` on, the node gets no lease votes.

@@ -141,7 +141,7 @@ export class Replication {
       this.candidacies.noteMissed(node);
       this.consensus.noteMissed(node);
     };
-    const grants = new LeaseRenewer({ ...deps, clocks, lease: host.lease, onMissed });
+    const grants = new LeaseRenewer({ ...deps, clocks, lease: host.lease, onMissed, onAnswer: follower.onAnswer });
     const positions = new PositionClient({ epoch, defer });
     const hasLeft = (node: NodeId) => grants.hasLeft(node);
     const isSuspect = (replica: ReplicaId) => this.suspects.has(replica);
@@ -151,7 +151,7 @@ export class Replication {
     this.follower = follower;
     this.grants = grants;
     this.candidacies = candidacies;
-    this.granter = new Granter(source, clock, clocks);
+    this.granter = new Granter(source, clock, { clocks, behind: leader.behind });
     this.clocks = clocks;
     this.suspects = new SuspectReplicas({ ...deps, follower });
     this.intact = new IntactReplicas({ ...deps, follower, epochOf: (node) => grants.epochOf(node) });

@@ -3,12 +3,13 @@
  * - In protocol 3, a vote covers only the slots that were listed in a GrantSet message.
  * - From protocol 4 on, a vote covers the whole node. `grantSet` is then 0, and `refused` is empty.
  * - From protocol 8 on, the reply also carries the voter's clock.
+ * - From protocol 11 on, the reply also names the link's streams that are behind.
  *
  * Example: heartbeat 5 at epoch 9, which asks for a vote of 1,000 ms for GrantSet 2 =
  * `00 00 00 05  00 00 00 00 00 00 00 09  00 00 03 e8  00 00 00 02`.
  */
 
-import { BOOLEAN, joined, list, record, trailing, U16, U32, U64, type ValueOf } from "./layout.ts";
+import { BOOLEAN, joined, list, record, trailing, U16, U32, U64, VARINT, type ValueOf } from "./layout.ts";
 
 export const heartbeatCodec = record({
   sequence: U32,
@@ -38,7 +39,18 @@ const grantCodec = record({
   refused: list(record({ table: U32, slot: U16, term: U64 })),
 });
 
-export const heartbeatReplyCodec = joined(grantCodec, trailing("clock", peerClockCodec));
+/** The `lastIndex` of a stream on which the leader sends no more entries. No follower can be behind index 0. */
+export const STREAM_ENDED = 0;
+
+/** A stream whose follower has not acknowledged the leader's whole log, and the last index of that log. */
+const behindStreamCodec = record({ stream: VARINT, lastIndex: VARINT });
+export type BehindStream = ValueOf<typeof behindStreamCodec>;
+
+/** A reply with `behind` must have `clock` too. */
+export const heartbeatReplyCodec = joined(
+  joined(grantCodec, trailing("clock", peerClockCodec)),
+  trailing("behind", list(behindStreamCodec)),
+);
 export type HeartbeatReply = ValueOf<typeof heartbeatReplyCodec>;
 
 export const grantSetCodec = record({

@@ -197,6 +197,8 @@ const peerReportSchema = z.object({
   silentMs: countSchema,
   /** The time since the peer last answered a heartbeat. Absent if it never did. */
   heardAgoMs: countSchema.optional(),
+  /** How long that answer took. Absent if it came within a heartbeat interval, and from nodes before 0.7.0. */
+  delayMs: countSchema.optional(),
   /** Whether the peer has been silent for the failure detection time. */
   isMissed: z.boolean().optional(),
   /** The share of packets to the peer that are lost. Present only while the link is known to be lossy. */

@@ -12,20 +12,29 @@ import type { NodeId } from "../../meta/ids.ts";
 import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../../meta/lease-rules.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
-import type { Heartbeat } from "../../wire/heartbeat.ts";
-import { CLOCK_VERSION } from "../../wire/protocol-version.ts";
+import type { Heartbeat, HeartbeatReply } from "../../wire/heartbeat.ts";
+import { CLOCK_VERSION, CLOUD_LINKS_VERSION } from "../../wire/protocol-version.ts";
 import type { Channel } from "../channel.ts";
+import type { BehindStreams } from "../streams/behind-streams.ts";
 import type { ClockWatch } from "./clock-watch.ts";
+
+/** The sources of what a reply carries besides the vote. */
+interface ReplySources {
+  readonly clocks: Pick<ClockWatch, "read">;
+  readonly behind: Pick<BehindStreams, "take">;
+}
+
+type Reply = { -readonly [K in keyof HeartbeatReply]: HeartbeatReply[K] };
 
 export class Granter {
   readonly #source: TopologySource;
   readonly #clock: Clock;
-  readonly #clocks: Pick<ClockWatch, "read">;
+  readonly #sources: ReplySources;
   readonly #startedMs: number;
   readonly #grantedMs = new Map<NodeId, number>();
 
-  constructor(source: TopologySource, clock: Clock, clocks: Pick<ClockWatch, "read">) {
-    this.#clocks = clocks;
+  constructor(source: TopologySource, clock: Clock, sources: ReplySources) {
+    this.#sources = sources;
     this.#source = source;
     this.#clock = clock;
     this.#startedMs = clock.monotonicMs();
@@ -56,8 +65,10 @@ export class Granter {
     const isMember = (topology?.nodes.get(node)?.state ?? "retired") !== "retired";
     const grantMs = isMember && mayHoldLease(topology?.leases, node, epoch) ? Math.min(askedMs, GRANT_MS) : 0;
     if (grantMs > 0) this.#grantedMs.set(node, this.#clock.monotonicMs());
-    const reply = { sequence, epoch: topology?.epoch ?? 0, grantMs, grantSet, refused: [] };
-    const takesClock = (channel.version ?? CLOCK_VERSION) >= CLOCK_VERSION;
-    channel.sendUrgent("heartbeatReply", 0, takesClock ? { ...reply, clock: this.#clocks.read() } : reply);
+    const { version = CLOUD_LINKS_VERSION } = channel;
+    const reply: Reply = { sequence, epoch: topology?.epoch ?? 0, grantMs, grantSet, refused: [] };
+    if (version >= CLOCK_VERSION) reply.clock = this.#sources.clocks.read();
+    if (version >= CLOUD_LINKS_VERSION) reply.behind = this.#sources.behind.take(channel);
+    channel.sendUrgent("heartbeatReply", 0, reply);
   }
 }

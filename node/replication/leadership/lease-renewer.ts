@@ -13,13 +13,21 @@
 import { assert } from "../../base/assert.ts";
 import { type Clock, every, type Timer } from "../../base/clock.ts";
 import type { NodeId } from "../../meta/ids.ts";
-import { countNeededGrants, DEFAULT_DETECTION_MS, GRANT_MS, mayHoldLease, RENEW_MS } from "../../meta/lease-rules.ts";
+import {
+  countNeededGrants,
+  DEFAULT_DETECTION_MS,
+  FOLLOWER_LAG_MS,
+  GRANT_MS,
+  mayHoldLease,
+  RENEW_MS,
+} from "../../meta/lease-rules.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
 import type { Lease } from "../../shard/replica/lease.ts";
-import type { HeartbeatReply } from "../../wire/heartbeat.ts";
+import type { BehindStream, HeartbeatReply } from "../../wire/heartbeat.ts";
 import type { Channel } from "../channel.ts";
 import { FULL_RATE_NODES, IDLE_ROUNDS, IdleSchedule, maySkipOn } from "../core/idle-links.ts";
+import { type HeartbeatAnswer, NO_ANSWER } from "../core/leader-end.ts";
 import { grantedByPeersUntilMs } from "../core/lease.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { ClockWatch } from "./clock-watch.ts";
@@ -40,13 +48,19 @@ export interface LeaseRenewerDeps {
   readonly onSkipped?: ((node: NodeId) => void) | undefined;
   /** Called when `node` has been silent for the failure detection time. */
   readonly onMissed?: ((node: NodeId) => void) | undefined;
+  /** Called for each reply to a heartbeat. `answer` is valid only during the call. */
+  readonly onAnswer?: (channel: Channel, answer: Readonly<HeartbeatAnswer>, behind?: readonly BehindStream[]) => void;
 }
 
 /**
- * The number of recent heartbeats whose send times are kept.
- * A lease vote in reply to an older heartbeat would already have expired.
+ * The most unanswered heartbeats whose send times are kept, which are those of 30 s.
+ * A reply to an older heartbeat counts as a reply to the last one whose send time is known.
  */
-const MAX_REMEMBERED = GRANT_MS / RENEW_MS + 4;
+const MAX_REMEMBERED = 200;
+/** A reply's lease vote and clock are ignored if so many later heartbeats were sent meanwhile. The vote has expired by then. */
+const EXPIRED_ROUNDS = GRANT_MS / RENEW_MS + 4;
+/** A reply is late after so many later heartbeats. Rounds are counted, so that this node's own stall makes no reply late. */
+const LATE_ROUNDS = FOLLOWER_LAG_MS / RENEW_MS;
 /** The manager is asked for a vote when the peers' votes expire within this time. */
 const SHORT_MS = 2 * RENEW_MS;
 /**
@@ -74,12 +88,11 @@ interface Peer {
   readonly schedule: IdleSchedule;
   channel: Channel | undefined;
   sequence: number;
-  /** When each heartbeat was sent, by sequence. */
+  /** When each unanswered heartbeat was sent, by sequence. */
   readonly sent: Map<number, { readonly leaseMs: number; readonly monotonicMs: number }>;
   /** When the peer's vote expires, on the clock of `Lease.nowMs`. */
   untilMs: number;
-  /** When the peer last answered a heartbeat, in monotonic ms. */
-  heardMs: number | undefined;
+  readonly answer: HeartbeatAnswer;
   /** The peer's topology epoch in its last answer. */
   epoch?: number;
   /**
@@ -93,6 +106,10 @@ interface Peer {
   extraSilenceMs: number;
   /** The link's `carriedBytes` in the last round. */
   carriedBytes: number;
+}
+
+function heardMsOf(peer: Peer | undefined): number | undefined {
+  return peer?.answer.heardMs === NO_ANSWER.heardMs ? undefined : peer?.answer.heardMs;
 }
 
 function silenceMsOf(peer: Peer): number {
@@ -145,6 +162,7 @@ export class LeaseRenewer {
   onOpen(channel: Channel): void {
     const peer = this.#peer(channel.peer as NodeId);
     peer.channel = channel;
+    peer.sent.clear();
     // Report the new link at once, because the manager hands no slot over to that node until it knows of the link.
     if (this.#timer !== undefined) this.#deps.manager.heartbeatNow();
     this.#ask(peer, this.#deps.lease.nowMs());
@@ -185,12 +203,18 @@ export class LeaseRenewer {
   watch(node: NodeId): number | undefined {
     const peer = this.#peers.get(node);
     peer?.schedule.want();
-    return peer?.heardMs;
+    return heardMsOf(peer);
   }
 
   /** When the node last answered, monotonic ms; undefined if it never did. */
   heardMs(node: NodeId): number | undefined {
-    return this.#peers.get(node)?.heardMs;
+    return heardMsOf(this.#peers.get(node));
+  }
+
+  /** When this node sent the last heartbeat that `node` has answered, monotonic ms; undefined if it never answered. */
+  askedMs(node: NodeId): number | undefined {
+    const askedMs = this.#peers.get(node)?.answer.askedMs;
+    return askedMs === NO_ANSWER.askedMs ? undefined : askedMs;
   }
 
   /** The epoch that the node had when it last answered; 0 if it never has. */
@@ -218,7 +242,7 @@ export class LeaseRenewer {
   /** Whether the peer has answered since this node started, but is now silent or disconnected. */
   hasLeft(node: NodeId): boolean {
     const peer = this.#peers.get(node);
-    return peer?.heardMs !== undefined && (peer.channel === undefined || this.isMissed(node));
+    return heardMsOf(peer) !== undefined && (peer?.channel === undefined || this.isMissed(node));
   }
 
   /** Asks the leading manager for a lease vote. Returns whether it gave one. */
@@ -298,7 +322,7 @@ export class LeaseRenewer {
         sequence: 0,
         sent: new Map(),
         untilMs: Number.NEGATIVE_INFINITY,
-        heardMs: undefined,
+        answer: { ...NO_ANSWER },
         silentRounds: 0,
         skippedRounds: 0,
         extraSilenceMs: 0,
@@ -320,7 +344,7 @@ export class LeaseRenewer {
     if (this.isLarge && maySkipOn(peer.channel)) peer.channel.skipPing?.();
   }
 
-  #granted(channel: Channel, { sequence, epoch, grantMs, clock }: HeartbeatReply): void {
+  #granted(channel: Channel, { sequence, epoch, grantMs, clock, behind }: HeartbeatReply): void {
     const node = channel.peer as NodeId;
     const peer = this.#peers.get(node);
     if (peer?.channel !== channel) return;
@@ -329,10 +353,14 @@ export class LeaseRenewer {
     peer.silentRounds = 0;
     peer.skippedRounds = 0;
     peer.extraSilenceMs = 0;
-    peer.heardMs = this.#deps.clock.monotonicMs();
     peer.epoch = epoch;
     const sent = peer.sent.get(sequence);
-    if (sent === undefined) return;
+    peer.sent.delete(sequence);
+    peer.answer.askedMs = sent?.monotonicMs ?? peer.answer.askedMs;
+    peer.answer.heardMs = this.#deps.clock.monotonicMs();
+    peer.answer.isLate = peer.sequence - sequence >= LATE_ROUNDS;
+    this.#deps.onAnswer?.(channel, peer.answer, behind);
+    if (sent === undefined || peer.sequence - sequence >= EXPIRED_ROUNDS) return;
     if (clock !== undefined) this.#deps.clocks.take(node, clock, sent.monotonicMs);
     if (grantMs === 0) return;
     const wasCounted = peer.untilMs > this.#peersUntilMs;

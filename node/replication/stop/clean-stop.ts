@@ -16,6 +16,7 @@ import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { MAX_POSITIONS, type StopRecordReport } from "../../meta/api/manager-api.ts";
 import type { NodeId } from "../../meta/ids.ts";
+import { FOLLOWER_LAG_MS } from "../../meta/lease-rules.ts";
 import { STOP_RECORD_LEVEL } from "../../meta/protocol-version.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
@@ -41,8 +42,11 @@ import type { StopRecords } from "./stop-records.ts";
  * Pods that are deleted together get SIGTERM within about this time.
  */
 const SIGNAL_SKEW_MS = 1000;
-/** How long a node waits for its followers to acknowledge its last entries. */
-const LAST_ENTRIES_MS = 1000;
+/**
+ * How long a node waits for its followers to acknowledge its last entries. A follower that still lacks one afterwards lags by
+ * more than FOLLOWER_LAG_MS, and so is not promoted. Its slot waits for this node instead of losing a write.
+ */
+const LAST_ENTRIES_MS = 2 * FOLLOWER_LAG_MS;
 /**
  * How long a stopping node waits for the last entries of peers that are also stopping.
  * It covers such a peer's own waits: up to 5 s for a manager, and up to 5 s for its clients and followers.

@@ -37,6 +37,7 @@ import type { SnapshotBegin, SnapshotChunk, SnapshotEnd, SnapshotOffer } from ".
 import type { Channel } from "../channel.ts";
 import { CopyProgress, type CopyTotals, logOutrunText } from "../core/copy-progress.ts";
 import { progressOf } from "../core/follower-track.ts";
+import { type HeartbeatAnswer, LeaderEnd, NO_ANSWER } from "../core/leader-end.ts";
 import { type ProbeBounds, resolveProbe, UNPROBED } from "../core/log-comparison.ts";
 import { viewLog } from "../log-view.ts";
 import { SnapshotReceiver } from "../snapshots/receiver.ts";
@@ -80,8 +81,10 @@ export interface FollowerStreamHost {
   readonly isLearner: (log: ReplicaLog) => boolean;
   /** Called when a local learner has caught up with its leader. */
   readonly onLearned: () => void;
-  /** Records that the replica is in sync at this moment. Called just before it may fall behind. */
-  noteWhole(log: ReplicaLog): void;
+  /** Records that the replica has all the entries that its leader had at `atMs`. Called when a stream ends. */
+  noteWhole(log: ReplicaLog, atMs: number): void;
+  /** Returns the channel's last answered heartbeat. The object changes with each reply. */
+  answerOn(channel: Channel): Readonly<HeartbeatAnswer>;
   /** Registers the stream to receive its messages from the channel. Returns the stream's new id. */
   register(stream: FollowerStream, channel: Channel): number;
   unregister(stream: FollowerStream, channel: Channel): void;
@@ -101,17 +104,13 @@ export class FollowerStream {
   unledSinceMs: number | undefined;
   /** The stream's id on its channel, or 0 while no stream is open. */
   id = 0;
-  /** The last index of the leader's log, as of its latest message. -1 until the leader has reported it on this stream. */
-  leaderLastIndex = -1;
+  /** Where the leader's log ends. Each opened stream gets a new one. */
+  leaderEnd = new LeaderEnd(NO_ANSWER, Number.NEGATIVE_INFINITY);
   /**
    * The last index taken from the current stream. It is tracked apart from the log, because entries of an earlier stream may
    * still be waiting to be written.
    */
   #sentIndex = 0;
-  /** The index that this log is catching up to, used to measure its lag. It was the leader's last index at the time `reportedMs`. */
-  #goal: { readonly index: number; readonly reportedMs: number } | undefined;
-  /** This log has every entry that the leader had reported by this monotonic time. It advances whenever `#goal` is reached. */
-  #reachedMs = Number.NEGATIVE_INFINITY;
   #hasCaughtUp = false;
   /** True from the installation of a snapshot until the replica has caught up, or the link closes. */
   #isBehindCopy = false;
@@ -159,14 +158,28 @@ export class FollowerStream {
     return this.#sentIndex;
   }
 
-  /** Whether the log has every entry that the leader had at its latest message. */
+  /** The last index of the leader's log. -1 until the leader has reported it on this stream. */
+  get leaderLastIndex(): number {
+    return this.leaderEnd.index;
+  }
+
+  /** Whether the log has every entry that the leader had at its latest message or reply to a heartbeat. */
   get isInSync(): boolean {
-    return this.#state === "streaming" && this.leaderLastIndex >= 0 && this.log.last.index >= this.leaderLastIndex;
+    // The source of a fetch writes nothing, so even a late report of its log's end is true.
+    const isKnown = this.#state === "streaming" && (this.isFetch || this.leaderEnd.isCurrent);
+    return isKnown && this.log.last.index >= this.leaderEnd.index;
   }
 
   /** Whether the log has every entry that the leader had at some time within the last `KEEP_UP_MS`. */
   get keepsUp(): boolean {
-    return this.#state === "streaming" && this.#host.clock.monotonicMs() - this.#reachedMs <= KEEP_UP_MS;
+    const end = this.leaderEnd;
+    if (this.#state !== "streaming" || !end.isCurrent) return false;
+    return end.lagMs(this.log.last.index, this.#host.clock.monotonicMs()) <= KEEP_UP_MS;
+  }
+
+  /** The last time at which the leader is known to have had no entry that this log lacks. −Infinity unless streaming. */
+  get wholeMs(): number {
+    return this.#state === "streaming" ? this.leaderEnd.wholeMs(this.log.appendedIndex) : Number.NEGATIVE_INFINITY;
   }
 
   get isLearner(): boolean {
@@ -219,7 +232,6 @@ export class FollowerStream {
     // This should not happen: such an entry fills the flow-control window, so the leader sends no more until it is acknowledged.
     if (this.#preparing !== undefined) this.#append(this.#preparing);
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "streaming")) return;
-    if (this.isInSync) this.#host.noteWhole(this.log);
     this.unledSinceMs = undefined;
     // A former leader retains its unreplicated entries, in case they must be saved as lost writes.
     // The new leader has now accepted this log as matching its own, so release them.
@@ -230,12 +242,11 @@ export class FollowerStream {
     // Acknowledge at once, because opening a stream does not report the durable index.
     // WAITAOF needs that index even for an idle slot.
     if (isFirst && (this.log.isConsistent || (!this.isFetch && this.log.last.index > 0))) this.#acknowledge();
-    this.leaderLastIndex = message.lastIndex;
+    this.leaderEnd.raise(message.lastIndex);
     const { entries } = message;
     if (entries.length === 0 && this.isInSync) this.#attempts = 0;
     if (!this.#hasCaughtUp && this.isLearner && !this.#admitCopied(entries)) return;
-    this.#goal ??= { index: message.lastIndex, reportedMs: this.#host.clock.monotonicMs() };
-    this.#checkGoal();
+    this.#checkCaughtUp();
     if (entries.length === 0 && this.held.isEmpty) this.#append(entries);
     // A consistent table bypasses the group gate, because its elections remove incomplete transactions.
     else if (this.log.isConsistent || !this.held.hold(entries)) this.take(entries);
@@ -294,12 +305,9 @@ export class FollowerStream {
     return refusal === undefined;
   }
 
-  #checkGoal(): void {
-    if (this.#goal !== undefined && this.log.last.index >= this.#goal.index) {
-      this.#reachedMs = this.#goal.reportedMs;
-      this.#goal = undefined;
-    }
-    if (this.#hasCaughtUp || !(this.isInSync || this.keepsUp)) return;
+  #checkCaughtUp(): void {
+    // Late heartbeats must not delay this, because an idle stream would never check again.
+    if (this.#hasCaughtUp || !(this.log.last.index >= this.leaderEnd.index || this.keepsUp)) return;
     this.#hasCaughtUp = true;
     this.#host.gate.noteCaughtUp(this);
     this.#isBehindCopy = false;
@@ -477,9 +485,7 @@ export class FollowerStream {
     assert(this.id === 0, "a replica has one stream at a time");
     this.#state = "opening";
     this.#bounds = UNPROBED;
-    this.leaderLastIndex = -1;
-    this.#goal = undefined;
-    this.#reachedMs = Number.NEGATIVE_INFINITY;
+    this.leaderEnd = new LeaderEnd(this.#host.answerOn(channel), this.#host.clock.monotonicMs());
     this.#hasCaughtUp = false;
     this.id = this.#host.register(this, channel);
     this.#host.gate.noteOpened(this);
@@ -521,7 +527,7 @@ export class FollowerStream {
   }
 
   #leaveStream(): void {
-    if (this.isInSync) this.#host.noteWhole(this.log);
+    this.#host.noteWhole(this.log, this.wholeMs);
     this.#preparing = undefined;
     this.held.clear();
     this.#timer?.cancel();
@@ -574,7 +580,7 @@ export class FollowerStream {
       this.#closeAndRetry();
       return;
     }
-    this.#checkGoal();
+    this.#checkCaughtUp();
     this.#attempts = 0;
     this.#acknowledge();
   }

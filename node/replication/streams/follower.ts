@@ -12,6 +12,7 @@ import type { Logger } from "../../base/log.ts";
 import type { CopyReport } from "../../meta/api/moves-api.ts";
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import { type BehindStream, STREAM_ENDED } from "../../wire/heartbeat.ts";
 import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, StreamAck } from "../../wire/replication/binlog-sync.ts";
 import type { Commits } from "../../wire/replication/consensus.ts";
 import type {
@@ -23,6 +24,7 @@ import type {
 } from "../../wire/replication/snapshot.ts";
 import { type Channel, slotKey } from "../channel.ts";
 import { CopyTotals } from "../core/copy-progress.ts";
+import { type HeartbeatAnswer, NO_ANSWER } from "../core/leader-end.ts";
 import { type FollowerState, FollowerStream, type FollowerStreamHost } from "./follower-stream.ts";
 import { GroupGate } from "./group-gate.ts";
 
@@ -67,8 +69,7 @@ export interface FollowingStatus {
   /** Entries that the leader is known to have and this replica has not applied. */
   readonly lagEntries: number;
   /**
-   * When the replica was last in sync with any leader, in monotonic ms, or −Infinity if never in this process.
-   * Meaningful only while it is not in sync.
+   * When a leader is last known to have had no entry that the replica lacks, in monotonic ms. −Infinity if never in this process.
    */
   readonly wholeMs: number;
   /**
@@ -100,6 +101,7 @@ interface ChannelStreams {
    * The fsync policy syncs them later.
    */
   readonly undurable: Map<FollowerStream, number>;
+  readonly answer: HeartbeatAnswer;
   lastId: number;
   isDeferred: boolean;
 }
@@ -138,7 +140,8 @@ export class ReplicationFollower {
       ...deps,
       totals: this.totals,
       gate: this.gate,
-      noteWhole: (log) => this.noteWhole(log),
+      noteWhole: (log, atMs) => this.noteWhole(log, atMs),
+      answerOn: (channel) => this.#channels.get(channel)?.answer ?? NO_ANSWER,
       register: (stream, channel) => this.#register(stream, channel),
       unregister: (stream, channel) => this.#unregister(stream, channel),
       acknowledge: (stream, channel) => this.#acknowledge(stream, channel),
@@ -171,11 +174,29 @@ export class ReplicationFollower {
       this.#stream(channel, id)?.onSnapshotAbort(message.text),
   };
 
+  /**
+   * Takes the reply to a heartbeat. The streams that `behind` does not name had all of their leader's entries.
+   * A leader before peer protocol 11 names none, so only its streams' own messages show that they are behind.
+   */
+  readonly onAnswer = (channel: Channel, answer: Readonly<HeartbeatAnswer>, behind?: readonly BehindStream[]): void => {
+    const streams = this.#channels.get(channel);
+    if (streams === undefined) return;
+    for (const { stream, lastIndex } of behind ?? []) {
+      const end = streams.byId.get(stream)?.leaderEnd;
+      if (lastIndex === STREAM_ENDED) end?.end();
+      else end?.raise(lastIndex);
+    }
+    streams.answer.askedMs = answer.askedMs;
+    streams.answer.heardMs = answer.heardMs;
+    streams.answer.isLate = answer.isLate;
+  };
+
   onOpen(channel: Channel): void {
     this.#channels.set(channel, {
       byId: new Map(),
       toAcknowledge: new Set(),
       undurable: new Map(),
+      answer: { ...NO_ANSWER },
       lastId: 0,
       isDeferred: false,
     });
@@ -242,9 +263,9 @@ export class ReplicationFollower {
     return this.streamOf(table, slot)?.state === "copying";
   }
 
-  /** Records that the replica has all of its leader's entries at this moment. */
-  noteWhole(log: ReplicaLog): void {
-    this.#wholeMs.set(log, this.#deps.clock.monotonicMs());
+  /** Records that the replica has all the entries that its leader had at `atMs`. */
+  noteWhole(log: ReplicaLog, atMs = this.#deps.clock.monotonicMs()): void {
+    this.#wholeMs.set(log, Math.max(atMs, this.#wholeMs.get(log) ?? atMs));
   }
 
   /** Every replica that follows. */
@@ -282,7 +303,7 @@ export class ReplicationFollower {
       isLearner,
       isTorn: this.gate.isTorn(log),
       lagEntries,
-      wholeMs: this.#wholeMs.get(log) ?? Number.NEGATIVE_INFINITY,
+      wholeMs: Math.max(stream.wholeMs, this.#wholeMs.get(log) ?? Number.NEGATIVE_INFINITY),
       unledSinceMs,
     };
   }

@@ -1,24 +1,16 @@
 /**
  * Decides whether a follower is recent enough to answer reads. Its stream must be running, and its leader's node must be
- * answering heartbeats. It must also have executed every entry that the leader had reported `FRESH_MS` ago.
+ * answering heartbeats. Their replies must prove that the follower has executed all but the last moment of the leader's log.
  */
 
 import type { Clock } from "../../base/clock.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { ReplicationFollower } from "./follower.ts";
 
-/** The limit both for the leader's silence and for the age of a known entry that is not executed yet. */
+/** The limit both for the leader's silence and for the follower's lag in executing. */
 export const FRESH_MS = 500;
-
-interface Progress {
-  /** The follower has executed every entry that the leader had reported by this monotonic time. */
-  wholeMs: number;
-  /**
-   * The next index that the follower must apply to advance `wholeMs`.
-   * It was the leader's last reported index at the time `seenMs`.
-   */
-  goal: { readonly index: number; readonly seenMs: number } | undefined;
-}
+/** The age that a read can have, whatever delays the replies: the manual's one second, less 1 % for the drift of clocks. */
+const MAX_AGE_MS = 990;
 
 export interface FreshnessDeps {
   readonly clock: Clock;
@@ -29,8 +21,6 @@ export interface FreshnessDeps {
 
 export class Freshness {
   readonly #deps: FreshnessDeps;
-  /** The progress of each stream. Only reads update it, so it adds no cost to replication. */
-  readonly #progress = new WeakMap<object, Progress>();
 
   constructor(deps: FreshnessDeps) {
     this.#deps = deps;
@@ -48,19 +38,9 @@ export class Freshness {
     if (stream?.state !== "streaming" || stream.isFetch || leader === undefined) return false;
     const nowMs = clock.monotonicMs();
     if (nowMs - (heardMs(leader) ?? Number.NEGATIVE_INFINITY) > FRESH_MS) return false;
-    let progress = this.#progress.get(stream);
-    if (progress === undefined) {
-      progress = { wholeMs: Number.NEGATIVE_INFINITY, goal: undefined };
-      this.#progress.set(stream, progress);
-    }
-    const { index } = stream.log.applied;
-    if (index >= stream.leaderLastIndex) {
-      progress.wholeMs = nowMs;
-      progress.goal = undefined;
-    } else if (progress.goal === undefined || index >= progress.goal.index) {
-      progress.wholeMs = progress.goal?.seenMs ?? progress.wholeMs;
-      progress.goal = { index: stream.leaderLastIndex, seenMs: nowMs };
-    }
-    return nowMs - progress.wholeMs <= FRESH_MS;
+    const { leaderEnd, log } = stream;
+    const { index } = log.applied;
+    const isRecent = leaderEnd.lagMs(index, nowMs) <= FRESH_MS && nowMs - leaderEnd.wholeMs(index) <= MAX_AGE_MS;
+    return isRecent && leaderEnd.isCurrent;
   }
 }

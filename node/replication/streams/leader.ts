@@ -34,6 +34,7 @@ import { Gate } from "../gate.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 import { CopyThrottle } from "../snapshots/copy-throttle.ts";
 import { TableOutlets } from "../table-outlet.ts";
+import { BehindStreams } from "./behind-streams.ts";
 import type { FollowerProgressSource, WaitTarget } from "./follower-waits.ts";
 import { LeaderStream } from "./leader-stream.ts";
 
@@ -77,6 +78,7 @@ interface LedSlot {
 }
 
 export class ReplicationLeader implements FollowerProgressSource {
+  readonly behind = new BehindStreams();
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #epoch: () => number;
@@ -185,7 +187,10 @@ export class ReplicationLeader implements FollowerProgressSource {
       followers: new Map(),
       onProgress,
       stopListening: log.onWritten(() => {
-        for (const follower of slot.followers.values()) follower.stream?.pump();
+        for (const follower of slot.followers.values()) {
+          this.behind.note(follower, log);
+          follower.stream?.pump();
+        }
       }),
     };
     this.#slots.set(key, slot);
@@ -320,6 +325,7 @@ export class ReplicationLeader implements FollowerProgressSource {
       retries: { backoff: follower.backoff, clock: this.#clock, sample: () => this.#sampleLog(slot.log) },
       learner: isLearner() ? { copies, throttle: this.#throttle, isStill: isLearner } : undefined,
       onProgress: () => {
+        this.behind.note(follower, slot.log);
         if (follower.track.isInSync) follower.backoff.noteInSync();
         if (follower.track.mode === "disconnected" && follower.stream === stream) {
           follower.stream = undefined;

@@ -2,20 +2,27 @@
 
 import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
-import { LOSS_WINDOW_MS, type ReplicaHistory } from "./core/loss-window.ts";
+import type { ReplicaHistory } from "./core/loss-window.ts";
+
+/**
+ * How far a history reaches back from its last change. That covers the window of a cut-off leader up to a detection time of 15 s.
+ * With a longer one, the manager relies on the followers' own evidence, as a newly elected manager does.
+ */
+const HISTORY_MS = 20_000;
 
 class History implements ReplicaHistory {
   syncedTerm = 0;
   /**
-   * The replica's reported log indexes over the last LOSS_WINDOW_MS, oldest first, with one entry for each change.
-   * One older entry is kept, so that the index at the start of that window is known.
+   * The replica's reported log indexes over HISTORY_MS, oldest first, with one entry for each change.
+   * One older entry is kept, so that the index at the start of that time is known.
    */
   readonly #changes: { readonly atMs: number; readonly index: number }[] = [];
 
   record([, term, index, state]: ReplicaPosition, nowMs: number): void {
     if (state === REPLICA_IN_SYNC) this.syncedTerm = term;
-    if (this.#changes.at(-1)?.index !== index) this.#changes.push({ atMs: nowMs, index });
-    while ((this.#changes[1]?.atMs ?? nowMs) <= nowMs - LOSS_WINDOW_MS) this.#changes.shift();
+    if (this.#changes.at(-1)?.index === index) return;
+    this.#changes.push({ atMs: nowMs, index });
+    while ((this.#changes[1]?.atMs ?? nowMs) <= nowMs - HISTORY_MS) this.#changes.shift();
   }
 
   indexAt(timeMs: number): number | undefined {

@@ -45,6 +45,20 @@ describeCodec<HeartbeatReply>({
   arbitrary: fc.record({ wallMs: anyU64, machine: anyU32 }).map((clock) => ({ ...GRANT, clock })),
 });
 
+const CLOCK = { wallMs: 1_700_000_000_000, machine: 7 };
+
+describeCodec<HeartbeatReply>({
+  name: "heartbeat reply of protocol 11",
+  codec: heartbeatReplyCodec,
+  golden: {
+    message: { ...GRANT, clock: CLOCK, behind: [{ stream: 3, lastIndex: 300 }] },
+    hex: "00000005 0000000000000009 00000258 00000000 00 0000018bcfe56800 00000007 01 03 ac02",
+  },
+  arbitrary: fc
+    .array(fc.record({ stream: anyU32, lastIndex: anyU64 }), { maxLength: 5 })
+    .map((behind) => ({ ...GRANT, clock: CLOCK, behind })),
+});
+
 describeCodec({
   name: "grant set",
   codec: grantSetCodec,

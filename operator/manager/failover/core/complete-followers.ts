@@ -1,5 +1,5 @@
 /**
- * Finds the "complete" followers of a leader that is down: those that have all its acknowledged writes. Pure.
+ * Finds the "complete" followers of a leader that is down or cut off: those that have all its acknowledged writes. Pure.
  * A complete follower may take over, no matter how long ago it last heard from the leader.
  * There are two ways to prove completeness (docs/decisions/0049-stop-records.md):
  * - the leader's stop record;
@@ -19,6 +19,8 @@ import { isSuspect } from "./waiting-leaders.ts";
 export interface CompletenessView extends NodeReports {
   /** Whether every node that runs has reported, and none has a newer topology than the metadata. */
   readonly isSettled?: boolean;
+  /** Whether most nodes have lost contact with the node. */
+  isAbsent?(node: NodeId): boolean;
 }
 
 /**
@@ -50,7 +52,9 @@ export function findCompleteFollowers(
   { view, isPresent }: Witnesses,
 ): Replica[] {
   const leader = leaderNodeOf(slot);
-  if (!view.isSettled || leader === undefined || view.isAlive(leader) || slot.consensus !== undefined) return [];
+  if (!view.isSettled || leader === undefined || slot.consensus !== undefined) return [];
+  // A leader that is cut off from its peers counts too. Behind a full link, its followers can lack seconds of unacknowledged writes.
+  if (view.isAlive(leader) && !view.isAbsent?.(leader)) return [];
   const minInSync = state.tables.get(table)?.table.minInSyncReplicas ?? 0;
   const heard = slot.replicas.filter(
     ({ id, node }) => isPresent(node) && (view.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING,

@@ -1,11 +1,13 @@
 /**
  * Decides whether a follower is recent enough to replace its leader without a person's consent. Pure.
  * The evidence is when each node last heard the leader, and the log positions that leader and follower have reported.
+ * A manager that was elected too late to know those positions relies on the followers. One that reports itself in sync or
+ * orphaned lagged by at most FOLLOWER_LAG_MS at the leader's last reply. Nodes before 0.7.0 cannot know their lag.
  * docs/operations/failover.md states the resulting limits, and the simulation checks them.
  */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import { isBarred, RENEW_MS } from "../../../../node/meta/lease-rules.ts";
+import { FOLLOWER_LAG_MS, isBarred, RENEW_MS } from "../../../../node/meta/lease-rules.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, memberIds } from "../../core/cluster-state.ts";
 import type { CompletenessView } from "./complete-followers.ts";
@@ -13,6 +15,8 @@ import { heardByMs } from "./witnesses.ts";
 
 /** The loss window: a successor may lack only the writes made within this time before its leader went down. */
 export const LOSS_WINDOW_MS = 1000;
+/** The manual's limits are longer than the windows here by this margin, because nodes report only twice a second. */
+const REPORT_MARGIN_MS = 1000;
 /**
  * A leader that is cut off but still running keeps accepting writes from its own clients until its lease is revoked.
  * Its loss window is therefore longer: the failure detection time plus this margin.
@@ -37,8 +41,7 @@ export interface ReplicaHistory {
   /** The last term in which the replica was in sync, or 0. */
   readonly syncedTerm: number;
   /**
-   * Returns the replica's log index at `timeMs`, or undefined if it had not reported by then.
-   * The history reaches back only LOSS_WINDOW_MS from the node's last report, so `timeMs` must not be earlier.
+   * Returns the replica's log index at `timeMs`, or undefined if it had not reported by then, or the history is too short.
    */
   indexAt(timeMs: number): number | undefined;
 }
@@ -66,8 +69,9 @@ export class LossWindow {
    * In such a table, a successor needs only the entries that the leader wrote before this time.
    */
   readonly #widestSinceMs: number;
+  /** The leader must have answered a heartbeat that the successor sent after this time. */
+  readonly #askedSinceMs: number;
   readonly #driftMs: number;
-  readonly #isDown: boolean;
 
   /** @param node the leader that is to be replaced. */
   constructor(state: ClusterState, node: NodeId, view: LossView) {
@@ -90,11 +94,13 @@ export class LossWindow {
     this.#node = node;
     this.#view = view;
     this.#reportedMs = reportedMs;
-    this.#isDown = isEndKnown && !isRunning;
     this.#driftMs = Math.min(MAX_DRIFT_MS, CLOCK_DRIFT * (view.nowMs - endMs));
     this.#widestSinceMs = endMs - detectionMs - UNKNOWN_SLACK_MS;
     const windowMs = isRunning ? detectionMs + CUT_OFF_SLACK_MS : LOSS_WINDOW_MS;
     this.#sinceMs = isEndKnown ? endMs - windowMs : this.#widestSinceMs;
+    // A follower's own lag counts towards the window. If the end is unknown, the fence before the promotion covers that lag.
+    const promisedSinceMs = (isRunning ? this.#sinceMs : this.#widestSinceMs) - REPORT_MARGIN_MS;
+    this.#askedSinceMs = isEndKnown ? promisedSinceMs + FOLLOWER_LAG_MS : this.#widestSinceMs;
   }
 
   /**
@@ -104,8 +110,11 @@ export class LossWindow {
   admits(slot: SlotAssignment, follower: Replica, isSynchronous: boolean): boolean {
     const sinceMs = isSynchronous ? this.#widestSinceMs : this.#sinceMs;
     if (this.#reportedMs >= sinceMs && this.#hasAllReported(slot, follower)) return true;
-    if (heardByMs(this.#node, follower.node, this.#view) < sinceMs - this.#driftMs) return false;
-    return isSynchronous || !this.#isDown || !this.#lacksOlderEntries(slot, follower);
+    const heardMs = heardByMs(this.#node, follower.node, this.#view) + this.#driftMs;
+    if (heardMs < sinceMs) return false;
+    if (isSynchronous) return true;
+    const { delayMs = 0 } = this.#view.reportOf(follower.node)?.peers.find(({ node }) => node === this.#node) ?? {};
+    return heardMs - delayMs >= this.#askedSinceMs && !this.#lacksOlderEntries(slot, follower);
   }
 
   /**

@@ -10,6 +10,7 @@ import { grantedByPeersUntilMs } from "../../../../node/replication/core/lease.t
 import { ClockWatch } from "../../../../node/replication/leadership/clock-watch.ts";
 import { Granter } from "../../../../node/replication/leadership/granter.ts";
 import { LeaseRenewer } from "../../../../node/replication/leadership/lease-renewer.ts";
+import { BehindStreams } from "../../../../node/replication/streams/behind-streams.ts";
 import { Lease } from "../../../../node/shard/replica/lease.ts";
 import { NEWEST_PROTOCOL_VERSION } from "../../../../node/wire/protocol-version.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
@@ -52,7 +53,13 @@ function setUp(count: number) {
   renewer.start();
   const link = (number: number, version = NEWEST_PROTOCOL_VERSION) => {
     const source = sourceOf(count);
-    const peer = { source, granter: new Granter(source, clock, clocks), delayMs: 1, askedCount: 0, skippedPings: 0 };
+    const peer = {
+      source,
+      granter: new Granter(source, clock, { clocks, behind: new BehindStreams() }),
+      delayMs: 1,
+      askedCount: 0,
+      skippedPings: 0,
+    };
     const reply = (_: string, id: number, message: never) =>
       clock.after(peer.delayMs, () => renewer.handlers.heartbeatReply(there, id, message));
     const back = { peer: SELF, sendUrgent: reply } as unknown as Channel;
@@ -138,7 +145,10 @@ test("a node drops its lease as soon as it sees the revocation in the topology",
   renewer.apply(source.current());
   expect(lease.isHeld).toBe(false);
   expect(
-    new Granter(source, clock, new ClockWatch({ clock, logger: silentLogger })).promises(source.current()),
+    new Granter(source, clock, {
+      clocks: new ClockWatch({ clock, logger: silentLogger }),
+      behind: new BehindStreams(),
+    }).promises(source.current()),
   ).toEqual([[SELF, 607]]);
 });
 

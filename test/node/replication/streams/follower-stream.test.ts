@@ -4,6 +4,7 @@ import { beforeEach, expect, it } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { CopyTotals } from "../../../../node/replication/core/copy-progress.ts";
+import { NO_ANSWER } from "../../../../node/replication/core/leader-end.ts";
 import { FollowerStream } from "../../../../node/replication/streams/follower-stream.ts";
 import { GroupGate } from "../../../../node/replication/streams/group-gate.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
@@ -69,6 +70,7 @@ beforeEach(async () => {
       isLearner: () => false,
       onLearned: () => {},
       noteWhole: () => {},
+      answerOn: () => NO_ANSWER,
       onLost: () => {},
       register: () => ++streamCount,
       unregister: () => {},

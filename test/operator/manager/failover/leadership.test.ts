@@ -48,6 +48,15 @@ describe("a failover", () => {
     },
   );
 
+  test("does not replace a leader that is cut off from its peers by followers that lack 10 s of its writes", async () => {
+    const play = await ScriptedNodes.start(3);
+    await writeAlone(play, 10_000);
+    for (const peer of [1, 2]) play.cut(0, peer);
+    await writeAlone(play, 5000);
+    expect(play.leads).toEqual(EVEN);
+    expect(notesOf(play)).toContain("last writes");
+  });
+
   test("revokes a killed node's lease, and replaces its leaders only after the lease has expired", async () => {
     const play = await ScriptedNodes.start(3);
     const { epoch } = play.state;

@@ -94,6 +94,17 @@ function restoreFromBeforeRestart(state: ClusterState): ClusterState {
   return adoptTopology(state, toTopology(later, []), input);
 }
 
+test("a leader that is cut off from its peers is replaced by lagging followers that have every acknowledged write", () => {
+  const { state, view } = setUp({ evidence: "intact", table: SYNCHRONOUS });
+  const explain = (isCutOff: boolean) =>
+    explainBlocker(
+      state,
+      { node: ABSENT },
+      { ...view, isAlive: () => true, isAbsent: (node) => isCutOff && node === ABSENT },
+    );
+  expect([explain(true), explain(false)?.text]).toEqual([undefined, expect.stringContaining("last writes")]);
+});
+
 describe("a leader that does not return", () => {
   test.each<[string, Scene]>([
     ["its followers have a stop record", { evidence: "record" }],
