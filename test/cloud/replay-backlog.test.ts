@@ -1,6 +1,7 @@
 /** One follower has 200 IOPS and the other nodes gp3, while a client overwrites keys that no node has cached. */
 
 import { randomBytes } from "node:crypto";
+import type { Redis } from "ioredis";
 import { expect, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
@@ -23,7 +24,7 @@ async function buildBacklog(table: Partial<TableSpec>) {
   const { cluster, cloud } = await startInCloud({ volume: "unlimited" });
   await cluster.create({ slots: SLOTS, replicas: 3, ...table });
   const names = cluster.nodes.map(({ name }) => name);
-  const writeBatch = async (redis: ReturnType<typeof cluster.client>, first: number, value: Buffer) => {
+  const writeBatch = async (redis: Redis, first: number, value: Buffer) => {
     const keys = Array.from({ length: BATCH_KEYS }, (_, i) => `key:${((first + i) * STRIDE) % KEY_COUNT}`);
     await Promise.all(keys.map((key) => redis.set(key, value)));
   };
@@ -59,17 +60,17 @@ test.each<[string, Partial<TableSpec>]>([
   const backlogEntries = await readMetric(slow, "pika_node_replay_backlog_entries");
   const stoppedMs = clock.monotonicMs();
   cluster.signal("SIGSTOP", [leader]);
-  // Each attempt has its own connection, because a write that is forwarded to the hanging leader holds up those behind it.
-  const write = () =>
-    cluster.at(
-      prompt,
-      (redis) => Promise.all(Array.from({ length: 4 * SLOTS }, (_, i) => redis.set(`probe:${i}`, 1))),
-      {
-        commandTimeout: 500,
-      },
-    );
-  await waitFor(write, { timeoutMs: 40_000, what: "writes to resume" });
-  const pauseMs = Math.round(clock.monotonicMs() - stoppedMs);
+  // Attempts overlap, each on its own connection. An early one waits for the hanging leader, and a commit for the slow disk.
+  let resumedMs: number | undefined;
+  const writeAll = async (redis: Redis) => {
+    await Promise.all(Array.from({ length: 4 * SLOTS }, (_, i) => redis.set(`probe:${i}`, 1)));
+    resumedMs ??= clock.monotonicMs();
+  };
+  while (resumedMs === undefined && clock.monotonicMs() < stoppedMs + 4 * RESUMED_MS) {
+    cluster.at(prompt, writeAll).catch(() => undefined);
+    await delay(clock, 200);
+  }
+  const pauseMs = Math.round((resumedMs ?? clock.monotonicMs()) - stoppedMs);
   const slowLeads = await cluster.leadsOf(slow);
   printFigures({ backlogEntries, pauseMs, slowLeads });
   expect(pauseMs).toBeLessThan(RESUMED_MS);

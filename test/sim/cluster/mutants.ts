@@ -31,6 +31,24 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     edits: [["log.setFenced(true)", "log.setFenced(false)"]],
     foundBy: /^(lost write|error reply|early hand-over)/,
   },
+  "ignore-successors-backlog": {
+    file: "operator/manager/failover/core/backlogs.ts",
+    edits: [["if (longestMs <= PROMPT_REPLAY_MS) return nodes;", "return nodes;"]],
+    foundBy: /^slow successor/,
+    story: "slowFollower",
+  },
+  "campaign-with-backlog": {
+    file: "node/replication/consensus/campaign-timing.ts",
+    edits: [["countUnapplied(log) > 0", "false"]],
+    foundBy: /^slow successor/,
+    story: "consistent/slowFollower",
+  },
+  "keep-replaying-leader": {
+    file: "operator/manager/failover/core/hand-overs.ts",
+    edits: [["if (leaders.size === 0) return state;", "return state;"]],
+    foundBy: /^late/,
+    story: "slowSuccessor",
+  },
   "promote-copying-replica": {
     file: "operator/manager/failover/core/failover.ts",
     edits: [

@@ -1,6 +1,7 @@
 /** Stories of a follower that appends its log promptly, and applies it far too slowly. */
 
 import { present } from "../../../node/base/assert.ts";
+import { every } from "../../../node/base/clock.ts";
 import type { LogPosition } from "../../../node/shard/replica/replica-log.ts";
 import { countAllSlots } from "../../../operator/manager/api/answers.ts";
 import { backlogViewOf } from "../../../operator/manager/api/cluster-diagnosis.ts";
@@ -62,6 +63,9 @@ export async function slowFollower(cluster: Cluster): Promise<void> {
   const prompt = present(other, "a second follower");
   const event = world.pick(["pause", "kill", "killAfterCut", "stop", "order"] as const);
   world.count(`${event} beside a backlog`);
+  const watch = every(world.clock, 50, () => {
+    if (logOn(cluster, slow, 0).role === "leader") world.fail("slow successor: it leads in spite of its backlog");
+  });
   let held: LogPosition | undefined;
   if (event === "order") {
     cluster.managers.order("POST", `/v1/nodes/${leader.id}/failover`, { to: slow.id });
@@ -82,6 +86,7 @@ export async function slowFollower(cluster: Cluster): Promise<void> {
   // A write that is forwarded to a hanging leader waits for its own timeout.
   if (event === "pause") await world.pass(DETECTION_MS + 500);
   await expectWrites(cluster, prompt, event === "pause" ? 1000 : RESUMED_MS);
+  watch.cancel();
   if (held && logOn(cluster, prompt, 0).positionAt(held.index)?.crc !== held.crc)
     world.fail("lost write: the successor did not fetch the longer log");
   await cluster.finish();
