@@ -46,6 +46,11 @@ export class ExecCalls {
     return this.#keys.map(({ key }) => key);
   }
 
+  /** Whether the next EXEC depends on a WATCH, even on one that has failed. */
+  get hasWatch(): boolean {
+    return this.#watch !== undefined;
+  }
+
   /** Runs a WATCH. If it fails, the next EXEC replies nil, because the client may have pipelined that EXEC already. */
   watch(target: CallTarget, keys: readonly DatabaseKey[], reply: ReplyWriter): Promise<Buffer> | undefined {
     this.#watch ??= new Watch(this.#lane.world.routes, target);

@@ -5,7 +5,7 @@
  * Invariants
  * 1. Calls begin in order. No call begins while another is `working`, that is, waiting for the disk or running in steps.
  *    As an exception, reads forwarded by a peer may wait for the disk concurrently. They must be for different slots, unless
- *    the lane is shared by many clients.
+ *    the lane is shared by many clients. A read that may use other slots than its own, such as an EXEC, is never among them.
  * 2. If the leader or term of a slot changes while the lane has a forwarded call in flight for it, no further call begins
  *    until all forwarded calls are answered. Changes to other slots do not stop the lane.
  * 3. The lane also stops in this way when a forwarded call comes back unexecuted. The returned calls are then retried in order.
@@ -123,9 +123,13 @@ export class Lane implements CallLane, Pace {
    */
   #sentBy: RouteTable | undefined;
   #mustDrain = false;
+  /** Whether `enqueue` has skipped the prefetch for a call, because too many calls were waiting before it. */
+  #owesReadAhead = false;
   #wireNumber = 0;
   #isSuspended = false;
   #isScheduled = false;
+  /** The last call that `close` must leave running, if it is a write. See `keepWrites`. */
+  #lastKept: OpenCall | undefined;
   /** Set while a running task waits for the end of CLIENT PAUSE. */
   #pauseEnd: PromiseWithResolvers<void> | undefined;
 
@@ -214,6 +218,7 @@ export class Lane implements CallLane, Pace {
     // An earlier call is busy, usually waiting for the disk, so prefetch this call's keys meanwhile. This serves forwarded
     // pipelines. A local client's pipeline waits in its decoder instead, and clients/dispatch/pipeline-peek.ts prefetches for it.
     if (this.#workingCount > 0 && this.#waitingCount < READ_AHEAD_KEYS) this.world.local.readAhead.startFor(call);
+    else if (this.#workingCount > 0) this.#owesReadAhead = true;
     const open = this.#append(createOpenCall(call, this, undefined));
     this.goOn();
     return open;
@@ -227,6 +232,28 @@ export class Lane implements CallLane, Pace {
   cancel(isChosen: (open: OpenCall) => boolean = () => true): void {
     for (let open = this.#head; open !== undefined; open = this.#behind(open)) if (isChosen(open)) open.cancel();
     for (const open of [...(this.#parked ?? [])]) if (isChosen(open)) open.cancel();
+  }
+
+  /**
+   * Makes the lane's present writes survive `close`. The last of them are the parts of one command, such as an MSET, which must
+   * not stay half done because its client has left. The earlier writes are kept too, so that those parts cannot overtake them.
+   */
+  keepWrites(): void {
+    this.#lastKept = this.#tail;
+  }
+
+  /** Cancels the calls of a client that has gone, except for the writes that `keepWrites` has marked. */
+  close(): void {
+    let isAmongKept = this.#lastKept !== undefined;
+    const kept = new Set<OpenCall>();
+    for (let open = this.#head; open !== undefined && isAmongKept; open = open.next) {
+      if (open.call.isWrite) kept.add(open);
+      isAmongKept = open !== this.#lastKept;
+    }
+    this.cancel((open) => !kept.has(open));
+    if (kept.size === 0) return;
+    this.caller = PATIENT_CALLER;
+    this.goOn();
   }
 
   /**
@@ -327,6 +354,7 @@ export class Lane implements CallLane, Pace {
       this.#head = head.next;
       // Unlink the call. A blocked call lives long, and must not keep all later calls from being garbage collected.
       head.next = undefined;
+      if (head === this.#lastKept) this.#lastKept = undefined;
     }
     if (this.#head === undefined) this.#tail = undefined;
   }
@@ -341,7 +369,7 @@ export class Lane implements CallLane, Pace {
     else if (state === "sent") this.window.add(change, open.call.weightBytes);
     else if (state === "working") {
       this.#workingCount += change;
-      if (open.call.isWrite || this.mayForward) this.#isTaken = change > 0;
+      if (worksAlone(open.call) || this.mayForward) this.#isTaken = change > 0;
       else if (this.#kind === "peer") this.#workingSlots = changed(this.#workingSlots, open.call.slot, change);
     } else if (state === "parked") this.#parked = changed(this.#parked, open, change);
   }
@@ -381,12 +409,22 @@ export class Lane implements CallLane, Pace {
       if (open.hasComeBack && open.isOvertaken) open.fail(OVERTAKEN);
       else open.attempt();
       if (open.state === "waiting") break;
+      if (this.#owesReadAhead && this.#isTaken) this.#readAheadBehind(open);
     }
+  }
+
+  /** Prefetches for the next calls. The parts of an MSET over many slots would otherwise wait for the disk one by one. */
+  #readAheadBehind(working: OpenCall): void {
+    let open = working.next;
+    for (let count = 0; open !== undefined && count < READ_AHEAD_KEYS; count++, open = open.next) {
+      if (open.state === "waiting") this.world.local.readAhead.startFor(open.call);
+    }
+    this.#owesReadAhead = open !== undefined;
   }
 
   #mayBegin(call: SlotCall): boolean {
     const working = this.#workingCount;
-    if (working > 0 && (call.isWrite || this.#isTaken || working >= MAX_WORKING)) return false;
+    if (working > 0 && (worksAlone(call) || this.#isTaken || working >= MAX_WORKING)) return false;
     if (working > 0 && this.#workingSlots?.has(call.slot)) return false;
     if (this.window.count > 0 && this.#sentBy !== this.world.routes.table) this.#compareLeaders();
     return !this.#mustDrain;
@@ -403,6 +441,11 @@ export class Lane implements CallLane, Pace {
       }
     }
   }
+}
+
+/** Whether no other call of its lane may wait for the disk beside this call. */
+function worksAlone(call: SlotCall): boolean {
+  return call.isWrite || call.kind === "batch" || (call.kind === "command" && call.isAcross);
 }
 
 /**

@@ -190,18 +190,23 @@ export function mustPrecede(earlier: SlotCall, later: SlotCall): boolean {
 const knownKeys = new WeakMap<SlotCall, ReadonlySet<string>>();
 
 /**
- * Returns the call's keys, or an empty set if it may use any key. Database numbers can be ignored: a SELECT waits for all earlier
- * calls, so the calls in flight on one connection all use the same database.
+ * Returns the call's keys, or an empty set if it may use any key.
+ * Database numbers are ignored, so the same name in two databases counts as one key. That errs on the safe side.
  */
 function keysOf(call: SlotCall): ReadonlySet<string> {
   let keys = knownKeys.get(call);
   if (keys === undefined) {
-    const namesAll =
-      call.kind === "command" && !call.command.isProgram && findKeyPrefixes(call.command.keys, call.argv).length === 0;
-    keys = new Set(namesAll ? findKeyPositions(call.command.keys, call.argv)?.map((at) => call.argv.text(at)) : []);
+    const steps = call.kind === "command" ? [call] : call.kind === "batch" ? call.steps : [];
+    const named = steps.map(namedKeysOf);
+    keys = new Set(named.some((names) => names.length === 0) ? [] : named.flat());
     knownKeys.set(call, keys);
   }
   return keys;
+}
+
+function namedKeysOf({ command, argv }: BatchStep): string[] {
+  if (command.isProgram || findKeyPrefixes(command.keys, argv).length > 0) return [];
+  return findKeyPositions(command.keys, argv)?.map((at) => argv.text(at)) ?? [];
 }
 
 /** A text that is equal for calls with the same table, database and arguments. */
@@ -212,6 +217,7 @@ export function nameOfArguments({ table, argv }: CommandCall | TaskCall): string
   return name;
 }
 
-function weigh(argv: Argv): number {
+/** Returns the `weightBytes` of a call with these arguments. */
+export function weigh(argv: Argv): number {
   return argv.sizeBytes() + ARGUMENT_BYTES * argv.count;
 }

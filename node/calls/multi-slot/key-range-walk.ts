@@ -4,7 +4,8 @@
  * values of that page's keys.
  *
  * Invariants
- * 1. A walk keeps only one page and one SCAN's keys in memory. Its SCANs queue in the backlog, like other heavy work.
+ * 1. A walk keeps only one page in memory, and the keys of one SCAN or of one group of small slots (slot-sizes.ts).
+ *    Its SCANs queue in the backlog, like other heavy work.
  * 2. As with SCAN, a key that exists during the whole command is seen. A key that is added or deleted meanwhile may be missed.
  */
 
@@ -19,6 +20,7 @@ import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { CallWorld } from "../call-world.ts";
 import { render } from "../replies/replies.ts";
 import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
+import { SlotSizes } from "./slot-sizes.ts";
 import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
 const SCAN = commandNamed("scan");
@@ -26,11 +28,12 @@ const SCAN = commandNamed("scan");
 /** The slots that one node leads, and the call that asks the node to walk them. */
 export interface LeaderShare {
   readonly slots: readonly number[];
-  /** The call that asks the leader to scan `slots`. If undefined, this node scans them itself, one slot at a time. */
+  /** The call that asks the leader to scan `slots`. If undefined, this node scans them itself. */
   readonly call: SlotCall | undefined;
 }
 
 export class KeyRangeWalk {
+  readonly #world: CallWorld;
   readonly #calls: WalkCalls;
   readonly #target: Omit<CallTarget, "slot">;
   readonly #argv: Argv;
@@ -39,6 +42,7 @@ export class KeyRangeWalk {
   readonly #memory: WorkingMemory;
 
   constructor(world: CallWorld, { table, protocol, argv }: Omit<CallTarget, "slot"> & { argv: Argv }, range: KeyRange) {
+    this.#world = world;
     this.#memory = world.memory;
     this.#calls = new WalkCalls(world, table.id);
     this.#target = { table, protocol };
@@ -77,14 +81,20 @@ export class KeyRangeWalk {
 
   /** Adds the keys of the slots to the page, or returns an error reply. */
   async #walk(slots: readonly number[]): Promise<Buffer | undefined> {
-    for (const slot of slots) {
-      let cursor = "0";
-      do {
-        const call = commandCall({ ...this.#target, slot }, SCAN, this.#page.question(this.#argv, cursor));
-        const [reply = STOPPED] = await this.#calls.askInTurn([call]);
-        if (isErrorReply(reply)) return reply;
-        cursor = this.#page.addScan(reply);
-      } while (cursor !== "0");
+    const sizes = new SlotSizes(this.#world, this.#calls, { table: this.#target.table, argv: this.#argv });
+    for await (const group of sizes.groups(slots)) {
+      let unfinished = group.map((slot) => ({ slot, cursor: "0" }));
+      while (unfinished.length > 0) {
+        const calls = unfinished.map(({ slot, cursor }) =>
+          commandCall({ ...this.#target, slot }, SCAN, this.#page.question(this.#argv, cursor)),
+        );
+        const replies = await this.#calls.askInTurn(calls);
+        const error = replies.find(isErrorReply);
+        if (error !== undefined) return error;
+        unfinished = unfinished
+          .map(({ slot }, i) => ({ slot, cursor: this.#page.addScan(replies[i] as Buffer) }))
+          .filter(({ cursor }) => cursor !== "0");
+      }
     }
     return undefined;
   }

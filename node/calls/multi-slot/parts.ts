@@ -1,6 +1,7 @@
 /**
  * The concurrent sub-calls (parts) of one command, such as the per-slot calls of an MGET or a DBSIZE. The parts that this node
- * can execute at once run with no other command between them. The size limit of one reply applies to all their replies together.
+ * can execute at once run with no other command between them, unless they run in a client's lane, which may have to yield.
+ * The size limit of one reply applies to all their replies together.
  */
 
 import { outputLimitPassed, replyTooLong } from "../../resp/reply.ts";
@@ -19,17 +20,18 @@ export class Parts {
   readonly #open: OpenCall[] = [];
   /** The client that sent the parent command, for CLIENT TRACKING. Each part runs on its behalf. */
   readonly #origin: CallOrigin | undefined;
-  #lane: Lane;
+  /** The lane for the next part. It is replaced once a part has to wait in it. */
+  #lane: Lane | undefined;
   /** The deadline at which all parts stop waiting for leaders. It is set when the first part finds no leader. */
   #deadlineMs = 0;
   #repliedBytes = 0;
+  #onHeld: ((changeBytes: number) => void) | undefined;
   #outputLimitBytes = Number.POSITIVE_INFINITY;
 
   constructor(world: CallWorld, waitMs = world.routes.waitMs, origin = world.local.origin) {
     this.#world = world;
     this.#waitMs = waitMs;
     this.#origin = origin;
-    this.#lane = new Lane(world, "part");
   }
 
   /**
@@ -58,15 +60,44 @@ export class Parts {
     );
   }
 
+  /**
+   * Like `ask`, but the calls run in a client's lane, in order with that client's other calls.
+   * @param onHeld is called with the size of each reply that arrives, and at the end with the negated sum of those sizes.
+   */
+  async askInLane(
+    calls: readonly SlotCall[],
+    lane: Lane,
+    onHeld: (changeBytes: number) => void,
+  ): Promise<readonly Buffer[]> {
+    this.#outputLimitBytes = lane.outputLimitBytes;
+    this.#onHeld = onHeld;
+    try {
+      const replies = calls.map((call) => this.#callIn(lane, call));
+      if (calls[0]?.isWrite) lane.keepWrites();
+      return await this.#settle(calls, replies);
+    } finally {
+      this.#onHeld = undefined;
+      onHeld(-this.#repliedBytes);
+    }
+  }
+
   /** Cancels the unanswered parts. Each gets an empty reply, or finishes as soon as it can. */
   cancel(): void {
     for (const open of this.#open.splice(0)) open.cancel();
   }
 
   #call(call: SlotCall): Buffer | Promise<Buffer> {
+    this.#lane ??= new Lane(this.#world, "part");
     const lane = this.#lane;
     lane.origin = this.#origin;
     lane.askedLimitBytes = this.#outputLimitBytes;
+    lane.sharedDeadline = this;
+    const reply = this.#callIn(lane, call);
+    if (reply instanceof Promise) this.#lane = undefined;
+    return reply;
+  }
+
+  #callIn(lane: Lane, call: SlotCall): Buffer | Promise<Buffer> {
     let open: OpenCall | undefined;
     const bytes = render(this.#world.memory, call.protocol, (reply) => {
       open = lane.call(call, reply);
@@ -76,8 +107,6 @@ export class Parts {
       this.#checkSize();
       return bytes;
     }
-    lane.sharedDeadline = this;
-    this.#lane = new Lane(this.#world, "part");
     this.#open.push(open);
     return open.whole().then((later) => this.#count(later));
   }
@@ -103,6 +132,7 @@ export class Parts {
 
   #count(bytes: Buffer): Buffer {
     this.#repliedBytes += bytes.length;
+    this.#onHeld?.(bytes.length);
     if (this.#repliedBytes > Math.min(this.#world.memory.maxReplyBytes, this.#outputLimitBytes)) this.cancel();
     return bytes;
   }

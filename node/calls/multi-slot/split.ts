@@ -1,8 +1,8 @@
 /**
  * Runs commands over several slots as tasks that call each slot and join the replies. Such a command is
- * - split by key (MGET),
+ * - split by key (MGET, key-split.ts),
  * - sent to all leaders (DBSIZE),
- * - moved from slot to slot by a cursor (SCAN),
+ * - moved from slot to slot by a cursor (SCAN, scan-calls.ts),
  * - walked over all keys in steps (key-range-walk.ts, pattern-walk.ts), or
  * - walked along the ordered index (ordered-walk.ts).
  */
@@ -14,7 +14,6 @@ import { readPieceQuestion } from "../../commands/keys/key-piece.ts";
 import { readKeyRange } from "../../commands/keys/key-ranges.ts";
 import { type OrderedScan, readOrderedScan, slotsOfSearch } from "../../commands/keys/key-search.ts";
 import { readPatternDelete } from "../../commands/keys/pattern-delete.ts";
-import { joinParts, splitCommand } from "../../commands/multi-slot/fan-out.ts";
 import { joinLeaders } from "../../commands/multi-slot/leader-join.ts";
 import { ScanJoin } from "../../commands/multi-slot/scan-join.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
@@ -30,7 +29,6 @@ import {
   commandCall,
   LED_SLOTS,
   type RunningTask,
-  type SlotCall,
   type Task,
   type TaskCall,
   taskCall,
@@ -43,6 +41,8 @@ import { Parts } from "./parts.ts";
 import { PatternPositions } from "./pattern-positions.ts";
 import { PatternWalk } from "./pattern-walk.ts";
 import { askRandomKey } from "./random-key.ts";
+import { ScanCalls } from "./scan-calls.ts";
+import { SlotSizes } from "./slot-sizes.ts";
 import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
 /** The number of slots that are visited before other work may run. */
@@ -60,12 +60,14 @@ export class SplitCalls {
   readonly #world: CallWorld;
   readonly #random: Prng;
   readonly #cursors: CursorPeers;
+  readonly #scans: ScanCalls;
   readonly #patternPositions = new PatternPositions();
 
   constructor(world: CallWorld, random: Prng, cursors: CursorPeers) {
     this.#cursors = cursors;
     this.#world = world;
     this.#random = random;
+    this.#scans = new ScanCalls(world);
   }
 
   /** The call that runs a command with a `fanOut` over the whole table. */
@@ -73,7 +75,6 @@ export class SplitCalls {
     const { table, command, argv } = what;
     const { fanOut } = command;
     return taskOf(what, this.#world.routes.self, (reply) => {
-      if (fanOut?.over === "keys") return this.#runByKeys(what, reply);
       if (fanOut?.over === "matches") return this.#deleteMatches(what, reply);
       if (table.ranges !== undefined && fanOut?.over === "leaders" && fanOut.join === "anyValue")
         return { reply: askRandomKey(this.#world, what, this.#random) };
@@ -83,9 +84,14 @@ export class SplitCalls {
       if (command.isWalk) return this.#walkTable(what, reply);
       if (command.isWrite && table.isTogether) return { reply: this.#runAsOne(what) };
       return fanOut?.over === "cursor"
-        ? this.#scan(what, reply)
+        ? this.#scans.run(what, reply)
         : this.#start(what, (calls) => this.#runOnLeaders(what, calls));
     });
+  }
+
+  /** The call of a command that is split by key, and that `run` runs as a task. */
+  callOfKeys(what: TableCommand, run: Task["run"]): TaskCall {
+    return taskOf(what, this.#world.routes.self, run);
   }
 
   /**
@@ -120,7 +126,7 @@ export class SplitCalls {
   #walkRecords(what: TableCommand, { kind, search }: OrderedScan): RunningTask {
     if (kind === "scan") {
       const join = new ScanJoin(what.argv, what.table.slots, new Set(slotsOfSearch(what.table, search)));
-      return this.#start(what, (calls) => this.#scanOn(what, join, calls));
+      return this.#scans.start(what, join);
     }
     if (kind === "keys") return this.#start(what, (calls) => this.#runOnLeaders(what, calls));
     let task: RunningTask | undefined;
@@ -157,28 +163,6 @@ export class SplitCalls {
     return undefined;
   }
 
-  #runByKeys(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
-    const { table, protocol, command, argv } = what;
-    const { fanOut } = command;
-    assert(fanOut?.over === "keys", "only a command that says so is split by keys");
-    const parts = splitCommand(command, argv, table);
-    const join = (replies: readonly Buffer[], into: ReplyWriter) => {
-      const answered = parts.map(({ places }, i) => ({ places, reply: replies[i] as Buffer }));
-      joinParts(fanOut.join, answered, into);
-    };
-    const calls = parts.map((part) => commandCall({ table, slot: part.slot, protocol }, command, part.argv));
-    const running = new Parts(this.#world);
-    const replies = running.run(calls);
-    if (replies instanceof Promise) {
-      const later = replies.then((all: readonly Buffer[]) =>
-        all.some((one) => one.length === 0) ? STOPPED : render(this.#world.memory, protocol, (into) => join(all, into)),
-      );
-      return command.isWrite ? { reply: later } : { reply: later, finishNow: () => running.cancel() };
-    }
-    join(replies, reply);
-    return undefined;
-  }
-
   /**
    * Runs the command atomically on all slots, by wrapping it in an EXEC.
    * SWAPDB needs this: if it failed halfway, a retry would swap the finished slots back.
@@ -207,17 +191,21 @@ export class SplitCalls {
     const { table, protocol, command, argv } = what;
     const { fanOut } = command;
     if (fanOut?.over === "leaders" && fanOut.join === "anyValue") return await this.#runOnAnySlot(what, slots);
-    const parts = new Parts(this.#world);
+    const callsOf = (some: readonly number[]) =>
+      some.map((slot) => commandCall({ table, slot, protocol }, command, argv));
+    const sizes = new SlotSizes(this.#world, calls, what);
     const replies: Buffer[] = [];
-    // KEYS reads every record of a slot. So it runs on one slot at a time, to keep only one slot's records in memory.
-    const readsAll = fanOut?.over === "leaders" && fanOut.join === "arrays";
-    const sliceSize = readsAll ? 1 : SLOTS_A_SLICE;
-    for (let from = 0; from < slots.length; from += sliceSize) {
-      if (calls.isStopped) return STOPPED;
-      const slice = slots
-        .slice(from, from + sliceSize)
-        .map((slot) => commandCall({ table, slot, protocol }, command, argv));
-      replies.push(...(await (readsAll ? calls.askInTurn(slice, parts) : calls.ask(slice, parts))));
+    if (fanOut?.over === "leaders" && fanOut.join === "arrays") {
+      // KEYS reads every record of a slot. So it runs on a large slot alone, to keep only that slot's records in memory.
+      for await (const group of sizes.groups(slots)) {
+        if (calls.isStopped) return STOPPED;
+        replies.push(...(await calls.askInTurn(callsOf(group), sizes.parts)));
+      }
+    } else {
+      for (let from = 0; from < slots.length; from += SLOTS_A_SLICE) {
+        if (calls.isStopped) return STOPPED;
+        replies.push(...(await calls.ask(callsOf(slots.slice(from, from + SLOTS_A_SLICE)), sizes.parts)));
+      }
     }
     return this.#join(what, replies);
   }
@@ -256,43 +244,6 @@ export class SplitCalls {
     const pick = this.#random.nextFloat();
     return render(this.#world.memory, protocol, (reply) => joinLeaders({ join: fanOut.join, pick }, replies, reply));
   }
-
-  /**
-   * Runs a SCAN. Most SCANs need only one slot, which answers at once.
-   * The reply is then written directly, and no task is returned.
-   */
-  #scan(what: TableCommand, reply: ReplyWriter): RunningTask | undefined {
-    const join = new ScanJoin(what.argv, what.table.slots);
-    const parts = new Parts(this.#world);
-    const first = join.isDone ? [] : parts.run([questionOf(what, join)]);
-    if (first instanceof Promise) {
-      const asked = {
-        reply: first.then(([answer]) => (answer?.length ? answer : STOPPED)),
-        finishNow: () => parts.cancel(),
-      };
-      return this.#start(what, async (calls) => {
-        join.add(await calls.follow(() => asked));
-        return await this.#scanOn(what, join, calls);
-      });
-    }
-    for (const answer of first) join.add(answer);
-    // The SCAN needs more slots, so restart it as an asynchronous task. Discard the first slot's answer.
-    // It may show writes that are not logged yet, and only a reply sent in this turn is withheld if logging them fails.
-    if (!join.isDone)
-      return this.#start(what, (calls) => this.#scanOn(what, new ScanJoin(what.argv, what.table.slots), calls));
-    join.write(reply);
-    return undefined;
-  }
-
-  async #scanOn(what: TableCommand, join: ScanJoin, calls: WalkCalls): Promise<Buffer> {
-    const parts = new Parts(this.#world);
-    while (!join.isDone) join.add((await calls.ask([questionOf(what, join)], parts))[0] as Buffer);
-    return render(this.#world.memory, what.protocol, (reply) => join.write(reply));
-  }
-}
-
-function questionOf({ table, protocol, command }: TableCommand, join: ScanJoin): SlotCall {
-  return commandCall({ table, slot: join.slot, protocol }, command, join.question());
 }
 
 /**

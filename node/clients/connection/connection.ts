@@ -515,7 +515,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
       if (this.#state === "ready" && this.#output.turnBytes > TURN_OUTPUT_BYTES) this.#state = "untilTurnEnd";
       return;
     }
-    this.queue.add().answer([Buffer.from(reply.buf.subarray(mark, reply.length))]);
+    this.queue.addFinal(reply.buf.subarray(mark, reply.length));
     reply.rewind(mark);
     if (this.queue.heldBytes > HIGH_WATER_BYTES) this.#state = "untilEmpty";
   }

@@ -5,8 +5,8 @@
  * - run as a session command, such as AUTH or INFO;
  * - sent to its slot as a call. The connection's lane (calls/lane.ts) keeps such calls in order.
  *
- * Replies come in command order. A command normally waits until all earlier ones are answered.
- * Only non-blocking commands for a single slot are dispatched sooner.
+ * Replies come in command order. A command waits until all earlier ones are answered, unless it is a non-blocking command with
+ * keys, or a session command that pipelining.ts lets run early.
  */
 
 import type { Argv } from "../../base/argv.ts";
@@ -14,6 +14,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { BlockingCall } from "../../calls/blocking/blocking-call.ts";
 import type { Calls } from "../../calls/calls.ts";
+import { KeySplit } from "../../calls/multi-slot/key-split.ts";
 import {
   errorReply,
   execAbortText,
@@ -58,6 +59,7 @@ import type { UserGate } from "../auth/user-gate.ts";
 import type { Client, DispatchResult } from "../client.ts";
 import { redirectionFor } from "../commands/cluster/announced-addresses.ts";
 import type { Session } from "../commands/session.ts";
+import { HIGH_WATER_BYTES } from "../connection/output-limits.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { DepartureGate } from "./departure-gate.ts";
@@ -65,6 +67,7 @@ import { asksForFrequency, OBJECT_FREQ, PIKA_FREQ } from "./object-freq.ts";
 import type { Observers } from "./observers.ts";
 import type { ClientPause } from "./pause.ts";
 import { peekPipeline } from "./pipeline-peek.ts";
+import { hasRoomForCall, mayRunEarly } from "./pipelining.ts";
 import { passQuota } from "./quota-gate.ts";
 import { refusalAsWrite } from "./read-only-gate.ts";
 import { isShutOut, usesData } from "./restore-gate.ts";
@@ -255,9 +258,7 @@ export class Dispatcher {
       slot = 0;
     }
     const { lane, protocol } = session;
-    if (!queue.isEmpty && (mayBlock(command, argv) || lane.isHeldUp || !lane.window.hasRoomBeside(queue.length))) {
-      return "whenEmpty";
-    }
+    if (!queue.isEmpty && (mayBlock(command, argv) || !hasRoomForCall(client))) return "whenEmpty";
     const call = isAcross
       ? acrossCall({ table, slot, protocol }, command, argv)
       : commandCall({ table, slot, protocol }, command, argv);
@@ -288,7 +289,30 @@ export class Dispatcher {
     return !session.transaction.isWatching && !isTracked && !this.#observers.isBroadcast(call);
   }
 
+  #runByKeys(client: Client, command: DataCommand, argv: Argv): DispatchResult {
+    const { session, queue, lastActiveMs: begunMs } = client;
+    const { access, written, protocol, lane } = session;
+    const what = { table: access.table, protocol, command, argv: argv.shared() };
+    const split = new KeySplit(lane, what);
+    const isInLane = queue.heldBytes <= HIGH_WATER_BYTES && split.suitsLane(queue.callCount);
+    if (!isInLane && !queue.isEmpty) return "whenEmpty";
+    if (command.isWrite) written.noteAll(access.table.id);
+    if (!isInLane)
+      return this.#call(
+        client,
+        this.#deps.calls.split.callOfKeys(what, (reply) => split.runAsTask(reply)),
+      );
+    const place = this.#takePlace(
+      { client, plan: this.plan as CommandPlan, argv: what.argv, begunMs },
+      split.partCount,
+    );
+    const reply = split.runInLane((changeBytes) => queue.noteHeld(changeBytes));
+    this.#answerLater(place, reply);
+    return lane.isHeldUp ? "stall" : "later";
+  }
+
   #runSplit(client: Client, command: DataCommand, argv: Argv): DispatchResult {
+    if (command.fanOut?.over === "keys") return this.#runByKeys(client, command, argv);
     if (!client.queue.isEmpty) return "whenEmpty";
     const { access, written, protocol } = client.session;
     const { table } = access;
@@ -340,14 +364,22 @@ export class Dispatcher {
   }
 
   /** Reserves a place in the client's queue for a later reply. The command is counted and timed when that reply arrives. */
-  #takePlace(command: AwaitedCommand): PendingReply {
-    const place = command.client.queue.add();
+  #takePlace(command: AwaitedCommand, callCount = 1): PendingReply {
+    const place = command.client.queue.add(callCount);
     place.watch(this.#deps.statistics, command);
     return place;
   }
 
+  #answerLater(place: PendingReply, reply: Promise<Buffer>): void {
+    void reply.then(
+      (bytes) => place.answer([bytes]),
+      (error: unknown) => place.answer([errorReply(failureText(error, this.#deps.log))]),
+    );
+  }
+
   #runSession(client: Client, plan: CommandPlan, argv: Argv): DispatchResult {
-    if (!client.queue.isEmpty) return "whenEmpty";
+    const isEarly = mayRunEarly(client, plan.command, argv);
+    if (!isEarly && !client.queue.isEmpty) return "whenEmpty";
     const { session, lastActiveMs: begunMs } = client;
     const { reply } = this.#turn;
     const queued = plan.command.isExec ? session.transaction.queued : [];
@@ -359,11 +391,9 @@ export class Dispatcher {
       return "done";
     }
     const place = this.#takePlace({ client, plan, argv: argv.own(), begunMs, queued });
-    void later
-      .then((write) => render(this.#deps.calls.memory, session.protocol, write))
-      .catch((error: unknown) => errorReply(failureText(error, this.#deps.log)))
-      .then((bytes) => place.answer([bytes]));
-    return "stall";
+    const rendered = later.then((write) => render(this.#deps.calls.memory, session.protocol, write));
+    this.#answerLater(place, rendered);
+    return isEarly && !session.lane.isHeldUp ? "later" : "stall";
   }
 
   #countQueued(exec: AwaitedCommand, mark: number): void {

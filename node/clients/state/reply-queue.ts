@@ -13,6 +13,8 @@ import { OVER_HARD_LIMIT } from "../connection/output-limits.ts";
 
 /** `#places` is compacted once this many entries at its front have been sent. */
 const COMPACT_AT = 4096;
+/** Consecutive final replies share one place up to this size. So a limit on the queue's bytes also limits its places. */
+const MERGED_BYTES = 1024;
 const NO_BYTES = Buffer.alloc(0);
 const OVER_LIMIT = errorReply(OUTPUT_LIMIT_TEXT);
 
@@ -41,11 +43,14 @@ export class PendingReply implements ReplyTaker {
   reply: Reply | undefined;
   /** Whether the client asked not to be answered (CLIENT REPLY). */
   isMuted = false;
+  /** The number of calls that make up the reply. 0 for a final reply. */
+  readonly callCount: number;
   readonly #queue: ReplyQueue;
   #watcher: ReplyWatcher<unknown> | undefined;
   #command: unknown;
 
-  constructor(queue: ReplyQueue) {
+  constructor(queue: ReplyQueue, callCount = 1) {
+    this.callCount = callCount;
     this.#queue = queue;
   }
 
@@ -90,6 +95,8 @@ export class PendingReply implements ReplyTaker {
 export class ReplyQueue {
   /** The total number of replies that have left the queue. */
   leftCount = 0;
+  /** The sum of `callCount` over the queue's places. The lane's send window limits it. */
+  callCount = 0;
   onLeft: (() => void) | undefined;
   readonly #owner: ReplyQueueOwner;
   #places: (PendingReply | undefined)[] = [];
@@ -110,7 +117,7 @@ export class ReplyQueue {
     return this.#places.length - this.#first;
   }
 
-  /** The size of the finished replies that are waiting behind an earlier reply. */
+  /** The size of the finished replies that are waiting behind an earlier reply, or for the other parts of their command. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
@@ -126,10 +133,28 @@ export class ReplyQueue {
   }
 
   /** Reserves a place at the end of the queue. */
-  add(): PendingReply {
-    const place = new PendingReply(this);
+  add(callCount = 1): PendingReply {
+    const place = new PendingReply(this, callCount);
     this.#places.push(place);
+    this.callCount += callCount;
     return place;
+  }
+
+  /** Queues a copy of a reply that depends on no call and no log write, such as PONG or QUEUED. */
+  addFinal(bytes: Buffer): void {
+    const { last } = this;
+    const before = last?.callCount === 0 ? last.reply?.[0] : undefined;
+    if (last === undefined || before === undefined || before.length + bytes.length > MERGED_BYTES) {
+      this.add(0).answer([Buffer.from(bytes)]);
+      return;
+    }
+    last.reply = [Buffer.concat([before, bytes])];
+    this.#heldBytes += bytes.length;
+  }
+
+  /** Accounts for the replies to a command's parts, which are held elsewhere until they are joined. */
+  noteHeld(changeBytes: number): void {
+    this.#heldBytes += changeBytes;
   }
 
   get hasUnlogged(): boolean {
@@ -150,6 +175,7 @@ export class ReplyQueue {
     this.#places = [...unlogged.map(({ place }) => place), ...this.#places.slice(this.#first)];
     this.#first = 0;
     this.leftCount -= unlogged.length;
+    this.callCount += unlogged.length;
   }
 
   /** Releases this turn's replies once the turn is logged. If `error` is set, the turn was undone and the error replaces them. */
@@ -198,6 +224,7 @@ export class ReplyQueue {
   }
 
   #dropHead(): void {
+    this.callCount -= (this.#places[this.#first] as PendingReply).callCount;
     // Clear the entry so that its reply can be garbage-collected now.
     // The array may not be replaced for long, because a busy client's queue never becomes empty.
     this.#places[this.#first++] = undefined;

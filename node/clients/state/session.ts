@@ -261,7 +261,7 @@ export class ClientSession implements Session {
   release(): void {
     this.transaction.discard();
     this.endWaits();
-    this.lane.cancel();
+    this.lane.close();
     this.#tracking?.disable();
     this.#monitor?.end();
     this.pubsub.release();

@@ -87,6 +87,16 @@ export class Transaction implements SessionTransaction {
     return this.#calls.watchedSlot >= 0;
   }
 
+  /**
+   * Whether EXEC would do nothing but make one call, so that the lane alone can keep it in order with other commands.
+   * That excludes a watch, session commands, and commands such as FUNCTION LOAD, whose effect other nodes must see first.
+   */
+  get isSingleCall(): boolean {
+    const isOfSlot = ({ plan: { command } }: QueuedCommand) =>
+      command.scope === "data" && !(command.isProgram && command.keys.kind === "none");
+    return this.#commands.length > 0 && !this.#calls.hasWatch && this.#commands.every(isOfSlot);
+  }
+
   begin(): void {
     this.isOpen = true;
     this.#database = this.#session.access.database;

@@ -6,6 +6,7 @@
  *   while (!join.isDone) { run `join.question()` on `join.slot`; join.add(its reply's bytes); }
  *   join.write(reply);
  *
+ * - scan-rounds.ts asks several slots at once, and adds their replies here in the same order.
  * - The caller may call `stop` after any reply, for example to leave another node's slots to the client's next SCAN.
  * - If a slot replies with an error, the client gets that error.
  * - Any cursor is accepted, even one that was never issued. A cursor beyond the last slot ends the scan.
@@ -23,6 +24,15 @@ const TWO_32 = 2 ** 32;
 const ERROR_REPLY = 45;
 /** The maximum number of slots that one call reads, so that a call on a sparse table ends soon. */
 const MAX_SLOTS_PER_CALL = 512;
+/** The most slots that a walk reads at the same time, and the most records that they may have together. */
+export const ROUND_SLOTS = 512;
+export const ROUND_RECORDS = 4096;
+
+/** A SCAN for one slot. It starts at the join's position if that is in the slot, and otherwise at the slot's start. */
+export interface SlotQuestion {
+  readonly slot: number;
+  readonly count: number;
+}
 
 export class ScanJoin {
   /** The slot to ask next. */
@@ -39,6 +49,8 @@ export class ScanJoin {
   #wanted = 0;
   #keyCount = 0;
   #askedSlots = 0;
+  /** The part of the first slot that lies before the client's cursor, from 0 to 1. */
+  #skippedShare = 0;
   #error: Buffer | string | undefined;
 
   /**
@@ -61,14 +73,50 @@ export class ScanJoin {
     this.slot = Math.floor(hashCursorOf(cursor) / TWO_32);
     this.#hash = hashCursorOf(cursor) % TWO_32;
     this.#skipUnmet();
+    this.#skippedShare = this.#hash / TWO_32;
     this.#wanted = options.count;
     this.isDone = this.slot >= slotCount;
   }
 
-  /** Builds the SCAN for `slot`, with the client's filters, the current hash as its cursor, and the remaining COUNT. */
-  question(): Argv {
-    const count = Math.max(1, this.#wanted - this.#keyCount);
-    const question = Argv.ofWords(["SCAN", String(this.#hash), ...this.#filters, "COUNT", String(count)]);
+  /** The client's cursor for the present position. 0 at the end of the table. */
+  get cursor(): number {
+    return this.slot >= this.#slotCount ? 0 : this.slot * TWO_32 + this.#hash;
+  }
+
+  /** How many keys the page still lacks. */
+  get missingCount(): number {
+    return Math.max(1, this.#wanted - this.#keyCount);
+  }
+
+  /** Estimates from the replies so far how many more slots it takes to fill the page. 0 before the first reply. */
+  get expectedSlots(): number {
+    return (this.missingCount * Math.max(0, this.#askedSlots - this.#skippedShare)) / (this.#keyCount + 1);
+  }
+
+  /** Returns the slots that this call may still ask, from `slot` on. */
+  slotsAhead(): number[] {
+    const slots: number[] = [];
+    for (let slot = this.slot; slot < this.#slotCount && this.#askedSlots + slots.length < MAX_SLOTS_PER_CALL; slot++) {
+      if (this.#met?.has(slot) !== false) slots.push(slot);
+    }
+    return slots;
+  }
+
+  /**
+   * Whether `add` may take the reply to a request that was sent before the earlier slots had answered.
+   * If the request had another COUNT than is now due, the reply must cover its whole slot and leave room in the page.
+   */
+  isContinuedBy({ slot, count }: SlotQuestion, reply: Buffer): boolean {
+    if (this.isDone || slot !== this.slot) return false;
+    if (count === this.missingCount || reply[0] === ERROR_REPLY) return true;
+    const { hash, keyCount } = readHead(reply);
+    return hash === 0 && keyCount < this.missingCount;
+  }
+
+  /** Builds a SCAN with the client's filters. By default it is for `slot`, with the remaining COUNT. */
+  question({ slot, count }: SlotQuestion = { slot: this.slot, count: this.missingCount }): Argv {
+    const hash = slot === this.slot ? this.#hash : 0;
+    const question = Argv.ofWords(["SCAN", String(hash), ...this.#filters, "COUNT", String(count)]);
     question.database = this.#database;
     return question;
   }
@@ -80,12 +128,9 @@ export class ScanJoin {
       this.isDone = true;
       return;
     }
-    // The reply has the lines `*2`, `$<length>`, `<cursor>` and `*<count>`, followed by the keys.
-    const cursorAt = lineEnd(reply, lineEnd(reply, 0));
-    const countAt = lineEnd(reply, cursorAt);
-    const keysAt = lineEnd(reply, countAt);
-    this.#hash = Number(reply.toString("latin1", cursorAt, countAt - 2));
-    this.#keyCount += headerNumber(reply, countAt);
+    const { hash, keyCount, keysAt } = readHead(reply);
+    this.#hash = hash;
+    this.#keyCount += keyCount;
     if (keysAt < reply.length) this.#parts.push(reply.subarray(keysAt));
     this.#askedSlots++;
     if (this.#hash === 0) this.slot++;
@@ -105,7 +150,7 @@ export class ScanJoin {
     else if (this.#error !== undefined) reply.raw(this.#error);
     else {
       reply.array(2);
-      reply.bulkText(this.slot >= this.#slotCount ? "0" : String(this.slot * TWO_32 + this.#hash));
+      reply.bulkText(String(this.cursor));
       reply.array(this.#keyCount);
       for (const part of this.#parts) reply.raw(part);
     }
@@ -114,6 +159,14 @@ export class ScanJoin {
   #skipUnmet(): void {
     for (; this.slot < this.#slotCount && this.#met?.has(this.slot) === false; this.slot++) this.#hash = 0;
   }
+}
+
+/** Reads a slot's reply, which has the lines `*2`, `$<length>`, `<cursor>` and `*<count>`, followed by the keys. */
+function readHead(reply: Buffer): { hash: number; keyCount: number; keysAt: number } {
+  const cursorAt = lineEnd(reply, lineEnd(reply, 0));
+  const countAt = lineEnd(reply, cursorAt);
+  const hash = Number(reply.toString("latin1", cursorAt, countAt - 2));
+  return { hash, keyCount: headerNumber(reply, countAt), keysAt: lineEnd(reply, countAt) };
 }
 
 function readFilters(argv: Argv): string[] {

@@ -66,6 +66,11 @@ export type CommandTrait =
   | "script"
   /** A data command that Redis 7.0 refuses in scripts. */
   | "notInScripts"
+  /**
+   * A session command that may run while earlier commands of its connection are in flight. It must reply at once, and neither
+   * observe nor affect those commands.
+   */
+  | "pipelined"
   /** A session command that scripts may call, and whose answer depends on no connection and no table. */
   | "inScripts"
   /** A session command that scripts may call. It gets a session of its own in the script's table. */

@@ -173,7 +173,7 @@ export const connectionCommands = defineSessionCommands("connection", [
     arity: -1,
     flags: ["fast"],
     execute: ping,
-    traits: ["inScripts", "forSubscribers"],
+    traits: ["inScripts", "forSubscribers", "pipelined"],
     docs: "1.0.0 | O(1) | Answers PONG, or its argument.",
   },
   {
@@ -181,7 +181,7 @@ export const connectionCommands = defineSessionCommands("connection", [
     arity: 2,
     flags: ["fast"],
     execute: (_session, argv, reply) => reply.bulk(argv.buf, argv.start(1), argv.end(1)),
-    traits: ["inScripts"],
+    traits: ["inScripts", "pipelined"],
     docs: "1.0.0 | O(1) | Answers its argument.",
   },
   {

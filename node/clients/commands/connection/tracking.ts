@@ -194,6 +194,7 @@ export const trackingCommands = defineSessionCommands("connection", [
     arity: 3,
     flags: ANY_TIME,
     execute: caching,
+    traits: ["pipelined"],
     docs: "6.2.0 | O(1) | Says whether the keys of the next command are tracked.",
   },
 ]);

@@ -49,7 +49,7 @@ export const transactionCommands = defineSessionCommands("transactions", [
     arity: 1,
     flags: ["fast", ...ANY_TIME],
     execute: multi,
-    traits: ["transactionControl", "whileBusy"],
+    traits: ["transactionControl", "whileBusy", "pipelined"],
     docs: "1.2.0 | O(1) | Begins a transaction: commands are queued.",
   },
   {
@@ -65,7 +65,7 @@ export const transactionCommands = defineSessionCommands("transactions", [
     arity: 1,
     flags: ["fast", ...ANY_TIME],
     execute: discard,
-    traits: ["transactionControl", "withoutTable", "whileBusy"],
+    traits: ["transactionControl", "withoutTable", "whileBusy", "pipelined"],
     docs: "2.0.0 | O(N) for N queued commands | Forgets the queued commands and all watches.",
   },
   {
@@ -82,7 +82,7 @@ export const transactionCommands = defineSessionCommands("transactions", [
     arity: 1,
     flags: ["fast", ...ANY_TIME],
     execute: unwatch,
-    traits: ["withoutTable", "whileBusy"],
+    traits: ["withoutTable", "whileBusy", "pipelined"],
     docs: "2.2.0 | O(1) | Forgets all watches.",
   },
 ]);

@@ -1,0 +1,35 @@
+/**
+ * Decides which commands may be dispatched while earlier commands of the connection have no reply yet.
+ * A command that must wait for those replies costs a pipeline one round trip to the leader.
+ */
+
+import type { Argv } from "../../base/argv.ts";
+import type { Command } from "../../commands/table/command.ts";
+import type { Client } from "../client.ts";
+import type { Session } from "../commands/session.ts";
+
+/** The feature level from which every leader keeps a read of several slots in order with other reads. */
+const ORDERED_READS_LEVEL = 7;
+
+/** Whether the connection's lane can begin another call now, within its limits on the replies that are owed to the client. */
+export function hasRoomForCall({ session: { lane }, queue }: Client): boolean {
+  return !lane.isHeldUp && lane.window.hasRoomBeside(queue.callCount);
+}
+
+/** Whether a session command may run ahead of pending replies. Its own reply still leaves after them. */
+export function mayRunEarly(client: Client, command: Command<Session>, argv: Argv): boolean {
+  const { transaction, access } = client.session;
+  if (command.isExec) return transaction.isSingleCall && hasRoomForCall(client) && !mayBeOvertaken(client);
+  if (command.name !== "select") return command.traits.includes("pipelined");
+  // Each call carries its database. But a reply is counted, tracked and limited in the connection's current table.
+  const place = access.findSelected(argv.text(1), access.database);
+  return typeof place === "string" || place.tableName === access.table.name;
+}
+
+/** Whether an older leader could let a read overtake the queued transaction, or the reverse, while one waits for the disk. */
+function mayBeOvertaken({ session: { transaction, access } }: Client): boolean {
+  const { isTogether, featureLevel } = access.table;
+  return (
+    isTogether && featureLevel < ORDERED_READS_LEVEL && !transaction.queued.some(({ plan }) => plan.command.isWrite)
+  );
+}
