@@ -42,6 +42,11 @@ export class BehindStreams {
     const changed = this.#changed.get(channel);
     if (changed === undefined) return behind;
     for (const [stream, { follower, log }] of changed) {
+      if (follower.stream === stream && follower.track.mode === "disconnected") {
+        // The stream has not begun, because it waits for old log. It is noted again when it begins.
+        changed.delete(stream);
+        continue;
+      }
       const isEnded = follower.stream !== stream || follower.track.mode !== "streaming";
       const isBehind = !isEnded && follower.track.appendedIndex < log.last.index;
       if (isEnded || isBehind) behind.push({ stream: stream.id, lastIndex: isEnded ? STREAM_ENDED : log.last.index });

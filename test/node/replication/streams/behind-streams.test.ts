@@ -7,7 +7,8 @@ import { STREAM_ENDED } from "../../../../node/wire/heartbeat.ts";
 /** A follower that has acknowledged index 5 of a log that ends at 8. */
 function setUp() {
   const channel = {} as Channel;
-  const follower = { stream: { id: 3, channel }, track: new FollowerTrack() };
+  const stream = { id: 3, channel };
+  const follower = { stream: stream as typeof stream | undefined, track: new FollowerTrack() };
   follower.track.begin(5, 1000);
   const log = { last: { term: 1, index: 8, crc: 0 } };
   const behind = new BehindStreams();
@@ -25,9 +26,22 @@ test("a stream is named in each reply on its own link until it has caught up, an
   expect(behind.take(channel)).toEqual([]);
 });
 
-test.each(["disconnected", "copying", "reopened"] as const)("a stream is named once as ended: %s", (how) => {
+test.each(["closed", "copying", "reopened"] as const)("a stream is named once as ended: %s", (how) => {
   const { behind, channel, follower } = setUp();
   if (how === "reopened") follower.stream = { id: 4, channel };
-  else follower.track.become(how);
+  else if (how === "copying") follower.track.become(how);
+  else {
+    follower.track.become("disconnected");
+    follower.stream = undefined;
+  }
   expect([behind.take(channel), behind.take(channel)]).toEqual([[{ stream: 3, lastIndex: STREAM_ENDED }], []]);
+});
+
+test("a stream that waits for old log before it begins is not named as ended", () => {
+  const { behind, channel, follower, log } = setUp();
+  follower.track.become("disconnected");
+  expect(behind.take(channel)).toEqual([]);
+  follower.track.begin(5, 1000);
+  behind.note(follower, log);
+  expect(behind.take(channel)).toEqual([{ stream: 3, lastIndex: 8 }]);
 });
