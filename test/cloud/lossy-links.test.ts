@@ -45,10 +45,10 @@ test.each(["idle", "busy"])(
     if (load === "busy") startWriters(cluster, "node-0");
     const { changesMs, last } = await watchFinding(cluster);
 
-    printFigures({ changesMs, text: last?.text });
+    printFigures({ changesMs, text: last?.figures?.join("; ") });
     expect(changesMs).toHaveLength(1);
     expect(last?.text).toContain("node-0");
-    expect(last?.text).not.toMatch(/node-[12] loses \d+ % of its packets to node-[12]/);
+    expect(last?.text).not.toMatch(/node-[12] loses packets to node-[12]/);
   },
 );
 

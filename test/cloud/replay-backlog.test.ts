@@ -90,7 +90,7 @@ test("the status, the metrics and a rolling update see a backlog, until it is ap
   await cluster.end("SIGKILL", [prompt]);
   const alone = await waitFor(async () => (await askRestart()).slowSuccessors, { what: "the restart to wait" });
   const exposedSlots = await readMetric("manager", "pika_manager_slots_without_successor_count");
-  printFigures({ finding: finding?.text, entries, seconds, alone, exposedSlots });
+  printFigures({ finding: finding?.figures?.[0], entries, seconds, alone, exposedSlots });
   expect([finding?.nodes, status.slots.underReplicated, besidePrompt.slowSuccessors]).toEqual([[slow], 0, undefined]);
   expect(entries).toBeGreaterThan(1000);
   expect(seconds).toBeGreaterThan(5);

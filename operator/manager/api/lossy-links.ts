@@ -31,11 +31,13 @@ export function findLossyLinks(
     }),
   );
   if (lossy.length === 0) return [];
-  const links = lossy.map(({ from, to, lossPercent }) => `${from} loses ${lossPercent} % of its packets to ${to}`);
+  const links = lossy.map(({ from, to }) => `${from} loses packets to ${to}`);
+  const figures = lossy.map(({ from, to, lossPercent }) => `${from} loses ${lossPercent} % of its packets to ${to}`);
   return [
     makeFinding("PeerLinkLossy", {
       title: "Links between nodes lose packets",
       text: `${listSome(links.toSorted(), { max: MAX_LINKS, more: "more links lose packets" })}: forwarded commands and replication are slow`,
+      figures: figures.toSorted().slice(0, MAX_LINKS),
       remedy: "check the network between these nodes, and move a node that appears in every link to another machine",
       nodes: [...new Set(lossy.flatMap(({ from, to }) => [from, to]))].toSorted(),
     }),

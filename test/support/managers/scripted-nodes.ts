@@ -50,6 +50,8 @@ class ScriptedNode {
   followerState: number | undefined;
   /** The replay time of the backlog that each of its followers reports. */
   replayMs: number | undefined;
+  /** The age of those backlogs. The default is 20 s. */
+  backlogAgeMs?: number;
   /** Its learners stay in the middle of their copies, and may report that these fail. */
   copying: Omit<CopyReport, "replica"> | undefined;
   roomBytes: number | undefined;
@@ -330,12 +332,12 @@ export class ScriptedNodes {
     });
   }
 
-  #backlogs({ nodeId, replayMs }: ScriptedNode): ReplayBacklog[] | undefined {
+  #backlogs({ nodeId, replayMs, backlogAgeMs = 20_000 }: ScriptedNode): ReplayBacklog[] | undefined {
     if (replayMs === undefined) return undefined;
     return this.slots.flatMap(({ replicas, leader }) =>
       replicas
         .filter(({ node }, i) => node === nodeId && i !== leader)
-        .map(({ id }): ReplayBacklog => [id, 1000, 20_000, replayMs]),
+        .map(({ id }): ReplayBacklog => [id, 1000, backlogAgeMs, replayMs]),
     );
   }
 

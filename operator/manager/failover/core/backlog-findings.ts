@@ -83,13 +83,15 @@ function describeBacklogs(state: ClusterState, node: NodeId, backlogs: readonly 
   const longest = (field: "ageMs" | "replayMs") =>
     formatSeconds(Math.round(backlogs.reduce((most, backlog) => Math.max(most, backlog[field]), 0) / 1000));
   const ledCount = backlogs.filter(({ isLeader }) => isLeader).length;
-  const outage = ledCount === 0 ? "" : `. It leads ${ledCount} of these slots, which are not served until then`;
+  const outage = ledCount === 0 ? "" : ". A slot that it leads is not served until its replay ends";
   return makeFinding("ReplayBacklog", {
     ...(ledCount > 0 && { severity: "error" }),
     title: `${name} has a replay backlog`,
-    text:
-      `${name} has not applied ${entries} log entries in ${countOf(backlogs.length, "slot")} of ${nameTables(tables)}. ` +
-      `The oldest arrived ${longest("ageMs")} ago, and the replay needs about ${longest("replayMs")}${outage}`,
+    text: `${name} has not applied all the log entries that it has received for ${nameTables(tables)}${outage}`,
+    figures: [
+      `${entries} entries in ${countOf(backlogs.length, "slot")}; ` +
+        `the oldest arrived ${longest("ageMs")} ago, and the replay needs about ${longest("replayMs")}`,
+    ],
     remedy: "give the node a faster disk, more memory or more CPU, or write less",
     nodes: [name],
     tables,

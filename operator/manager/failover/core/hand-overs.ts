@@ -106,7 +106,7 @@ export interface SuccessorRequest {
 /**
  * Starts hand-overs, by setting `successor` on each requested slot that has a suitable follower.
  * It prefers the shortest replay, then the lowest `unfitnessOf`, and then the node that leads the fewest slots.
- * A node with a long replay ahead is chosen only if the leader is evicted or unfit. The leader still serves until it has caught up.
+ * A node with a long replay ahead is chosen only if the leader is evicted or unfit. The leader serves meanwhile.
  * A node that is more unfit than the leader is chosen only if the leader has to go, because it is evicted or being moved.
  */
 export function nameSuccessors(state: ClusterState, request: SuccessorRequest, view: FailoverView): ClusterState {
@@ -213,10 +213,11 @@ export function countRelief(
     );
   const isGiving = state.nodes.get(node)?.isRelieved === true && view.isAlive(node);
   // A stopping node does not wait for followers that cannot finish their replay before it stops anyway.
-  const isTooLate = (slot: SlotAssignment) =>
-    slot.replicas.every(
-      (one) => one.node === node || !view.isAlive(one.node) || replayMsOf(one, view) > RELIEF_LIMIT_MS,
-    ) && slot.replicas.some((one) => replayMsOf(one, view) > RELIEF_LIMIT_MS);
+  // The estimate for a young backlog does not count, because a short pause of the replay inflates it.
+  const isSlow = (one: Replica) =>
+    replayMsOf(one, view) > RELIEF_LIMIT_MS && (view.backlogOf?.(one)?.ageMs ?? 0) > LONG_REPLAY_MS;
+  const isTooLate = ({ replicas }: SlotAssignment) =>
+    replicas.some(isSlow) && replicas.every((one) => one.node === node || !view.isAlive(one.node) || isSlow(one));
   const isPending = ({ slot }: PlacedSlot) => (slot.successor !== undefined || mayBeTaken(slot)) && !isTooLate(slot);
   const pending = isGiving ? slots.filter(isPending).length : 0;
   return { pending, kept: slots.length - pending };

@@ -15,6 +15,7 @@ test.each([
       node === "id of a" ? [{ node: "id of b" as NodeId, isReachable: true, silentMs: 0, lossPercent }] : [],
     silentForMs: (node) => silences[node] ?? 0,
   });
-  const text = expect.stringContaining("a loses 21 % of its packets to b");
-  expect(findings).toMatchObject(Array(count).fill({ reason: "PeerLinkLossy", nodes: ["a", "b"], text }));
+  const text = expect.stringContaining("a loses packets to b");
+  const figures = ["a loses 21 % of its packets to b"];
+  expect(findings).toMatchObject(Array(count).fill({ reason: "PeerLinkLossy", nodes: ["a", "b"], text, figures }));
 });

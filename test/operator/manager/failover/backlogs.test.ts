@@ -131,6 +131,15 @@ test("a stopping node waits only for successors that can catch up within its 15 
   expect(await relieve()).toMatchObject({ pending: 0, kept: led });
 });
 
+test("a stopping node waits for a successor whose replay has only paused for a moment", async () => {
+  const { play, leader, prompt, led } = await start();
+  play.node(leader).stepsDown = false;
+  Object.assign(play.node(prompt), { replayMs: 20_000, backlogAgeMs: 1000 });
+  await play.pass(100);
+  const reply = await play.post(`/v1/nodes/demo-nodes-${leader}/hand-over`, { isRelieved: true });
+  expect(reply).toMatchObject({ pending: led, kept: 0 });
+});
+
 test("`pika failover --to` a follower with a long backlog moves nothing, and says why", async () => {
   const { play, leader, slow } = await start();
   expect(await play.post(`/v1/nodes/demo-nodes-${leader}/failover`, { to: play.node(slow).nodeId })).toMatchObject({
@@ -154,7 +163,8 @@ test("the status shows a backlog, and says when no follower is ready, but counts
   expect(await warnings()).toMatchObject([
     {
       reason: "ReplayBacklog",
-      text: `demo-nodes-${slow} has not applied 16,000 log entries in 16 slots of table t. The oldest arrived 20 s ago, and the replay needs about 60 s`,
+      text: `demo-nodes-${slow} has not applied all the log entries that it has received for table t`,
+      figures: ["16,000 entries in 16 slots; the oldest arrived 20 s ago, and the replay needs about 60 s"],
     },
   ]);
   play.node(prompt).replayMs = LONG_MS;
