@@ -19,6 +19,12 @@ function readBytesOf(pid: number): number {
   return Number(/^rchar: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
 }
 
+/** How long the command thread has run, and how long it has waited for a core. */
+function threadMsOf(pid: number): number[] {
+  const [runNs, waitNs] = readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ");
+  return [runNs, waitNs].map((ns) => Math.round(Number(ns) / 1e6));
+}
+
 test("a leader on gp3 reads 150 MB of cold log for 64 slots at most three times, and answers PINGs meanwhile", async () => {
   const { cluster, cloud } = await startInCloud({ nodeCount: 2, volume: "unlimited", link: { delayMs: 1 } });
   await cluster.create({ slots: 64, replicas: 2 });
@@ -33,6 +39,7 @@ test("a leader on gp3 reads 150 MB of cold log for 64 slots at most three times,
   await volume.dropPageCache();
   for (const name of [leader, follower]) await cloud.volume(name).limit("gp3");
   const { pid } = cluster.member(leader).process;
+  const [runBeforeMs = 0, waitBeforeMs = 0] = threadMsOf(pid);
   const before = { processBytes: readBytesOf(pid), ...volume.counts };
 
   const pinger = cluster.client(leader);
@@ -52,7 +59,10 @@ test("a leader on gp3 reads 150 MB of cold log for 64 slots at most three times,
     pings.push(pinger.ping().then(() => Math.round(clock.monotonicMs() - sentMs)));
   }
   const pingsMs = (await Promise.all(pings)).sort((a, b) => a - b);
+  const [runMs = 0, waitMs = 0] = threadMsOf(pid);
   const figures = {
+    leaderCpuMs: runMs - runBeforeMs,
+    leaderCoreWaitMs: waitMs - waitBeforeMs,
     catchUpMs: Math.round(clock.monotonicMs() - (startMs ?? 0)),
     readMb: Math.round((readBytesOf(pid) - before.processBytes) / MB),
     diskMb: Math.round((volume.counts.readBytes - before.readBytes) / MB),
