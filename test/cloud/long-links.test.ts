@@ -42,9 +42,10 @@ test.each([
   const { cluster } = await startInCloud({ nodeCount: 2, link: { delayMs: TRIP_MS / 2 } });
   await cluster.create({ slots: 16, replicas, leaders: "Together" });
   const [leader = "", other = ""] = await cluster.byLeads();
-  const redis = cluster.client(replicas > 1 ? leader : other);
   const trips: Record<string, number> = {};
   for (const shape of SHAPES) {
+    // Each shape has its own client, because one that has just received a huge reply may forward only a few commands at once.
+    const redis = cluster.client(replicas > 1 ? leader : other);
     const value = randomBytes(shape.valueBytes);
     const keys = keysOf(shape);
     trips[`SET of ${shape.name}`] = await countTrips(async () => {
