@@ -62,8 +62,9 @@ export async function crowdedLink(cluster: Cluster, seed: number): Promise<void>
 /** 20 MB cross links of 60 ms in few round trips. Then the links become narrow while their windows are full. */
 export async function longLink(cluster: Cluster, seed: number): Promise<void> {
   const { world, network } = cluster;
-  const leader = await createTables(cluster, { leaders: "Together", replicas: 2 });
   const isForwarded = seed % 2 === 0;
+  // A failover needs both peers to miss the leader, so both must have its data in flight.
+  const leader = await createTables(cluster, { leaders: "Together", replicas: isForwarded ? 1 : 3 });
   const other = cluster.machines.find(({ node }) => node !== leader)?.node;
   const client = isForwarded ? present(other, "another node") : leader;
   const { valueBytes, slotCount } = present(
@@ -88,7 +89,7 @@ export async function longLink(cluster: Cluster, seed: number): Promise<void> {
   world.note(`${calls.length} values took ${tripCount} round trips`);
   if (tripCount > MAX_TRIPS) world.fail(`slow link: ${calls.length} values took ${tripCount} round trips`);
 
-  cluster.repairAfter(6000, network.limit(client.machine.host, TEN_MEGABITS));
+  cluster.repairAfter(8000, network.limit(client.machine.host, TEN_MEGABITS));
   void send(cluster, client, [setOf(client, 0, 5_000_000)]);
   await world.pass(6000);
   network.minDelayMs = 0.1;
