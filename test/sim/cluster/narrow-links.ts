@@ -33,7 +33,7 @@ export async function crowdedLink(cluster: Cluster, seed: number): Promise<void>
   const quiet = { consistent: { consistency: "Consistent" }, waiting: { minInSyncReplicas: 1 }, plain: {} } as const;
   const leader = await createTables(
     cluster,
-    { leaders: "Together", priority: world.pick(["Low", undefined, "High"] as const) },
+    { leaders: "Together", ...world.pick([{ priority: "Low" }, {}, { priority: "High" }] as const) },
     quiet,
   );
   cluster.repairAfter(UNTIL_THE_END_MS, cluster.network.limit(leader.machine.host, TEN_MEGABITS));
@@ -153,7 +153,6 @@ async function writeQuiet(
   const led = KEYS.flatMap((_, slot) => node.plane?.replicas.find(table, slot) ?? []).filter(
     ({ isServing }) => isServing,
   );
-  if (led.length === 0) return;
   const log = world.pick(led);
   const limitMs = world.nowMs - startMs < LEARNING_MS ? MAX_WAIT_MS.learning : MAX_WAIT_MS.later;
   const target = { table, slot: log.slot, index: log.last.index + 1 };
