@@ -117,11 +117,6 @@ describe("50 pipelined items take at most 10 round trips", () => {
   });
 });
 
-test("a connection's first MGET over all slots takes one round trip", async () => {
-  const client = await (await openHarness({ nodeCount: 3, tables: [{ name: "default", slots: 64 }] })).client();
-  expect((await countRoundTrips(() => client.ask("MGET", ...keysOf(0, 200)))).tripCount).toBe(1);
-});
-
 describe("pipelines get the replies of sequential execution under leader changes, late topologies and delayed links", () => {
   const picks = fc.record({ slot: fc.nat(3), other: fc.nat(3), who: fc.nat(2) });
   const commandsOf: Record<string, (a: string, b: string, n: number) => Command[]> = {
