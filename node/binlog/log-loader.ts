@@ -8,7 +8,7 @@
  * 3. A slot whose reader has reached the in-memory tail has no cursor. Without cursors, the loader frees its memory and its timer.
  */
 
-import type { Clock, Timer } from "../base/clock.ts";
+import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
 import type { WorkingMemory } from "../resp/working-memory.ts";
 import { planConvoys } from "./convoys.ts";
 import type { FileSystem } from "./file-system.ts";
@@ -30,6 +30,11 @@ const PACE = { bytesPerMs: 16 * 1024, burstBytes: 4 * 1024 * 1024, leastBytes: 4
 /** How often the loader checks its cursors while some wait, and while none does. */
 const WAITING_POLL_MS = 50;
 const IDLE_POLL_MS = 1000;
+/**
+ * How long woken readers may run before other work gets the thread. A slice lasts as long as that other work last took, within
+ * these bounds, so that readers keep up with a busy node.
+ */
+const SLICE = { leastMs: 2, mostMs: 10 };
 /** A reader that has neither moved nor waited for this long is forgotten. */
 const FORGET_MS = 10_000;
 
@@ -54,6 +59,8 @@ export class LogLoader {
   readonly #deps: LogLoaderDeps;
   /** The reader that has gone longest without a load is first. */
   readonly #readers = new Map<object, Reader>();
+  /** The cursors whose waits have ended, until their readers have run. */
+  readonly #woken = new Set<ReadCursor>();
   #isPlanDue = false;
   #timer: { readonly timer: Timer; readonly delayMs: number } | undefined;
 
@@ -127,7 +134,29 @@ export class LogLoader {
     cursor.isWaiting = false;
     cursor.mustBlock = mustBlock;
     cursor.movedMs = this.#deps.clock.monotonicMs();
-    cursor.notify();
+    const isNotifying = this.#woken.size > 0;
+    this.#woken.add(cursor);
+    if (!isNotifying) void this.#notifyInSlices();
+  }
+
+  /** One load wakes many slots, which together would keep the thread for tens of milliseconds. */
+  async #notifyInSlices(): Promise<void> {
+    const { clock } = this.#deps;
+    let untilMs = clock.monotonicMs() + SLICE.leastMs;
+    for (const cursor of this.#woken) {
+      const pausedMs = clock.monotonicMs();
+      if (pausedMs >= untilMs) {
+        await nextTurn();
+        const nowMs = clock.monotonicMs();
+        untilMs = nowMs + Math.min(SLICE.mostMs, Math.max(SLICE.leastMs, nowMs - pausedMs));
+      }
+      // The reader runs during the await. Its cursor can be woken again meanwhile, and must then be notified again.
+      while (cursor.hasListener && !cursor.isWaiting) {
+        cursor.notify();
+        await Promise.resolve();
+      }
+      this.#woken.delete(cursor);
+    }
   }
 
   /** Plans in a microtask, so that one plan covers all slots that have asked or were woken together. */

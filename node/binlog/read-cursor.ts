@@ -71,6 +71,10 @@ export class ReadCursor implements ConvoyMember {
     return this.#loaded.promise;
   }
 
+  get hasListener(): boolean {
+    return this.#loaded !== undefined;
+  }
+
   notify(): void {
     this.#loaded?.resolve();
     this.#loaded = undefined;

@@ -159,6 +159,22 @@ test.each<[string, Write, (log: SlotLog) => number]>([
   expect(await old.run([follower], () => quiet.next > quiet.log.index)).toBeLessThan(2500);
 });
 
+test("the slots that one load wakes run in several ticks if they take long", async () => {
+  const old = new OldLog().fill(MIB, evenly(16));
+  old.files.beforeBackgroundRead = undefined;
+  let runCount = 0;
+  const run = () => {
+    runCount++;
+    old.clock.stall(1);
+  };
+  const wait = { reader: old, onLoading: (loaded: Promise<void>) => void loaded.then(run) };
+  for (const slot of old.log.index.slots()) old.log.reader.read(slot, { from: 1, to: slot.index, wait }, () => true);
+  await settle();
+  expect(runCount).toBeLessThan(8);
+  for (let tick = 0; tick < 16; tick++) await settle();
+  expect(runCount).toBe(16);
+});
+
 test("a slot with few entries reads only their places", async () => {
   const old = new OldLog().fill(20 * MIB, evenly(256));
   await old.run([new LogFollower(old.log, { slots: ({ slot }) => slot === 7 })]);
