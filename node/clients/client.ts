@@ -30,6 +30,8 @@ export interface Client extends PushReceiver {
   readonly address: string;
   readonly localAddress: string;
   readonly bufferUse: BufferUse;
+  /** Whether input has arrived behind the command that is being dispatched. */
+  readonly hasMoreInput: boolean;
   /** Monotonic ms of the last command. */
   readonly lastActiveMs: number;
   readonly connectedMs: number;

@@ -158,6 +158,10 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     return { inputBytes: Math.max(heldBytes, bufferedBytes), outputBytes, pendingCount: this.queue.length };
   }
 
+  get hasMoreInput(): boolean {
+    return this.#decoder.bufferedBytes > 0;
+  }
+
   wake(): void {
     this.session.lane.goOn();
     this.#deps.turn.whenIdle(() => {

@@ -294,7 +294,9 @@ export class Dispatcher {
     const { access, written, protocol, lane } = session;
     const what = { table: access.table, protocol, command, argv: argv.shared() };
     const split = new KeySplit(lane, what);
-    const isInLane = queue.heldBytes <= HIGH_WATER_BYTES && split.suitsLane(queue.callCount);
+    // A slow read such as JSON.MGET stays one task unless it is pipelined. Only then can its retries share one execution.
+    const isShareable = !command.isWrite && !command.isQuick && queue.isEmpty && !client.hasMoreInput;
+    const isInLane = !isShareable && queue.heldBytes <= HIGH_WATER_BYTES && split.suitsLane(queue.callCount);
     if (!isInLane && !queue.isEmpty) return "whenEmpty";
     if (command.isWrite) written.noteAll(access.table.id);
     if (!isInLane)
