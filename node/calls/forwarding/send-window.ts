@@ -57,9 +57,17 @@ export class SendWindow {
   admits(call: SlotCall): boolean {
     if (this.count === 0) return true;
     const { weightBytes } = call;
-    const keepsOrder = weightBytes <= LARGE_BYTES ? this.#largeCount === 0 : this.isWide && arrivesInParts(call);
-    const isLight = this.#weightBytes + weightBytes <= this.#scale * REQUEST_WINDOW_BYTES;
-    return keepsOrder && isLight && this.hasRoomBeside(this.count);
+    if (weightBytes <= LARGE_BYTES) return this.admitsSmall(weightBytes);
+    return this.isWide && arrivesInParts(call) && this.#hasRoomFor(weightBytes);
+  }
+
+  /** Like `admits`, for a call whose weight is at most `LARGE_BYTES`. */
+  admitsSmall(weightBytes: number): boolean {
+    return this.#largeCount === 0 && this.#hasRoomFor(weightBytes);
+  }
+
+  #hasRoomFor(weightBytes: number): boolean {
+    return this.#weightBytes + weightBytes <= this.#scale * REQUEST_WINDOW_BYTES && this.hasRoomBeside(this.count);
   }
 
   /** @param change 1 for a call that is sent, -1 for one that is answered. */

@@ -47,7 +47,7 @@ export class KeySplit {
     const { table, argv } = this.#what;
     const { window, isHeldUp } = this.#lane;
     const weightBytes = weigh(argv);
-    if (isHeldUp || weightBytes > LARGE_BYTES || !window.admits(weightBytes)) return false;
+    if (isHeldUp || weightBytes > LARGE_BYTES || !window.admitsSmall(weightBytes)) return false;
     const needsRoundTrip =
       callCount > 0 || table.isConsistent || table.minInSync > 0 || this.#parts.some((part) => !this.#isLocal(part));
     return needsRoundTrip && window.hasRoomBeside(callCount + this.partCount - 1);
