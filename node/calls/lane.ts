@@ -7,7 +7,8 @@
  *    As an exception, reads forwarded by a peer may wait for the disk concurrently. They must be for different slots, unless
  *    the lane is shared by many clients. A read that may use other slots than its own, such as an EXEC, is never among them.
  * 2. If the leader or term of a slot changes while the lane has a forwarded call in flight for it, no further call begins
- *    until all forwarded calls are answered. Changes to other slots do not stop the lane.
+ *    until all forwarded calls are answered. Changes to other slots do not stop the lane. But a call that may use any slot,
+ *    such as an EXEC in a `Together` table, stops the lane whenever a hand-over gives that table more than one leader.
  * 3. The lane also stops in this way when a forwarded call comes back unexecuted. The returned calls are then retried in order.
  *    A returned call fails instead if a later call may already have run, and the client could notice the wrong order.
  */
@@ -25,7 +26,7 @@ import { type CallLane, type CallState, type FirstAttempt, OpenCall } from "./op
 import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
 import { OVERTAKEN } from "./replies/refusals.ts";
 import { READ_AHEAD_KEYS } from "./scheduling/read-ahead.ts";
-import { isBlocking, LARGE_BYTES, needsFollowers, type SlotCall } from "./slot-call.ts";
+import { isBlocking, LARGE_BYTES, mayLeaveSlot, needsFollowers, type SlotCall } from "./slot-call.ts";
 
 /**
  * The value of `#writeEpoch` while the lane has not written. That field keeps the lowest epoch of any write, so any real epoch
@@ -338,7 +339,7 @@ export class Lane implements CallLane, Pace {
     this.#count(open, state, 1);
     if (state === "sent") {
       this.#sentBy = this.world.routes.table;
-      this.#mustDrain = call.weightBytes > LARGE_BYTES && !this.window.isWide;
+      this.#mustDrain = (call.weightBytes > LARGE_BYTES && !this.window.isWide) || this.#spansLeaders(call);
     } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
     if (state === "done" && call.isWrite) this.#writeCount--;
     if (state === "done") this.heldBytes -= call.weightBytes;
@@ -435,11 +436,16 @@ export class Lane implements CallLane, Pace {
     const now = this.world.routes.table;
     this.#sentBy = now;
     for (let open = this.#head; open !== undefined; open = open.next) {
+      if (open.state !== "sent") continue;
       const { table, slot } = open.call;
-      if (open.state === "sent" && before?.leadershipOf(table.id, slot) !== now?.leadershipOf(table.id, slot)) {
-        this.#mustDrain = true;
-      }
+      const hasMoved = before?.leadershipOf(table.id, slot) !== now?.leadershipOf(table.id, slot);
+      if (hasMoved || this.#spansLeaders(open.call)) this.#mustDrain = true;
     }
+  }
+
+  /** Whether the call may use slots that now have different leaders. A later call could then overtake it at another leader. */
+  #spansLeaders(call: SlotCall): boolean {
+    return mayLeaveSlot(call) && (this.world.routes.table?.leaders(call.table.id).length ?? 0) > 1;
   }
 }
 

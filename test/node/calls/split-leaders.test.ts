@@ -1,0 +1,51 @@
+/** A hand-over gives the slots of a `Together` table different leaders for a moment. A pipeline must keep its order meanwhile. */
+
+import { expect, onTestFinished, test } from "vitest";
+import { present } from "../../../node/base/assert.ts";
+import { nextTurn } from "../../../node/base/clock.ts";
+import { tableId } from "../../../node/meta/ids.ts";
+import { MovingSlots } from "../../support/nodes/moving-slots.ts";
+import { waitFor } from "../../support/wait-for.ts";
+
+/** Lets the given nodes lead the slots of `b`, `c`, `d` and `a`. Each slot has replicas on the nodes 0 and 1. */
+function lead(cluster: MovingSlots, leaders: readonly number[]): void {
+  const { topology } = cluster.harness;
+  const slots = present(topology.value.assignments.get(tableId(1)), "the slots").map((old, slot) => {
+    const replica = present(old.replicas[0], "a replica");
+    const leader = present(leaders[slot], "a leader");
+    const replicas = [0, 1].map((node) => ({ ...replica, node: cluster.node(node).id }));
+    return { ...old, replicas, leader, term: old.term + Number(leader !== old.leader) };
+  });
+  topology.replace({ assignments: new Map([[tableId(1), slots]]) });
+  for (const [slot, node] of leaders.entries()) cluster.serve(slot, node);
+}
+
+test.each([
+  ["a transaction", "before", ["MULTI", "SET b first", "SET c first", "EXEC"]],
+  ["a transaction", "after", ["MULTI", "SET b first", "SET c first", "EXEC"]],
+  ["an MSET", "before", ["MSET b first c first"]],
+])("a write does not overtake %s whose second slot came here %s it was forwarded", async (_name, when, lines) => {
+  const cluster = await new MovingSlots().start();
+  const own = cluster.harness;
+  onTestFinished(async () => {
+    const stopped = own.stop();
+    await cluster.clock.advanceAsync(2000);
+    await stopped;
+  });
+  own.changeTable("default", { leaders: "Together" });
+  lead(cluster, when === "before" ? [1, 0, 1, 1] : [1, 1, 1, 1]);
+  const client = await own.client(0);
+  const release = own.links.hold("requests");
+  const first = client.pipeline(...lines);
+  await waitFor(() => own.node(0).calls.forwardingClient.inFlightCount === 1);
+  lead(cluster, [1, 0, 1, 1]);
+  const second = client.pipeline("SET c second");
+  const [connection] = own.node(0).server.clients.all();
+  // Wait until the SET has been dispatched, or is held in the connection's input.
+  await waitFor(() => connection?.lastCommand === "set" || connection?.bufferUse.inputBytes !== 0);
+  await nextTurn();
+  lead(cluster, [0, 0, 0, 0]);
+  release();
+  expect(JSON.stringify([await first, await second])).not.toContain("error");
+  expect(await client.ask("MGET", "b", "c")).toEqual(["first", "second"]);
+});
