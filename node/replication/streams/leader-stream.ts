@@ -248,9 +248,12 @@ export class LeaderStream {
   #readEntries(): readonly Buffer[] | undefined {
     const { log, track } = this.#options;
     const maxBytes = Math.min(MESSAGE_BYTES, this.channel.partBytes ?? MESSAGE_BYTES, track.roomBytes);
-    const reader = readerOf(this.channel, this.#usedBytes !== undefined);
+    const isThrottled = this.#usedBytes !== undefined;
+    const reader = readerOf(this.channel, isThrottled);
+    // A throttled stream waits for no other, because the copies share the bandwidth limit equally.
+    const whenAhead = isThrottled ? "overtake" : "wait";
     try {
-      return log.entriesFrom(track.sentIndex + 1, maxBytes, { reader, onLoading: this.#onLoading });
+      return log.entriesFrom(track.sentIndex + 1, maxBytes, { reader, whenAhead, onLoading: this.#onLoading });
     } catch (error) {
       if (codeOf(error) === "BinlogCorrupt") return undefined;
       throw error;
