@@ -44,9 +44,9 @@ export interface SentWrite {
 }
 
 export const DETECTION_MS = 1000;
-const DOWN_WINDOW_MS = 2000;
-const CUT_OFF_WINDOW_MS = 4000;
-const UNWATCHED_WINDOW_MS = 6000;
+export const DOWN_WINDOW_MS = 2000;
+export const CUT_OFF_WINDOW_MS = 4000;
+export const UNWATCHED_WINDOW_MS = 6000;
 export const CONVERGE_MS = 60_000;
 /** The stalls that a manager counts as a busy node. */
 const BUSY_MS = { from: 300, limit: 30_000 };

@@ -113,6 +113,22 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^lost write/,
     story: "stopOfEverything",
   },
+  "promote-starved-follower": {
+    file: "operator/manager/failover/core/loss-window.ts",
+    edits: [["!this.#lacksOlderEntries(slot, follower)", "true"]],
+    also: {
+      file: "node/replication/core/leader-end.ts",
+      edits: [["this.index >= 0 && index >= this.index", "this.index >= 0"]],
+    },
+    foundBy: /^lost write/,
+    story: "slowMachines",
+  },
+  "read-starved-follower": {
+    file: "node/replication/streams/follower.ts",
+    edits: [["else end?.raise(lastIndex);", ""]],
+    foundBy: /^old read/,
+    story: "slowMachines",
+  },
   "count-only-followers-grants": {
     file: "node/replication/leadership/lease-renewer.ts",
     edits: [

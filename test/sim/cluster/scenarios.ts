@@ -14,6 +14,7 @@ import type { Machine } from "./machine.ts";
 import { crowdedLink, longLink, shapeOfNarrowLinks } from "./narrow-links.ts";
 import { replacedNode } from "./node-replacement.ts";
 import { slowFollower, slowReturn, slowSuccessor } from "./replay-backlogs.ts";
+import { shapeOfSlowMachines, slowMachines } from "./slow-machines.ts";
 import { shapeOfStop, stopOfEverything } from "./stop-of-everything.ts";
 import { Transactions } from "./transactions.ts";
 import { fullDisk, wrongClock } from "./unfit-leaders.ts";
@@ -424,6 +425,7 @@ export const OTHER_STORIES = [
   quickRestarts,
   stopOfEverything,
   replacedNode,
+  slowMachines,
   slowFollower,
   slowReturn,
   slowSuccessor,
@@ -437,6 +439,7 @@ const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<
   [crowdedLink, shapeOfNarrowLinks],
   [longLink, shapeOfNarrowLinks],
   [stopOfEverything, shapeOfStop],
+  [slowMachines, shapeOfSlowMachines],
   // Simulated clocks drift by up to 1 %, which over hours would be a reason to hand over.
   [managersDownForHours, () => ({ clocks: 1 })],
   [wrongClock, (nodes) => ({ nodes: Math.max(3, nodes) })],
@@ -451,6 +454,11 @@ const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<
   [powerCutBesideDeath, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
 ]);
 
+/** Megabytes of writes cost several times a storm's CPU, so `slowMachines` takes the place of only one storm in twenty. */
+function drawStory(seed: number): Story | undefined {
+  return seed % (4 * STORIES.length) === 8 ? slowMachines : STORIES[seed % STORIES.length];
+}
+
 /** @param story without it the seed chooses. */
 export function chooseScenario(
   world: SimulatedWorld,
@@ -458,7 +466,7 @@ export function chooseScenario(
   story?: string,
 ): { readonly shape: Shape; readonly play: Story } {
   const play = present(
-    story ? [...STORIES, ...OTHER_STORIES].find(({ name }) => name === story) : STORIES[seed % STORIES.length],
+    story ? [...STORIES, ...OTHER_STORIES].find(({ name }) => name === story) : drawStory(seed),
     "a story of scenarios.ts",
   );
   const nodes = world.pick(play === oneDeath || play === hiddenLeader ? [3, 3, 4, 5] : [2, 3, 3, 3, 4, 5]);
