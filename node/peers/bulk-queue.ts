@@ -14,6 +14,7 @@ import { type PiecedMessage, PieceQueue } from "./piece-queue.ts";
 
 /** Half of what a receiver allows (wire/frame.ts). */
 const MAX_SPLIT_MESSAGES = 32;
+/** A message above this size is huge. */
 const HUGE_BYTES = 4 * 1024 * 1024;
 
 /** A table, and the weight of its priority. */

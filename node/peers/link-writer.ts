@@ -166,13 +166,19 @@ export class LinkWriter {
   #addBulk<T>(row: MessageRow<T>, id: number, message: T): void {
     const isLarge = row.codec.isLarge?.(message) === true;
     const { smallBytes } = this;
-    if (!isLarge && this.#bulk.sizeBytes === 0 && smallBytes < SHARED_WRITE_BYTES && this.#window.admitsPrompt) {
+    if (!isLarge && this.#bulk.sizeBytes === 0 && smallBytes < SHARED_WRITE_BYTES && this.#admitsPrompt()) {
       this.#addSmall(row, id, message);
       this.#promptBytes += this.smallBytes - smallBytes;
       return;
     }
     const pieces = encode(row.codec, message, isLarge);
     this.#bulk.push(this.share, { type: row.type, id, pieces, smallBytesBefore: this.#smallBytesSent() });
+  }
+
+  #admitsPrompt(): boolean {
+    if (!this.#window.admitsPrompt) return false;
+    // A large message may be waiting for the window to run empty. Steady log messages would keep that from ever happening.
+    return this.#large.sizeBytes === 0 || !this.#window.isEmptying(this.#clock.monotonicMs());
   }
 
   #writeSmall(): void {

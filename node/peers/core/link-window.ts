@@ -30,7 +30,10 @@ export const MAX_WINDOW_BYTES = 4 * 1024 * 1024;
 const PROMPT_BYTES = 1024 * 1024;
 /** A narrow link's window holds the bytes of this time. A heartbeat waits about as long behind them. */
 const NARROW_FLIGHT_MS = 80;
-/** A long link's window holds three round trips, so that it grows faster than TCP's. At most this time of them is spent in a queue. */
+/**
+ * A long link's window holds the bytes of three round trips, so that it grows faster than TCP's.
+ * The two extra round trips are spent in a queue, so together they are limited to this time.
+ */
 const MAX_QUEUE_MS = 120;
 /** Below this round trip, the base window carries over 80 MB/s. A larger one would only delay small messages at a busy peer. */
 const LONG_TRIP_MS = 3;
@@ -116,15 +119,19 @@ export class LinkWindow {
     return this.isNarrow ? Math.max(MIN_WINDOW_BYTES, Math.floor(this.sizeBytes / 4)) : PART_BYTES;
   }
 
-  /** Whether a short log message may be written together with the small messages. */
+  /** Whether a short log message may be "prompt": written with the small messages, instead of waiting in the bulk queue. */
   get admitsPrompt(): boolean {
     return this.#heldBytes < (this.isNarrow ? this.sizeBytes : PROMPT_BYTES);
   }
 
+  /** Whether parts wait until the window has run empty, as it must once in each epoch. */
+  isEmptying(nowMs: number): boolean {
+    return this.#markedBytes > 0 && this.#emptiedEpoch !== epochOf(nowMs);
+  }
+
   /** Whether a part of a large or bulk message may be written now. */
   admitsPart(nowMs: number): boolean {
-    const isEmptying = this.#markedBytes > 0 && this.#emptiedEpoch !== epochOf(nowMs);
-    if (isEmptying || this.#heldBytes >= this.sizeBytes) return false;
+    if (this.isEmptying(nowMs) || this.#heldBytes >= this.sizeBytes) return false;
     return this.#heldBytes < BASE_WINDOW_BYTES || this.#shared.hasRoom;
   }
 

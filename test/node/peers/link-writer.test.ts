@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { expect, it } from "vitest";
 import { LinkWindow, SharedWindows } from "../../../node/peers/core/link-window.ts";
 import { LinkWriter, type MessageRow, TURN_WRITE_BYTES } from "../../../node/peers/link-writer.ts";
-import { FrameWriter, PART_BYTES } from "../../../node/wire/frame.ts";
+import { FrameReader, FrameWriter, PART_BYTES } from "../../../node/wire/frame.ts";
 import { MESSAGES } from "../../../node/wire/messages.ts";
 import { messagesIn } from "../../support/replication/link-ends.ts";
 
@@ -83,4 +83,29 @@ it("a message with a large log entry is written in bounded parts per tick, and a
   const whole = new FrameWriter();
   MESSAGES.binlogSync.codec.write(whole, message);
   expect((await arrived())[0]?.payload.equals(whole.written())).toBe(true);
+});
+
+it("steady short log messages on a long link do not starve a large reply", () => {
+  let nowMs = 10_000;
+  const window = new LinkWindow(new SharedWindows());
+  const answerTimes: number[] = [];
+  const reader = new FrameReader();
+  const write = (bytes: Buffer): void => {
+    reader.push(Buffer.from(bytes));
+    while (reader.next()) if (reader.type === MESSAGES.mark.type) answerTimes.push(nowMs + 60);
+  };
+  const clock = { monotonicMs: () => nowMs };
+  const writer = new LinkWriter({ writableLength: 0, write } as unknown as Socket, { window, clock, pumpAgain() {} });
+  writer.sendsMarks = true;
+  const logFor = (durationMs: number): void => {
+    for (const endMs = nowMs + durationMs; nowMs < endMs; nowMs += 10) {
+      for (; (answerTimes[0] ?? endMs) <= nowMs; answerTimes.shift()) window.noteAnswer(nowMs);
+      writer.add(LOG, 1, Buffer.alloc(50_000));
+      writer.pump();
+    }
+  };
+  logFor(2500);
+  writer.addLarge(REPLY.type, 2, [Buffer.alloc(2 * PART_BYTES)]);
+  logFor(500);
+  expect(writer.largeBytes).toBe(0);
 });
