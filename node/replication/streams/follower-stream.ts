@@ -123,6 +123,8 @@ export class FollowerStream {
   #channel: Channel | undefined;
   #term: number;
   #bounds: ProbeBounds = UNPROBED;
+  /** The current stream's last probe. An older one must not be resolved, because it may describe another leader's log. */
+  #probe: BinlogSyncProbe | undefined;
   #wantsSnapshot = false;
   #receiver: SnapshotReceiver | undefined;
   /** Received entries that are not appended yet, because the last one is large and is being prepared in steps. */
@@ -354,11 +356,11 @@ export class FollowerStream {
     if (message.term !== this.#term || (this.#state !== "opening" && this.#state !== "probing")) return;
     this.unledSinceMs = undefined;
     this.#state = "probing";
-    const { id } = this;
+    this.#probe = message;
     const indexes = message.positions.map(({ index }) => index);
     const loaded = loadEntries(this.log, indexes, this.#host);
     if (loaded === undefined) this.#resolveProbe(message);
-    else void loaded.then(() => this.id === id && this.#state === "probing" && this.#resolveProbe(message));
+    else void loaded.then(() => this.#probe === message && this.#state === "probing" && this.#resolveProbe(message));
   }
 
   #resolveProbe(message: BinlogSyncProbe): void {
@@ -529,6 +531,7 @@ export class FollowerStream {
   #leaveStream(): void {
     this.#host.noteWhole(this.log, this.wholeMs);
     this.#preparing = undefined;
+    this.#probe = undefined;
     this.held.clear();
     this.#timer?.cancel();
     this.#timer = undefined;

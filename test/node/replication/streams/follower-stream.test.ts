@@ -1,6 +1,7 @@
 /** One stream of a follower against a leader that the test plays, on a replica whose disk the test holds up. */
 
-import { beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, it, vi } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { CopyTotals } from "../../../../node/replication/core/copy-progress.ts";
@@ -9,6 +10,7 @@ import { FollowerStream } from "../../../../node/replication/streams/follower-st
 import { GroupGate } from "../../../../node/replication/streams/group-gate.ts";
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import type { MessageName, MessageOf } from "../../../../node/wire/messages.ts";
+import type { LogPosition } from "../../../../node/wire/replication/binlog-sync.ts";
 import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { makeEntries, ReplicaMachine } from "../../../support/replication/replica-machine.ts";
 import { appendSet, TestLog } from "../../../support/storage/test-log.ts";
@@ -107,6 +109,27 @@ it("a follower delays opening its stream until a log truncation has finished", a
   expect(channel.sent).toEqual(["binlogSyncOpen"]);
   expect(replica.last.index).toBe(0);
   expect(machine.watch.violations).toEqual([]);
+});
+
+it("a probe that waits for old log is dropped with its link, although the next link's stream has the same id", async () => {
+  sync(await makeEntries(1, 5));
+  machine.plane.executors.endTurn();
+  const loads: (() => void)[] = [];
+  const probeOnNewLink = (position: LogPosition | undefined): void => {
+    streamCount = 0;
+    stream.connected(channel);
+    vi.spyOn(replica, "entriesFrom").mockImplementationOnce((_index, _maxBytes, wait) => {
+      wait?.onLoading(new Promise((resolve) => loads.push(resolve)), false);
+      return [];
+    });
+    stream.onProbe({ term: TERM, positions: [present(position, "a position")] });
+  };
+  probeOnNewLink(replica.positionAt(1));
+  probeOnNewLink(replica.positionAt(4));
+  const cutBehind = vi.spyOn(replica, "cutBehind");
+  for (const endLoad of loads) endLoad();
+  await settle();
+  expect(cutBehind.mock.calls).toMatchObject([[{ index: 4 }]]);
 });
 
 it("a follower delays opening its stream until an interrupted snapshot is cleaned up", async () => {
