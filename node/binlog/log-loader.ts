@@ -18,7 +18,7 @@ import { chooseExtents, ReadCursor, type ReadStop, type WhenAhead } from "./read
 
 /** No load begins while this many reads are in flight. */
 const MAX_READS = 8;
-/** After this many loads for one record, a blocking read gets it. Other readers have evicted it each time before it was used. */
+/** If a record was loaded this often, and evicted each time before its reader got to it, the reader uses a blocking read. */
 const MAX_LOADS = 4;
 /** The length of a long load, and the lead of a convoy's front. It shrinks with the number of readers that share the window. */
 const STRIDE = { leastBytes: 256 * 1024, mostBytes: 2 * 1024 * 1024 };

@@ -7,8 +7,10 @@ type EntrySource = Pick<ReplicaLog, "entriesFrom" | "firstIndex" | "last">;
 /** Like `entriesFrom`, but waits for entries that are not in memory. Resolves to undefined if the log lacks one of them. */
 export async function readEntries(log: EntrySource, index: number, maxBytes: number): Promise<Buffer[] | undefined> {
   const bodies: Buffer[] = [];
+  // The loader remembers a reader for seconds, so the reader must not refer to the entries.
+  const reader = {};
   for (let leftBytes = maxBytes; ; ) {
-    const { entries, loaded } = readNow(log, { index: index + bodies.length, maxBytes: leftBytes, reader: bodies });
+    const { entries, loaded } = readNow(log, { index: index + bodies.length, maxBytes: leftBytes, reader });
     if (entries === undefined) return undefined;
     for (const body of entries) {
       bodies.push(body);
