@@ -119,9 +119,9 @@ function placeOf({ calls }: NodeProcess, name: string, slot: number) {
   return { table: present(calls?.tables.named(name), "a table"), slot, protocol: 2 as const };
 }
 
-function setOf(node: NodeProcess, slot: number, valueBytes: number, name = "busy"): SlotCall {
+function setOf(node: NodeProcess, slot: number, valueBytes: number): SlotCall {
   const argv = Argv.of("set", KEYS[slot] as string, Buffer.alloc(valueBytes, "x"));
-  return commandCall(placeOf(node, name, slot), commandNamed("set"), argv);
+  return commandCall(placeOf(node, "busy", slot), commandNamed("set"), argv);
 }
 
 function transactionOf(node: NodeProcess, valueBytes: number): SlotCall {
@@ -161,7 +161,8 @@ async function writeQuiet(
     if (isAnswered && node.peering?.replication.leader.countFollowersAt(target) === 2) world.count("quiet writes");
     else world.fail(`slow link: a write to ${name} waited for over ${limitMs} ms`);
   });
-  await send(cluster, node, [setOf(node, log.slot, 1, name)]);
+  const argv = Argv.of("set", KEYS[log.slot] as string, "x");
+  await send(cluster, node, [commandCall(placeOf(node, name, log.slot), commandNamed("set"), argv)]);
   isAnswered = true;
 }
 
