@@ -427,8 +427,9 @@ export class Lane implements CallLane, Pace {
     const working = this.#workingCount;
     if (working > 0 && (worksAlone(call) || this.#isTaken || working >= MAX_WORKING)) return false;
     if (working > 0 && this.#workingSlots?.has(call.slot)) return false;
-    if (this.window.count > 0 && this.#sentBy !== this.world.routes.table) this.#compareLeaders();
-    return !this.#mustDrain;
+    if (this.window.count === 0) return !this.#mustDrain;
+    if (this.#sentBy !== this.world.routes.table) this.#compareLeaders();
+    return !this.#mustDrain && !this.#spansLeaders(call);
   }
 
   #compareLeaders(): void {
@@ -443,7 +444,7 @@ export class Lane implements CallLane, Pace {
     }
   }
 
-  /** Whether the call may use slots that now have different leaders. A later call could then overtake it at another leader. */
+  /** Whether the call may use slots that now have different leaders. It could then change places with a call at another leader. */
   #spansLeaders(call: SlotCall): boolean {
     return mayLeaveSlot(call) && (this.world.routes.table?.leaders(call.table.id).length ?? 0) > 1;
   }

@@ -18,8 +18,10 @@ export function hasRoomForCall({ session: { lane }, queue }: Client): boolean {
 
 /** Whether a session command may run ahead of pending replies. Its own reply still leaves after them. */
 export function mayRunEarly(client: Client, command: Command<Session>, argv: Argv): boolean {
-  const { transaction, access } = client.session;
+  const { transaction, access, lane } = client.session;
   if (command.isExec) return transaction.isSingleCall && hasRoomForCall(client) && !mayBeOvertaken(client);
+  // Tracking clients take the reply to PING or ECHO as proof that they have the invalidations of their earlier writes.
+  if (lane.origin !== undefined && (command.name === "ping" || command.name === "echo")) return false;
   if (command.name !== "select") return command.traits.includes("pipelined");
   // Each call carries its database. But a reply is counted, tracked and limited in the connection's current table.
   const place = access.findSelected(argv.text(1), access.database);

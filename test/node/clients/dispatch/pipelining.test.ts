@@ -347,3 +347,16 @@ test("a user with readFrom: Local reads from the leader behind its own pipelined
   expect((await client.askAll(exec)).at(-1)).toBe("1");
   expect((await client.askAll([`MSET ${followed} 2 ${other} 2`, `GET ${followed}`])).at(-1)).toBe("2");
 });
+
+test.each(["PING", "ECHO x"])("%s follows the invalidation that a tracking client's own write causes", async (line) => {
+  const { own } = await openFourSlots();
+  const client = await own.client(0, "HELLO 3", "CLIENT TRACKING ON", "GET c");
+  let pushCount = -1;
+  const release = own.links.hold("requests");
+  const replies = [client.call("SET c 1"), client.call(line, () => (pushCount = client.pushes.length))];
+  await waitFor(() => own.node(0).calls.forwardingClient.inFlightCount === 1);
+  await nextTurn();
+  release();
+  await Promise.all(replies);
+  expect(pushCount).toBe(1);
+});
