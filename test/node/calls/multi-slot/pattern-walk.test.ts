@@ -313,6 +313,7 @@ test.each(["PKPATTERNMATCHDEL *", "DEL a b c d"])(
     const fail = async (calls: readonly unknown[]) =>
       calls.map((_, i) => errorReply(i === 0 ? NO_REPLICAS : UNREPLICATED_WRITE));
     vi.spyOn(Parts.prototype, "run").mockImplementation(fail);
+    vi.spyOn(Parts.prototype, "askInLane").mockImplementation(fail);
     vi.spyOn(Parts.prototype, "ask").mockImplementation(function (this: Parts, calls) {
       return calls[0]?.isWrite ? fail(calls) : ask.call(this, calls);
     });
