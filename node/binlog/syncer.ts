@@ -1,8 +1,8 @@
 /**
  * Syncs the log according to the node's fsync policy, and tracks up to which position it is synced (`durable`).
  * - `always`: each turn is synced before its replies are sent.
- * - `everysec`: the log is synced once a second, off the main thread. If a sync takes over two seconds, the next turn waits for
- *   the disk. So a power failure loses at most about two seconds. This is Redis's rule
+ * - `everysec`: the log is synced once a second, off the main thread. If a slow sync leaves a write unsynced for two seconds,
+ *   the next turn waits for the disk. So a power failure loses at most two seconds of writes. Redis has a similar rule
  *   (redis.io/docs/latest/operate/oss_and_stack/management/persistence).
  * - `no`: the log is synced only when the database needs it.
  *
@@ -24,7 +24,7 @@ import { isBehind, type LogPlace } from "./local-record.ts";
 export type FsyncPolicy = "always" | "everysec" | "no";
 
 const SYNC_EVERY_MS = 1000;
-/** With the policy `everysec`: once a background fsync has run for this long, a turn that writes blocks on an fsync of its own. */
+/** With the policy `everysec`: once a write has been unsynced for this long, a turn that writes blocks on an fsync of its own. */
 const LATE_SYNC_MS = 2000;
 
 export interface SyncerDeps {
@@ -61,10 +61,13 @@ export class LogSyncer {
   #published: PromiseWithResolvers<void> | undefined;
   #inFlight: Promise<void> | undefined;
   #startedMs = 0;
+  /** When the oldest write was made that the running sync covers, and the oldest that no sync covers. Infinity if there is none. */
+  #coveredSinceMs = Number.POSITIVE_INFINITY;
+  #uncoveredSinceMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
   #isStopped = false;
   #failure: OperatingError | undefined;
-  /** How many times a turn has blocked on an fsync because the background fsync took longer than LATE_SYNC_MS. */
+  /** How many times a turn has blocked on an fsync because a write was unsynced for LATE_SYNC_MS. */
   lateSyncCount = 0;
 
   constructor(policy: FsyncPolicy, durable: LogPlace, deps: SyncerDeps) {
@@ -105,7 +108,9 @@ export class LogSyncer {
     if (this.policy === "always") {
       this.syncNow();
     } else if (this.policy === "everysec") {
-      if (this.#inFlight && this.#deps.clock.monotonicMs() - this.#startedMs > LATE_SYNC_MS) {
+      if (this.#uncoveredSinceMs === Number.POSITIVE_INFINITY) this.#uncoveredSinceMs = this.#deps.clock.monotonicMs();
+      const oldestMs = Math.min(this.#coveredSinceMs, this.#uncoveredSinceMs);
+      if (this.#inFlight && this.#deps.clock.monotonicMs() - oldestMs > LATE_SYNC_MS) {
         this.lateSyncCount++;
         this.syncNow();
       } else this.#schedule();
@@ -128,6 +133,8 @@ export class LogSyncer {
   syncNow(): void {
     if (this.#failure) throw this.#failure;
     const written = this.written;
+    this.#coveredSinceMs = Number.POSITIVE_INFINITY;
+    this.#uncoveredSinceMs = Number.POSITIVE_INFINITY;
     if (!isBehind(written, this.#synced)) return;
     this.#syncFilesNow();
     this.#settle(written);
@@ -194,6 +201,8 @@ export class LogSyncer {
   async #syncFiles(): Promise<void> {
     const written = this.written;
     this.#startedMs = this.#deps.clock.monotonicMs();
+    this.#coveredSinceMs = this.#uncoveredSinceMs;
+    this.#uncoveredSinceMs = Number.POSITIVE_INFINITY;
     try {
       for (const dirty of this.#dirty.slice()) {
         await dirty.file.sync();

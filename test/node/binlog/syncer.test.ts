@@ -1,4 +1,6 @@
 import { expect, test, vi } from "vitest";
+import { delay } from "../../../node/base/clock.ts";
+import { isBehind, type LogPlace } from "../../../node/binlog/local-record.ts";
 import { appendSet, TestLog } from "../../support/storage/test-log.ts";
 
 test("with fsync=always, a tick's writes are durable when the tick ends", () => {
@@ -47,6 +49,37 @@ test("with fsync=everysec, a write waits for the disk if the background sync is 
   machine.files.releaseSyncs();
   await log.stop();
   expect(machine.fatals).toEqual([]);
+});
+
+test.each([
+  [100, false],
+  [900, false],
+  [1500, true],
+  [1900, true],
+  [6000, true],
+])("with fsync=everysec and syncs of %i ms, at most two seconds of writes are unsynced", async (syncMs, blocks) => {
+  const machine = new TestLog();
+  const { clock, files } = machine;
+  const log = machine.open({ fsync: "everysec" });
+  vi.spyOn(files, "awaitRelease").mockImplementation(() => delay(clock, syncMs));
+  // A new file's first sync takes longer, because it includes the directory.
+  appendSet(log, 0, "first");
+  log.writer.endTurn();
+  log.syncer.syncNow();
+  const writes: { readonly place: LogPlace; readonly atMs: number }[] = [];
+  let longestMs = 0;
+  for (let i = 0; i < 300; i++) {
+    appendSet(log, 0, i);
+    log.writer.endTurn();
+    const atMs = clock.monotonicMs();
+    writes.push({ place: log.syncer.written, atMs });
+    const oldest = writes.find(({ place }) => isBehind(place, log.syncer.durable));
+    longestMs = Math.max(longestMs, atMs - (oldest?.atMs ?? atMs));
+    await clock.advanceAsync(50);
+  }
+  expect(longestMs).toBeGreaterThan(500);
+  expect(longestMs).toBeLessThanOrEqual(2000);
+  expect(log.syncer.lateSyncCount > 0).toBe(blocks);
 });
 
 test("with fsync=no, the log is synced only on request", async () => {
