@@ -23,11 +23,7 @@ function lead(cluster: MovingSlots, leaders: readonly number[]): void {
 async function startTogether(): Promise<MovingSlots> {
   const cluster = await new MovingSlots().start();
   const own = cluster.harness;
-  onTestFinished(async () => {
-    const stopped = own.stop();
-    await cluster.clock.advanceAsync(2000);
-    await stopped;
-  });
+  onTestFinished(() => cluster.stop());
   own.changeTable("default", { leaders: "Together" });
   return cluster;
 }

@@ -68,6 +68,13 @@ export class MovingSlots {
     return this;
   }
 
+  /** Stops the nodes. It moves the clock, because a stopping node gives its connections some time to drain. */
+  async stop(): Promise<void> {
+    const stopped = this.harness.stop();
+    await this.clock.advanceAsync(2000);
+    await stopped;
+  }
+
   node(index: number): HarnessNode {
     return this.harness.node(index);
   }

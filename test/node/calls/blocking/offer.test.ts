@@ -17,7 +17,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 async function start(links: HarnessLinkOptions = {}) {
   const slots = await new MovingSlots(links).start();
   const { harness } = slots;
-  onTestFinished(() => harness.stop());
+  onTestFinished(() => slots.stop());
   const neighbours = await Promise.all([0, 1, 2].map((node) => harness.client(node)));
   const wait = async (node: number, pop = "BLPOP b 0") => {
     const clients = { worker: await harness.client(node), neighbour: neighbours[node] as RespClient };

@@ -38,11 +38,7 @@ async function openFourSlots(leaders?: "Together") {
 
 async function openMovingSlots(version = NEWEST_PROTOCOL_VERSION): Promise<MovingSlots> {
   const cluster = new MovingSlots({ version });
-  onTestFinished(async () => {
-    const stopped = cluster.harness.stop();
-    await cluster.clock.advanceAsync(2000);
-    await stopped;
-  });
+  onTestFinished(() => cluster.stop());
   return await cluster.start();
 }
 
