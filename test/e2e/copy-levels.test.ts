@@ -34,7 +34,8 @@ describe.runIf(hasCommit(RELEASE, "copies of feature level 6"))("base copies wri
 
   beforeAll(async () => {
     source = await LocalClusterProcess.create("source", 1);
-    const manifest = (spec: object) => source.writeManifest(source.manifestOf({ ...spec, featureLevel: "6" }, { default: TABLE }));
+    const manifest = (spec: object) =>
+      source.writeManifest(source.manifestOf({ ...spec, featureLevel: "6" }, { default: TABLE }));
     expect(await source.up(manifest(NODES))).toMatchObject({ code: 0 });
     await send(source.client(0), [...VALUES, ["SET", "filler", "x".repeat(FILLER_BYTES)]]);
     expected = await read(source, "default");
