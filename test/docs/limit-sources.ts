@@ -268,6 +268,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "keeps its peer links": ["busy-peers: MAX_STALL_MS"],
 
   // Between nodes
+  "old log in memory": ["log-window: LIMIT_BYTES", "log-window: TIGHT_LIMIT_BYTES"],
   "large values in flight on one link": [
     "link-window: MIN_WINDOW_BYTES",
     "link-window: MAX_WINDOW_BYTES",
