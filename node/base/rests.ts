@@ -29,6 +29,9 @@ const SERVED_COUNT = 2;
 /** Another client counts as active for this long after its last reply. */
 const SERVED_MS = 50;
 
+/** The cores count as busy if this thread has waited for one during `share` of the last window. */
+const SHORTAGE = { windowMs: 100, share: 0.1 };
+
 /** The pauses of one long command. */
 export interface RunPauses {
   /** Call this after each step of the command, with the step's start time. It determines the pause before the next step. */
@@ -51,10 +54,23 @@ export class Rests {
   #owedMs = 0;
   #untilMs = Number.NEGATIVE_INFINITY;
   #servedMs = Number.NEGATIVE_INFINITY;
+  #window = { endMs: Number.NEGATIVE_INFINITY, waitMs: 0, answeredCount: 0, isShort: false };
 
   constructor(clock: Clock, gauges: RestGauges) {
     this.#clock = clock;
     this.#gauges = gauges;
+  }
+
+  /** Returns whether the node has lately both served clients and waited for a core. It measures since its previous calls. */
+  measureShortage(): boolean {
+    const last = this.#window;
+    const endMs = this.#clock.monotonicMs();
+    if (endMs - last.endMs < SHORTAGE.windowMs) return last.isShort;
+    const [waitMs, answeredCount] = [this.#gauges.coreWaitMs(), this.#gauges.answeredCount()];
+    const isShort =
+      answeredCount !== last.answeredCount && waitMs - last.waitMs > SHORTAGE.share * (endMs - last.endMs);
+    this.#window = { endMs, waitMs, answeredCount, isShort };
+    return isShort;
   }
 
   /**

@@ -165,7 +165,7 @@ export class NodeReports {
     const { isAlive } = this.#parts.observed;
     const downPeers = listDownPeers(request.peers, { isAlive, reportOf: (node) => heartbeats.of(node) });
     const peerDisks = this.#describePeerDisks(state, request);
-    const warmings = isMember ? leadership.warmings.orders.of(request.nodeId) : [];
+    const warmings = isMember ? leadership.warmings.ordersOf(request.nodeId) : [];
     const reply: HeartbeatReply = {
       epoch: state.epoch,
       state: record?.node.state ?? "active",

@@ -23,6 +23,8 @@ export const warmingOrderSchema = z.object({
   to: nodeIdSchema,
   /** `[table id, slot numbers]` */
   slots: z.array(z.tuple([tableIdSchema, z.array(countSchema)])),
+  /** The time until the manager names the successor anyway. */
+  leftMs: countSchema.optional(),
 });
 export type WarmingOrder = z.infer<typeof warmingOrderSchema>;
 

@@ -15,6 +15,7 @@ import type { CountedSlot, LedRecords } from "../../shard/replica/replica-warmin
 import { protocolError } from "../../wire/protocol-error.ts";
 import type { WarmAnswer, WarmEnd } from "../../wire/replication/warming.ts";
 import type { Channel } from "../channel.ts";
+import { WarmSchedule } from "./warm-schedule.ts";
 
 const BATCH_BYTES = 128 * 1024;
 /** The records of a late batch are read and sent again this often. */
@@ -36,6 +37,10 @@ export interface WarmSenderDeps {
   readonly nextId: () => number;
   /** Returns this order's share of the bytes that the node may have in flight. */
   readonly windowBytes: () => number;
+  /** Returns whether clients are short of CPU. */
+  readonly measureShortage: () => boolean;
+  /** Returns the number of the node's running orders. */
+  readonly countOrders: () => number;
   /** The node's counts of records: all that were sent, and those that were late for the last time. */
   readonly totals: { sent: number; late: number };
 }
@@ -49,6 +54,7 @@ export class WarmSender {
   sentCount = 0;
   sentBytes = 0;
   lateCount = 0;
+  readonly schedule: WarmSchedule;
   readonly #deps: WarmSenderDeps;
   readonly #order: number;
   readonly #inFlight = new Map<number, Batch>();
@@ -57,12 +63,14 @@ export class WarmSender {
   #inFlightBytes = 0;
   /** The receiver's window. It is 0 until its first answer. */
   #allowedBytes = 0;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #outcome: WarmingOutcome | undefined;
   #wake: () => void = () => {};
 
   constructor(deps: WarmSenderDeps) {
     this.#deps = deps;
     this.#order = deps.nextId();
+    this.schedule = new WarmSchedule(deps.clock.monotonicMs());
   }
 
   get channel(): Channel {
@@ -74,13 +82,15 @@ export class WarmSender {
   }
 
   async run(): Promise<WarmingOutcome> {
-    const { pace, channel, walk, windowBytes } = this.#deps;
+    const { clock, pace, channel, walk, windowBytes } = this.#deps;
     await pace.nextSlice();
     while (this.#outcome === undefined) {
       const hasRecords = !walk.isDone || this.#late.length > 0;
       const isWindowFull = this.#inFlightBytes >= Math.min(this.#allowedBytes, windowBytes());
+      const pauseMs = this.#pausedUntilMs - clock.monotonicMs();
       if (this.#inFlight.size > 0 && (isWindowFull || !hasRecords)) await this.#wait();
       else if (!hasRecords) this.end("complete");
+      else if (pauseMs >= 1) await this.#wait(pauseMs);
       else if (pace.isOver()) await pace.nextSlice();
       else if (!(channel.hasSpareRoom ?? channel.hasBulkRoom)) await this.#wait(POLL_MS);
       else {
@@ -136,8 +146,17 @@ export class WarmSender {
     this.sentBytes += sizeOf(batch);
     this.sentCount += countOf(slots);
     totals.sent += countOf(slots);
+    this.#schedulePause(sizeOf(batch));
     if (channel.sendBulk === undefined) channel.send("warmRecords", id, message);
     else channel.sendBulk(SHARE, { name: "warmRecords", id, message });
+  }
+
+  #schedulePause(sentBytes: number): void {
+    const { clock, walk, measureShortage, countOrders } = this.#deps;
+    if (!measureShortage()) return;
+    const nowMs = clock.monotonicMs();
+    const sizeBytes = sentBytes * countOrders();
+    this.#pausedUntilMs = nowMs + this.schedule.pauseMs(nowMs, { share: walk.share, sizeBytes });
   }
 
   /** Waits for an answer, for the end, or for `timeoutMs`. */

@@ -70,7 +70,10 @@ export class WarmingOrders {
       sender?.end("cancelled");
       this.#orders.delete(id);
     }
-    for (const order of orders) if (!this.#orders.has(order.id)) this.#start(order);
+    for (const order of orders) {
+      if (!this.#orders.has(order.id)) this.#start(order);
+      this.#orders.get(order.id)?.sender?.schedule.noteLeft(this.#deps.clock.monotonicMs(), order.leftMs);
+    }
   }
 
   /** Returns the reports for the next heartbeat, or undefined if this node takes no part in warming. */
@@ -106,6 +109,8 @@ export class WarmingOrders {
       walk: warming.walk(logs),
       nextId: () => ++this.#lastId >>> 0,
       windowBytes: () => WINDOW_BYTES / this.#senders.size,
+      measureShortage: () => warming.measureShortage(),
+      countOrders: () => this.#senders.size,
       totals: this.totals,
     });
   }

@@ -51,6 +51,11 @@ export class ReplicaWarming {
     return new Pace(this.#engine.account, "warming");
   }
 
+  /** See `Rests.measureShortage`. */
+  measureShortage(): boolean {
+    return this.#engine.account.rests.measureShortage();
+  }
+
   walk(slots: readonly SlotName[]): LedRecords {
     const engine = this.#engine;
     const walk = engine.walkHotRecords(slots.flatMap(({ table, slot }) => engine.slot(table, slot) ?? []));

@@ -13,6 +13,7 @@ import {
   STOP_WARMING_LIMIT_MS,
   UNAWARE_WARMING_LIMIT_MS,
   WARMING_LIMIT_MS,
+  type WarmingOrder,
 } from "../../../node/meta/api/warming-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import type { ClusterState, NodeRecord } from "../core/cluster-state.ts";
@@ -110,6 +111,17 @@ export class Warmings {
       else if (warming.to === node) this.#warmings.set(key, { ...warming, stage: "abandoned" });
     }
     this.orders.replace(this.#waiting);
+  }
+
+  /** Returns the leader's orders, each with the time that it has left. */
+  ordersOf(leader: NodeId): readonly WarmingOrder[] {
+    const nowMs = this.#deps.clock.monotonicMs();
+    return this.orders.of(leader).map((order) => {
+      const deadlineMs = this.#waiting
+        .filter(({ orderId }) => orderId === order.id)
+        .reduce((ms, warming) => Math.min(ms, warming.deadlineMs), this.#limits.get(leader)?.deadlineMs ?? Infinity);
+      return { ...order, leftMs: Math.floor(Math.max(0, Math.min(WARMING_LIMIT_MS, deadlineMs - nowMs))) };
+    });
   }
 
   /** Whether a hand-over of a moving replica waits for its warming. */

@@ -57,3 +57,18 @@ test("a command's throttling pauses total at most one second, so that its client
   expect(pausesMs.slice(0, 100).reduce((sum, ms) => sum + ms, 0)).toBe(1000);
   expect(pausesMs.slice(99)).toEqual([0, 0, 16]);
 });
+
+test.each([
+  { node: "serves clients and waits for a core", waitMs: 50, answers: 1, isShort: true },
+  { node: "serves clients with cores to spare", waitMs: 5, answers: 1, isShort: false },
+  { node: "waits for a core without clients", waitMs: 50, answers: 0, isShort: false },
+])("the shortage of a node that $node is $isShort", ({ waitMs, answers, isShort }) => {
+  const clock = new VirtualClock();
+  const gauges = { waitMs: 1000, answers: 1000 };
+  const rests = new Rests(clock, { coreWaitMs: () => gauges.waitMs, answeredCount: () => gauges.answers });
+  expect(rests.measureShortage()).toBe(false);
+  clock.advance(100);
+  gauges.waitMs += waitMs;
+  gauges.answers += answers;
+  expect(rests.measureShortage()).toBe(isShort);
+});

@@ -214,3 +214,15 @@ test("a receiver refuses a leader that ignores its window", async () => {
   receiver.stop();
   await pass(5);
 });
+
+test("a leader that is short of CPU pauses between its batches, until its deadline is shortened", async () => {
+  const { pair, out, orders, deliver, isDone, finish } = await start();
+  vi.spyOn(pair.leader.plane.replicas.warming, "measureShortage").mockReturnValue(true);
+  orders.follow([{ ...ORDER, leftMs: 60_000 }]);
+  for (let round = 0; round < 20; round++) await deliver();
+  expect(orders.report()?.[0]?.sentBytes).toBeLessThan(20 * out.partBytes);
+  orders.follow([{ ...ORDER, leftMs: 5000 }]);
+  for (let round = 0; round < 10; round++) await deliver();
+  expect(isDone()).toBe(true);
+  expect(await finish()).toBe("complete");
+});

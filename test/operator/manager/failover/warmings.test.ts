@@ -31,7 +31,8 @@ async function start(table: Partial<TableSpec> = {}) {
   return play;
 }
 
-const ordersOf = (play: ScriptedNodes) => NODES.flatMap((number) => play.node(number).orders);
+const ordersOf = (play: ScriptedNodes) =>
+  NODES.flatMap((number) => play.node(number).orders.map(({ id, to, slots }) => ({ id, to, slots })));
 const numberOf = (play: ScriptedNodes, id: string | undefined) => NODES.findIndex((n) => play.node(n).nodeId === id);
 const handOver = (play: ScriptedNodes, body: object = { warmingMs: WARMING_LIMIT_MS }) =>
   play.post("/v1/nodes/demo-nodes-0/hand-over", body) as Promise<HandOverReply>;
@@ -441,4 +442,14 @@ test.each<[string, (play: ScriptedNodes) => Promise<unknown>]>([
   await end(play);
   await play.pass(1000);
   expect(ordersOf(play)).toEqual([]);
+});
+
+test("an order says how much time it has left, also after a request has shortened that", async () => {
+  const play = await start();
+  await handOver(play);
+  await play.pass(10_000);
+  expect(play.node(0).orders[0]?.leftMs).toBeCloseTo(50_000, -4);
+  await handOver(play, { warmingMs: 5000 });
+  await play.pass(1000);
+  expect(play.node(0).orders[0]?.leftMs).toBeLessThanOrEqual(5000);
 });
