@@ -44,6 +44,7 @@ export class HotWalk {
   readonly #returned = new WeakMap<object, Uint8Array>();
   readonly #key = new View();
   readonly #value = new View();
+  readonly #changedBytesBefore: number;
   #pass = 0;
   #chunk = 1;
   #item = 0;
@@ -51,6 +52,7 @@ export class HotWalk {
   constructor(cache: RecordCache, spaces: Iterable<SlotSpace>) {
     this.#cache = cache;
     this.spaces = new Set(spaces);
+    this.#changedBytesBefore = cache.dirty.changedBytes;
   }
 
   get isDone(): boolean {
@@ -60,6 +62,11 @@ export class HotWalk {
   /** How much of the walk is done, from 0 to 1. */
   get share(): number {
     return this.isDone ? 1 : (this.#pass + Math.min(1, this.#chunk / this.#cache.slab.chunks.length)) / PASS_COUNT;
+  }
+
+  /** The bytes that were written on this node since the walk began, as a share of its cache. */
+  get writtenShare(): number {
+    return (this.#cache.dirty.changedBytes - this.#changedBytesBefore) / this.#cache.limitBytes;
   }
 
   /** Returns the next records, about `maxBytes` at most. A step may find none although the walk is not done. */

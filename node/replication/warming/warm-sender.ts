@@ -155,8 +155,9 @@ export class WarmSender {
     const { clock, walk, measureShortage, countOrders } = this.#deps;
     if (!measureShortage()) return;
     const nowMs = clock.monotonicMs();
+    const { share, writtenShare } = walk;
     const sizeBytes = sentBytes * countOrders();
-    this.#pausedUntilMs = nowMs + this.schedule.pauseMs(nowMs, { share: walk.share, sizeBytes });
+    this.#pausedUntilMs = nowMs + this.schedule.pauseMs(nowMs, { share, writtenShare, sizeBytes });
   }
 
   /** Waits for an answer, for the end, or for `timeoutMs`. */

@@ -22,6 +22,7 @@ export type CountedSlot = SlotName & Omit<HotRecords, "space">;
 export interface LedRecords {
   readonly isDone: boolean;
   readonly share: number;
+  readonly writtenShare: number;
   next(maxBytes: number): CountedSlot[];
   /** Returns the current values of the same keys, or nothing if the slot is no longer walked. */
   reread(sent: CountedSlot): CountedSlot[];
@@ -71,6 +72,9 @@ export class ReplicaWarming {
       },
       get share() {
         return walk.share;
+      },
+      get writtenShare() {
+        return walk.writtenShare;
       },
       next: (maxBytes) => walk.next(maxBytes).flatMap(keepLed),
       reread({ table, slot, records }) {

@@ -7,8 +7,9 @@ test.each([
   { warming: "that is behind does not pause", leftMs: 60_000, nowMs: 16_000, share: 0.5, pauseMs: 0 },
   { warming: "with a short deadline does not pause", leftMs: 10_000, nowMs: 0, share: 0.9, pauseMs: 0 },
   { warming: "without a known deadline does not pause", leftMs: undefined, nowMs: 0, share: 0.9, pauseMs: 0 },
-])("a warming $warming", ({ leftMs, nowMs, share, pauseMs }) => {
+  { warming: "under heavy writes does not pause", leftMs: 60_000, nowMs: 0, share: 0.5, writtenShare: 0.1, pauseMs: 0 },
+])("a warming $warming", ({ leftMs, nowMs, share, writtenShare = 0, pauseMs }) => {
   const schedule = new WarmSchedule(0);
   schedule.noteLeft(0, leftMs);
-  expect(schedule.pauseMs(nowMs, { share, sizeBytes: 128_000 })).toBe(pauseMs);
+  expect(schedule.pauseMs(nowMs, { share, writtenShare, sizeBytes: 128_000 })).toBe(pauseMs);
 });
