@@ -86,6 +86,8 @@ export interface DataPlaneOptions {
   readonly isArchived?: (table: TableId) => boolean;
   /** Whether a table has an ordered index, as known at startup. `replicas.switchIndexes` overrides this later. */
   readonly hasOrderedKeys?: (table: TableId) => boolean;
+  /** Whether a table has `keyCount: Approximate`. */
+  readonly isApproximate?: (table: TableId) => boolean;
   /** The feature level of new entries. */
   readonly level: () => number;
 }
@@ -186,6 +188,7 @@ export class DataPlane implements Service {
       makeDiskRoom: () => this.#room.makeRoom(),
       isDiskLow: () => !this.#room.hasRoom,
       isServed: (space) => this.executors.isServed(space.table as TableId, space.slot),
+      needsOldValues: (space) => this.executors.needsOldValues(space.table as TableId, space.slot),
     });
   }
 
@@ -427,6 +430,7 @@ export class DataPlane implements Service {
       files,
       hashKeyOf,
       hasOrderedKeys: this.#options.hasOrderedKeys,
+      isApproximate: this.#options.isApproximate,
       history: new LogHistory(log, files, paths.root),
       lostWritesDirectory: paths.lostWrites,
       lostWritesQueue: new SerialQueue(),

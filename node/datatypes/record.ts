@@ -29,7 +29,7 @@ import {
   recordType,
   writeRecordHeader,
 } from "../engine/format/record-format.ts";
-import { type Transaction, View } from "../engine/transaction.ts";
+import { type RecordNeed, type Transaction, View } from "../engine/transaction.ts";
 import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
 import { Scratch } from "./scratch.ts";
 
@@ -62,7 +62,7 @@ export function noteExpired(expireAtMs: number): void {
 export class LiveRecord {
   /** The key of the last lookup, in `key.buf[key.start, key.end)`. `write` and `delete` apply to this key. */
   readonly key: { buf: Buffer; start: number; end: number } = { buf: NO_BYTES, start: 0, end: 0 };
-  readonly #view = new View();
+  readonly #view: View;
   #isStored = false;
   #hasTrees = false;
   /** The type of the stored record, even if it has expired. Valid only while `#hasTrees` is true. */
@@ -86,11 +86,9 @@ export class LiveRecord {
   payloadStart = 0;
   payloadEnd = 0;
 
-  /** Returns a handle for a command that only tests, replaces or deletes keys. The payload of an inline value must not be used. */
-  static forHeaders(): LiveRecord {
-    const record = new LiveRecord();
-    record.#view.isHeaderEnough = true;
-    return record;
+  /** @param need what the handle's lookups need. Unless it is `value`, the payload of an inline value must not be used. */
+  constructor(need: RecordNeed = "value") {
+    this.#view = new View(need);
   }
 
   /** The buffer that holds the payload. Do not modify it or keep a reference to it. */

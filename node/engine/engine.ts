@@ -1,6 +1,6 @@
 /**
  * The engine holds the node's data: one database, one cache in front of it, and the state of each slot.
- * It also runs the background workers: flusher, collectors, expirer, index builder and merger. A write is executed like this:
+ * It also runs the background workers: flusher, collectors, expirer, sweeper, index builder and merger. A write is executed like this:
  *
  *   const space = engine.openSlot({ table, slot, hashKey }, replica)
  *   const tx = engine.begin(space, nowMs, seed)
@@ -14,7 +14,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { type BufferRange, readU64, writeU64 } from "../base/bytes/bytes.ts";
+import { readU64, writeU64 } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
@@ -32,6 +32,8 @@ import { Expirer } from "./cleanup/expirer.ts";
 import { GarbageCollector } from "./cleanup/garbage.ts";
 import { KeyspaceCollector } from "./cleanup/keyspace-collector.ts";
 import { verifySize } from "./cleanup/size-check.ts";
+import { Sweeper } from "./cleanup/sweeper.ts";
+import { approximationOfCopy, EMPTY_APPROXIMATION } from "./counts/approximation.ts";
 import { chunkBytesFor, type EngineOptions } from "./engine-options.ts";
 import { Flusher, type FlusherDeps, type LogGate } from "./flush/flusher.ts";
 import { dropPagesAhead } from "./flush/pages-ahead.ts";
@@ -55,7 +57,7 @@ import { IndexSwitch } from "./ordered/index-switch.ts";
 import { PinSet } from "./pins/pin-set.ts";
 import type { MeasureSystem } from "./reads/device-times.ts";
 import { HitCounts } from "./reads/hit-counts.ts";
-import { ReadPath } from "./reads/read-path.ts";
+import { ReadPath, type WantedRecord } from "./reads/read-path.ts";
 import type { Reader } from "./reads/readers.ts";
 import { RecordSampler } from "./reads/record-sampler.ts";
 import { type SlotIdentity, SlotSpace } from "./slot-space.ts";
@@ -102,6 +104,8 @@ export interface EngineDeps extends Partial<RecordWriterDeps> {
   readonly isDiskLow?: () => boolean;
   /** Whether clients use the slot on this node. Warming spares the cached entries of such slots. */
   readonly isServed?: (space: SlotSpace) => boolean;
+  /** Whether writes to an approximate slot must read the records that they replace, for keyspace events. */
+  readonly needsOldValues?: (space: SlotSpace) => boolean;
 }
 
 export interface EngineStats {
@@ -140,6 +144,7 @@ export class Engine {
   readonly garbage: GarbageCollector;
   readonly keyspaces: KeyspaceCollector;
   readonly expirer: Expirer;
+  readonly sweeper: Sweeper;
   readonly incoming: IncomingGenerations;
   readonly sampler: RecordSampler;
   readonly indexes: IndexSwitch;
@@ -161,7 +166,7 @@ export class Engine {
   readonly #hits = new HitCounts({
     countLookups: () => this.#transaction.hitCount + this.#sides.hitCount,
     countLoaded: () => this.#reads.loadedCount,
-    countPins: () => this.#cache.pins.count,
+    countPins: () => this.#pinCount,
   });
   #nextGeneration: Generation = 1;
   /** Slots that were closed and are not dropped yet. */
@@ -177,15 +182,7 @@ export class Engine {
     const readFailed = (error: unknown): void => {
       if (deps.onUnwritable === undefined || !isStoreDamage(error)) deps.fatal(error);
     };
-    const reads = new ReadPath(options, {
-      store,
-      cache,
-      clock,
-      account,
-      measureSystem: deps.measureSystem,
-      fatal: readFailed,
-      onDamage: this.#onDamage,
-    });
+    const reads = new ReadPath(options, { ...deps, cache, account, fatal: readFailed, onDamage: this.#onDamage });
     this.#store = store;
     this.account = account;
     this.memory = deps.memory;
@@ -242,6 +239,7 @@ export class Engine {
     this.expirer = new Expirer({ ...background, begin });
     this.indexes = new IndexSwitch({ store, dirty, pieces: reads.pieces });
     const indexWork = this.#indexWorkDeps(background, deps);
+    this.sweeper = new Sweeper({ ...indexWork, expirer: this.expirer, relief: () => this.flusher.relief() });
     this.indexBuilder = new IndexBuilder({ ...indexWork, pieces: reads.pieces });
     this.indexMerger = new IndexMerger(indexWork);
     this.warmIntake = new WarmIntake({ cache, reads, clock, isServed: deps.isServed ?? (() => false) });
@@ -281,6 +279,7 @@ export class Engine {
     this.garbage.start();
     this.keyspaces.start();
     this.expirer.start();
+    this.sweeper.start();
     this.indexBuilder.start();
     this.indexMerger.start();
   }
@@ -298,7 +297,15 @@ export class Engine {
 
   /** Stops the background work without a flush, as a crash would. The database stays open. */
   async abandon(): Promise<void> {
-    const parts = [this.indexBuilder, this.indexMerger, this.expirer, this.keyspaces, this.garbage, this.flusher];
+    const parts = [
+      this.indexBuilder,
+      this.indexMerger,
+      this.sweeper,
+      this.expirer,
+      this.keyspaces,
+      this.garbage,
+      this.flusher,
+    ];
     await Promise.all(parts.map((part) => part.stop()));
   }
 
@@ -322,7 +329,7 @@ export class Engine {
     const stored = this.#stored.get(name)?.record;
     this.#stored.delete(name);
     const isSame = stored?.replica === replica;
-    const record = isSame ? stored : this.#newRecord(replica);
+    const record = isSame ? stored : this.#newRecord(replica, identity.isApproximate);
     const space = new SlotSpace(identity, record, !isSame || isEmpty(record));
     if (!isSame) space.nextExpiryMs = Number.POSITIVE_INFINITY;
     this.#spaces.set(name, space);
@@ -379,7 +386,10 @@ export class Engine {
    * The `log` callback must record the switch in the binlog. It is called before the database changes.
    * If the disk is full, this rejects with StoreFull before calling `log`.
    */
-  async adopt(space: SlotSpace, record: SlotRecord, log: () => Promise<void>): Promise<void> {
+  async adopt(space: SlotSpace, copied: SlotRecord, log: () => Promise<void>): Promise<void> {
+    const record = space.approximation
+      ? { ...copied, isSizeVerified: false, approximation: approximationOfCopy(copied.sizeBytes) }
+      : copied;
     await this.flusher.runAlone(async () => {
       const [stored] = await this.#store.getMany([slotKey(space.table, space.slot)]);
       const index = await this.indexes.fetch(record);
@@ -433,8 +443,8 @@ export class Engine {
    * Starts to load a record into the cache on the thread pool. Returns false instead if the record is cached, known to be absent,
    * or quick to read.
    */
-  readAhead(space: SlotSpace, database: number, key: BufferRange): boolean {
-    return this.#reads.readAhead(space, space.databases?.keyspaces[database] ?? database, key);
+  readAhead(wanted: WantedRecord): boolean {
+    return this.#reads.readAhead(wanted);
   }
 
   /**
@@ -562,7 +572,7 @@ export class Engine {
       cacheEntries: this.#cache.index.count,
       dirtyBytes: this.#cache.dirty.sizeBytes,
       openValues: this.#cache.readers.count + this.#byGeneration.size - this.#spaces.size,
-      pins: this.#cache.pins.count,
+      pins: this.#pinCount,
       hits: this.#transaction.hitCount + this.#sides.hitCount,
       misses: this.#transaction.missCount + this.#sides.missCount,
       evictions: this.#cache.evictionCount,
@@ -573,6 +583,11 @@ export class Engine {
       indexReads: this.#reads.pieces.readCount,
       indexPieceBytes: this.#reads.pieces.sizeBytes,
     };
+  }
+
+  /** The pins that commands hold, without those of recent heads. */
+  get #pinCount(): number {
+    return this.#cache.pins.holdCount - this.#reads.heads.count;
   }
 
   /** Marks a slot's stored generations as dropped: the generation in its slot record, and any with pages written ahead of a flush. */
@@ -596,7 +611,7 @@ export class Engine {
     this.#byGeneration.set(space.generation | 0, space);
   }
 
-  #newRecord(replica: number): SlotRecord {
+  #newRecord(replica: number, isApproximate = false): SlotRecord {
     return {
       replica,
       generation: this.#nextGeneration++,
@@ -606,6 +621,7 @@ export class Engine {
       expiringCount: 0,
       nextTreeId: 1,
       sizeBytes: 0,
+      ...(isApproximate && { isSizeVerified: true, approximation: EMPTY_APPROXIMATION }),
     };
   }
 
@@ -631,6 +647,7 @@ export class Engine {
 
 /** Whether the slot record proves that its generation is empty: it has no keys, and has never had a tree. */
 function isEmpty(record: SlotRecord): boolean {
+  if (record.approximation !== undefined) return false;
   return record.keyCount === 0 && record.sizeBytes === 0 && record.nextTreeId === 1;
 }
 

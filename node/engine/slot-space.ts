@@ -7,7 +7,7 @@
  * - `parity` flips each time a flush freezes the slot's changes. A dirty cache entry is listed in `dirty` if its FLAG_PARITY bit
  *   equals `parity`, and otherwise in `frozen.list`.
  * - If `isComplete` is set, every record and page of the generation is cached. So a key that is not cached does not exist.
- * - If `isTracked` is set, `isComplete` was once true, and every record that was evicted since is in the EvictedFilter.
+ * - If `isTracked` is set, `isComplete` was once true, and every record that was evicted since is in the cache's filter.
  */
 
 import { assert } from "../base/assert.ts";
@@ -15,6 +15,7 @@ import type { HashKey } from "../base/bytes/hash.ts";
 import { FLAG_PARITY } from "./cache/cache-entry.ts";
 import { type DirtyList, type EarlyWrites, KeyPack } from "./cache/dirty-list.ts";
 import { DeadBytes } from "./cleanup/dead-bytes.ts";
+import { Approximation, EMPTY_APPROXIMATION } from "./counts/approximation.ts";
 import { DatabaseMap } from "./format/database-map.ts";
 import type { Generation } from "./format/key-codec.ts";
 import { MAX_TERM_ENDS, type SlotRecord } from "./format/slot-record.ts";
@@ -31,6 +32,7 @@ export interface FrozenSet {
   readonly writer: RecordWriter;
   /** The slot record that this flush will store. */
   record: SlotRecord;
+  readonly approximation: Approximation | undefined;
   readonly droppedTrees: ReadonlySet<TreeId>;
   readonly droppedGenerations: readonly Generation[];
   /** The obsolete entries of the expiry index, which this flush deletes. */
@@ -70,6 +72,8 @@ export interface SlotIdentity {
   readonly slot: number;
   /** The table's hash key, which determines the order of the slot's records. */
   readonly hashKey: HashKey;
+  /** Whether a new replica gets approximate counts. A stored replica keeps its kind. */
+  readonly isApproximate?: boolean | undefined;
 }
 
 export class SlotSpace {
@@ -90,6 +94,8 @@ export class SlotSpace {
   expiringCount: number;
   /** The key space and the counts of each numbered database. Undefined if the generation has only ever used database 0. */
   databases: DatabaseMap | undefined;
+  /** Set if the slot's counts are approximate. It is replaced whenever the slot is emptied or rolled back. */
+  approximation: Approximation | undefined;
   nextTreeId: number;
   /** The estimated size of all records and pages, with their keys. */
   sizeBytes: number;
@@ -132,8 +138,10 @@ export class SlotSpace {
    * A flush would invalidate the records that the scan has loaded.
    */
   holdUntilTick = 0;
-  /** No entry of the stored expiry index is due before this time, in milliseconds since 1970. It is 0 while unknown. */
-  nextExpiryMs = 0;
+  /** No stored record is due before this time, in milliseconds since 1970. It is 0 while unknown. */
+  nextExpiryMs: number;
+  /** The expirer leaves the stored records that are due after this time to the next sweep (cleanup/sweeper.ts). */
+  searchLimitMs = Number.POSITIVE_INFINITY;
   /**
    * The value that `nextExpiryMs` had when the expirer's current search began, or Infinity between searches.
    * The search resets `nextExpiryMs`, so that it can detect entries that are flushed meanwhile.
@@ -200,6 +208,8 @@ export class SlotSpace {
     this.keyCount = record.keyCount;
     this.expiringCount = record.expiringCount;
     this.databases = record.databases && new DatabaseMap(record.databases);
+    this.approximation = record.approximation && new Approximation(record.approximation);
+    this.nextExpiryMs = record.approximation?.earliestExpiryMs ?? 0;
     this.nextTreeId = record.nextTreeId;
     this.sizeBytes = record.sizeBytes;
     this.isSizeVerified = record.isSizeVerified === true;
@@ -216,6 +226,11 @@ export class SlotSpace {
   /** The size that counts against a quota: `sizeBytes` without `stagedBytes`, and without the estimated size of deleted data. */
   get usedBytes(): number {
     return Math.max(0, (this.deadBytes?.liveBytes(this) ?? this.sizeBytes) - this.stagedBytes);
+  }
+
+  /** Whether the counts and the size are known to be right. */
+  get hasExactCounts(): boolean {
+    return (this.approximation?.blindCount ?? 0) === 0;
   }
 
   get hasKeyIndex(): boolean {
@@ -275,6 +290,7 @@ export class SlotSpace {
       ...(this.isSizeVerified && { isSizeVerified: true }),
       termEnds: this.termEnds,
       databases: this.databases?.toRecord(),
+      ...(this.approximation && { approximation: this.approximation.toStored(this.nextExpiryMs) }),
     };
   }
 
@@ -284,6 +300,9 @@ export class SlotSpace {
     this.expiringCount = 0;
     this.databases = undefined;
     this.sizeBytes = 0;
+    this.approximation &&= new Approximation(EMPTY_APPROXIMATION);
+    this.isSizeVerified ||= this.approximation !== undefined;
+    this.searchLimitMs = Number.POSITIVE_INFINITY;
     this.deadBytes &&= new DeadBytes();
     this.isComplete = true;
     this.isTracked = true;
@@ -317,7 +336,9 @@ export class SlotSpace {
     this.deadBytes &&= new DeadBytes();
     this.isComplete = false;
     this.isTracked = false;
-    this.nextExpiryMs = 0;
+    this.approximation = flushed.approximation && new Approximation(flushed.approximation);
+    this.nextExpiryMs = flushed.approximation?.earliestExpiryMs ?? 0;
+    this.searchLimitMs = Number.POSITIVE_INFINITY;
     this.dirtyExpiryMs = Number.POSITIVE_INFINITY;
     this.staleExpiryKeys = new KeyPack();
     this.unseenPages = new KeyPack();

@@ -16,6 +16,16 @@ import type { Prng } from "../base/prng.ts";
 import type { KeySpan } from "./format/key-span.ts";
 import type { RecordType } from "./format/record-format.ts";
 
+/**
+ * How much of a stored record a lookup needs.
+ * - `value`: all of it.
+ * - `header`: an inline record may be cut after its header. The body of a long record is then not read.
+ * - `replacement`: the same, but the record will be written. Its body is read, so that unchanged bytes need not be stored again.
+ * - `nothing`: the record will be replaced whatever it holds. An approximate slot may report an uncached record as absent, and
+ *   the caller must then write the key. Otherwise this is like `replacement`.
+ */
+export type RecordNeed = "value" | "header" | "replacement" | "nothing";
+
 /** A window onto bytes that belong to the cache, the overlay or a read buffer. */
 export class View {
   buf: Buffer = EMPTY;
@@ -26,8 +36,12 @@ export class View {
    * It is the position that the caller will read first, in bytes before the page's end.
    */
   accessBeforeEnd = 0;
-  /** Whether `readRecord` may cut an inline record after its header. */
-  isHeaderEnough = false;
+  /** What `readRecord` must put into this View. */
+  need: RecordNeed;
+
+  constructor(need: RecordNeed = "value") {
+    this.need = need;
+  }
 }
 
 const EMPTY = Buffer.alloc(0);
@@ -170,6 +184,11 @@ export interface Transaction {
   scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined;
   /** Returns the number of records in the selected database, including expired records that are not removed yet. */
   recordCount(): number;
+  /**
+   * Whether the slot's table has `keyCount: Approximate`. Its counts may then be too high, and a count of 0 must not be taken as
+   * proof that a database is empty.
+   */
+  readonly isApproximate?: boolean;
   /** Returns the number of keys with an expiry in the selected database. */
   expiringCount(): number;
   /** Empties the selected database. Like `flushAll` and `swapDatabases`, it takes constant time. */

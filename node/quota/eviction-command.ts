@@ -26,7 +26,7 @@ export interface Deletion {
 export class EvictionCommand {
   readonly #command: DataCommand;
   readonly #reply = new ReplyWriter(UNMEASURED_MEMORY, { isLimited: false });
-  readonly #value = new View();
+  readonly #value = new View("header");
   #spared: string[] = [];
 
   /** @param isVolatile only keys with an expiry may be deleted. */
@@ -45,7 +45,7 @@ export class EvictionCommand {
   run(slot: SlotExecutor, database: number, keys: readonly string[]): Deletion {
     const argv = Argv.join(["DEL", ...keys].map((key) => Buffer.from(key, "latin1")));
     argv.database = database;
-    for (let position = 1; position < argv.count; position++) slot.readAhead(argv, position);
+    for (let position = 1; position < argv.count; position++) slot.readAhead(argv, position, { need: "header" });
     this.#spared = [];
     this.#reply.clear();
     const outcome = slot.execute(this.#command, argv, this.#reply);

@@ -6,6 +6,7 @@ import { DeadBytes } from "../engine/cleanup/dead-bytes.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { PinSet } from "../engine/pins/pin-set.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
+import type { RecordNeed } from "../engine/transaction.ts";
 import type { OverlayTransaction } from "../engine/transactions/overlay-transaction.ts";
 import type { ValueDraft } from "../engine/transactions/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/transactions/value-snapshot.ts";
@@ -87,12 +88,16 @@ export class EngineSlotData implements SlotData {
     return { resume, endCommand: () => tx.endCommand(), loadMissed: () => tx.loadMissed() };
   }
 
-  readAhead(database: number, key: BufferRange): boolean {
-    return this.#engine.readAhead(this.space, database, key);
+  readAhead(database: number, key: BufferRange, need: RecordNeed): boolean {
+    return this.#engine.readAhead({ space: this.space, database, key, need });
   }
 
-  wouldMiss(buf: Buffer, start: number, end: number): boolean {
-    return this.tx.wouldMiss(buf, start, end);
+  get hasPendingReads(): boolean {
+    return this.tx.hasPendingReads;
+  }
+
+  wouldMiss(key: BufferRange, need: RecordNeed): boolean {
+    return this.tx.wouldMiss(key, need);
   }
 
   peekBytes(database: number, key: BufferRange): number {

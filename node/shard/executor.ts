@@ -11,6 +11,7 @@ import type { Argv } from "../base/argv.ts";
 import type { TimeAccount } from "../base/time/time-account.ts";
 import type { DataCommand } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
+import type { RecordNeed } from "../engine/transaction.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { StandbyState } from "../meta/tables/standby.ts";
@@ -76,6 +77,13 @@ export type Refusal =
   | ({ readonly reason: "limit" } & RefusalReply);
 
 /** One slot's replica, as seen by the code that runs commands. */
+export interface KeyAhead {
+  /** The default is `value`. */
+  readonly need?: RecordNeed;
+  /** Whether this node may answer the command from its follower. */
+  readonly isFreshFollower?: boolean | undefined;
+}
+
 export interface SlotExecutor {
   readonly table: TableId;
   readonly slot: number;
@@ -121,7 +129,7 @@ export interface SlotExecutor {
    */
   beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun;
   /** Begins to read the record of a key into the cache. False if that is not needed, or this replica does not serve. */
-  readAhead(argv: Argv, position: number, isFreshFollower?: boolean): boolean;
+  readAhead(argv: Argv, position: number, how?: KeyAhead): boolean;
   /** Resolves when the data for the last cache miss is loaded, so that the command can be retried. */
   loaded(): Promise<void>;
   /** Takes the last cache miss out of the slot's count towards MAX_MISSES, because the caller counts its own (`openLoads`). */

@@ -38,6 +38,9 @@ const NOT_LEADER: Refusal = { reason: "notLeader" };
 const FENCED: Refusal = { reason: "fenced" };
 export const RECOVERING: Refusal = { reason: "recovering" };
 
+/** While expired records wait for their removal, an idle slot's time still advances this often, so that a sweep finds the next ones. */
+const BEHIND_ENTRY_MS = 5000;
+
 export abstract class ShardState implements RunSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
@@ -151,7 +154,9 @@ export abstract class ShardState implements RunSlot {
    */
   isExpiryDue(): boolean {
     const dueMs = this.data.nextExpiryMs;
-    return dueMs > this.state.nowMs && dueMs <= this.nowMs() && this.isServing && this.standby === undefined;
+    if (dueMs === 0 || dueMs === Number.POSITIVE_INFINITY) return false;
+    const fromMs = dueMs > this.state.nowMs ? dueMs : this.state.nowMs + BEHIND_ENTRY_MS;
+    return fromMs <= this.nowMs() && this.isServing && this.standby === undefined;
   }
 
   /**

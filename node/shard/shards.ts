@@ -146,6 +146,11 @@ export class Shards implements Executors {
     return shard !== undefined && (shard.role === "leader" || shard.nowMs() - shard.followerReadMs < FOLLOWER_READ_MS);
   }
 
+  /** Whether the slot's writes must read the records that they replace, because it leads and publishes events about them. */
+  needsOldValues(table: TableId, slot: number): boolean {
+    return this.#node.events.needsOldValues(table) && this.find(table, slot)?.role === "leader";
+  }
+
   *leading(table: TableId): Iterable<SlotShard> {
     for (const shard of this.#tables.get(table) ?? []) if (shard?.role === "leader") yield shard;
   }

@@ -13,7 +13,7 @@ import { MAX_BODY_BYTES } from "../binlog/segment.ts";
 import type { AppliedPosition, SlotRecord } from "../engine/format/slot-record.ts";
 import type { PinSet } from "../engine/pins/pin-set.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
-import { MISS, type Transaction, View } from "../engine/transaction.ts";
+import { MISS, type RecordNeed, type Transaction, View } from "../engine/transaction.ts";
 import type { ValueDraft } from "../engine/transactions/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/transactions/value-snapshot.ts";
 import type { DatabaseKey, ReplacedDatabases } from "../meta/tables/databases.ts";
@@ -80,9 +80,11 @@ export interface SlotData {
   /** Begins a transaction that stays open over several turns. Rolling it back is safe, whatever has happened to the slot since. */
   beginLasting(stamp: TransactionStamp): LastingTransaction;
   /** Starts to prefetch a record into the cache. Returns false if that is not needed. In-memory implementations omit this method. */
-  readAhead?(database: number, key: BufferRange): boolean;
+  readAhead?(database: number, key: BufferRange, need: RecordNeed): boolean;
+  /** Whether reads of the thread pool are pending while a transaction is open. `wouldMiss` is false without any. */
+  readonly hasPendingReads?: boolean;
   /** Whether reading this key would throw MISS (see `OverlayTransaction.wouldMiss`). In-memory implementations omit this method. */
-  wouldMiss?(buf: Buffer, start: number, end: number): boolean;
+  wouldMiss?(key: BufferRange, need: RecordNeed): boolean;
   /** Returns the size of a cached record including its trees, or 0 if the record is not cached. */
   peekBytes?(database: number, key: BufferRange): number;
   /** Whether the transaction would change anything. */

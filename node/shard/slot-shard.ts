@@ -15,13 +15,13 @@ import { codeOf, messageOf } from "../base/errors.ts";
 import { beginShortTry, endShortTry, steppingOf } from "../commands/steps/in-steps.ts";
 import { LONG, WHOLE_REPLY } from "../commands/steps/reply-part.ts";
 import { LONG_WRITE_ARGUMENTS, LONG_WRITE_BYTES } from "../commands/steps/write-slices.ts";
-import { BLOCK, type DataCommand, isPlainWrite } from "../commands/table/command.ts";
+import { BLOCK, type DataCommand, isPlainWrite, needOf } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
 import { isStoreDamage } from "../engine/store/store.ts";
 import { MISS } from "../engine/transaction.ts";
 import { MemoryShortage, toRefusalReply } from "../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import type { BatchStep, LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
+import type { BatchStep, KeyAhead, LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
 import { KeptSeeds } from "./kept-seeds.ts";
 import { LongRead } from "./long-runs/long-read.ts";
 import type { PreparedWrite, RunHost } from "./long-runs/long-run.ts";
@@ -107,9 +107,12 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
    * Whether a single-key command would have a cache miss on its key.
    * Always false for a random command, because only a miss during execution saves its seed for the retry.
    */
-  #wouldMiss({ hasOneKey, isRandom, keys }: DataCommand, argv: Argv): boolean {
+  #wouldMiss(command: DataCommand, argv: Argv): boolean {
+    if (this.data.hasPendingReads !== true) return false;
+    const { hasOneKey, isRandom, keys } = command;
     if (!hasOneKey || isRandom || keys.kind !== "range" || keys.first >= argv.count) return false;
-    return this.data.wouldMiss?.(argv.buf, argv.start(keys.first), argv.end(keys.first)) === true;
+    const key = { buf: argv.buf, start: argv.start(keys.first), end: argv.end(keys.first) };
+    return this.data.wouldMiss?.(key, needOf(command, argv)) === true;
   }
 
   executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome {
@@ -192,9 +195,9 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return this.#refuseWith(`ERR internal error: ${messageOf(thrown)}`);
   }
 
-  readAhead(argv: Argv, position: number, isFreshFollower = false): boolean {
+  readAhead(argv: Argv, position: number, { need = "value", isFreshFollower = false }: KeyAhead = {}): boolean {
     const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
-    return (this.isServing || isFreshFollower) && this.data.readAhead?.(argv.database, key) === true;
+    return (this.isServing || isFreshFollower) && this.data.readAhead?.(argv.database, key, need) === true;
   }
 
   loaded(): Promise<void> {

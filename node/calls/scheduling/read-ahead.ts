@@ -3,6 +3,7 @@
  * would wait for the disk once for each key. It only fills the cache: commands run as they would without it.
  */
 
+import { needOf } from "../../commands/table/command.ts";
 import { slotOfKey } from "../../commands/table/key-slots.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
 import type { TableId } from "../../meta/ids.ts";
@@ -70,12 +71,15 @@ export class ReadAhead {
     { command, argv, isFollowerRead }: ComingCommand,
     limit: number,
   ): number {
+    const need = needOf(command, argv);
     let count = 0;
     for (const position of findKeyPositions(command.keys, argv) ?? []) {
       const slot = slotOfKey(argv, position, table);
       if (
         slot >= 0 &&
-        this.#executors.find(table.id, slot)?.readAhead(argv, position, isFollowerRead?.(slot)) &&
+        this.#executors
+          .find(table.id, slot)
+          ?.readAhead(argv, position, { need, isFreshFollower: isFollowerRead?.(slot) }) &&
         ++count === limit
       )
         break;

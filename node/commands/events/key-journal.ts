@@ -80,6 +80,10 @@ export class KeyJournal implements Transaction {
     return this.#tx.slot;
   }
 
+  get isApproximate(): boolean {
+    return this.#tx.isApproximate === true;
+  }
+
   get mayShareTrees(): boolean {
     return this.#tx.mayShareTrees === true;
   }

@@ -24,6 +24,7 @@ import { READ, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 
 const record = new LiveRecord();
+const header = new LiveRecord("header");
 const NX = optionWord("NX");
 const XX = optionWord("XX");
 const GT = optionWord("GT");
@@ -75,9 +76,9 @@ function makeExpire(name: string, unit: TimeUnit): (context: DataContext) => voi
 /** Returns the implementation of a command such as TTL. `describe` computes the reply from the key's expiry and the current time. */
 function makeQuery(describe: (expireAtMs: number, nowMs: number) => number): (context: DataContext) => void {
   return ({ argv, reply, tx }) => {
-    if (!record.findArgument(tx, argv, 1)) reply.integer(NO_KEY);
-    else if (record.expireAtMs === 0) reply.integer(NO_EXPIRY);
-    else reply.integer(describe(record.expireAtMs, tx.nowMs));
+    if (!header.findArgument(tx, argv, 1)) reply.integer(NO_KEY);
+    else if (header.expireAtMs === 0) reply.integer(NO_EXPIRY);
+    else reply.integer(describe(header.expireAtMs, tx.nowMs));
   };
 }
 
@@ -137,6 +138,7 @@ export const expireCommands = defineCommands("generic", [
     flags: ["readonly", "fast"],
     keys: oneKey(READ),
     execute: makeQuery(remainingSeconds),
+    need: "header",
     traits: ["noTouch"],
     docs: "1.0.0 | O(1) | Returns the time to live of a key in seconds.",
   },
@@ -146,6 +148,7 @@ export const expireCommands = defineCommands("generic", [
     flags: ["readonly", "fast"],
     keys: oneKey(READ),
     execute: makeQuery(remainingMs),
+    need: "header",
     traits: ["noTouch"],
     docs: "2.6.0 | O(1) | Returns the time to live of a key in milliseconds.",
   },
@@ -155,6 +158,7 @@ export const expireCommands = defineCommands("generic", [
     flags: ["readonly", "fast"],
     keys: oneKey(READ),
     execute: makeQuery(toSeconds),
+    need: "header",
     traits: ["noTouch"],
     docs: "7.0.0 | O(1) | Returns the time at which a key expires, in seconds since 1970.",
   },
@@ -164,6 +168,7 @@ export const expireCommands = defineCommands("generic", [
     flags: ["readonly", "fast"],
     keys: oneKey(READ),
     execute: makeQuery((expireAtMs) => expireAtMs),
+    need: "header",
     traits: ["noTouch"],
     docs: "7.0.0 | O(1) | Returns the time at which a key expires, in milliseconds since 1970.",
   },

@@ -15,7 +15,9 @@ import { renameCommands } from "./rename.ts";
 import { scanCommands } from "./scan.ts";
 import { typeName } from "./type-name.ts";
 
-const record = LiveRecord.forHeaders();
+const record = new LiveRecord("header");
+/** TOUCH brings its keys into the cache. */
+const touched = new LiveRecord("replacement");
 /**
  * RANDOMKEY reads this many live keys after a random hash, and picks one. That is few enough to read at once.
  * Taking just the first key would favour keys that follow a wide gap between hashes.
@@ -32,9 +34,9 @@ function executeDelete({ argv, reply, tx }: DataContext): void {
   reply.integer(count);
 }
 
-function executeExists({ argv, reply, tx }: DataContext): void {
+function countExisting({ argv, reply, tx }: DataContext, found: LiveRecord): void {
   let count = 0;
-  for (let i = 1; i < argv.count; i++) if (record.findArgument(tx, argv, i)) count++;
+  for (let i = 1; i < argv.count; i++) if (found.findArgument(tx, argv, i)) count++;
   reply.integer(count);
 }
 
@@ -49,8 +51,12 @@ function executeType({ argv, reply, tx }: DataContext): void {
  */
 function executeRandomkey({ reply, tx }: DataContext): void {
   const keys: Buffer[] = [];
-  let unseen = tx.recordCount();
+  let unseen = tx.isApproximate ? Number.POSITIVE_INFINITY : tx.recordCount();
+  let first: Buffer | undefined;
   const visit = (key: View, value: View) => {
+    // The scan ends when it comes round to its first key, which an approximate count cannot tell.
+    if (first?.compare(key.buf, key.start, key.end) === 0) unseen = 0;
+    first ??= Buffer.from(key.buf.subarray(key.start, key.end));
     if (unseen <= 0) return false;
     unseen--;
     if (record.read(tx, value)) keys.push(Buffer.from(key.buf.subarray(key.start, key.end)));
@@ -76,7 +82,8 @@ export const keyCommands: readonly DataCommand[] = [
       execute: executeDelete,
       ...SUM_OF_KEYS,
       events: removeEvents,
-      traits: ["quick", "readsHeaders"],
+      need: "header",
+      traits: ["quick"],
       docs: "1.0.0 | O(N) for N keys | Deletes keys; what a large value took is given back in the background.",
     },
     {
@@ -87,7 +94,7 @@ export const keyCommands: readonly DataCommand[] = [
       execute: executeDelete,
       ...SUM_OF_KEYS,
       events: removeEvents,
-      traits: ["readsHeaders"],
+      need: "header",
       docs: "4.0.0 | O(N) for N keys | Deletes keys; the same as DEL, which never waits for the space either.",
     },
     {
@@ -95,9 +102,10 @@ export const keyCommands: readonly DataCommand[] = [
       arity: -2,
       flags: ["readonly", "fast"],
       keys: allKeys(INSPECT),
-      execute: executeExists,
+      execute: (context) => countExisting(context, record),
       ...SUM_OF_KEYS,
-      traits: ["noTouch", "readsHeaders"],
+      need: "header",
+      traits: ["noTouch"],
       docs: "1.0.0 | O(N) for N keys | Counts the keys that exist; one named twice counts twice.",
     },
     {
@@ -105,9 +113,9 @@ export const keyCommands: readonly DataCommand[] = [
       arity: -2,
       flags: ["readonly", "fast"],
       keys: allKeys(INSPECT),
-      execute: executeExists,
+      execute: (context) => countExisting(context, touched),
       ...SUM_OF_KEYS,
-      traits: ["readsHeaders"],
+      need: "replacement",
       docs: "3.2.1 | O(N) for N keys | Counts the keys that exist and marks them as used.",
     },
     {
@@ -116,6 +124,7 @@ export const keyCommands: readonly DataCommand[] = [
       flags: ["readonly", "fast"],
       keys: oneKey(INSPECT),
       execute: executeType,
+      need: "header",
       traits: ["noTouch"],
       docs: "1.0.0 | O(1) | Returns the type of the value at a key.",
     },

@@ -21,7 +21,7 @@ const TWO_32 = 2 ** 32;
 
 function executeKeys({ argv, reply, tx }: DataContext): void {
   // Do not scan an empty database. After many deletions, the engine would have to skip all entries that it has not compacted yet.
-  if (tx.recordCount() === 0) {
+  if (tx.recordCount() === 0 && !tx.isApproximate) {
     reply.array(0);
     return;
   }

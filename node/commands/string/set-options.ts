@@ -46,6 +46,13 @@ export class SetOptions {
   condition: ValueCondition | undefined;
   conditionIndex = 0;
 
+  /** Whether the options make SET replace its key without regard to the old value. */
+  get isUnconditional(): boolean {
+    return (
+      !(this.nx || this.xx || this.get || this.keepTtl) && this.expectedIndex === 0 && this.condition === undefined
+    );
+  }
+
   clear(): void {
     this.nx = this.xx = this.get = this.keepTtl = this.persist = false;
     this.unit = this.condition = undefined;

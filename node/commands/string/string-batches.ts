@@ -24,7 +24,8 @@ import { readExpireAt, SetOptions } from "./set-options.ts";
 import { msetexEvents, setPairsEvents } from "./string-events.ts";
 import { stringsAhead } from "./strings-ahead.ts";
 
-const record = LiveRecord.forHeaders();
+const record = new LiveRecord("replacement");
+const replaced = new LiveRecord("nothing");
 const options = new SetOptions();
 const MAX_PAIRS = 2 ** 31 - 1;
 
@@ -72,9 +73,9 @@ function executeMsetnx({ argv, reply, tx }: DataContext): void {
 
 function storePairs(tx: Transaction, argv: Argv): void {
   for (let i = 1; i < argv.count; i += 2) {
-    record.findArgument(tx, argv, i);
-    record.expireAtMs = 0;
-    writeString(tx, record, argv.buf, argv.start(i + 1), argv.end(i + 1));
+    replaced.findArgument(tx, argv, i);
+    replaced.expireAtMs = 0;
+    writeString(tx, replaced, argv.buf, argv.start(i + 1), argv.end(i + 1));
   }
 }
 
@@ -143,7 +144,7 @@ const laterCommands = defineCommands(
       execute: executeMsetex,
       events: msetexEvents,
       effects: msetexEffects,
-      traits: ["readsHeaders"],
+      need: "replacement",
       docs: "8.4.0 | O(N) where N is the number of keys | Sets the string values of several keys at once, with one expiry and condition for all.",
     },
   ],
@@ -169,7 +170,8 @@ const firstCommands = defineCommands("string", [
     fanOut: { over: "keys", join: "ok", neverFails: true },
     events: setPairsEvents,
     effects: setPairsEffects,
-    traits: ["quick", "readsHeaders"],
+    need: "nothing",
+    traits: ["quick"],
     docs: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys.",
   },
   {
@@ -180,7 +182,8 @@ const firstCommands = defineCommands("string", [
     execute: executeMsetnx,
     events: setPairsEvents,
     effects: setPairsEffects,
-    traits: ["quick", "readsHeaders"],
+    need: "replacement",
+    traits: ["quick"],
     docs: "1.0.1 | O(N) where N is the number of keys | Sets the string values of several keys if none of them exists.",
   },
 ]);

@@ -3,10 +3,12 @@
  * GET and SET without options are the hottest commands of all: they allocate no strings, closures or objects.
  */
 
+import type { Argv } from "../../base/argv.ts";
 import { isPast, MILLISECONDS, SECONDS, type TimeUnit } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize, writeString } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
+import type { RecordNeed } from "../../engine/transaction.ts";
 import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
@@ -34,7 +36,8 @@ import { replyString, replyStringRange } from "./string-reply.ts";
 import { equalsArgument, meetsCondition, type ValueCondition } from "./value-conditions.ts";
 
 const record = new LiveRecord();
-const header = LiveRecord.forHeaders();
+const header = new LiveRecord("replacement");
+const replaced = new LiveRecord("nothing");
 const options = new SetOptions();
 /** Pika stores times in 32 bits, and refuses any time from this Unix time on. */
 const PIKA_END_SECONDS = 0x7fff_ffff;
@@ -76,10 +79,25 @@ function executeSet(context: DataContext): void {
     executeSetWithOptions(context);
     return;
   }
-  header.findArgument(tx, argv, 1);
-  header.expireAtMs = 0;
-  writeString(tx, header, argv.buf, argv.start(2), argv.end(2));
+  replaced.findArgument(tx, argv, 1);
+  replaced.expireAtMs = 0;
+  writeString(tx, replaced, argv.buf, argv.start(2), argv.end(2));
   reply.ok();
+}
+
+/** Stores argument `valueIndex` under the key in argument 1, whatever that holds, and replies OK. */
+function replace(context: DataContext, valueIndex: number, expireAtMs: number): void {
+  const { argv, reply, tx } = context;
+  // A time in the past deletes the key, so its record must be known.
+  const found = expireAtMs !== 0 && isPast(expireAtMs, tx.nowMs) ? header : replaced;
+  found.findArgument(tx, argv, 1);
+  found.expireAtMs = expireAtMs;
+  store(context, valueIndex, found);
+  reply.ok();
+}
+
+function needOfSet(argv: Argv): RecordNeed {
+  return argv.count === 3 || (options.readForSet(argv) && options.isUnconditional) ? "nothing" : "replacement";
 }
 
 function executeSetWithOptions(context: DataContext): void {
@@ -96,6 +114,10 @@ function executeSetWithOptions(context: DataContext): void {
       return;
     }
     expireAtMs = read;
+  }
+  if (options.isUnconditional) {
+    replace(context, 2, expireAtMs);
+    return;
   }
   if (options.expectedIndex > 0) {
     if (!replyComparison(context, options.expectedIndex)) return;
@@ -173,15 +195,13 @@ function executeDelvx(context: DataContext): void {
 
 /** As in Pika, the time 0 means no expiry. */
 function executePksetexat(context: DataContext): void {
-  const { argv, reply, tx } = context;
+  const { argv, reply } = context;
   const seconds = readClampedInteger(argv, 2);
   if (seconds === undefined || seconds >= PIKA_END_SECONDS) {
     reply.error(ERRORS.notInteger);
     return;
   }
-  record.findArgument(tx, argv, 1);
-  storeUntil(context, 3, 1000 * seconds);
-  reply.ok();
+  replace(context, 3, 1000 * seconds);
 }
 
 /**
@@ -224,9 +244,7 @@ function setWithTime(context: DataContext, unit: TimeUnit, name: string): void {
     reply.error(expireAtMs);
     return;
   }
-  record.findArgument(tx, argv, 1);
-  storeUntil(context, 3, expireAtMs);
-  reply.ok();
+  replace(context, 3, expireAtMs);
 }
 
 function executeGetset(context: DataContext): void {
@@ -298,7 +316,8 @@ export const stringCommands: readonly DataCommand[] = [
       laterOption: SET_VX,
       events: setEvents,
       misses: setMisses,
-      traits: ["readsHeaders", "quick"],
+      need: needOfSet,
+      traits: ["quick"],
       docs: "1.0.0 | O(1) | Sets the string value of a key, whatever it held, with an expiry and conditions if wanted.",
     },
     {
@@ -317,6 +336,7 @@ export const stringCommands: readonly DataCommand[] = [
       flags: ["write", "denyoom"],
       keys: oneKey(OVERWRITE),
       execute: executeSetex,
+      need: "nothing",
       slicing: { valueIndex: 3 },
       events: (run) => emitSet(run, "last"),
       traits: ["quick"],
@@ -328,6 +348,7 @@ export const stringCommands: readonly DataCommand[] = [
       flags: ["write", "denyoom"],
       keys: oneKey(OVERWRITE),
       execute: executePsetex,
+      need: "nothing",
       slicing: { valueIndex: 3 },
       events: (run) => emitSet(run, "last"),
       traits: ["quick"],
@@ -385,6 +406,7 @@ export const stringCommands: readonly DataCommand[] = [
         flags: ["write", "denyoom"],
         keys: oneKey(OVERWRITE),
         execute: executePksetexat,
+        need: "nothing",
         slicing: { valueIndex: 3 },
         events: (run) => emitSet(run, Number(run.argv.text(2)) === 0 ? "never" : "last"),
         docs: "1.0.0 | O(1) | Pika's: sets the string value of a key and the Unix time in seconds at which it expires.",

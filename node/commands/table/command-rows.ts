@@ -26,6 +26,7 @@ export type CommandExtras = Pick<
   | "overKey"
   | "replyTimeout"
   | "reading"
+  | "need"
   | "misses"
   | "effects"
 >;
@@ -106,6 +107,7 @@ export function createRecord<const Scope extends "data" | "session", Execute>(
     overKey: row.overKey,
     replyTimeout: row.replyTimeout,
     reading: row.reading,
+    need: row.need,
     events: row.events,
     misses: row.misses,
     effects: row.effects,

@@ -6,7 +6,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { Transaction } from "../../engine/transaction.ts";
+import type { RecordNeed, Transaction } from "../../engine/transaction.ts";
 import type { TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
@@ -305,6 +305,8 @@ export interface DataCommand extends CommandBase {
   /** Writes a blocking command's timeout reply. EXEC uses it too, because a command cannot block there. */
   readonly replyTimeout?: ((reply: ReplyWriter) => void) | undefined;
   readonly reading?: BlockingRead | undefined;
+  /** What the command normally needs of its keys' records, if not their values. It only decides what is read ahead and pinned. */
+  readonly need?: RecordNeed | ((argv: Argv) => RecordNeed) | undefined;
   /** The keyspace events of a write that has succeeded. */
   readonly events?: EventRule | undefined;
   /** Selects the keys that get a `keymiss` event if they are missing. The default is all keys for a read, and none for a write. */
@@ -367,4 +369,8 @@ export function mayServeBlocked(command: DataCommand): boolean {
 /** Whether the command may wait for data with these arguments. XREAD does so only with BLOCK. */
 export function mayBlock(command: DataCommand, argv: Argv): boolean {
   return command.isBlocking && (command.reading?.asksToWait(argv) ?? true);
+}
+
+export function needOf({ need = "value" }: Pick<DataCommand, "need">, argv: Argv): RecordNeed {
+  return typeof need === "string" ? need : need(argv);
 }

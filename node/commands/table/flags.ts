@@ -39,8 +39,6 @@ export type CommandTrait =
   | "uncountedLookups"
   /** The command only inspects a key, which does not count as a use for eviction. */
   | "noTouch"
-  /** The command normally looks up its keys with `LiveRecord.forHeaders`, so their values need not stay in memory. */
-  | "readsHeaders"
   /** A read that no follower answers, even after READONLY. */
   | "leaderOnly"
   /**

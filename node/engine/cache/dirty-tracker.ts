@@ -135,6 +135,7 @@ export class DirtyTracker {
       hashKey: space.hashKey,
       writer,
       record: space.toRecord(),
+      approximation: space.approximation,
       droppedTrees: new Set(space.droppedTrees),
       droppedGenerations: space.droppedGenerations,
       staleExpiryKeys: space.staleExpiryKeys,

@@ -2,9 +2,11 @@
  * Turns a cache entry into database writes (docs/formats/keys.md).
  * If a record or one of its fields has an expiry, the record also gets an entry in the expiry index.
  * The index entry of a previous expiry is deleted separately, through the slot's `staleExpiryKeys`.
+ * An approximate slot has no expiry index, because each blind write would leave a stale entry in it.
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
+import { isGuardedRecord, isLongRecord } from "../counts/approximation.ts";
 import { bodyKey, expiryKey, rawPageKey, recordKey } from "../format/key-codec.ts";
 import { keyspaceOf } from "../format/keyspace-salt.ts";
 import { recordDueMs } from "../format/record-format.ts";
@@ -64,10 +66,12 @@ export function encodeEntry(
     out.delete(bodyKey(key));
   }
   const expireAtMs = recordDueMs(buf, end);
-  if (expireAtMs !== 0) {
-    out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);
-    if (expireAtMs < frozen.nextExpiryMs) frozen.nextExpiryMs = expireAtMs;
-  }
+  if (expireAtMs !== 0 && expireAtMs < frozen.nextExpiryMs) frozen.nextExpiryMs = expireAtMs;
+  const { approximation: stored } = frozen.record;
+  if (stored !== undefined) {
+    const facts = { hash, isGuarded: isGuardedRecord(buf, end), isLong: isLongRecord(value.length), dueMs: expireAtMs };
+    frozen.approximation?.noteEncoded(stored, facts);
+  } else if (expireAtMs !== 0) out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);
 }
 
 function keyOfRecord(

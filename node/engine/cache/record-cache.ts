@@ -44,10 +44,10 @@ import {
 } from "./cache-entry.ts";
 import type { DirtyList } from "./dirty-list.ts";
 import type { DirtyTracker } from "./dirty-tracker.ts";
-import { EvictedFilter } from "./evicted-filter.ts";
 import { LONG_FLAGS, mapRoomFor, mapWrite, noteFlushed, noteRead, noteReplaced } from "./long-entries.ts";
 import { PageReaders } from "./page-readers.ts";
 import { Probation } from "./probation.ts";
+import { RecordFilter } from "./record-filter.ts";
 import { ALLOCATED, type Ref, type Slab } from "./slab.ts";
 
 /** Up to this length, a loop copies faster than `Buffer.copy`, whose call was measured at about 35 ns. */
@@ -72,7 +72,8 @@ const TRIM_ROUNDS = 3;
 /** A full cache keeps this many chunks' worth of space free, so that an insert finds a free item of its size class. */
 const RESERVE_CHUNKS = 4;
 /**
- * The share of the cache's memory that the EvictedFilter gets. The filter saves database lookups for new keys.
+ * The share of the cache's memory for the filter of evicted records, which saves database lookups for new keys. It serves slots
+ * that were empty at some time since the process started: a record of theirs that is neither cached nor in it does not exist.
  * At the default cache size, it saves 97 % of them after 6 million evictions, and half of them after 30 million.
  */
 const FILTER_SHARE = 1 / 32;
@@ -98,7 +99,7 @@ export class RecordCache {
   /** Slots by the low 32 bits of their generation (signed). */
   readonly #spaces: ReadonlyMap<number, SlotSpace>;
   readonly #reserveBytes: number;
-  readonly #evicted: EvictedFilter;
+  readonly #evicted: RecordFilter;
   /** The queue of newly loaded records (probation.ts). It is created when a record is first loaded into a full cache. */
   #probation: Probation | undefined;
   readonly #cacheBytes: number;
@@ -124,7 +125,7 @@ export class RecordCache {
     this.limitBytes = options.cacheBytes;
     this.#cacheBytes = options.cacheBytes;
     this.#reserveBytes = Math.min(RESERVE_CHUNKS * deps.slab.chunkBytes, options.cacheBytes / 4);
-    this.#evicted = new EvictedFilter(FILTER_SHARE * options.cacheBytes);
+    this.#evicted = new RecordFilter(FILTER_SHARE * options.cacheBytes);
     this.#moved = (from, to) => this.#entryMoved(from, to);
   }
 
@@ -216,7 +217,7 @@ export class RecordCache {
    * into the old value.
    */
   write(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): void {
-    if (!wasLong(entry)) {
+    if (!wasLong(space, entry)) {
       this.dirty.afterChange(space, this.#writeItem(space, entry, isAlone));
       return;
     }
@@ -290,7 +291,7 @@ export class RecordCache {
   }
 
   #removed(space: SlotSpace, ref: Ref, entry: OverlayEntry): void {
-    if (wasLong(entry)) noteReplaced(this.slab, ref, undefined);
+    if (wasLong(space, entry)) noteReplaced(this.slab, ref, undefined);
     this.dirty.afterChange(space, ref);
   }
 
@@ -656,7 +657,8 @@ function itemBytes(keyBytes: number, valueBytes: number, pageFlag: number): numb
  * Whether the record that `entry` replaces may be a long record, with a body in the database.
  * `oldBytes` includes the key, so the result can be a false positive. The flush then merely deletes a body that does not exist.
  */
-function wasLong(entry: OverlayEntry): boolean {
+function wasLong(space: SlotSpace, entry: OverlayEntry): boolean {
+  if (entry.isBlind) return space.approximation?.hasBodies === true;
   return entry.oldBytes >= LONG_RECORD_BYTES && entry.pageFlag === 0;
 }
 

@@ -1,6 +1,7 @@
 /**
  * Active expiry: removes expired records in the background, a few at a time.
  * It finds flushed records through the database's expiry index, and unflushed records in the slot's dirty lists.
+ * Sweeps (sweeper.ts) find flushed records without the index, and have them removed here too.
  *
  * Invariants
  * - A record is removed only if its expiry is at or before the slot's `nowMs`. All later commands already treat it as absent.
@@ -16,6 +17,7 @@
 
 import { copyUnpooled } from "../../base/bytes/bytes.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
+import type { Pace } from "../../base/time/pace.ts";
 import { DATABASE_COUNT, type DatabaseKey } from "../../meta/tables/databases.ts";
 import { type BackgroundDeps, BackgroundRounds, DAMAGE_PAUSE_MS, keyBehind, SlotTurns } from "../background-rounds.ts";
 import { NO_DATABASE } from "../format/database-map.ts";
@@ -52,6 +54,8 @@ const GROUP_ENTRIES = 32;
 const RETRY_MS = 500;
 /** The most fields that are removed from one hash before the expirer moves on to the next hash. */
 const TURN_FIELDS = 2048;
+/** The weight of one turn in the moving average of `readsPerMs`. */
+const RATE_WEIGHT = 1 / 4;
 
 /** The handler for hashes with expired fields. Its methods are called while no transaction is open. */
 export interface ExpiredFields {
@@ -76,6 +80,16 @@ interface Search {
   readonly nowMs: number;
   /** The read of the expiry index. Empty for a search of the dirty records. */
   readonly reads: readonly RangeRead[];
+  readonly pace: Pace;
+  /** For a sweep: the stored record or head of each key, and the slot's `settleCount` when they were read. */
+  readonly scanned?: { readonly values: ReadonlyMap<Buffer, Buffer>; readonly settleCount: number };
+}
+
+/** Due records that a sweep has read at the slot's `settleCount`. The keys are encoded as in the expiry index. */
+export interface ScannedRecords {
+  readonly keys: readonly Buffer[];
+  readonly values: readonly Buffer[];
+  readonly settleCount: number;
 }
 
 /** The work that remains after a group of index entries has been visited. */
@@ -99,6 +113,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * On a follower, it counts only the fields of hashes that were removed because all their fields had expired.
    */
   expiredFieldCount = 0;
+  /** How many uncached records the expirer has lately removed per ms while it was busy. It is Infinity until then. */
+  readsPerMs = Number.POSITIVE_INFINITY;
   fields: ExpiredFields | undefined;
   /** Whether expired keys are removed in the background. DEBUG SET-ACTIVE-EXPIRE turns this on and off. */
   isEnabled = true;
@@ -108,7 +124,10 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    */
   readonly listeners: ((space: SlotSpace, database: number, key: Buffer) => void)[] = [];
   readonly #turns: SlotTurns;
-  readonly #value = new View();
+  readonly #header = new View("header");
+  readonly #whole = new View();
+  /** The records that the current turn had to load. */
+  #loadCount = 0;
   /** Slots with fields that could not be removed, and when to search them again, in monotonic ms. */
   readonly #postponed = new Map<SlotSpace, number>();
   /** Slots whose cursor has passed a record that could not be read, and when to search them again. */
@@ -132,13 +151,21 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     this.#turns = new SlotTurns(deps, (space) => hasDue(space, this.#searchedUpToMs.get(space)));
   }
 
+  /** Removes the records that a sweep has found. Returns false if that was interrupted, and must be repeated. */
+  removeScanned(space: SlotSpace, { keys, values, settleCount }: ScannedRecords, pace: Pace): Promise<boolean> {
+    const scanned = { values: new Map(keys.map((key, i) => [key, values[i] as Buffer])), settleCount };
+    return this.#visitAll({ space, generation: space.generation, nowMs: space.nowMs, reads: [], pace, scanned }, keys);
+  }
+
   protected async turn(): Promise<boolean> {
+    const startMs = this.deps.clock.monotonicMs();
+    this.#loadCount = 0;
     if (this.#postponed.size > 0) this.#resume(this.#postponed);
     if (this.#damaged.size > 0) this.#resume(this.#damaged);
     const spaces = this.#takeDueSlots();
     for (const space of spaces) if (space.dirtyExpiryMs <= space.nowMs) await this.#expireDirty(space);
     const searches = spaces
-      .filter((space) => !space.isDropped && space.nextExpiryMs <= space.nowMs)
+      .filter((space) => !space.isDropped && space.nextExpiryMs <= searchEndMs(space))
       .map((space) => this.#beginSearch(space));
     try {
       const slices =
@@ -147,7 +174,14 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     } finally {
       for (const space of spaces) space.searchedExpiryMs = Number.POSITIVE_INFINITY;
     }
+    if (this.#loadCount >= GROUP_ENTRIES)
+      this.#noteRate(this.#loadCount / Math.max(1, this.deps.clock.monotonicMs() - startMs));
     return spaces.length > 0;
+  }
+
+  #noteRate(readsPerMs: number): void {
+    const last = Number.isFinite(this.readsPerMs) ? this.readsPerMs : readsPerMs;
+    this.readsPerMs = last + RATE_WEIGHT * (readsPerMs - last);
   }
 
   #takeDueSlots(): SlotSpace[] {
@@ -181,7 +215,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     for (const [space, retryMs] of waiting) {
       // A retry restarts the slot's search from the beginning of its expiry index, so wait until the current search has ended.
       // Otherwise the search might revisit the same entries forever, and never reach the later entries.
-      const isSearching = space.nextExpiryMs <= (this.#searchedUpToMs.get(space) ?? space.nowMs);
+      const isSearching = space.nextExpiryMs <= searchEndMs(space, this.#searchedUpToMs.get(space));
       if (!space.isDropped && (nowMs < retryMs || isSearching)) continue;
       waiting.delete(space);
       searchAgain(space);
@@ -197,16 +231,18 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const query = { limit: TURN_ENTRIES, hasFields: !this.#postponed.has(space) };
     const { keys, nextMs } = findDueDirty(this.deps.cache.slab, space, query);
     space.dirtyExpiryMs = nextMs;
-    await this.#visitAll({ space, generation, nowMs, reads: [] }, keys);
+    await this.#visitAll({ space, generation, nowMs, reads: [], pace: this.pace }, keys);
   }
 
   #beginSearch(space: SlotSpace): Search {
-    const { generation, nowMs } = space;
+    const { generation } = space;
+    const nowMs = searchEndMs(space);
     space.searchedExpiryMs = space.nextExpiryMs;
     space.nextExpiryMs = Number.POSITIVE_INFINITY;
     const limit = this.#readLimits.get(space) ?? TURN_ENTRIES;
     const { gte, lt } = expiryRange(generation, limit, space.expiryCursor);
-    return { space, generation, nowMs, reads: [{ gte, lt, limit, maxBytes: TURN_BYTES, isReverse: false }] };
+    const reads = [{ gte, lt, limit, maxBytes: TURN_BYTES, isReverse: false }];
+    return { space, generation, nowMs, reads, pace: this.pace };
   }
 
   /** Removes the due records that a slice of the index names, and moves the cursor past them. */
@@ -239,24 +275,26 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * generation.
    */
   async #visitAll(search: Search, keys: readonly Buffer[]): Promise<boolean> {
-    const { space, generation } = search;
+    const { space, generation, pace } = search;
     for (let at = 0; at < keys.length; at += GROUP_ENTRIES) {
       const hashes: DatabaseKey[] = [];
       for (let group = keys.slice(at, at + GROUP_ENTRIES); group.length > 0; ) {
-        if (this.pace.isOver()) await this.pace.nextSlice();
+        if (pace.isOver()) await pace.nextSlice();
         if (space.generation !== generation || space.isDropped || this.isStopped) return false;
         if (space.lastingCount > 0) {
           // No record may be removed while a lasting transaction (`Engine.beginLasting`) is open on the slot.
           // Mark the slot as due, so that it is searched again afterwards.
-          space.nextExpiryMs = space.dirtyExpiryMs = 0;
+          if (search.scanned === undefined) markDue(space);
           return false;
         }
         const remainder: Remainder = { missed: [], loads: [], hashes };
         for (const key of group) this.#visit(search, key, remainder);
+        if (search.reads.length > 0) this.#loadCount += remainder.loads.length;
         if (remainder.loads.length > 0) await Promise.all(remainder.loads).catch(ignoreDamage);
         group = remainder.missed;
       }
-      for (const hash of hashes) await this.#removeFields(space, hash).catch((error) => this.#noteDamage(space, error));
+      for (const hash of hashes)
+        await this.#removeFields(search, hash).catch((error) => this.#noteDamage(space, error));
     }
     // Return false if the slot has a new generation, so that the caller does not save a cursor into the old generation.
     // A search from such a cursor up to the new generation would cross the keys of other slots.
@@ -267,9 +305,9 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * Removes a hash's expired fields, and stops after about TURN_FIELDS.
    * The removal makes the hash dirty, so `#expireDirty` finds it again if expired fields remain.
    */
-  async #removeFields(space: SlotSpace, key: DatabaseKey): Promise<void> {
+  async #removeFields({ space, pace }: Search, key: DatabaseKey): Promise<void> {
     for (let total = 0; total < TURN_FIELDS && !this.isStopped; ) {
-      if (this.pace.isOver()) await this.pace.nextSlice();
+      if (pace.isOver()) await pace.nextSlice();
       const count = await this.fields?.removeSome(space, key);
       if (count === undefined && !this.#postponed.has(space)) {
         this.#postponed.set(space, this.deps.clock.monotonicMs() + RETRY_MS);
@@ -284,11 +322,12 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * Handles one due entry of the expiry index, and removes its record if that has expired.
    * If the record must be loaded first, or only some of its fields have expired, the work is added to `remainder` instead.
    */
-  #visit({ space, reads }: Search, indexKey: Buffer, remainder: Remainder): void {
+  #visit({ space, reads, scanned }: Search, indexKey: Buffer, remainder: Remainder): void {
     const tx = this.deps.begin(space, space.nowMs, 0);
     let finding: Finding = "missed";
     try {
-      finding = this.#removeExpired(tx, indexKey, space.nowMs);
+      const stored = scanned?.settleCount === space.settleCount ? scanned.values.get(indexKey) : undefined;
+      finding = this.#removeExpired(tx, indexKey, stored);
     } catch (thrown) {
       if (thrown !== MISS) {
         tx.rollback();
@@ -325,12 +364,21 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     for (const listener of this.listeners) listener(space, removed.database, removed.key);
   }
 
-  #removeExpired(tx: OverlayTransaction, indexKey: Buffer, nowMs: number): Finding {
-    const value = this.#value;
+  /** @param stored the key's record or head in the database, if that is known. */
+  #removeExpired(tx: OverlayTransaction, indexKey: Buffer, stored: Buffer | undefined): Finding {
+    const { nowMs } = tx;
+    const key = { buf: indexKey, start: EXPIRY_KEY_OFFSET, end: indexKey.length };
+    let value = this.#header;
     const hash = hash32(tx.hashKey, indexKey, EXPIRY_KEY_OFFSET, indexKey.length);
     tx.enterKeyspace(keyspaceOf(expiryKeyHash(indexKey), hash));
-    if (tx.wouldMiss(indexKey, EXPIRY_KEY_OFFSET, indexKey.length)) return "missed";
-    if (!tx.readRecord(indexKey, EXPIRY_KEY_OFFSET, indexKey.length, value)) return "stale";
+    // A hash whose last field has expired is read whole, because its fields are counted.
+    if (stored !== undefined && !endsWithLastField(stored, 0)) tx.assumeStored(key, stored);
+    else if (tx.wouldMiss(key, "header")) return "missed";
+    if (!tx.readRecord(indexKey, key.start, key.end, value)) return "stale";
+    if (endsWithLastField(value.buf, value.start) && isRecordExpired(value.buf, value.start, nowMs)) {
+      value = this.#whole;
+      tx.readRecord(indexKey, key.start, key.end, value);
+    }
     const { buf, start, end } = value;
     const timeMs = expiryKeyTime(indexKey);
     if (timeMs !== recordDueMs(buf, start) && timeMs !== recordEndMs(buf, start)) return "stale";
@@ -348,11 +396,24 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   }
 }
 
+/** Makes the expirer search the slot. Only a sweep changes the next expiry of an approximate slot's stored records. */
+function markDue(space: SlotSpace): void {
+  space.dirtyExpiryMs = 0;
+  if (space.approximation === undefined) space.nextExpiryMs = 0;
+}
+
 function searchAgain(space: SlotSpace): void {
-  space.nextExpiryMs = space.dirtyExpiryMs = 0;
+  markDue(space);
   space.expiryCursor = undefined;
 }
 
-function hasDue({ nextExpiryMs, dirtyExpiryMs, nowMs, lastingCount }: SlotSpace, upToMs = nowMs): boolean {
-  return Math.min(nextExpiryMs, dirtyExpiryMs) <= Math.min(nowMs, upToMs) && lastingCount === 0;
+/** Returns the time up to which the slot's expiry index is searched. It is -1 for an approximate slot, which has no index. */
+function searchEndMs({ approximation, nowMs, searchLimitMs }: SlotSpace, upToMs = nowMs): number {
+  return approximation === undefined ? Math.min(nowMs, searchLimitMs, upToMs) : -1;
+}
+
+function hasDue(space: SlotSpace, upToMs = space.nowMs): boolean {
+  const isDue =
+    space.dirtyExpiryMs <= Math.min(space.nowMs, upToMs) || space.nextExpiryMs <= searchEndMs(space, upToMs);
+  return isDue && space.lastingCount === 0;
 }

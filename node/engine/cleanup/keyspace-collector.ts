@@ -22,7 +22,7 @@ import {
   recordKeyspace,
 } from "../format/key-codec.ts";
 import { recordTreeIds } from "../format/record-format.ts";
-import { WholeIterator } from "../long-records/whole-iterator.ts";
+import { wholeRecordBytes } from "../long-records/head.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import type { StoreEntry, StoreRange } from "../store/store.ts";
 import { MISS, View } from "../transaction.ts";
@@ -63,7 +63,7 @@ interface Pass {
 export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   readonly #turns: SlotTurns;
   #passes = new WeakMap<SlotSpace, Pass>();
-  readonly #value = new View();
+  readonly #value = new View("header");
 
   constructor(deps: KeyspaceCollectorDeps) {
     super(deps, "garbage", POLL_MS);
@@ -117,11 +117,7 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
 
   /** Deletes the next records in `run`, a key range of abandoned key spaces. Schedules a compaction once enough is deleted. */
   async #workOff(space: SlotSpace, pass: Pass, run: StoreRange): Promise<void> {
-    // WholeIterator also reads the bodies of long records. That warms the caches, so the deletions below do not block on the
-    // disk.
-    // A body without a head belongs to a record that is being flushed right now, and is ignored.
-    const records = new WholeIterator(this.deps.store, run, { onLoneBody: () => {} });
-    const entries = await this.readFrom(records, TURN_RECORDS, TURN_BYTES);
+    const entries = await this.read(run, TURN_RECORDS, TURN_BYTES);
     for (let at = 0; at < entries.length; at += GROUP_RECORDS) {
       await this.#remove(space, pass.generation, entries.slice(at, at + GROUP_RECORDS));
       if (this.pace.isOver()) await this.pace.nextSlice();
@@ -129,7 +125,8 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
     const last = entries.at(-1);
     pass.run = last && { gte: keyBehind(last.key), lt: run.lt };
     pass.uncompacted ??= { gte: run.gte, sizeBytes: 0 };
-    for (const { key, value } of entries) pass.uncompacted.sizeBytes += key.length + value.length;
+    for (const { key, value } of entries)
+      pass.uncompacted.sizeBytes += key.length + wholeRecordBytes(value, 0, value.length);
     const { gte, sizeBytes } = pass.uncompacted;
     if (pass.run !== undefined && sizeBytes < COMPACT_STEP_BYTES) return;
     pass.uncompacted = undefined;

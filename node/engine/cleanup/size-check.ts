@@ -14,7 +14,7 @@ import { KEYSPACES, keyspacesRange, recordKeyOffset, treeRange } from "../format
 import type { SlotRecord } from "../format/slot-record.ts";
 import { wholeRecordBytes } from "../long-records/head.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import type { Store, StoreEntry, StoreIterator } from "../store/store.ts";
+import type { Store, StoreEntry, StoreIterator, StoreRange } from "../store/store.ts";
 
 const SLICE_ENTRIES = 512;
 const SLICE_BYTES = 1024 * 1024;
@@ -66,17 +66,24 @@ export async function verifySize(space: SlotSpace, deps: SizeCheckDeps, signal: 
   }
 }
 
-async function openParts({ generation, nextTreeId }: SlotRecord, store: Store, parts: Part[]): Promise<void> {
+/** Returns the range of a slot's pages. Trees from `nextTreeId` on are left out: they were written ahead of an unfinished flush. */
+export function storedPagesRange({ generation, nextTreeId }: SlotRecord): StoreRange {
+  return { gte: treeRange(generation, 1).gte, lt: treeRange(generation, nextTreeId).gte };
+}
+
+export function sizeOfPage({ value }: StoreEntry): number {
+  return PAGE_KEY_BYTES + value.length;
+}
+
+async function openParts(record: SlotRecord, store: Store, parts: Part[]): Promise<void> {
+  const { generation, nextTreeId } = record;
   const snapshot = store.snapshot();
   try {
     const sizeOf = ({ key, value }: StoreEntry) =>
       key.length - recordKeyOffset(key) + wholeRecordBytes(value, 0, value.length);
     parts.push({ iterator: store.iterate(keyspacesRange(generation, 0, 1), snapshot), sizeOf });
     parts.push({ iterator: store.iterate(keyspacesRange(generation, 1, KEYSPACES), snapshot), sizeOf });
-    // Skip the trees from `nextTreeId` on. Their pages were written ahead of a flush that has not finished.
-    const pages = { gte: treeRange(generation, 1).gte, lt: treeRange(generation, nextTreeId).gte };
-    if (nextTreeId > 1)
-      parts.push({ iterator: store.iterate(pages, snapshot), sizeOf: ({ value }) => PAGE_KEY_BYTES + value.length });
+    if (nextTreeId > 1) parts.push({ iterator: store.iterate(storedPagesRange(record), snapshot), sizeOf: sizeOfPage });
   } finally {
     await snapshot.close();
   }

@@ -62,6 +62,13 @@ export function encodeHead(record: Buffer, map?: BodyMap): Buffer {
   return head;
 }
 
+/** Returns a copy of the start of a long record, with its whole header, given the record's head. */
+export function headerOfHead(head: Buffer): Buffer {
+  const header = Buffer.from(head.subarray(0, scannedBytes(head, 0)));
+  header[0] = (head[0] as number) & ~IS_HEAD;
+  return header;
+}
+
 /** The length of the whole record, given either that record or its head. */
 export function wholeRecordBytes(buf: Buffer, start: number, end: number): number {
   return isHead(buf, start) ? readU32(buf, start + scannedBytes(buf, start)) : end - start;

@@ -11,6 +11,11 @@ export interface StoredValue {
   readonly head?: Buffer | undefined;
 }
 
+/** Whether a read has found the head of a long record, and was asked not to read its body. */
+export function isLoneHead(stored: StoredValue): stored is { readonly value: undefined; readonly head: Buffer } {
+  return stored.value === undefined && stored.head !== undefined;
+}
+
 /**
  * The result of a read that found a long record's head, but no matching body.
  * The caller decides whether a concurrent write has caused this, or the database is damaged.
@@ -29,11 +34,14 @@ export interface PointRead {
   readonly databaseKey: Buffer;
   /** The key's slot. `readWhole` updates its `longReadShare`, the share of recent reads that found a long record. */
   readonly space: { longReadShare: number };
+  /** If true, the body of a long record is not read. */
+  readonly isHeadEnough?: boolean;
 }
 
 /** Reads a page or a whole record on this thread. The record must not be flushed during the read. */
-export function readWholeSync(store: Pick<Store, "getSync">, key: Buffer): StoredValue {
+export function readWholeSync(store: Pick<Store, "getSync">, key: Buffer, isHeadEnough = false): StoredValue {
   const value = store.getSync(key);
+  if (isHeadEnough && hasBody(key, value)) return { value: undefined, head: value };
   return join(key, value, hasBody(key, value) ? store.getSync(bodyKey(key)) : undefined);
 }
 
@@ -47,11 +55,14 @@ export async function readWhole(
   reads: readonly PointRead[],
 ): Promise<readonly StoredValue[]> {
   const keys = reads.map(({ databaseKey }) => databaseKey);
-  const bodyPositions = reads.map(({ space, databaseKey }) =>
-    space.longReadShare >= TOGETHER_FROM_SHARE && isRecordKey(databaseKey) ? keys.push(bodyKey(databaseKey)) - 1 : 0,
+  const bodyPositions = reads.map(({ space, databaseKey, isHeadEnough }) =>
+    !isHeadEnough && space.longReadShare >= TOGETHER_FROM_SHARE && isRecordKey(databaseKey)
+      ? keys.push(bodyKey(databaseKey)) - 1
+      : 0,
   );
   const found = await store.getMany(keys);
-  const values = reads.map(({ space, databaseKey: key }, i) => {
+  const values = reads.map(({ space, databaseKey: key, isHeadEnough }, i) => {
+    if (isHeadEnough && hasBody(key, found[i])) return { value: undefined, head: found[i] };
     if (isRecordKey(key)) space.longReadShare += (Number(hasBody(key, found[i])) - space.longReadShare) * WEIGHT;
     const position = bodyPositions[i] as number;
     return join(key, found[i], position === 0 ? undefined : found[position]);

@@ -1,23 +1,13 @@
 /** The pins of one command (pins.ts), and the disk reads that fill them. */
 
-import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { recordKey } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
 import type { HitCounts } from "../reads/hit-counts.ts";
-import type { MissedEntry, ReadPath } from "../reads/read-path.ts";
-import type { SlotSpace } from "../slot-space.ts";
+import type { MissedEntry, ReadPath, WantedRecord } from "../reads/read-path.ts";
 import { missedRecord } from "../transactions/misses.ts";
 import type { EntryName, Pin } from "./pins.ts";
-
-export interface WantedRecord {
-  readonly space: SlotSpace;
-  readonly database: number;
-  readonly key: BufferRange;
-  /** False if the record's header is enough. */
-  readonly needsValue: boolean;
-}
 
 function hasLostValue({ needsValue, settleCount, copy, sizeBytes }: Pin): boolean {
   return needsValue && settleCount === undefined && (copy?.length ?? 0) < sizeBytes;
@@ -62,14 +52,17 @@ export class PinSet {
     const cache = this.#cache;
     this.hasLostValues ||= cache.pins.isFull && this.#named.some(hasLostValue);
     const missing: MissedEntry[] = [];
-    for (const { space, database, key, needsValue } of records) {
+    for (const { space, database, key, need } of records) {
+      const needsValue = need === "value";
       const { generation } = space;
       const keyspace = space.databases?.keyspaces[database] ?? database;
       const plainHash = hash32(space.hashKey, key.buf, key.start, key.end) >>> 0;
       const hash = (plainHash ^ saltOf(keyspace)) >>> 0;
       const isCached = cache.index.find(generation, hash, key.buf, key.start, key.end) !== 0;
       if (!isCached && !cache.mayBeStored(space, hash)) continue;
-      const entry = missedRecord(space, hash, recordKey({ generation, keyspace }, plainHash, key));
+      if (need === "nothing" && this.#reads.maySkip(space, database, hash)) continue;
+      const databaseKey = recordKey({ generation, keyspace }, plainHash, key);
+      const entry = missedRecord(space, { hash, databaseKey, need });
       const pin = cache.pins.take(entry, needsValue);
       if (pin !== undefined) this.#named.push(pin);
       if (!isCached && cache.pins.findCopy(entry, needsValue) === undefined) missing.push(entry);

@@ -23,6 +23,7 @@ import {
 } from "../cache/cache-entry.ts";
 import type { Ref, Slab } from "../cache/slab.ts";
 import { isRecordTree, MAX_HEADER_BYTES } from "../format/record-format.ts";
+import { headerOfHead, wholeRecordBytes } from "../long-records/head.ts";
 import type { SlotSpace } from "../slot-space.ts";
 
 /** Pins may take a fifth of V8's heap. Each takes about PIN_BYTES and its key. */
@@ -43,6 +44,7 @@ export interface PinnedCopy {
   /** Undefined if the record does not exist. Shorter than `sizeBytes` if only the record's header was kept. */
   readonly value: Buffer | undefined;
   readonly sizeBytes: number;
+  readonly pin: Pin;
 }
 
 export interface Pin {
@@ -62,10 +64,14 @@ export interface Pin {
   /** The value with which the entry last left the cache. A string is Latin-1, and is empty for an absent record. */
   copy: Buffer | string | undefined;
   sizeBytes: number;
+  /** How many lookups the copy has answered while no command held the pin. */
+  useCount: number;
 }
 
 export class Pins {
   count = 0;
+  /** The sum of all pins' holders. */
+  holdCount = 0;
   limitBytes = 0;
   /** While this is set, it is called with each entry that is loaded after a MISS. */
   onMissed: ((entry: EntryName) => void) | undefined;
@@ -78,17 +84,23 @@ export class Pins {
     return this.#copiedBytes >= this.limitBytes;
   }
 
+  get hasRoom(): boolean {
+    return this.#heapBytes < MAX_HEAP_BYTES;
+  }
+
   /** Returns the entry's pin, which must be released. Returns undefined if there are too many pins. */
   take(entry: EntryName, needsValue: boolean): Pin | undefined {
     const pin = this.#find(entry) ?? this.#add(entry);
     if (pin === undefined) return undefined;
     pin.holderCount++;
+    this.holdCount++;
     pin.needsValue ||= needsValue;
     pin.settleCount ??= entry.space.settleCount;
     return pin;
   }
 
   release(pin: Pin): void {
+    this.holdCount--;
     if (--pin.holderCount > 0) return;
     this.#dropCopy(pin);
     this.count--;
@@ -107,8 +119,15 @@ export class Pins {
     if (pin?.copy === undefined) return undefined;
     const { copy, sizeBytes } = pin;
     if (needsValue && copy.length < sizeBytes) return undefined;
-    if (typeof copy !== "string") return { value: copy, sizeBytes };
-    return { value: copy === "" ? undefined : Buffer.from(copy, "latin1"), sizeBytes };
+    if (typeof copy !== "string") return { value: copy, sizeBytes, pin };
+    return { value: copy === "" ? undefined : Buffer.from(copy, "latin1"), sizeBytes, pin };
+  }
+
+  /** Gives the pin of an uncached long record the header in that record's stored head, unless it has a copy. */
+  copyHead(pin: Pin, head: Buffer): void {
+    if (pin.copy !== undefined) return;
+    pin.copy = headerOfHead(head).toString("latin1");
+    pin.sizeBytes = wholeRecordBytes(head, 0, head.length);
   }
 
   /**
@@ -152,6 +171,7 @@ export class Pins {
   #dropCopy(pin: Pin): void {
     if (typeof pin.copy === "object") this.#copiedBytes -= pin.copy.length;
     pin.copy = undefined;
+    pin.useCount = 0;
   }
 
   #find({ space, pageFlag, hash, key }: EntryName): Pin | undefined {
@@ -160,7 +180,7 @@ export class Pins {
   }
 
   #add({ space, pageFlag, hash, key }: EntryName): Pin | undefined {
-    if (this.#heapBytes >= MAX_HEAP_BYTES) return undefined;
+    if (!this.hasRoom) return undefined;
     const mixed = mixEntryHash(hash, space.generation, pageFlag);
     const pin: Pin = {
       mixed,
@@ -173,6 +193,7 @@ export class Pins {
       settleCount: undefined,
       copy: undefined,
       sizeBytes: 0,
+      useCount: 0,
     };
     this.#byHash.set(mixed, pin);
     this.count++;

@@ -19,16 +19,18 @@ import type { Clock } from "../../base/clock.ts";
 import { SharedLimit } from "../../base/shared-limit.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { WorkKind } from "../../base/time/work-kinds.ts";
-import type { Keyspace } from "../../meta/tables/databases.ts";
+import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { generationOf, recordKey, recordKeyOffset, recordRange } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
 import { MAX_HEADER_BYTES } from "../format/record-format.ts";
 import { lostBody } from "../long-records/head.ts";
-import { readWhole, readWholeSync, type StoredValue, TORN } from "../long-records/point-reads.ts";
+import { isLoneHead, readWhole, readWholeSync, type StoredValue, TORN } from "../long-records/point-reads.ts";
 import { PieceLoader } from "../ordered/piece-loader.ts";
+import { RecentHeads } from "../pins/recent-heads.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice, type Store, type StoreIterator } from "../store/store.ts";
+import type { RecordNeed } from "../transaction.ts";
 import type { MeasureSystem } from "./device-times.ts";
 import { type LoadedRange, LoadedRanges, type ScanStart } from "./loaded-range.ts";
 import { PendingReads } from "./pending-reads.ts";
@@ -63,6 +65,18 @@ export interface MissedEntry {
   /** The key of the cache entry: a record's user key, or a page's tree id and page number. */
   readonly key: Buffer;
   readonly databaseKey: Buffer;
+  /** If true, a long record is not cached. Only its head is read, and kept in `ReadPath.heads`. */
+  readonly isHeadEnough?: boolean;
+  /** Whether the record is read only because a write replaces it, which an approximate slot would not do. */
+  readonly isOverwrite?: boolean;
+}
+
+/** A record that a command will look up. */
+export interface WantedRecord {
+  readonly space: SlotSpace;
+  readonly database: number;
+  readonly key: BufferRange;
+  readonly need: RecordNeed;
 }
 
 /** How urgently a read is needed. A waiting read is promoted when it is requested with a higher urgency. */
@@ -70,7 +84,7 @@ const URGENCY = { maintenance: 0, ahead: 1, grouped: 2, single: 3 } as const;
 
 /** A read whose result goes into the cache. */
 interface Load extends ScheduledRead {
-  readonly entry: MissedEntry;
+  entry: MissedEntry;
   readonly loaded: PromiseWithResolvers<void>;
   urgency: number;
   /** The limit that the read counts against, if `readAhead` started it. */
@@ -88,6 +102,7 @@ type Wanted = Load | Fetch;
 
 export class ReadPath {
   readonly readers: Readers;
+  readonly heads: RecentHeads;
   syncReadCount = 0;
   asyncReadCount = 0;
   /** The reads of the thread pool whose results went into the cache. */
@@ -105,6 +120,7 @@ export class ReadPath {
   readonly #account: TimeAccount;
   readonly #fatal: (error: unknown) => void;
   readonly #onDamage: ((error: unknown) => void) | undefined;
+  readonly #needsOldValues: ((space: SlotSpace) => boolean) | undefined;
   readonly #scheduler: ReadScheduler<Wanted>;
   /**
    * Wraps the store's `getMany`, so that it waits while the database is being reopened.
@@ -143,10 +159,14 @@ export class ReadPath {
       readonly fatal: (error: unknown) => void;
       /** Called when a long record's body is missing or does not match its head. */
       readonly onDamage?: (error: unknown) => void;
+      /** See EngineDeps. */
+      readonly needsOldValues?: ((space: SlotSpace) => boolean) | undefined;
     },
   ) {
     this.#scheduler = new ReadScheduler(options.poolReads, deps, (job) => this.#read(job));
     this.readers = new Readers(deps.account);
+    this.heads = new RecentHeads(deps.cache.pins);
+    this.#needsOldValues = deps.needsOldValues;
     this.#store = deps.store;
     this.#cache = deps.cache;
     this.#clock = deps.clock;
@@ -228,12 +248,28 @@ export class ReadPath {
     this.#isStopped = true;
   }
 
+  /** Whether a write may replace this uncached record without reading it (counts/approximation.ts). `hash` is salted. */
+  maySkip(space: SlotSpace, database: number, hash: number): boolean {
+    if (space.approximation?.mayReplace(hash) !== true || database === INTERNAL_DATABASE || space.isInDoubt)
+      return false;
+    return this.#needsOldValues?.(space) !== true;
+  }
+
+  /** Reads a record synchronously. Returns undefined if it has read only a head, which is then in the record's pin. */
+  readRecordSync(entry: MissedEntry): StoredValue | undefined {
+    const stored = this.readSync(entry.space, entry.databaseKey, entry.isHeadEnough && this.#cache.pins.hasRoom);
+    if (entry.isOverwrite) this.readers.current(entry.space.table).overwriteCount++;
+    if (!isLoneHead(stored)) return stored;
+    this.heads.keep(entry, stored.head);
+    return undefined;
+  }
+
   /** Reads one value synchronously. Any failure other than damage stops the node. */
-  readSync(space: SlotSpace, key: Buffer): StoredValue {
+  readSync(space: SlotSpace, key: Buffer, isHeadEnough = false): StoredValue {
     const startMs = this.#clock.monotonicMs();
     let stored: StoredValue;
     try {
-      stored = readWholeSync(this.#store, key);
+      stored = readWholeSync(this.#store, key, isHeadEnough);
     } catch (error) {
       throw this.#failed(error);
     }
@@ -244,7 +280,9 @@ export class ReadPath {
       this.#onDamage?.(error);
       throw this.#failed(error);
     }
-    this.#scheduler.noteBlocking(this.readers.current(space.table), startMs, stored.value?.length ?? 0);
+    const reader = this.readers.current(space.table);
+    reader.readCount++;
+    this.#scheduler.noteBlocking(reader, startMs, stored.value?.length ?? 0);
     this.syncReadCount++;
     return withTrustedHead(space, stored);
   }
@@ -253,20 +291,36 @@ export class ReadPath {
    * Starts loading a record on the thread pool before a command needs it, and returns true.
    * Returns false if the record is cached or known to be absent, if reads are fast, or if the table has too many reads pending.
    */
-  readAhead(space: SlotSpace, keyspace: Keyspace, key: BufferRange): boolean {
+  readAhead({ space, database, key, need }: WantedRecord): boolean {
     if (space.isComplete || !shouldOverlap(this.mode)) return false;
+    const keyspace = space.databases?.keyspaces[database] ?? database;
     const { buf, start, end } = key;
     const { generation } = space;
     const plainHash = hash32(space.hashKey, buf, start, end) >>> 0;
     const hash = (plainHash ^ saltOf(keyspace)) >>> 0;
     if (this.#cache.index.find(generation, hash, buf, start, end) !== 0 || !this.#cache.mayBeStored(space, hash))
       return false;
+    if (need === "nothing" && this.maySkip(space, database, hash)) return false;
     if (!this.#allowanceOf(this.readers.current(space.table)).hasRoom(space.table)) return false;
     const databaseKey = recordKey({ generation, keyspace }, plainHash, key);
-    const entry = { space, pageFlag: 0, hash, key: databaseKey.subarray(recordKeyOffset(databaseKey)), databaseKey };
-    // Ignore errors here. The command that needs the record will get the same error.
-    this.#request(entry, URGENCY.ahead).catch(() => undefined);
+    const name = databaseKey.subarray(recordKeyOffset(databaseKey));
+    const entry = {
+      space,
+      pageFlag: 0,
+      hash,
+      key: name,
+      databaseKey,
+      isHeadEnough: need === "header",
+      isOverwrite: need === "nothing",
+    };
+    if (entry.isHeadEnough && this.#cache.pins.findCopy(entry, false) !== undefined) return false;
+    this.loadAhead(entry);
     return true;
+  }
+
+  /** Starts loading an entry that no command waits for yet. A command that needs it will get any error itself. */
+  loadAhead(entry: MissedEntry): void {
+    this.#request(entry, URGENCY.ahead).catch(() => undefined);
   }
 
   /** Loads the one entry that a command waits for on the thread pool. Resolves when the entry is cached. */
@@ -312,7 +366,8 @@ export class ReadPath {
     };
   }
 
-  #request(entry: MissedEntry, asked: number): Promise<void> {
+  #request(wanted: MissedEntry, asked: number): Promise<void> {
+    const entry = wanted.isHeadEnough && !this.#cache.pins.hasRoom ? { ...wanted, isHeadEnough: false } : wanted;
     const reader = this.readers.current(entry.space.table);
     const urgency = reader.isMaintenance ? URGENCY.maintenance : asked;
     const group = asked === URGENCY.single ? undefined : this.#openGroup();
@@ -322,11 +377,15 @@ export class ReadPath {
       allowance?.add(entry.space.table, 1);
       load = { entry, loaded: Promise.withResolvers(), reader, isTaken: false, urgency, allowance };
       this.#loads.add(load);
+      reader.readCount++;
+      if (entry.isOverwrite) reader.overwriteCount++;
       this.#scheduler.add(load, group);
     } else if (urgency > load.urgency) {
       load.urgency = urgency;
       this.#scheduler.promote(load, reader, group);
     }
+    // If the head is being read already, the command that needs the body misses once more.
+    if (load.entry.isHeadEnough && !entry.isHeadEnough) load.entry = entry;
     return load.loaded.promise;
   }
 
@@ -434,7 +493,8 @@ export class ReadPath {
       const { space, pageFlag, hash, key, databaseKey } = wanted.entry;
       const { generation } = space;
       if (!isLive(wanted.entry)) continue;
-      const { value, head } = withTrustedHead(space, values[i] as StoredValue);
+      const stored = withTrustedHead(space, values[i] as StoredValue);
+      const { value, head } = stored;
       const settleCount = settleCounts[i] as number;
       const isCurrent =
         settleCount === space.settleCount ||
@@ -443,10 +503,11 @@ export class ReadPath {
       // The long record's head and body do not match. Make the command's next attempt read it synchronously, and report any
       // damage.
       else if (values[i] === TORN) this.#suspect(databaseKey);
-      else {
+      else if (!isLoneHead(stored)) {
         this.#cache.insertRead({ generation, pageFlag, hash, key, value, head });
         this.loadedCount++;
-      }
+      } else if (this.#cache.index.find(generation, hash, key, 0, key.length) === 0)
+        this.heads.keep(wanted.entry, stored.head);
     }
     this.#cache.trim();
     return stale;
@@ -468,5 +529,5 @@ function isLive({ space, databaseKey }: MissedEntry): boolean {
  * Without `head`, the cache creates no BodyMap, and that flush writes a whole new body.
  */
 function withTrustedHead(space: SlotSpace, stored: StoredValue): StoredValue {
-  return space.isInDoubt ? { value: stored.value, head: undefined } : stored;
+  return space.isInDoubt && !isLoneHead(stored) ? { value: stored.value, head: undefined } : stored;
 }

@@ -20,6 +20,9 @@ export class Reader {
   readMs = 0;
   /** The part of `readMs` that blocked the command thread. */
   blockedMs = 0;
+  /** The reader's point reads, and those of them that only served SET, SETEX or MSET to replace a record. */
+  readCount = 0;
+  overwriteCount = 0;
   readonly #share: TableShare | undefined;
 
   constructor(kind: WorkKind, share?: TableShare) {

@@ -13,7 +13,7 @@ import type { SlotIndex } from "../ordered/slot-index.ts";
 import { isFresh, type LoadedRange, type ScanStart } from "../reads/loaded-range.ts";
 import type { MissedEntry, ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import { MISS, type PageNumber, type TreeId } from "../transaction.ts";
+import { MISS, type PageNumber, type RecordNeed, type TreeId } from "../transaction.ts";
 import { isProbing, MAX_LOAD_ENTRIES, noteProbed, noteSlowRead, setMissedLoad } from "./prefetch.ts";
 
 /** How many records a scan's first database read fetches. Each time a command needs more, the read grows by RANGE_GROWTH times. */
@@ -200,13 +200,33 @@ export function lostPage({ table, slot, generation }: SlotSpace, tree: TreeId, p
 }
 
 /** Describes a missed record for the read path. `hash` is the salted hash. */
-export function missedRecord(space: SlotSpace, hash: number, databaseKey: Buffer): MissedEntry {
-  return { space, pageFlag: 0, hash, key: databaseKey.subarray(recordKeyOffset(databaseKey)), databaseKey };
+export function missedRecord(
+  space: SlotSpace,
+  { hash, databaseKey, need }: { readonly hash: number; readonly databaseKey: Buffer; readonly need: RecordNeed },
+): MissedEntry {
+  const key = databaseKey.subarray(recordKeyOffset(databaseKey));
+  return {
+    space,
+    pageFlag: 0,
+    hash,
+    key,
+    databaseKey,
+    isHeadEnough: need === "header",
+    isOverwrite: need === "nothing",
+  };
 }
 
 function missedPage(space: SlotSpace, tree: TreeId, page: PageNumber): MissedEntry {
   const key = Buffer.allocUnsafe(PAGE_KEY_BYTES);
   writePageKey(key, tree, page);
   const databaseKey = pageKey(space.generation, tree, page);
-  return { space, pageFlag: FLAG_PAGE, hash: hashPage(tree, page), key, databaseKey };
+  return {
+    space,
+    pageFlag: FLAG_PAGE,
+    hash: hashPage(tree, page),
+    key,
+    databaseKey,
+    isHeadEnough: false,
+    isOverwrite: false,
+  };
 }

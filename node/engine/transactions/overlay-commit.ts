@@ -25,7 +25,7 @@ export class OverlayCommit {
     const cache = this.#cache;
     const { count } = this.#overlay;
     const isAlone = count === 1;
-    const { index } = space;
+    const { index, approximation } = space;
     for (let i = 0; i < count; i++) {
       const entry = this.#overlay.at(i);
       space.expiringCount += entry.expiringDelta;
@@ -33,20 +33,26 @@ export class OverlayCommit {
       if (index !== undefined && entry.pageFlag === 0) {
         index.noteChange(entry, entry.ref !== 0 && (cache.flagsOf(entry.ref) & FLAG_DIRTY) !== 0);
       }
-      if (entry.storedDueMs !== 0) dropStoredExpiry(space, entry);
+      if (entry.storedDueMs !== 0 && approximation === undefined) dropStoredExpiry(space, entry);
+      const oldSizeBytes = space.sizeBytes;
       if (entry.state === OVERLAY_WRITTEN) {
         if (entry.pageFlag === 0) noteExpiry(space, entry.dueMs);
         if (entry.isInPlace) cache.edited(space, entry);
         else cache.write(space, entry, isAlone);
         const newBytes = entry.keyEnd - entry.keyStart + entry.head.length + entry.bodyEnd - entry.bodyStart;
         space.sizeBytes += newBytes - entry.oldBytes;
-      } else if (entry.state === OVERLAY_DELETED && (entry.existed || entry.pageFlag !== 0)) {
+      } else if (entry.state === OVERLAY_DELETED && (entry.existed || entry.isBlind || entry.pageFlag !== 0)) {
         cache.remove(space, entry, isAlone);
-        if (entry.ref === 0 && !entry.existed) space.unseenPages.add(rawPageKey(space.generation, entry.keyRange));
+        if (entry.pageFlag !== 0 && entry.ref === 0 && !entry.existed)
+          space.unseenPages.add(rawPageKey(space.generation, entry.keyRange));
         else space.sizeBytes -= entry.oldBytes;
       } else {
         // Undo any in-place edit of a page whose tree the transaction discarded afterwards.
         this.#edits.undo(space, entry);
+      }
+      if (approximation !== undefined && entry.pageFlag === 0) {
+        approximation.recordBytes += space.sizeBytes - oldSizeBytes;
+        if (entry.isBlind) approximation.blindCount++;
       }
     }
     if (!isAlone) cache.endCommit();

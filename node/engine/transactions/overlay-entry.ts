@@ -46,6 +46,8 @@ export class OverlayEntry {
   /** Whether the record or page existed before the transaction. `oldBytes` is the size that its key and value had then. */
   existed = false;
   oldBytes = 0;
+  /** Whether the stored record was not read. It then counts as new, but may exist (counts/approximation.ts). */
+  isBlind = false;
   /** For a record: whether it had an expiry before the transaction. */
   hadExpiry = false;
   /** The time of the record's entry in the stored expiry index, or 0 if it has none. An entry in a running flush counts as stored. */
@@ -105,6 +107,7 @@ export class OverlayEntry {
   setPrevious(ref: Ref, existed: boolean, oldBytes: number): void {
     this.ref = ref;
     this.existed = existed;
+    this.isBlind = false;
     this.oldBytes = oldBytes;
   }
 

@@ -8,6 +8,7 @@
  * - Cache entries that the transaction has looked up do not change until it ends, so Views into them stay valid.
  *   Other entries may be evicted (`RecordCache.shrink`). Values from the database stay in the overlay until the end.
  * - A write knows whether the record existed and whether it had an expiry, so the slot's counts are exact.
+ *   The exception is a blind write in an approximate slot. Its old record is unknown, and is never cached as absent.
  * - A command on small cached records allocates nothing. Overlay entries are pooled, and the last lookup is remembered.
  *
  * A lasting transaction is a separate object that stays open over many event-loop iterations.
@@ -18,7 +19,7 @@
  * - looks up its cache entries again at the commit.
  */
 
-import { assert } from "../../base/assert.ts";
+import { assert, present } from "../../base/assert.ts";
 import { type BufferRange, copyRange } from "../../base/bytes/bytes.ts";
 import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import { Prng } from "../../base/prng.ts";
@@ -30,16 +31,18 @@ import { type DeadBytes, visitTrees } from "../cleanup/dead-bytes.ts";
 import { recordKey } from "../format/key-codec.ts";
 import type { KeySpan } from "../format/key-span.ts";
 import { isRecordTree } from "../format/record-format.ts";
+import { wholeRecordBytes } from "../long-records/head.ts";
 import type { StoredValue } from "../long-records/point-reads.ts";
 import { scanOrdered } from "../ordered/key-scan.ts";
 import { OverlayKeys } from "../ordered/overlay-keys.ts";
 import type { PinnedCopy } from "../pins/pins.ts";
-import type { ReadPath } from "../reads/read-path.ts";
+import type { MissedEntry, ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import {
   type KeyVisitor,
   type PageChange,
   type PageNumber,
+  type RecordNeed,
   type Transaction,
   type TreeId,
   View,
@@ -57,6 +60,10 @@ import { ScanOrder } from "./scan-order.ts";
 import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
 
 const EMPTY = Buffer.alloc(0);
+/** The `#lastRef` of a lookup that has skipped the stored record, for a blind write. */
+const UNREAD: Ref = -1;
+/** A long record is cached whole once its header has answered this many lookups, because a cached record is found faster. */
+const HEADER_USES = 16;
 const NO_HASH_KEY: HashKey = { k0: 0, k1: 0 };
 
 export class OverlayTransaction implements Transaction {
@@ -122,6 +129,10 @@ export class OverlayTransaction implements Transaction {
 
   get slot(): number | undefined {
     return this.#space?.slot;
+  }
+
+  get isApproximate(): boolean {
+    return this.activeSpace().approximation !== undefined;
   }
 
   /** The number of cache misses. */
@@ -266,24 +277,46 @@ export class OverlayTransaction implements Transaction {
     return this.#misses.load();
   }
 
+  get hasPendingReads(): boolean {
+    return this.#reads.isBusy;
+  }
+
   /**
    * Checks before a command runs whether its first key would throw MISS. This saves a wasted attempt and an exception.
    * If it returns true, the caller must call `rollback` and `loadMissed`, as after a MISS.
    * While no other reads are pending on the thread pool, it skips the check and returns false.
    */
-  wouldMiss(buf: Buffer, start: number, end: number): boolean {
+  wouldMiss(key: BufferRange, need: RecordNeed): boolean {
     if (!this.#reads.isBusy || this.#overlay.count !== 0 || this.#isLasting || this.#databases.isEmptied) return false;
     const space = this.activeSpace();
+    const { buf, start, end } = key;
     const hash = (hash32(this.hashKey, buf, start, end) ^ this.#databases.salt) >>> 0;
     const isCached = this.#cache.index.find(space.generation, hash, buf, start, end) !== 0;
     if (isCached || !this.#cache.mayBeStored(space, hash)) return false;
-    if (this.#findPinned(hash, { buf, start, end }, false) !== undefined) return false;
-    const databaseKey = this.#databaseKey(hash, buf, start, end);
-    const mustMiss = this.#misses.mustMiss(databaseKey);
-    if (mustMiss) this.#misses.noteEntry(missedRecord(space, hash, databaseKey));
-    else
-      this.#setLoadedRecord(this.#reads.readSync(space, databaseKey), this.#overlay.addRecord(hash, buf, start, end));
-    return mustMiss;
+    if (need === "nothing" && this.#reads.maySkip(space, this.database, hash)) return false;
+    if (this.#findPinned(hash, key, false) !== undefined) return false;
+    const missed = this.#describe(hash, key, need);
+    if (this.#misses.mustMiss(missed.databaseKey)) {
+      this.#misses.noteEntry(missed);
+      return true;
+    }
+    const stored = this.#reads.readRecordSync(missed);
+    if (stored !== undefined) this.#addLoaded(hash, key, stored);
+    return false;
+  }
+
+  /**
+   * Tells the transaction what the database holds for a key, so that it is not read again. A cached record wins.
+   * `stored` may be a head, so only the header of an inline record may be used. It is not added to the cache.
+   */
+  assumeStored(key: BufferRange, stored: Buffer): void {
+    const { buf, start, end } = key;
+    const hash = (hash32(this.hashKey, buf, start, end) ^ this.#databases.salt) >>> 0;
+    assert(this.#overlay.count === 0, "a record is assumed before the transaction's first lookup");
+    if (this.#cache.index.find(this.activeSpace().generation, hash, buf, start, end) !== 0) return;
+    this.#addKnown(hash, key, { value: stored, sizeBytes: wholeRecordBytes(stored, 0, stored.length) }).setWhole(
+      stored,
+    );
   }
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
@@ -297,11 +330,13 @@ export class OverlayTransaction implements Transaction {
     const space = this.activeSpace();
     let ref = this.#cache.index.find(space.generation, hash, buf, start, end);
     if (ref !== 0 || !this.#cache.mayBeStored(space, hash)) this.hitCount++;
+    else if (out.need === "nothing" && this.#reads.maySkip(space, this.database, hash)) ref = UNREAD;
     else {
-      const pinned = this.#findPinned(hash, { buf, start, end }, !out.isHeaderEnough);
-      if (pinned !== undefined) return this.#viewPinned(pinned, out);
-      if (!this.#isLasting) return this.#loadRecord(hash, buf, start, end).viewPresent(out);
-      ref = this.#cacheRecord(hash, buf, start, end);
+      const key = { buf, start, end };
+      const stored = this.#findPinned(hash, key, out.need === "value") ?? this.#readStored(hash, key, out.need);
+      if ("pin" in stored) return this.#viewPinned(stored, { hash, key }, out);
+      if (!this.#isLasting) return this.#addLoaded(hash, key, stored).viewPresent(out);
+      ref = this.#cacheRecord(hash, key, stored);
     }
     this.#lastBuf = buf;
     this.#lastStart = start;
@@ -309,7 +344,7 @@ export class OverlayTransaction implements Transaction {
     this.#lastHash = hash;
     this.#lastSalt = salt;
     this.#lastRef = ref;
-    return ref !== 0 && this.#cache.view(ref, out);
+    return ref !== 0 && ref !== UNREAD && this.#cache.view(ref, out);
   }
 
   writeRecord(
@@ -343,6 +378,7 @@ export class OverlayTransaction implements Transaction {
   }
 
   deleteRecord(buf: Buffer, start: number, end: number): void {
+    if (this.#lastRef === UNREAD) this.#lastEnd = -1;
     const entry = this.#recordToChange(buf, start, end);
     if (entry.isPresent) {
       this.#countDelta--;
@@ -434,7 +470,8 @@ export class OverlayTransaction implements Transaction {
       this.#hasWrites = true;
       return;
     }
-    this.#hasWrites ||= space.keyCount > 0 || space.sizeBytes > 0 || space.databases !== undefined;
+    this.#hasWrites ||=
+      this.isApproximate || space.keyCount > 0 || space.sizeBytes > 0 || space.databases !== undefined;
     if (this.#hasWrites) this.#databases.empty();
     this.#undoEdits(space);
     this.#overlay.clear();
@@ -485,7 +522,9 @@ export class OverlayTransaction implements Transaction {
   viewLastRecord(out: View): boolean {
     const loaded = this.#overlay.count === 1 ? this.#overlay.at(0) : undefined;
     if (loaded?.pageFlag === 0 && loaded.state === OVERLAY_LOADED) return loaded.viewPresent(out);
-    return this.#lastEnd >= 0 && this.#lastRef !== 0 && this.#cache.view(this.#lastRef, out);
+    return (
+      this.#lastEnd >= 0 && this.#lastRef !== 0 && this.#lastRef !== UNREAD && this.#cache.view(this.#lastRef, out)
+    );
   }
 
   activeSpace(): SlotSpace {
@@ -506,14 +545,16 @@ export class OverlayTransaction implements Transaction {
       if (known !== undefined) return known;
     }
     const space = this.activeSpace();
+    const isBlind = isSameKey && this.#lastRef === UNREAD;
     let ref: Ref = 0;
-    if (!this.#databases.isEmptied) {
+    if (!this.#databases.isEmptied && !isBlind) {
       ref = isLast ? this.#lastRef : this.#cache.index.find(space.generation, hash, buf, start, end);
       if (ref === 0 && this.#cache.mayBeStored(space, hash)) {
-        const pinned = this.#findPinned(hash, { buf, start, end }, false);
-        if (pinned !== undefined) return this.#addPinned(hash, { buf, start, end }, pinned);
-        if (!this.#isLasting) return this.#loadRecord(hash, buf, start, end);
-        ref = this.#cacheRecord(hash, buf, start, end);
+        const key = { buf, start, end };
+        const stored = this.#findPinned(hash, key, false) ?? this.#readStored(hash, key, "value");
+        if ("pin" in stored) return this.#addKnown(hash, key, stored);
+        if (!this.#isLasting) return this.#addLoaded(hash, key, stored);
+        ref = this.#cacheRecord(hash, key, stored);
       }
     }
     const entry = this.#isLasting
@@ -521,6 +562,7 @@ export class OverlayTransaction implements Transaction {
       : this.#overlay.addRecord(hash, buf, start, end);
     entry.keyspace = keyspace;
     this.#setPrevious(entry, ref);
+    entry.isBlind = isBlind;
     entry.state = OVERLAY_KNOWN;
     return entry;
   }
@@ -558,17 +600,23 @@ export class OverlayTransaction implements Transaction {
     return pins.findCopy({ space: this.activeSpace(), pageFlag: 0, hash, key: buf.subarray(start, end) }, needsValue);
   }
 
-  #viewPinned({ value }: PinnedCopy, out: View): boolean {
+  #viewPinned({ value, pin }: PinnedCopy, { hash, key }: { hash: number; key: BufferRange }, out: View): boolean {
     this.#lastEnd = -1;
     if (value === undefined) return false;
+    if (out.need === "header" && pin.holderCount === 1 && ++pin.useCount === HEADER_USES)
+      this.#reads.loadAhead(this.#describe(hash, key, "value"));
     out.buf = value;
     out.start = 0;
     out.end = value.length;
     return true;
   }
 
-  /** Like `#recordToChange`, for a record whose previous state is in its pin. */
-  #addPinned(hash: number, { buf, start, end }: BufferRange, { value, sizeBytes }: PinnedCopy): OverlayEntry {
+  /** Like `#recordToChange`, for a record whose previous header and size are known, for example from its pin. */
+  #addKnown(
+    hash: number,
+    { buf, start, end }: BufferRange,
+    { value, sizeBytes }: Omit<PinnedCopy, "pin">,
+  ): OverlayEntry {
     const entry = this.#isLasting
       ? this.#overlay.addRecord(hash, Buffer.from(buf.subarray(start, end)), 0, end - start)
       : this.#overlay.addRecord(hash, buf, start, end);
@@ -581,13 +629,9 @@ export class OverlayTransaction implements Transaction {
     return entry;
   }
 
-  #loadRecord(hash: number, buf: Buffer, start: number, end: number): OverlayEntry {
-    const stored = this.#readStored(hash, buf, start, end);
-    return this.#setLoadedRecord(stored, this.#overlay.addRecord(hash, buf, start, end));
-  }
-
-  #setLoadedRecord(stored: StoredValue, entry: OverlayEntry): OverlayEntry {
+  #addLoaded(hash: number, { buf, start, end }: BufferRange, stored: StoredValue): OverlayEntry {
     const { value } = stored;
+    const entry = this.#overlay.addRecord(hash, buf, start, end);
     entry.stored = stored;
     entry.keyspace = this.#databases.keyspace;
     this.#overlay.setLoaded(entry, value);
@@ -602,26 +646,24 @@ export class OverlayTransaction implements Transaction {
     }
   }
 
-  /**
-   * Reads a record from the database into the cache. An insert neither evicts nor moves entries, so the command's Views stay
-   * valid.
-   */
-  #cacheRecord(hash: number, buf: Buffer, start: number, end: number): Ref {
+  /** Caches a record that was just read. An insert neither evicts nor moves entries, so the command's Views stay valid. */
+  #cacheRecord(hash: number, { buf, start, end }: BufferRange, { value, head }: StoredValue): Ref {
     const { generation } = this.activeSpace();
-    const { value, head } = this.#readStored(hash, buf, start, end);
     this.#cache.insertRead({ generation, pageFlag: 0, hash, key: buf.subarray(start, end), value, head });
     return this.#cache.index.find(generation, hash, buf, start, end);
   }
 
-  #readStored(hash: number, buf: Buffer, start: number, end: number): StoredValue {
-    const databaseKey = this.#databaseKey(hash, buf, start, end);
-    if (this.#misses.mustMiss(databaseKey)) this.#misses.missEntry(missedRecord(this.activeSpace(), hash, databaseKey));
-    return this.#reads.readSync(this.activeSpace(), databaseKey);
+  /** Reads a record from the database, or throws MISS. Returns a pinned copy if only a head was read. */
+  #readStored(hash: number, key: BufferRange, need: RecordNeed): StoredValue | PinnedCopy {
+    const missed = this.#describe(hash, key, need);
+    if (this.#misses.mustMiss(missed.databaseKey)) this.#misses.missEntry(missed);
+    return this.#reads.readRecordSync(missed) ?? present(this.#findPinned(hash, key, false), "the pin of a head");
   }
 
-  #databaseKey(hash: number, buf: Buffer, start: number, end: number): Buffer {
-    const { generation } = this.activeSpace();
+  #describe(hash: number, key: BufferRange, need: RecordNeed): MissedEntry {
+    const space = this.activeSpace();
     const { salt, keyspace } = this.#databases;
-    return recordKey({ generation, keyspace }, (hash ^ salt) >>> 0, { buf, start, end });
+    const databaseKey = recordKey({ generation: space.generation, keyspace }, (hash ^ salt) >>> 0, key);
+    return missedRecord(space, { hash, databaseKey, need });
   }
 }

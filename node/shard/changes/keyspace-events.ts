@@ -32,6 +32,12 @@ export class KeyspaceEvents {
     return this.#node.announcer?.hasEventClasses === true;
   }
 
+  /** Whether the table publishes `new` or `expired`, which depend on the record that a write replaces. */
+  needsOldValues(table: TableId): boolean {
+    const classes = this.isOn ? (this.#node.announcer?.heardClassesOf(table) ?? 0) : 0;
+    return classes !== 0 && (hasClass(classes, "n") || hasClass(classes, "x"));
+  }
+
   /** Calls `command.execute(context)`, and collects the command's events for `announceLast`. */
   run(table: TableId, command: EventSource & Pick<DataCommand, "execute">, context: DataContext): typeof BLOCK | void {
     const classes = this.#classesFor(table, command);

@@ -12,10 +12,12 @@
 import type { Clock } from "../../base/clock.ts";
 import { Pace } from "../../base/time/pace.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
+import { needOf } from "../../commands/table/command.ts";
 import { slotOfKey } from "../../commands/table/key-slots.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
 import type { Engine } from "../../engine/engine.ts";
-import type { PinSet, WantedRecord } from "../../engine/pins/pin-set.ts";
+import type { PinSet } from "../../engine/pins/pin-set.ts";
+import type { WantedRecord } from "../../engine/reads/read-path.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
 import type { KeyedCommand } from "../long-runs/key-set.ts";
@@ -183,14 +185,14 @@ export class CallLoads {
   *#recordsOf(steps: Iterable<KeyedCommand>): Records {
     const { layout, dataOf } = this.#request;
     for (const { command, argv } of steps) {
-      const needsValue = !command.traits.includes("readsHeaders");
+      const need = needOf(command, argv);
       for (const position of findKeyPositions(command.keys, argv) ?? []) {
-        if (needsValue && this.#pins.hasLostValues) break;
+        if (need === "value" && this.#pins.hasLostValues) break;
         const slot = layout === undefined ? 0 : slotOfKey(argv, position, layout);
         if (slot < 0) continue;
         const space = dataOf(slot)?.space;
         const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
-        yield space && { space, database: argv.database, key, needsValue };
+        yield space && { space, database: argv.database, key, need };
       }
     }
   }

@@ -9,6 +9,7 @@
 import { Argv } from "../../base/argv.ts";
 import { ENTRY_HEADER_BYTES, EntryHeader, KIND_COMMANDS, readCommand, readHeader } from "../../binlog/entry.ts";
 import type { EntryBytes } from "../../binlog/reader.ts";
+import { needOf } from "../../commands/table/command.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
 import type { ShardNode } from "../shard-node.ts";
 import type { SlotData } from "../slot-data.ts";
@@ -110,7 +111,11 @@ export class ReplayReadAhead {
       if (data === undefined) continue;
       for (const position of findKeyPositions(command.keys, argv) ?? []) {
         if (this.#keysLeft-- <= 0) return hasCollection;
-        data.readAhead?.(argv.database, { buf: argv.buf, start: argv.start(position), end: argv.end(position) });
+        data.readAhead?.(
+          argv.database,
+          { buf: argv.buf, start: argv.start(position), end: argv.end(position) },
+          needOf(command, argv),
+        );
       }
     }
     return hasCollection;

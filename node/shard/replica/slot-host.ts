@@ -39,6 +39,8 @@ export interface SlotHostDeps extends SlotReplicaDeps {
   readonly hashKeyOf: (table: TableId) => HashKey | undefined;
   /** Whether a table has an ordered index, as known at startup. `switchIndexes` overrides this later. */
   readonly hasOrderedKeys?: ((table: TableId) => boolean) | undefined;
+  /** Whether a table has `keyCount: Approximate`. */
+  readonly isApproximate?: ((table: TableId) => boolean) | undefined;
 }
 
 export class SlotHost implements ReplicaHost {
@@ -226,7 +228,8 @@ export class SlotHost implements ReplicaHost {
 
   #open(log: SlotLog, hashKey: HashKey): SlotReplica {
     const { engine, node, shards } = this.#deps;
-    const space = engine.openSlot({ table: log.table, slot: log.slot, hashKey }, log.replica);
+    const isApproximate = this.#deps.isApproximate?.(log.table);
+    const space = engine.openSlot({ table: log.table, slot: log.slot, hashKey, isApproximate }, log.replica);
     this.#switchIndex(log.table, space);
     const data = new EngineSlotData(engine, space);
     const shard = new SlotShard(node, log, { data, state: data.state });

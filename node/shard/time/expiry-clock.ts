@@ -6,7 +6,7 @@
  * Invariants:
  * - A slot without expired records gets no entry.
  * - A slot gets at most one entry per round.
- * - A slot gets no entry until the records that expired by its last entry have been removed.
+ * - A slot gets an entry only every few seconds until the records that expired by its last entry have been removed.
  */
 
 import { type Clock, every, type Timer } from "../../base/clock.ts";

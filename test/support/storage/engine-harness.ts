@@ -18,6 +18,7 @@ export interface EngineHarnessOptions {
   readonly store?: MemoryStore;
   readonly engine?: Partial<EngineOptions>;
   readonly deps?: Partial<EngineDeps>;
+  readonly isApproximate?: boolean;
 }
 
 export class EngineHarness implements TransactionHarness {
@@ -30,8 +31,10 @@ export class EngineHarness implements TransactionHarness {
   missCount = 0;
   nowMs = 1_700_000_000_000;
   #space: SlotSpace | undefined;
+  readonly #isApproximate: boolean;
 
   constructor(options: EngineHarnessOptions = {}) {
+    this.#isApproximate = options.isApproximate ?? false;
     this.store = options.store ?? new MemoryStore();
     this.engine = new Engine(
       { ...engineOptions(64 * 1024 * 1024), ...options.engine },
@@ -58,7 +61,7 @@ export class EngineHarness implements TransactionHarness {
   }
 
   get space(): SlotSpace {
-    this.#space ??= this.engine.openSlot(SLOT, 1);
+    this.#space ??= this.engine.openSlot({ ...SLOT, isApproximate: this.#isApproximate }, 1);
     return this.#space;
   }
 

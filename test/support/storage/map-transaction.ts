@@ -190,7 +190,7 @@ export class MapTransaction implements Transaction {
     const value = changed || this.#isFlushed ? this.#records.get(key) : this.records.get(key);
     if (value === undefined) return false;
     this.#give(name, value, out);
-    if (out.isHeaderEnough && !isRecordTree(value, 0)) out.end = Math.min(out.end, out.start + MAX_HEADER_BYTES);
+    if (out.need !== "value" && !isRecordTree(value, 0)) out.end = Math.min(out.end, out.start + MAX_HEADER_BYTES);
     return true;
   }
 
@@ -441,13 +441,13 @@ export class MapTransaction implements Transaction {
 
   #keyView(name: string): View {
     const buf = Buffer.from(keyOf(name), "latin1");
-    return { buf, start: 0, end: buf.length, accessBeforeEnd: 0, isHeaderEnough: false };
+    return { buf, start: 0, end: buf.length, accessBeforeEnd: 0, need: "value" as const };
   }
 
   #valueView(name: string): View {
     const value = this.#records.get(name) ?? this.records.get(name);
     assert(value !== undefined, "a scanned record has a value");
-    const view = { buf: value, start: 0, end: 0, accessBeforeEnd: 0, isHeaderEnough: false };
+    const view = { buf: value, start: 0, end: 0, accessBeforeEnd: 0, need: "value" as const };
     this.#give(`record:${name}`, value, view);
     return view;
   }

@@ -27,7 +27,12 @@ async function start(maxReplyBytes = 1024 * 1024) {
   const read = (key: string) => harness.run((tx) => copyRecord(tx, Buffer.from(key))?.toString("latin1", 1));
   const pin = (keys: readonly string[], needsValue = true) => {
     const set = engine.openPins();
-    return { set, ...set.load(keys.map((key) => ({ space, database: 0, key: rangeOf(key), needsValue }))) };
+    return {
+      set,
+      ...set.load(
+        keys.map((key) => ({ space, database: 0, key: rangeOf(key), need: needsValue ? "value" : "header" })),
+      ),
+    };
   };
   /** Evicts all other clean records. */
   const churn = async () => {

@@ -95,10 +95,20 @@ test("a record from the thread pool counts as one miss and no hit, also if it wa
   for (const key of ["a", "b"]) await first.run((tx) => writeText(tx, key, "1"));
   const harness = await first.restartOnSlowDisk();
   const { hits, misses } = harness.engine.measureCacheUse();
-  harness.engine.readAhead(harness.space, 0, { buf: Buffer.from("b"), start: 0, end: 1 });
+  harness.engine.readAhead({
+    space: harness.space,
+    database: 0,
+    key: { buf: Buffer.from("b"), start: 0, end: 1 },
+    need: "value",
+  });
   for (const key of ["a", "b", "a"]) await harness.run((tx) => readText(tx, key));
   expect(harness.engine.measureCacheUse()).toEqual({ hits: hits + 1, misses: misses + 2 });
-  harness.engine.readAhead(harness.space, 0, { buf: Buffer.from("c"), start: 0, end: 1 });
+  harness.engine.readAhead({
+    space: harness.space,
+    database: 0,
+    key: { buf: Buffer.from("c"), start: 0, end: 1 },
+    need: "value",
+  });
   while (harness.engine.measureCacheUse().misses < misses + 3) await nextTurn();
   await harness.run((tx) => readText(tx, "a"));
   expect(harness.engine.measureCacheUse().hits).toBe(hits + 2);

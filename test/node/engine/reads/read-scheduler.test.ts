@@ -64,7 +64,7 @@ async function openDisk(limits = SMALL, system?: { readonly deviceMs: number; re
   };
   const loadMany = (space: SlotSpace, length: number) => reads.loadAll(Array.from({ length }, () => newEntry(space)));
   const readAhead = (space: SlotSpace, length: number) =>
-    Array.from({ length }).filter(() => reads.readAhead(space, 0, newKey())).length;
+    Array.from({ length }).filter(() => reads.readAhead({ space, database: 0, key: newKey(), need: "value" })).length;
   const runAs = <Result>(kind: WorkKind, work: () => Result) => {
     const pace = new Pace(account, kind);
     expect(pace.isOver()).toBe(false);

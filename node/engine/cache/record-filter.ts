@@ -1,20 +1,17 @@
 /**
- * A Bloom filter of the records that the cache has evicted. It saves a bulk load from looking up each new key in the database.
- * It works for slots that were empty at some time since the process started. All records of such a slot have passed through the
- * cache. So a record that is neither cached nor in the filter does not exist.
- * Nothing is ever removed from the filter. Once it is saturated, every uncached key is looked up in the database again.
+ * A Bloom filter of records, by their generations and hashes. Nothing is ever removed from it, so it can become saturated.
  */
 
 import type { Generation } from "../format/key-codec.ts";
 
 const MAX_BYTES = 256 * 1024 * 1024;
 
-export class EvictedFilter {
+export class RecordFilter {
   /** The memory that the filter takes now. */
   sizeBytes = 0;
   readonly #wordCount: number;
   /**
-   * The filter's bits, allocated at the first eviction. A record sets up to four bits of one word, so a lookup touches one CPU
+   * The filter's bits, allocated at the first `add`. A record sets up to four bits of one word, so a lookup touches one CPU
    * cache line.
    */
   #words: Int32Array | undefined;
@@ -24,7 +21,7 @@ export class EvictedFilter {
     this.#wordCount = 2 ** Math.floor(Math.log2(Math.max(1, Math.min(MAX_BYTES, limitBytes) / 4)));
   }
 
-  /** Records an eviction. `hash` is the salted hash of the cache entry. */
+  /** `hash` is the salted hash of the cache entry. */
   add(generation: Generation, hash: number): void {
     this.#words ??= new Int32Array(this.#wordCount);
     this.sizeBytes = 4 * this.#wordCount;

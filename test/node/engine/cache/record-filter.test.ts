@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
-import { EvictedFilter } from "../../../../node/engine/cache/evicted-filter.ts";
+import { RecordFilter } from "../../../../node/engine/cache/record-filter.ts";
 import { readText, writeText } from "../../../contract/transaction.contract.ts";
 import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
@@ -22,7 +22,7 @@ async function load() {
 }
 
 test("at ten bits per record, the filter of evicted keys has no false negatives and under 3 percent false positives", () => {
-  const filter = new EvictedFilter(8192);
+  const filter = new RecordFilter(8192);
   const random = new Prng(1);
   const hashes = Array.from({ length: 6000 }, () => random.nextUint32());
   for (const hash of hashes) filter.add(7, hash | 0);
