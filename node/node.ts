@@ -318,6 +318,7 @@ class PikaNode implements RunningNode {
           topology()?.tables.get(table)?.isArchived === true ||
           this.#member?.peering?.replication.archiveEnds.findFormerSeed(table) !== undefined,
         hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,
+        isApproximate: (table) => topology()?.tables.get(table)?.keyCount === "Approximate",
         level: () => topology()?.featureLevel ?? 1,
       },
       {

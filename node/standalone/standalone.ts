@@ -12,6 +12,7 @@ import type { DataDirectory } from "../engine/data-directory.ts";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import { isSlotCount } from "../meta/slot.ts";
+import type { KeyCount } from "../meta/tables/key-count.ts";
 import { storedModules, type TableModule } from "../meta/tables/table-modules.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { SlotAssignment, Topology, TopologyNode, TopologyTable } from "../meta/topology/topology.ts";
@@ -31,6 +32,7 @@ export interface DefaultTableOptions {
   readonly redisVersion?: "7.0" | "7.4";
   readonly modules?: readonly TableModule[];
   readonly orderedKeys?: boolean;
+  readonly keyCount?: KeyCount;
 }
 
 export class StandaloneTopology implements TopologySource {
@@ -71,6 +73,7 @@ function makeTopology(clusterId: ClusterId, node: TopologyNode, options: Default
     ...(options.redisVersion === "7.4" && { redisVersion: "7.4" }),
     ...(modules && { modules }),
     ...(options.orderedKeys && { orderedKeys: true }),
+    ...(options.keyCount === "Approximate" && { keyCount: options.keyCount }),
     hashSeed: clusterId.slice(0, 16),
     passwordHashes: [],
     leaders: "Together",

@@ -425,6 +425,8 @@ export const tableSpecSchema = z.object({
   orderedKeys: z.literal(true).optional(),
   /** The keys at which a Range table's ranges begin. They never change. Absent in a Hash table. */
   splitKeys: splitKeysSchema.optional(),
+  /** Makes the table overwrite strings without reading them. It is set only at creation, and needs feature level 7. */
+  keyCount: z.literal("Approximate").optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
 

@@ -81,6 +81,7 @@ export const tableFieldsSchema = z.object({
   standby: z.enum(["filling", "following"]).optional(),
   isPromoted: z.literal(true).optional(),
   orderedKeys: z.literal(true).optional(),
+  keyCount: z.literal("Approximate").optional(),
   firstKeys: firstKeysSchema.optional(),
 });
 

@@ -5,6 +5,7 @@
 
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../ids.ts";
 import type { LeaseRules } from "../lease-rules.ts";
+import type { StoredKeyCount } from "../tables/key-count.ts";
 import type { StandbyState } from "../tables/standby.ts";
 import type { TableModule } from "../tables/table-modules.ts";
 import type { StoredPriority } from "../tables/table-priority.ts";
@@ -85,6 +86,8 @@ export interface TopologyTable {
   readonly isPromoted?: true | undefined;
   /** Set if every replica keeps an ordered index of its keys, or is building one. A Range table always has this set. */
   readonly orderedKeys?: true | undefined;
+  /** Set if the table overwrites strings without reading them, so that its counts can be too high. It never changes. */
+  readonly keyCount?: StoredKeyCount | undefined;
   /**
    * The first key of each slot of a Range table, in base64, indexed by slot number (split-keys.ts). Absent in a Hash table.
    * One of the keys is empty. The array need not be sorted.

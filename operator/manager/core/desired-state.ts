@@ -251,6 +251,7 @@ function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyT
     readOnly: spec.readOnly,
     modules: spec.modules,
     orderedKeys: spec.orderedKeys,
+    keyCount: spec.keyCount,
   } satisfies Partial<TopologyTable>;
 }
 

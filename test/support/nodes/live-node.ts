@@ -11,7 +11,7 @@ import type { Calls } from "../../../node/calls/calls.ts";
 import { ClientServer, type ClientServerOptions } from "../../../node/clients/client-server.ts";
 import type { DataPlane, DataPlaneOptions } from "../../../node/data-plane.ts";
 import { Peering } from "../../../node/member/peering.ts";
-import { type ReplicaId, tableId } from "../../../node/meta/ids.ts";
+import { type ReplicaId, type TableId, tableId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import type { TopologySource } from "../../../node/meta/topology/source.ts";
@@ -244,9 +244,11 @@ async function startPlane(options: LiveNodeOptions, membership?: Membership) {
   const own = membership
     ? { identity: membership.identity, hasPeers: () => true, segmentBytes: 4 * MIB }
     : { ...WHOLE_LOG, hasOrderedKeys: () => options.splitKeys !== undefined || options.table?.orderedKeys === true };
+  const isApproximate = (table: TableId) =>
+    (membership?.source.current()?.tables.get(table) ?? options.table)?.keyCount === "Approximate";
   const plane = createDataPlane(
     disk,
-    { ...own, level, cacheBytes: options.cacheBytes ?? MIB / 4, poolThreads: options.poolThreads },
+    { ...own, level, isApproximate, cacheBytes: options.cacheBytes ?? MIB / 4, poolThreads: options.poolThreads },
     { clock, fatal, logger: log, ...(options.toleratesDamage && { onDamage: () => {} }) },
   );
   await plane.start();

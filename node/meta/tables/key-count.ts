@@ -1,0 +1,13 @@
+/**
+ * How a table counts its keys (docs/decisions/0098-approximate-key-counts.md). Pure.
+ * The choice is made when the table is created, and never changes, because it decides how the table's slots are stored.
+ */
+
+/** The feature level that brought `keyCount: Approximate`. */
+export const KEY_COUNT_LEVEL = 7;
+
+export const KEY_COUNTS = ["Exact", "Approximate"] as const;
+export type KeyCount = (typeof KEY_COUNTS)[number];
+
+/** `keyCount` as specs and topologies store it. Exact is stored by omitting the field, so it works at any feature level. */
+export type StoredKeyCount = Exclude<KeyCount, "Exact">;
