@@ -36,6 +36,8 @@ export class TableView {
   readonly ranges: KeyRanges | undefined;
   /** Whether the table's replicas keep an ordered index of their keys. A replica may still be building it. */
   hasOrderedKeys = false;
+  /** Whether the table has `keyCount: Approximate`. */
+  isApproximate = false;
   /** Statistics of the commands that the table's clients have sent to this node. */
   readonly counts = new CommandCounts();
   passwordHashes: readonly string[] = [];
@@ -149,6 +151,7 @@ export class Tables {
       view.isStandalone = table.clientRouting === "Standalone";
       view.hasSentinelClients = view.isStandalone || (table.name === DEFAULT_TABLE && isAnyStandalone);
       view.hasOrderedKeys = table.orderedKeys === true;
+      view.isApproximate = table.keyCount === "Approximate";
       view.isRedis74 = table.redisVersion === "7.4";
       view.modules = table.modules ?? [];
       view.users = table.users ?? NO_USERS;

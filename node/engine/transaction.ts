@@ -189,6 +189,8 @@ export interface Transaction {
    * proof that a database is empty.
    */
   readonly isApproximate?: boolean;
+  /** Whether the committed counts of an approximate slot are right at the moment. The answer can differ between replicas. */
+  readonly hasExactCounts?: boolean;
   /** Returns the number of keys with an expiry in the selected database. */
   expiringCount(): number;
   /** Empties the selected database. Like `flushAll` and `swapDatabases`, it takes constant time. */

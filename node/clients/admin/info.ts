@@ -73,6 +73,13 @@ export interface KeyCounts {
   readonly expiring: number;
 }
 
+export interface TableCounts {
+  /** By database. Empty if a slot did not answer. */
+  readonly databases: readonly KeyCounts[];
+  /** Whether all slots of an approximate table have answered that their counts are right. */
+  readonly isConfirmedExact: boolean;
+}
+
 function sectionText(section: string, lines: InfoLines, { modules }: TableView): string {
   const title = TITLES[section] ?? `${section[0]?.toUpperCase()}${section.slice(1)}`;
   const text = Object.entries(lines).map(([name, value]) => `${name}:${value}\r\n`);
@@ -83,8 +90,8 @@ function sectionText(section: string, lines: InfoLines, { modules }: TableView):
 
 interface InfoCaller {
   readonly table: TableView;
-  /** Counts the table's records by database. Called only if the keyspace is wanted. */
-  readonly countKeys: () => Promise<readonly KeyCounts[]>;
+  /** Counts the table's records. Called at most once, and only for the keyspace or for the stats of an approximate table. */
+  readonly countKeys: () => Promise<TableCounts>;
   /** Adapts the lines of the section `replication` to this connection. */
   readonly replication: (lines: InfoLines) => InfoLines;
   /** Whether the connection's user has `readFrom: Local`. */
@@ -102,10 +109,14 @@ export class InfoText {
 
   async write(asked: readonly string[], { table, countKeys, replication, readsLocally }: InfoCaller): Promise<string> {
     const parts: string[] = [];
+    // `key_counts_exact` describes the counts in the same reply, so both sections must use one answer of the slots.
+    let counts: TableCounts | undefined;
     for (const section of wantedSections(asked)) {
-      const all = section === "keyspace" ? keyspace(await countKeys(), table) : this.lines(section, table);
-      const own = section === "server" && readsLocally ? { ...all, user_read_from: "local" } : all;
-      parts.push(sectionText(section, section === "replication" ? replication(all) : own, table));
+      if (section === "keyspace" || (section === "stats" && table.isApproximate)) counts ??= await countKeys();
+      let lines = section === "keyspace" ? keyspace(counts?.databases ?? [], table) : this.lines(section, table);
+      if (section === "server" && readsLocally) lines = { ...lines, user_read_from: "local" };
+      if (section === "stats" && counts?.isConfirmedExact) lines = { ...lines, key_counts_exact: 1 };
+      parts.push(sectionText(section, section === "replication" ? replication(lines) : lines, table));
     }
     return parts.join("\r\n");
   }
@@ -127,6 +138,8 @@ export class InfoText {
       ...(section === "server" && this.#identify(table)),
       ...(section === "server" && table.isReadOnly && { table_read_only: 1 }),
       ...(section === "server" && table.standby !== undefined && { table_standby: table.standby }),
+      // The counts of an approximate table are exact only if its slots confirm that, which `write` waits for.
+      ...(section === "stats" && { key_counts_exact: table.isApproximate ? 0 : 1 }),
       ...(section === "clients" && connectionLines(table, this.#sources.countConnections(table))),
     };
     const lines = table.isRedis74

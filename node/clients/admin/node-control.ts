@@ -18,7 +18,7 @@ import type { CommandPlan } from "../dispatch/command-plan.ts";
 import { createSentinelView } from "../sentinel/masters.ts";
 import type { ClientSession } from "../state/session.ts";
 import { type ZoneSource, zoneOf } from "./availability-zone.ts";
-import type { InfoText, KeyCounts } from "./info.ts";
+import type { InfoText, TableCounts } from "./info.ts";
 import type { Saves } from "./saves.ts";
 import type { Statistics } from "./statistics.ts";
 
@@ -98,13 +98,13 @@ function describeHeap(): string {
 
 /** How long INFO waits for the key counts. INFO must answer promptly even if a slot has no leader. */
 const KEYS_WAIT_MS = 1000;
-const NO_KEYS: readonly KeyCounts[] = [];
+const NO_KEYS: TableCounts = { databases: [], isConfirmedExact: false };
 
 /**
  * Returns the cluster-wide key counts of the connection's table, by database.
  * Reports no keys if a leader fails or does not answer in time.
  */
-async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<readonly KeyCounts[]> {
+async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<TableCounts> {
   const { access } = session;
   if (!access.isAuthenticated || !access.table.exists) return NO_KEYS;
   const { calls, clock } = deps;
@@ -117,6 +117,7 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
   };
   // Older feature levels have no PIKA KEYSPACE, so two commands are used there. Either way, the integers in the replies form one
   // pair per database: the number of keys, then the number of keys with an expiry.
+  // In an approximate table, the number of slots with inexact counts follows.
   const names = access.table.featureLevel < NEW_COMMANDS_LEVEL ? ["dbsize", "pika|expiring"] : ["pika|keyspace"];
   const counted = Promise.all(names.map(count)).then((replies) => {
     const numbers = replies[0]?.length ? replies.flat() : [];
@@ -124,7 +125,8 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
       all: numbers[2 * database] ?? 0,
       expiring: numbers[2 * database + 1] ?? 0,
     });
-    return Array.from({ length: DATABASE_COUNT }, (_, database) => countsOf(database));
+    const databases = Array.from({ length: DATABASE_COUNT }, (_, database) => countsOf(database));
+    return { databases, isConfirmedExact: numbers[2 * DATABASE_COUNT] === 0 };
   });
   const isCounted = new AbortController();
   const none = () => NO_KEYS;

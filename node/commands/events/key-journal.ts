@@ -84,6 +84,10 @@ export class KeyJournal implements Transaction {
     return this.#tx.isApproximate === true;
   }
 
+  get hasExactCounts(): boolean {
+    return this.#tx.hasExactCounts !== false;
+  }
+
   get mayShareTrees(): boolean {
     return this.#tx.mayShareTrees === true;
   }

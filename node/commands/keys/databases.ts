@@ -84,16 +84,20 @@ function executeExpiring({ reply, tx }: DataContext): void {
   reply.integer(tx.expiringCount());
 }
 
-/** Replies with the number of keys and of expiring keys for every database, so that INFO needs one request per slot. */
+/**
+ * Replies with the number of keys and of expiring keys for every database, so that INFO needs one request per slot.
+ * An approximate slot appends 1 if these counts may be too high, and otherwise 0.
+ */
 function executeKeyspace({ reply, tx }: DataContext): void {
   const selected = tx.database;
-  reply.array(2 * DATABASE_COUNT);
+  reply.array(2 * DATABASE_COUNT + (tx.isApproximate ? 1 : 0));
   for (let database = 0; database < DATABASE_COUNT; database++) {
     tx.database = database;
     reply.integer(tx.recordCount());
     reply.integer(tx.expiringCount());
   }
   tx.database = selected;
+  if (tx.isApproximate) reply.integer(tx.hasExactCounts ? 0 : 1);
 }
 
 const SUM_OF_LEADERS: CommandExtras = { fanOut: { over: "leaders", join: "sum" } };
@@ -156,7 +160,7 @@ export const databaseCommands: readonly DataCommand[] = [
         keys: NO_KEYS,
         execute: executeKeyspace,
         ...SUMS_OF_LEADERS,
-        docs: "7.0.0 | O(1) for each slot | Returns the number of keys, and of keys with an expiry, for each of the 16 databases.",
+        docs: "7.0.0 | O(1) for each slot | Returns the number of keys, and of keys with an expiry, for each of the 16 databases. With keyCount Approximate, the number of slots whose counts may be too high follows.",
       },
       {
         name: "swapdb",

@@ -135,6 +135,10 @@ export class OverlayTransaction implements Transaction {
     return this.activeSpace().approximation !== undefined;
   }
 
+  get hasExactCounts(): boolean {
+    return this.activeSpace().hasExactCounts;
+  }
+
   /** The number of cache misses. */
   get missCount(): number {
     return this.#misses.count;
