@@ -6,6 +6,8 @@
  * 2. They read at most RECORDS_PER_MS, unless they find expired records. Otherwise garbage could arrive faster than it is found.
  */
 
+import { LONG_RECORD_BYTES } from "../long-records/head.ts";
+
 const RECORDS_PER_MS = 32;
 /** Large records count as one for each this many bytes, which limits the reads to 24 MB a second. */
 const RECORD_BYTES = 768;
@@ -19,6 +21,12 @@ export interface SweepStep {
   readonly readCount: number;
   readonly readBytes: number;
   readonly expiredCount: number;
+}
+
+/** Returns how long the budget makes a sweep of a slot's live records take. Of a long record, a sweep reads only the head. */
+export function estimateSweepMs(recordCount: number, sizeBytes: number): number {
+  const readBytes = Math.min(sizeBytes, recordCount * LONG_RECORD_BYTES);
+  return Math.max(LEAST_RECORDS, recordCount, readBytes / RECORD_BYTES) / RECORDS_PER_MS;
 }
 
 export class SweepBudget {

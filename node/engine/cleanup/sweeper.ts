@@ -103,7 +103,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   #choose(nowMs: number): void {
     this.#nextChoiceMs = nowMs + CHOICE_MS;
     for (const space of this.#overloaded.keys()) {
-      const isOver = nowMs > this.#sweptOf(space).nextMs + OVERLOAD_MS && this.#lagMsOf(space) <= BEHIND_MS;
+      const isOver = nowMs > this.#sweptOf(space).nextMs + OVERLOAD_MS && this.lagMsOf(space) <= BEHIND_MS;
       if (isOver || space.isDropped || space.isComplete || !this.deps.expirer.isEnabled) this.#endOverload(space);
     }
     const chosen = new Map<number, SlotSpace>();
@@ -119,7 +119,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 
   #needsSweep(space: SlotSpace): boolean {
     const { approximation, nextExpiryMs, nowMs } = space;
-    const lagMs = this.#lagMsOf(space);
+    const lagMs = this.lagMsOf(space);
     const { isEnabled } = this.deps.expirer;
     if (approximation === undefined) return isEnabled && lagMs > BEHIND_MS && !space.isComplete;
     const mayCount = mayRecount(space) && !this.deps.isDiskLow();
@@ -128,7 +128,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 
   #begin(space: SlotSpace): Running {
     const sweep = new SlotSweep(space, this.pace, this.deps);
-    const lagMs = this.#lagMsOf(space);
+    const lagMs = this.lagMsOf(space);
     if (space.approximation !== undefined) return { sweep, lagMs, uncounted: undefined };
     const fromMs = Math.max(Math.min(space.nextExpiryMs, space.searchedExpiryMs), this.#sweptOf(space).upToMs + 1);
     const gte = expiryKey(space.generation, { expireAtMs: fromMs, hash: 0 }, NO_KEY);
@@ -163,8 +163,8 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
     const swept = this.#sweptOf(space);
     this.#nextChoiceMs = 0;
     swept.nextMs = this.deps.clock.monotonicMs() + Math.max(PAUSE_MS, isNeedless ? lagMs / 4 : 0);
-    if (!isExact) return false;
     swept.upToMs = sweep.isFinished ? sweep.fromMs : 0;
+    if (!isExact) return false;
     if (!sweep.isFinished) this.#endOverload(space);
     else {
       this.#overloaded.set(space, sweep.expiredCount / lagMs);
@@ -186,8 +186,8 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
       space.searchLimitMs = isHopeless ? this.#sweptOf(space).upToMs : Number.POSITIVE_INFINITY;
   }
 
-  /** Returns the slot's lag without the records that its last sweep has removed. */
-  #lagMsOf(space: SlotSpace): number {
+  /** Returns the slot's lag without the records that its last sweep has removed, or has left to the leader's HDEL. */
+  lagMsOf(space: SlotSpace): number {
     return this.lag.measureMs(space, this.#swept.get(space)?.upToMs);
   }
 
