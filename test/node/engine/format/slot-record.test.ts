@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { approximationOfCopy, EMPTY_APPROXIMATION } from "../../../../node/engine/counts/approximation.ts";
 import { DatabaseMap } from "../../../../node/engine/format/database-map.ts";
 import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "../../../../node/engine/format/slot-record.ts";
 
@@ -43,6 +44,20 @@ test("a slot record with a database map is encoded as version 3, and round-trips
   }
   bytes[107] = 0;
   expect(() => decodeSlotRecord(bytes)).toThrow(/two databases one key space/);
+});
+
+test("the record of an approximate slot is encoded as version 4, and round-trips", () => {
+  const approximation = { ...EMPTY_APPROXIMATION, blindCount: 1, recordBytes: 2, correctionCount: 3, hasBodies: true };
+  const bytes = encodeSlotRecord({ ...record, approximation });
+  expect(bytes.toString("hex", 0, 2) + bytes.toString("hex", 80)).toBe(
+    "0404" + "0000000000000001" + "0000000000000002" + "001fffffffffffff" + "00000003",
+  );
+  for (const whole of [
+    { ...record, approximation },
+    { ...record, approximation: approximationOfCopy(5), databases, termEnds: [{ term: 1, index: 2 }] },
+  ]) {
+    expect(decodeSlotRecord(encodeSlotRecord(whole))).toEqual(whole);
+  }
 });
 
 test("decoding a damaged version 3 slot record throws no error other than StoreCorrupt", () => {

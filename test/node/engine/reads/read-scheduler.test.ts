@@ -56,7 +56,11 @@ async function openDisk(limits = SMALL, system?: { readonly deviceMs: number; re
   const newKey = () => ({ buf: Buffer.from(String(++keyCount).padStart(8)), start: 0, end: 8 });
   const newEntry = (space: SlotSpace) => {
     const key = newKey();
-    return missedRecord(space, keyCount, recordKey({ generation: space.generation, keyspace: 0 }, keyCount, key));
+    return missedRecord(space, {
+      hash: keyCount,
+      databaseKey: recordKey({ generation: space.generation, keyspace: 0 }, keyCount, key),
+      need: "value",
+    });
   };
   const get = async (space: SlotSpace) => {
     if (reads.shouldMiss(false)) await reads.load(newEntry(space));

@@ -20,7 +20,7 @@ function indexes(node: TestDataPlane): readonly number[] {
   return [0, 1, 2].map((slot) => node.replica(slot).last.index);
 }
 
-test("a slot with an expired key logs exactly one no-op to advance its time", async () => {
+test("a slot with an expired key logs one no-op to advance its time, and then one every 5 s while the key remains", async () => {
   const { node, clock, expiry } = await withDue(1000, 5000);
   expiry.start();
   await clock.advanceAsync(600);
@@ -28,8 +28,10 @@ test("a slot with an expired key logs exactly one no-op to advance its time", as
   await clock.advanceAsync(3000);
   expect(indexes(node)).toEqual([1, 0, 0]);
   expect(node.shard(0).state.nowMs).toBeGreaterThanOrEqual(node.shard(0).data.nextExpiryMs);
-  await clock.advanceAsync(3000);
+  await clock.advanceAsync(2000);
   expect(indexes(node)).toEqual([1, 1, 0]);
+  await clock.advanceAsync(1000);
+  expect(indexes(node)).toEqual([2, 1, 0]);
   const { pendingCount } = clock;
   expiry.stop();
   expect(clock.pendingCount).toBe(pendingCount - 1);

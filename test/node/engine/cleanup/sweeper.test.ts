@@ -1,0 +1,98 @@
+import { expect, test } from "vitest";
+import { replace, SIZES, SweptSlot, sizeOf } from "../../../support/storage/swept-slot.ts";
+
+const LIVE_COUNT = 1000;
+
+/** An exact slot without cached keys. Its keys `due#` have just expired. */
+async function openBehind(dueCount: number, sizeBytes: number = SIZES.short): Promise<SweptSlot> {
+  const slot = await SweptSlot.open();
+  await slot.fill("live", LIVE_COUNT);
+  await slot.fill("due", dueCount, { sizeBytes, expireAtMs: slot.harness.nowMs + 1000 });
+  await slot.restart();
+  slot.space.advanceTime(slot.harness.nowMs);
+  await slot.engine.expirer.runRound();
+  slot.pass(1000);
+  return slot;
+}
+
+test.each([SIZES.short, SIZES.long])(
+  "a slot whose expiry is 10 s behind is swept, and reads none of its records of %i bytes by key",
+  async (sizeBytes) => {
+    const slot = await openBehind(300, sizeBytes);
+    const { sweeper, expirer } = slot.engine;
+    await slot.sweep(9000);
+    expect([sweeper.readCount, sweeper.lag.measureMs(slot.space)]).toEqual([0, 9000]);
+    await slot.sweep(2000);
+    expect([sweeper.readCount, expirer.expiredCount, slot.engine.diskReadCount]).toEqual([LIVE_COUNT + 300, 300, 0]);
+    await slot.settle();
+    expect(await slot.countStored()).toMatchObject({ records: LIVE_COUNT, bodies: 0, expiries: 0 });
+    expect([slot.space.keyCount, sweeper.readCount, sweeper.lag.measureMs(slot.space)]).toEqual([LIVE_COUNT, 1300, 0]);
+  },
+);
+
+test("a few due keys are left to the expirer, however late they are", async () => {
+  const slot = await openBehind(5);
+  await slot.sweep(60_000);
+  expect(slot.engine.sweeper.readCount).toBe(0);
+});
+
+test("the lag of an idle slot grows although its time stands still", async () => {
+  const slot = await openBehind(300);
+  await slot.engine.sweeper.runRound();
+  slot.harness.clock.advance(11_000);
+  expect(slot.engine.sweeper.lag.measureMs(slot.space)).toBe(11_000);
+});
+
+async function writeAndEvict({ harness, engine }: SweptSlot, key: string): Promise<void> {
+  await harness.run((tx) => replace(tx, key));
+  await engine.flusher.flushAll();
+  for (let i = 0; i < 40_000; i++) await harness.run((tx) => sizeOf(tx, `absent${i >> 1}`));
+}
+
+test("a key that is written and flushed while its expired record is being read stays", async () => {
+  const slot = await openBehind(300);
+  await slot.sweep(9900);
+  const { store } = slot.harness;
+  const iterate = store.iterate.bind(store);
+  store.iterate = (range) => {
+    store.iterate = iterate;
+    const stale = iterate(range);
+    const written = writeAndEvict(slot, "due7");
+    return { close: () => stale.close(), next: (count) => written.then(() => stale.next(10 * count)) };
+  };
+  await slot.sweep(2000);
+  const readCount = slot.engine.diskReadCount;
+  expect([slot.engine.expirer.expiredCount, await slot.harness.run((tx) => sizeOf(tx, "due7"))]).toEqual([
+    299,
+    SIZES.short,
+  ]);
+  expect(slot.engine.diskReadCount, "the key was not cached").toBe(readCount + 1);
+});
+
+test.each([
+  { reads: "could not keep up", readsPerMs: 0.001, removedCount: 0 },
+  { reads: "can keep up", readsPerMs: 1, removedCount: 5 },
+])(
+  "after a sweep, the expirer removes $removedCount due keys if its reads $reads",
+  async ({ readsPerMs, removedCount }) => {
+    const slot = await openBehind(300);
+    const { expirer } = slot.engine;
+    await slot.fill("later", 5, { expireAtMs: slot.harness.nowMs + 12_000 });
+    await slot.engine.flusher.flushAll();
+    expirer.readsPerMs = readsPerMs;
+    await slot.sweep(13_000);
+    await expirer.runRound();
+    expect(expirer.expiredCount).toBe(300 + removedCount);
+    // The next check finds too few due keys for a sweep, and gives them back to the expirer.
+    await slot.sweep(11_000);
+    await expirer.runRound();
+    expect([expirer.expiredCount, slot.engine.sweeper.readCount]).toEqual([305, LIVE_COUNT + 305]);
+  },
+);
+
+test("DEBUG SET-ACTIVE-EXPIRE 0 stops sweeps too", async () => {
+  const slot = await openBehind(300);
+  slot.engine.expirer.isEnabled = false;
+  await slot.sweep(15_000);
+  expect(slot.engine.expirer.expiredCount).toBe(0);
+});
