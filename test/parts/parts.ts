@@ -31,7 +31,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   },
   differential: script(
     "differential/run.ts",
-    "random commands beside redis-server: COMMANDS=1000000 FIRST=1 REDIS=7.0|7.4|8",
+    "random commands beside redis-server: COMMANDS=1000000 FIRST=1 REDIS=7.0|7.4|8 KEY_COUNT=Approximate",
   ),
   "differential-modules": script(
     "differential/modules/run.ts",
@@ -46,7 +46,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   logins: tests(["programs/logins.test.ts"], "real clients log in with only a password"),
   shapes: script("shapes/run.ts", 'data beyond the cache, through a failover and a scale-out: ARGS="--megabytes 400"'),
   cloud: {
-    about: 'real processes on limited volumes and links: ARGS="-t memory" RELEASE=f98ead51 MEGABYTES=800',
+    about: 'real processes on limited volumes and links: ARGS="-t memory" RELEASE=f98ead51 MEGABYTES=800 SCALE=0.1',
     args: [VITEST, "run", "--maxWorkers=1", "test/cloud/"],
   },
   "ordered-keys": script("swarm/ordered-keys.ts", 'ordered keys beside their model, under faults: ARGS="--minutes 5"'),
@@ -100,7 +100,9 @@ const BENCH: Readonly<Record<string, Part>> = {
     "the CPU of cached collections against another checkout: ARGS=CHECKOUT",
   ),
   shapes: script("bench/shapes/run.ts", 'ordinary data beyond memory, beside Kvrocks: ARGS="--shapes feeds,pages"'),
-  expiry: script("bench/shapes/expiry.ts", 'the CPU for a key that expires, beside Kvrocks: ARGS="--cases cold"'),
+  expiry: script("bench/shapes/expiry.ts", 'sessions that expire on gp3, beside Kvrocks: ARGS="--minutes 10"'),
+  "expiry-cpu": script("bench/shapes/expiry-cpu.ts", 'the CPU for a key that expires: ARGS="--cases cold"'),
+  overwrites: script("bench/shapes/overwrites.ts", 'SETEX with approximate counts on gp3: ARGS="--keys 1000000"'),
   "shape-copies": script("bench/shapes/copies.ts", 'moves and base copies of those shapes: ARGS="--against COMMIT"'),
   ordered: script("bench/ordered/run.ts", 'ordered keys: ARGS="prefix --keys 1000000"'),
   "pattern-delete": script("bench/ordered/pattern-delete.ts", 'PKPATTERNMATCHDEL beside SCAN: ARGS="--keys 100000"'),

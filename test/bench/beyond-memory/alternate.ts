@@ -56,5 +56,6 @@ function sumUp(results: readonly SliceResult[], before: Usage, after: Usage): Lo
     readBytes: each("readBytes"),
     writtenBytes: each("writtenBytes"),
     diskOperations: each("diskOperations"),
+    diskReads: each("diskReads"),
   };
 }

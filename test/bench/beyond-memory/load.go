@@ -1,4 +1,4 @@
-// The load of the benchmark "beyond-memory", for any Redis server on loopback. It is written in Go so that it leaves most of
+// The load of the benchmark "beyond-memory", for any Redis server of a test. It is written in Go so that it leaves most of
 // the CPU to the server. It prints its result as JSON.
 package main
 
@@ -21,6 +21,7 @@ import (
 )
 
 var (
+	host    = flag.String("host", "127.0.0.1", "the server's address")
 	port    = flag.String("port", "6379", "the server's port")
 	name    = flag.String("load", "get", "which load to send")
 	keys    = flag.Int64("keys", 1_000_000, "items that the load chooses from: strings, small collections, or batches of elements of large ones")
@@ -29,7 +30,8 @@ var (
 	from    = flag.Int64("from", 0, "the first item that a fill writes")
 	to      = flag.Int64("to", math.MaxInt64, "the item at which a fill stops, unless -keys is lower")
 	rate    = flag.Float64("rate", math.Inf(1), "the most operations a second")
-	ttl     = flag.Int64("ttl", 1, "the seconds for which the keys of the load \"expiring\" live")
+	getRate = flag.Float64("gets", 1000, "the GETs a second of the load \"churn\"")
+	ttl     = flag.Int64("ttl", 1, "the seconds for which the keys of the loads \"expiring\" and \"churn\" live")
 	period  = flag.Int64("period", 1, "the writes after which a node stores a collection whole, for the loads NAME:age")
 	pass    = flag.Int64("pass", 0, "which pass of a load NAME:age this is")
 	cursor  = flag.String("cursor", "0", "where the load \"scan\" continues")
@@ -245,12 +247,25 @@ func (c *client) skipReplies(count int) {
 	}
 }
 
-func run(what load, until time.Time) result {
-	socket := must(net.Dial("tcp", "127.0.0.1:"+*port))
+func connect() *client {
+	socket := must(net.Dial("tcp", net.JoinHostPort(*host, *port)))
 	var seed [32]byte
 	binary.BigEndian.PutUint64(seed[:], rand.Uint64())
 	random := rand.NewChaCha8(seed)
-	c := &client{socket: socket, in: bufio.NewReaderSize(socket, 1<<16), random: random, draw: rand.New(random)}
+	return &client{socket: socket, in: bufio.NewReaderSize(socket, 1<<16), random: random, draw: rand.New(random)}
+}
+
+// Sends the pending commands, and reads their replies.
+func (c *client) exchange() (sent time.Time) {
+	sent = time.Now()
+	must(c.socket.Write(c.out))
+	c.skipReplies(c.pending)
+	c.out, c.pending = c.out[:0], 0
+	return sent
+}
+
+func run(what load, until time.Time) result {
+	c := connect()
 	if *name == "scan" {
 		c.scan(until)
 		return c.result
@@ -260,14 +275,10 @@ func run(what load, until time.Time) result {
 	for count := what.pipeline; count == what.pipeline && time.Now().Before(until); {
 		time.Sleep(time.Until(due))
 		due = due.Add(interval)
-		c.out, c.pending = c.out[:0], 0
 		for count = 0; count < what.pipeline && what.add(c); {
 			count++
 		}
-		sent := time.Now()
-		must(socket.Write(c.out))
-		c.skipReplies(c.pending)
-		c.record(count, sent)
+		c.record(count, c.exchange())
 	}
 	return c.result
 }
@@ -286,6 +297,10 @@ func must[T any](value T, err error) T {
 
 func main() {
 	flag.Parse()
+	if *name == "churn" {
+		runChurn()
+		return
+	}
 	what, isKnown := loads[*name]
 	if !isKnown {
 		log.Fatalf("there is no load %s", *name)

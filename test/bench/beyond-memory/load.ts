@@ -13,6 +13,7 @@ export interface LoadFlags {
   readonly from?: number;
   readonly to?: number;
   readonly rate?: number;
+  readonly gets?: number;
   readonly ttl?: number;
   readonly period?: number;
   readonly pass?: number;
@@ -28,20 +29,30 @@ export interface LoadReport {
   readonly cursor: string;
 }
 
-export function buildLoad(directory: string): void {
-  execFileSync("go", ["build", "-o", join(directory, "load"), "load.go", "shapes.go"], { cwd: import.meta.dirname });
+export interface LoadTarget {
+  readonly name: string;
+  /** The default is loopback. */
+  readonly host?: string;
+  readonly port: number;
+  /** The directory that `buildLoad` was given. */
+  readonly directory: string;
 }
 
-/**
- * @param target a server on loopback, and the directory that `buildLoad` was given.
- * @throws if a command failed, or a key that was written is missing.
- */
-export async function sendLoad(
-  target: { readonly name: string; readonly port: number; readonly directory: string },
-  flags: LoadFlags,
-): Promise<LoadReport> {
-  const args = Object.entries({ port: target.port, ...flags }).map(([flag, value]) => `-${flag}=${value}`);
-  const { stdout, stderr } = await promisify(execFile)(join(target.directory, "load"), args);
+export function buildLoad(directory: string): void {
+  const sources = ["load.go", "shapes.go", "churn.go"];
+  execFileSync("go", ["build", "-o", join(directory, "load"), ...sources], { cwd: import.meta.dirname });
+}
+
+/** Returns the generator's path and arguments. */
+export function commandLineOf(target: LoadTarget, flags: Partial<LoadFlags>): [string, string[]] {
+  const { host = "127.0.0.1", port, directory } = target;
+  const args = Object.entries({ host, port, ...flags }).map(([flag, value]) => `-${flag}=${value}`);
+  return [join(directory, "load"), args];
+}
+
+/** @throws if a command failed, or a key that was written is missing. */
+export async function sendLoad(target: LoadTarget, flags: LoadFlags): Promise<LoadReport> {
+  const { stdout, stderr } = await promisify(execFile)(...commandLineOf(target, flags));
   const { Commands, Errors, Misses, Seconds, P99Ms, Cursor } = JSON.parse(stdout);
   if (Errors + Misses > 0 || Commands === 0) {
     throw new Error(

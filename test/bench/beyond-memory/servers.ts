@@ -1,9 +1,10 @@
 /** The servers of the benchmark beyond memory, each in a control group whose limit includes the page cache, and their load. */
 
-import { execFile, execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { measureDatabaseBytes } from "../../support/cloud/disk-use.ts";
 import { dropPageCache } from "../../support/cloud/page-cache.ts";
 import { readVolumeVariable } from "../../support/cloud/volume.ts";
 import { installCondaProgram } from "../../support/conda.ts";
@@ -52,6 +53,8 @@ export interface Usage {
   readonly writtenBytes: number;
   /** The reads and writes of its limited volume; 0 without one. */
   readonly diskOperations: number;
+  /** The reads among those. */
+  readonly diskReads: number;
 }
 
 export interface SliceResult extends LoadReport {
@@ -147,8 +150,7 @@ export class LimitedServer {
 
   /** The files of its database, without write-ahead logs. */
   databaseBytes(): number {
-    const path = join(this.process.directory, this.#contender.database);
-    return Number.parseInt(execFileSync("du", ["-sB1", "--exclude=*.log", path], { encoding: "utf8" }), 10);
+    return measureDatabaseBytes(join(this.process.directory, this.#contender.database));
   }
 
   /** Empties the kernel's cache of its files. */
@@ -179,6 +181,7 @@ export class LimitedServer {
       readBytes: bytesOf("read_bytes"),
       writtenBytes: bytesOf("write_bytes"),
       diskOperations: this.#diskOperations,
+      diskReads: this.process.volume?.counts.reads ?? 0,
     };
   }
 

@@ -1,4 +1,4 @@
-// The loads of the benchmarks "shapes" and "expiry". Each shape has the loads NAME:fill, NAME:age, NAME:write and NAME:read.
+// The loads of the benchmarks "shapes" and "expiry-cpu". Each shape has the loads NAME:fill, NAME:age, NAME:write and NAME:read.
 // Commands are encoded straight into the output buffer, because the generator shares its cores with the server.
 package main
 

@@ -22,13 +22,14 @@ const KVROCKS_WITH_LZ4: Contender = {
 };
 
 /**
- * @param list `pika`, `kvrocks`, commits and checkouts, with commas between them.
+ * @param list `pika`, `kvrocks`, commits and checkouts, with commas between them. `approximate` is `pika` with approximate key counts.
  * @param extra further flags for the nodes.
  */
 export function parseContenders(list: string, extra: readonly string[] = []): Promise<Contender[]> {
   const contenders = list.split(",").map(async (name) => {
     if (name === "kvrocks") return KVROCKS_WITH_LZ4;
-    const command = { ...pikaNode({ root: await pack(checkOut(name)), extra }), name };
+    const [version, own] = name === "approximate" ? ["pika", ["--key-count", "Approximate"]] : [name, []];
+    const command = { ...pikaNode({ root: await pack(checkOut(version)), extra: [...own, ...extra] }), name };
     return { ...PIKA, command: () => command };
   });
   return Promise.all(contenders);

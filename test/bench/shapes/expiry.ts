@@ -1,157 +1,109 @@
 /**
- * `make bench PART=expiry`: the CPU time of all threads for a key that is stored and then expires. It needs root, Go and micromamba.
+ * `make bench PART=expiry`: a store of sessions whose keys expire as fast as they arrive. It needs root, Go and micromamba.
+ * Eight connections write new keys with random names and the values of the shape `sessions`, in pipelines of 8.
+ * Fifty connections send GETs for live keys. The servers run one after the other, each on a gp3 unless `VOLUME` names another kind.
+ * An error or a missing live key fails the run.
  *
- * In the cases `cached` and `cold`, the servers alternate. Each stores strings with SETEX while active expiry is off, and then removes them.
- * Kvrocks removes expired keys only in compactions, so it is sent COMPACT. For cold keys, a node has a cache of 8 MiB,
- * and the page cache is emptied before the removal.
- * In the case `steady`, all servers get new keys at the same time and rate, while older keys expire. Kvrocks compacts when it wants to.
- * In each case, a first round warms the servers up and is not counted.
- *
- *   --servers pika,kvrocks   also commits and checkouts. The first server is compared with each other one
- *   --cases cached,cold,steady
- *   --keys 200000            of a round of `cached` or `cold`
- *   --rate 5000              keys a second in `steady`
- *   --bytes 100 --rounds 5
+ *   --servers pika,kvrocks   also `approximate`, commits and checkouts
+ *   --minutes 20             for each server
+ *   --ttl 180                in seconds
+ *   --rate 8000              new keys a second
+ *   --gets 1000              GETs a second
+ *   --memory 640             the server's limit in MiB, including the page cache
  */
 
+import { statfsSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { RespClient } from "../../support/clients/resp-client.ts";
+import { LEVEL_GROWTH } from "../../support/cloud/disk-use.ts";
 import type { LimitedServer } from "../beyond-memory/servers.ts";
-import { rowOf, tableOf, until } from "../cluster/moves.ts";
+import { rowOf, tableOf } from "../cluster/moves.ts";
 import { parsePositive } from "../harness/flags.ts";
 import { describeMachine } from "../harness/report.ts";
-import { pause } from "../harness/server-process.ts";
-import { formatSpread, spreadOf, spreadOfRatios } from "../harness/statistics.ts";
+import { type ChurnSample, findSteadySeconds, sendChurn, summarize, summarizeSteady } from "./churn.ts";
 import { parseContenders, withServers } from "./contenders.ts";
-import { FILL_SECONDS } from "./shapes.ts";
 
-const PARTS = ["storing", "removal", "removal, main thread", "storing and removal"] as const;
-/** Microseconds of CPU for one key. */
-type Costs = Readonly<Partial<Record<(typeof PARTS)[number], number>>>;
+const LINE_SECONDS = 30;
+const LEAST_SECONDS = 6;
+const LINE_COLUMNS = [
+  ...["s", "SETEX/s", "GET/s", "p99 ms", "live keys", "DBSIZE against them", "removed/s", "disk reads/s"],
+  ...["database MB", "volume MB"],
+];
+const SUMMARY_COLUMNS = [
+  ...["server", "SETEX/s", "GET/s", "p99 ms", "DBSIZE against live keys", "at worst", "database MB", "growth"],
+  ...["disk reads/s", "before the first expiry", "reads for an expired key", "without those"],
+];
 
-const NODE_FLAGS: Readonly<Record<string, readonly string[]>> = {
-  cached: [],
-  cold: ["--cache-bytes", "8Mi"],
-  steady: [],
-};
-const LIMIT_MIB = 640;
-const TTL_SECONDS = 1;
-/** A node flushes a key within 15 s, so these keys reach the database. */
-const STEADY = { ttlSeconds: 20, roundSeconds: 15 };
-const POLL_MS = 250;
-
+process.env.VOLUME ||= "gp3";
 const { values } = parseArgs({
   options: {
     servers: { type: "string", default: "pika,kvrocks" },
-    cases: { type: "string", default: "cached,cold,steady" },
-    keys: { type: "string", default: "200000" },
-    rate: { type: "string", default: "5000" },
-    bytes: { type: "string", default: "100" },
-    rounds: { type: "string", default: "5" },
+    minutes: { type: "string", default: "20" },
+    ttl: { type: "string", default: "180" },
+    rate: { type: "string", default: "8000" },
+    gets: { type: "string", default: "1000" },
+    memory: { type: "string", default: "640" },
   },
 });
-const keyCount = parsePositive("keys", values.keys);
-const rate = parsePositive("rate", values.rate);
-const bytes = parsePositive("bytes", values.bytes);
-const rounds = Math.ceil(parsePositive("rounds", values.rounds));
+const load = {
+  seconds: Math.round(60 * parsePositive("minutes", values.minutes)),
+  ttl: Math.ceil(parsePositive("ttl", values.ttl)),
+  rate: parsePositive("rate", values.rate),
+  gets: parsePositive("gets", values.gets),
+};
+const limitMib = parsePositive("memory", values.memory);
+const steadySeconds = findSteadySeconds(load.ttl);
+if (load.ttl < LEAST_SECONDS) throw new Error(`--ttl takes at least ${LEAST_SECONDS}, not "${values.ttl}".`);
+if (load.seconds < steadySeconds + LEAST_SECONDS)
+  throw new Error(`The summary begins after ${steadySeconds} s. Raise --minutes, or lower --ttl.`);
 
-async function removeExpired(server: LimitedServer, client: RespClient): Promise<void> {
-  if (server.isNode) {
-    await client.ask("DEBUG", "SET-ACTIVE-EXPIRE", "1");
-    await until(POLL_MS, async () => Number(await client.ask("DBSIZE")) === 0);
-  } else {
-    // Kvrocks rounds an expiry to seconds.
-    await pause(1000 * (TTL_SECONDS + 1));
-    await client.ask("COMPACT");
-    await until(POLL_MS, async () => String(await client.ask("INFO", "rocksdb")).includes("is_compacting:no"));
-  }
-  await server.settle();
+function formatRatio(ratio: number, digits = 2): string {
+  return Number.isNaN(ratio) ? "–" : ratio.toFixed(digits);
 }
 
-async function measure(server: LimitedServer, round: number, isCold: boolean): Promise<Costs> {
-  const client = await RespClient.connect(server.process.port);
+function formatLine(server: LimitedServer, samples: readonly ChurnSample[]): string {
+  const { writeRate, getRate, p99Ms, removalRate, readRate } = summarize(samples);
+  const { seconds, liveCount, storedCount, databaseBytes } = samples.at(-1) as ChurnSample;
+  const { blocks, bfree, bsize } = statfsSync(server.process.directory);
+  return rowOf([
+    ...[seconds, writeRate, getRate, p99Ms, liveCount, formatRatio(storedCount / liveCount), removalRate, readRate],
+    ...[databaseBytes / 1e6, ((blocks - bfree) * bsize) / 1e6],
+  ]);
+}
+
+function formatSummary(name: string, samples: readonly ChurnSample[]): string {
+  const all = summarizeSteady(samples, load.ttl);
+  const growth = `${(100 * all.growth).toFixed(0)} %, ${all.growth <= LEVEL_GROWTH ? "level" : "rising"}`;
+  return rowOf([
+    ...[name, all.writeRate, all.getRate, all.p99Ms, formatRatio(all.meanRatio), formatRatio(all.worstRatio)],
+    ...[all.meanDatabaseBytes / 1e6, growth, all.readRate, all.baseReadRate],
+    ...[formatRatio(all.readsPerExpired, 3), formatRatio(all.netReadsPerExpired, 3)],
+  ]);
+}
+
+/** Returns the server's row of the summary. */
+async function measure(server: LimitedServer): Promise<string> {
+  const { name, port } = server.process;
+  process.stdout.write(`== ${name}\n${tableOf(LINE_COLUMNS, [])}\n`);
+  const client = await RespClient.connect(port);
+  const samples: ChurnSample[] = [];
   try {
-    if (server.isNode) await client.ask("DEBUG", "SET-ACTIVE-EXPIRE", "0");
-    const before = server.usage();
-    const from = round * keyCount;
-    await server.send({
-      load: "expiring",
-      from,
-      keys: from + keyCount,
-      bytes,
-      ttl: TTL_SECONDS,
-      seconds: FILL_SECONDS,
-    });
-    await server.settle();
-    if (isCold) await server.forgetFiles();
-    const stored = server.usage();
-    await removeExpired(server, client);
-    const after = server.usage();
-    return {
-      storing: (stored.cpuUs - before.cpuUs) / keyCount,
-      removal: (after.cpuUs - stored.cpuUs) / keyCount,
-      ...(server.isNode && { "removal, main thread": (after.threadUs - stored.threadUs) / keyCount }),
-      "storing and removal": (after.cpuUs - before.cpuUs) / keyCount,
-    };
+    for await (const progress of sendChurn(server.process, load)) {
+      const storedCount = server.isNode ? Number(await client.ask("DBSIZE")) : Number.NaN;
+      const { diskReads } = server.usage();
+      samples.push({ ...progress, storedCount, diskReads, databaseBytes: server.databaseBytes() });
+      if (samples.length % LINE_SECONDS === 0)
+        process.stdout.write(`${formatLine(server, samples.slice(-LINE_SECONDS - 1))}\n`);
+    }
   } finally {
     client.close();
   }
+  return formatSummary(name, samples);
 }
 
-/** Returns the costs of each server, by round. */
-async function measureInTurns(servers: readonly LimitedServer[], isCold: boolean): Promise<Costs[][]> {
-  const runs = servers.map((server) => ({ server, costs: [] as Costs[] }));
-  for (let round = 0; round <= rounds; round++) {
-    for (const { server, costs } of round % 2 === 0 ? runs : runs.toReversed())
-      costs.push(await measure(server, round, isCold));
-  }
-  return runs.map(({ costs }) => costs.slice(1));
+const rows: string[] = [];
+for (const contender of await parseContenders(values.servers)) {
+  rows.push(...(await withServers([contender], limitMib, (servers) => Promise.all(servers.map(measure)))));
+  process.stdout.write(`\nFrom ${steadySeconds} to ${load.seconds} s:\n${tableOf(SUMMARY_COLUMNS, rows)}\n\n`);
 }
-
-async function measureSteady(server: LimitedServer): Promise<Costs[]> {
-  const { ttlSeconds: ttl, roundSeconds } = STEADY;
-  const costs: Costs[] = [];
-  for (let round = 0, from = 0; round <= rounds; round++) {
-    const count = Math.ceil(rate * (roundSeconds + (round === 0 ? ttl : 0)));
-    const before = server.usage();
-    await server.send({ load: "expiring", from, keys: from + count, bytes, ttl, rate, seconds: FILL_SECONDS });
-    costs.push({ "storing and removal": (server.usage().cpuUs - before.cpuUs) / count });
-    from += count;
-  }
-  if (server.isNode) {
-    const client = await RespClient.connect(server.process.port);
-    const leftCount = Number(await client.ask("DBSIZE").finally(() => client.close()));
-    if (leftCount > 1.2 * rate * ttl) {
-      process.stdout.write(
-        `${server.process.name} has fallen behind by ${leftCount - rate * ttl} keys, so its cost is too low. Lower --rate.\n`,
-      );
-    }
-  }
-  return costs.slice(1);
-}
-
-async function compare(servers: readonly LimitedServer[], name: string): Promise<string[]> {
-  const costs = await (name === "steady"
-    ? Promise.all(servers.map(measureSteady))
-    : measureInTurns(servers, name === "cold"));
-  return PARTS.flatMap((part) => {
-    const series = costs.map((all) => all.flatMap((one) => one[part] ?? []));
-    return servers.flatMap((server, i) => {
-      const [first = [], own = []] = [series[0], series[i]];
-      if (own.length === 0) return [];
-      const ratio = i === 0 ? "" : formatSpread(spreadOfRatios(first, own), 2);
-      return rowOf([name, part, server.process.name, formatSpread(spreadOf(own), 1), ratio]);
-    });
-  });
-}
-
-process.stdout.write(`${tableOf(["keys", "part", "server", "CPU µs a key", "the first against it"], [])}\n`);
-for (const name of values.cases.split(",")) {
-  const flags = NODE_FLAGS[name];
-  if (flags === undefined) throw new Error(`--cases takes cached,cold,steady, not "${name}".`);
-  const rows = await withServers(await parseContenders(values.servers, flags), LIMIT_MIB, (servers) =>
-    compare(servers, name),
-  );
-  process.stdout.write(`${rows.join("\n")}\n`);
-}
-process.stdout.write(`\n${describeMachine()}\n`);
+process.stdout.write(`${describeMachine()}\n`);
