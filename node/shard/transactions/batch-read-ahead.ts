@@ -1,6 +1,7 @@
 /** Starts the disk reads of an EXEC's later commands, so that they overlap on a slow disk. */
 
 import { beginShortTry, endShortTry } from "../../commands/steps/in-steps.ts";
+import { needOf } from "../../commands/table/command.ts";
 import { slotOfKey } from "../../commands/table/key-slots.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
@@ -28,7 +29,7 @@ export function readRecordsAhead(steps: readonly BatchStep[], slots: BatchSlots)
     const at = onlyKeyOf(step);
     if (at === undefined) continue;
     const key = { buf: argv.buf, start: argv.start(at), end: argv.end(at) };
-    slots.dataOf(slotOfKey(argv, at, slots.layout))?.readAhead?.(argv.database, key);
+    slots.dataOf(slotOfKey(argv, at, slots.layout))?.readAhead?.(argv.database, key, needOf(step.command, argv));
   }
 }
 

@@ -15,7 +15,9 @@ describe.each(["fast", "slow"])("on a %s disk", (disk) => {
     const { store } = slot.harness;
     const [single, many] = [vi.spyOn(store, "getSync"), vi.spyOn(store, "getMany")];
     const countBodyReads = () =>
-      [...single.mock.calls, ...many.mock.calls].flat(2).filter((key) => key[8] === 0).length;
+      [...single.mock.calls.map(([key]) => key), ...many.mock.calls.flatMap(([keys]) => keys)].filter(
+        (key) => key[8] === 0,
+      ).length;
     return { slot, expireAtMs, countBodyReads };
   }
 
