@@ -27,6 +27,7 @@ import { prepareLogDirectory } from "./binlog/staging.ts";
 import { SyncMark } from "./binlog/sync-mark.ts";
 import type { FsyncPolicy } from "./binlog/syncer.ts";
 import type { Command } from "./commands/table/command.ts";
+import type { LaterFormat } from "./engine/data-directory.ts";
 import { Engine } from "./engine/engine.ts";
 import { engineOptions } from "./engine/engine-options.ts";
 import type { MeasureSystem } from "./engine/reads/device-times.ts";
@@ -114,7 +115,7 @@ export interface DataPlaneDeps {
    */
   readonly onDamage?: (error: unknown) => void;
   /** Durably raises the data directory's format version (see `RecordWriterDeps`). Omit it if no other release will open the data. */
-  readonly raiseVersion?: () => void;
+  readonly raiseVersion?: (format: LaterFormat) => void;
   /** Ends the process at once, so that it acknowledges nothing that may not be durable. */
   readonly fatal: (error: unknown) => void;
 }

@@ -48,6 +48,7 @@ import {
 } from "./replication/streams/follower-waits.ts";
 import { waitForSyncs } from "./replication/streams/sync-waits.ts";
 import { openWithReserve } from "./shard/disk/reserve.ts";
+import { bindKeyCount, checkKeyCountOptions } from "./standalone/key-count-option.ts";
 import {
   leadAll,
   makeClusterId,
@@ -155,6 +156,7 @@ class PikaNode implements RunningNode {
 
   async start(): Promise<void> {
     try {
+      checkKeyCountOptions(this.#options);
       const { dataDir } = this.#options;
       const directory = openWithReserve(new NodeFileSystem(), dataDir, () =>
         DataDirectory.open({ path: dataDir, cluster: undefined }),
@@ -185,6 +187,7 @@ class PikaNode implements RunningNode {
     const known = await readTopologyFile(directory.path, directory.identity.cluster);
     if (directory.isSetAside) return await this.#startSetAside(directory, wholeSetAside(directory, known));
     refuseMember(directory, known);
+    bindKeyCount(directory, this.#options.keyCount);
     protectNewData(directory);
     const cluster = directory.identity.cluster ?? makeClusterId();
     directory.join(cluster);
@@ -326,7 +329,7 @@ class PikaNode implements RunningNode {
         store: storage.store,
         memory,
         onDamage: storage.damage.report,
-        raiseVersion: () => directory.noteLongRecords(),
+        raiseVersion: (format) => directory.noteFormat(format),
         files: new NodeFileSystem(storage.meter),
         coreWaitMs: measureCoreWaitMs,
         measureSystem: () => {

@@ -4,6 +4,7 @@
  *   identity.json   {"formatVersion": 1, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean}
  *                   With RocksDB, it has "formatVersion": 2 and "engine": "RocksDB". Release 0.2.0 refuses that version.
  *                   With long records, it has "formatVersion": 3 and "engine". Release 0.5.0 refuses that version.
+ *                   With approximate slots, it has "formatVersion": 4 and "engine". Release 0.6.0 refuses that version.
  *   lock            the pid and start time of the process that uses the directory
  *   crash-check     the progress of the file check that follows a crash (crash-check.ts)
  *   protected       marks data that a standalone node created, to which protected mode applies (standalone-access.ts)
@@ -60,7 +61,9 @@ import { STORAGE_ENGINES, type StorageEngine } from "../meta/storage-engine.ts";
 import { finishForcedClose } from "./rocksdb/forced-close.ts";
 import { storeError } from "./store/disk-store.ts";
 
-const FORMAT_VERSION = 3;
+const FORMAT_VERSION = 4;
+/** The format version of the release that supports long records, but not approximate slots. */
+const LONG_RECORDS_FORMAT_VERSION = 3;
 /** The format version of the releases that support both engines, but not long records. */
 const ENGINES_FORMAT_VERSION = 2;
 /**
@@ -93,9 +96,14 @@ export interface DataIdentity {
    * The converted database is complete, but may still be in database.next/.
    */
   readonly isSwitching?: true;
-  /** Set once the database may hold long records, which were introduced by feature level 6 (`noteLongRecords`). */
+  /** Set once the database may hold long records, which were introduced by feature level 6 (`noteFormat`). */
   readonly hasLongRecords?: true;
+  /** Set once the database may hold approximate slots, which feature level 7 introduced. It implies `hasLongRecords`. */
+  readonly hasApproximateSlots?: true;
 }
+
+/** A format in the database that an earlier release cannot read. */
+export type LaterFormat = "longRecords" | "approximateSlots";
 
 export interface DataDirectoryOptions {
   readonly path: string;
@@ -159,14 +167,15 @@ export class DataDirectory {
   }
 
   /**
-   * Records durably that the database may hold long records, by raising the directory's format version.
-   * Releases before 0.6.0 then refuse the directory. This cannot be undone.
+   * Records durably that the database may hold `format`, by raising the directory's format version.
+   * Releases without that format then refuse the directory. This cannot be undone.
    * @throws OperatingError StoreFull, or another error code of the Store interface.
    */
-  noteLongRecords(): void {
-    if (this.#identity.hasLongRecords) return;
+  noteFormat(format: LaterFormat): void {
+    const mark = format === "longRecords" ? "hasLongRecords" : "hasApproximateSlots";
+    if (this.#identity[mark]) return;
     try {
-      this.#replaceIdentity({ ...this.#identity, hasLongRecords: true });
+      this.#replaceIdentity({ ...this.#identity, hasLongRecords: true, [mark]: true });
     } catch (error) {
       throw storeError(error, `writing ${IDENTITY}`, this.databasePath);
     }
@@ -342,7 +351,8 @@ function readIdentity(path: string): DataIdentity | undefined {
   const node = parseNodeId(String(fields?.nodeId));
   const hasData = fields?.hasData;
   const isClusterRight = cluster !== undefined || fields?.clusterId === null;
-  const hasEngine = version === ENGINES_FORMAT_VERSION || version === FORMAT_VERSION;
+  const hasLongRecords = version === LONG_RECORDS_FORMAT_VERSION || version === FORMAT_VERSION;
+  const hasEngine = version === ENGINES_FORMAT_VERSION || hasLongRecords;
   const named = STORAGE_ENGINES.find((name) => hasEngine && name === fields?.engine);
   const engine = version === LEVELDB_FORMAT_VERSION ? "LevelDB" : named;
   if (engine === undefined || !isClusterRight || node === undefined || typeof hasData !== "boolean") {
@@ -360,7 +370,8 @@ function readIdentity(path: string): DataIdentity | undefined {
     hasData,
     engine,
     ...(fields?.isSwitching === true && { isSwitching: true }),
-    ...(version === FORMAT_VERSION && { hasLongRecords: true }),
+    ...(hasLongRecords && { hasLongRecords: true }),
+    ...(version === FORMAT_VERSION && { hasApproximateSlots: true }),
   };
 }
 
@@ -419,10 +430,11 @@ function createIdentity(path: string, options: DataDirectoryOptions): DataIdenti
 }
 
 function writeIdentity(path: string, identity: DataIdentity): void {
-  const { cluster, node, hasData, engine, isSwitching, hasLongRecords } = identity;
+  const { cluster, node, hasData, engine, isSwitching, hasLongRecords, hasApproximateSlots } = identity;
   const first = { formatVersion: LEVELDB_FORMAT_VERSION, clusterId: cluster ?? null, nodeId: node, hasData };
   const isFirst = engine === "LevelDB" && !isSwitching && !hasLongRecords;
-  const formatVersion = hasLongRecords ? FORMAT_VERSION : ENGINES_FORMAT_VERSION;
+  const exactVersion = hasLongRecords ? LONG_RECORDS_FORMAT_VERSION : ENGINES_FORMAT_VERSION;
+  const formatVersion = hasApproximateSlots ? FORMAT_VERSION : exactVersion;
   const fields = isFirst ? first : { ...first, formatVersion, engine, isSwitching };
   replaceFile(join(path, IDENTITY), `${JSON.stringify(fields, undefined, 2)}\n`);
 }

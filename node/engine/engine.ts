@@ -330,6 +330,7 @@ export class Engine {
     this.#stored.delete(name);
     const isSame = stored?.replica === replica;
     const record = isSame ? stored : this.#newRecord(replica, identity.isApproximate);
+    if (record.approximation) this.writer.noteFormat("approximateSlots");
     const space = new SlotSpace(identity, record, !isSame || isEmpty(record));
     if (!isSame) space.nextExpiryMs = Number.POSITIVE_INFINITY;
     this.#spaces.set(name, space);

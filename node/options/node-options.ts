@@ -12,6 +12,7 @@ import { AUTOMATIC_IO_THREADS } from "../base/process/io-threads.ts";
 import { DEFAULT_CACHE_BYTES, LEAST_CACHE_BYTES } from "../base/process/memory-limit.ts";
 import { STOP_WARMING_LIMIT_MS } from "../meta/api/warming-api.ts";
 import { COMPRESSIONS } from "../meta/storage-engine.ts";
+import { KEY_COUNTS } from "../meta/tables/key-count.ts";
 import { TABLE_MODULES } from "../meta/tables/table-modules.ts";
 
 const MIB = 1024 * 1024;
@@ -140,6 +141,12 @@ export const nodeOptions = {
     kind: "flag",
     default: false,
     help: "keep an ordered index of the keys on a node without managers; it is built, or removed, in the background",
+  },
+  keyCount: {
+    kind: "choice",
+    default: "Exact",
+    choices: KEY_COUNTS,
+    help: "Approximate: a node without managers overwrites strings without reading them, so DBSIZE can be too high; fixed at the first start",
   },
   cacheBytes: {
     kind: "bytes",

@@ -138,6 +138,7 @@ export class InfoText {
       ...(section === "server" && this.#identify(table)),
       ...(section === "server" && table.isReadOnly && { table_read_only: 1 }),
       ...(section === "server" && table.standby !== undefined && { table_standby: table.standby }),
+      ...(section === "server" && table.isApproximate && { table_key_count: "approximate" }),
       // The counts of an approximate table are exact only if its slots confirm that, which `write` waits for.
       ...(section === "stats" && { key_counts_exact: table.isApproximate ? 0 : 1 }),
       ...(section === "clients" && connectionLines(table, this.#sources.countConnections(table))),

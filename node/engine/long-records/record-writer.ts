@@ -3,11 +3,12 @@
  *
  * Invariants
  * 1. Release 0.5.0 would misread heads and long inline collections. So before the first of them is written, the data directory's
- *    format version is durably raised to a version that 0.5.0 refuses.
+ *    format version is durably raised to a version that 0.5.0 refuses. The same holds for approximate slots and 0.6.0.
  * 2. A body precedes its head in a batch. So a partly written batch can leave a body without its head, but never the reverse.
  */
 
 import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
+import type { LaterFormat } from "../data-directory.ts";
 import { bodyKey } from "../format/key-codec.ts";
 import { isLongCollection } from "../format/record-format.ts";
 import type { StoreBatch } from "../store/store.ts";
@@ -19,15 +20,18 @@ export interface RecordWriterDeps {
   /** The cluster's feature level, as far as this node knows it. */
   readonly level: () => number;
   /**
-   * Durably raises the data directory's format version, so that releases without long records refuse the directory.
+   * Durably raises the data directory's format version, so that releases without `format` refuse the directory.
    * @throws OperatingError with the same codes as `Store.write`.
    */
-  readonly raiseVersion?: (() => void) | undefined;
+  readonly raiseVersion?: ((format: LaterFormat) => void) | undefined;
 }
 
 export class RecordWriter {
   readonly #deps: RecordWriterDeps;
-  #version: "unchanged" | "needed" | "raised" = "unchanged";
+  readonly #versions: Record<LaterFormat, "unchanged" | "needed" | "raised"> = {
+    longRecords: "unchanged",
+    approximateSlots: "unchanged",
+  };
 
   constructor(deps: RecordWriterDeps) {
     this.#deps = deps;
@@ -42,20 +46,27 @@ export class RecordWriter {
       out.put(key, record);
       return false;
     }
-    if (this.#version === "unchanged") this.#version = "needed";
+    this.noteFormat("longRecords");
     out.put(bodyKey(key), record);
     out.put(key, encodeHead(record));
     return true;
   }
 
+  /** Notes that the next batch may hold `format`. */
+  noteFormat(format: LaterFormat): void {
+    if (this.#versions[format] === "unchanged") this.#versions[format] = "needed";
+  }
+
   /**
-   * Raises the data directory's format version once `put` has encoded the first long record.
+   * Raises the data directory's format version for the formats that have been noted.
    * Call it before writing any batch that may hold records.
    */
   beforeWrite(): void {
-    if (this.#version !== "needed") return;
-    this.#deps.raiseVersion?.();
-    this.#version = "raised";
+    for (const format of ["approximateSlots", "longRecords"] as const) {
+      if (this.#versions[format] !== "needed") continue;
+      this.#deps.raiseVersion?.(format);
+      this.#versions[format] = "raised";
+    }
   }
 
   /**

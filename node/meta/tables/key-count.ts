@@ -11,3 +11,8 @@ export type KeyCount = (typeof KEY_COUNTS)[number];
 
 /** `keyCount` as specs and topologies store it. Exact is stored by omitting the field, so it works at any feature level. */
 export type StoredKeyCount = Exclude<KeyCount, "Exact">;
+
+/** Returns the prefix that marks a table's key count or size as approximate for people. It is empty for an exact table. */
+export function countMarkOf({ keyCount }: { readonly keyCount?: KeyCount | undefined }): "~" | "" {
+  return keyCount === "Approximate" ? "~" : "";
+}

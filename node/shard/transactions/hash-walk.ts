@@ -53,7 +53,10 @@ export class HashWalk {
    */
   *#walkSlot(slot: number, fromHash: number): TableWalk<number> {
     this.#stepRecords += SLOT_RECORDS;
-    if (fromHash === 0 && this.#enter(slot).recordCount() === 0) return -1;
+    if (fromHash === 0) {
+      const tx = this.#enter(slot);
+      if (tx.recordCount() === 0 && !tx.isApproximate) return -1;
+    }
     let hash = fromHash;
     for (let left = this.#options.count - this.#keyCount; left > 0 && hash >= 0; ) {
       if (this.#stepRecords >= STEP_RECORDS) {

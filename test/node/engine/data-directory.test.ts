@@ -44,7 +44,7 @@ test.each(["LevelDB", "RocksDB"] as const)(
     const path = fresh();
     const first = DataDirectory.open({ path, cluster });
     first.setEngine(engine);
-    first.noteLongRecords();
+    first.noteFormat("longRecords");
     first.release();
     const second = DataDirectory.open({ path, cluster });
     expect(second.identity).toMatchObject({ engine, hasLongRecords: true });
@@ -52,6 +52,18 @@ test.each(["LevelDB", "RocksDB"] as const)(
     expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 3 });
   },
 );
+
+test("storing approximate slots permanently raises the directory's format version to 4", () => {
+  const path = fresh();
+  const first = DataDirectory.open({ path, cluster });
+  first.noteFormat("approximateSlots");
+  first.release();
+  const second = DataDirectory.open({ path, cluster });
+  expect(second.identity).toEqual(first.identity);
+  second.noteFormat("longRecords");
+  second.setEngine("RocksDB");
+  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 4 });
+});
 
 const lacksLimits = spawnSync("prlimit", ["--version"]).status === 0 ? "" : "prlimit of util-linux is not installed";
 
@@ -118,8 +130,8 @@ test("a node that had data and lost database and log is refused", () => {
 test("a directory is refused if identity.json is too new, corrupt, or missing although data exists", () => {
   const path = fresh();
   mkdirSync(path, { recursive: true });
-  writeFileSync(join(path, "identity.json"), JSON.stringify({ formatVersion: 4 }));
-  expect(() => DataDirectory.open({ path, cluster })).toThrow(/format version 4, this program knows 3/);
+  writeFileSync(join(path, "identity.json"), JSON.stringify({ formatVersion: 5 }));
+  expect(() => DataDirectory.open({ path, cluster })).toThrow(/format version 5, this program knows 4/);
   writeFileSync(join(path, "identity.json"), "{");
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("DataDirectoryDamaged"));
   rmSync(join(path, "identity.json"));

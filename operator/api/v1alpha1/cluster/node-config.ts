@@ -36,6 +36,7 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "redisVersion",
   "modules",
   "orderedKeys",
+  "keyCount",
   "passwordFile",
   "protectedMode",
 ]);

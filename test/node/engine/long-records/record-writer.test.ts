@@ -50,6 +50,19 @@ test("storing a long collection raises the directory's format version even on a 
   expect(raiseVersion).toHaveBeenCalledOnce();
 });
 
+test("no approximate slot is stored before the directory's format version is raised for it", async () => {
+  const events: string[] = [];
+  const raiseVersion = (format: string) => {
+    if (events.push(format) === 1) throw new OperatingError("StoreFull", "no room");
+  };
+  const harness = await EngineHarness.open({ isApproximate: true, deps: { raiseVersion } });
+  harness.store.faults.beforeWrite = async () => void events.push("write");
+  await expect(flushAfter(harness, set("a"))).rejects.toMatchObject({ code: "StoreFull" });
+  await flushAfter(harness);
+  await flushAfter(harness, set("b"));
+  expect(events).toEqual(["approximateSlots", "approximateSlots", "write", "write"]);
+});
+
 test("no long record is written while a full disk prevents raising the directory's format version", async () => {
   const raiseVersion = vi.fn().mockImplementationOnce(() => {
     throw new OperatingError("StoreFull", "no room");

@@ -1,0 +1,57 @@
+/** `key_counts_exact` of INFO, on three nodes that lead a table's slots in turn. */
+
+import { afterEach, expect, test } from "vitest";
+import { LinkedNodes, type LinkedOptions } from "../../../support/nodes/linked-nodes.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const KEY_COUNT = 600;
+let nodes: LinkedNodes;
+afterEach(() => nodes.stop());
+
+async function start(table: LinkedOptions["table"] = {}): Promise<void> {
+  nodes = new LinkedNodes({ slots: 3, isSpread: true, cacheBytes: 256 * 1024, table });
+  await nodes.start();
+}
+
+/** Writes more than a cache holds to slot 1, which node 1 leads. */
+async function overwrite(): Promise<void> {
+  const tag = nodes.tagOf(1);
+  await nodes.client(0).askAll(Array.from({ length: KEY_COUNT }, (_, i) => ["SET", `${tag}${i}`, "x".repeat(1000)]));
+}
+
+async function readCounts(node: number): Promise<{ isExact: boolean; keyCount: number }> {
+  const text = String(await nodes.client(node).call("INFO stats keyspace"));
+  expect(text).toMatch(/^key_counts_exact:[01]\r$/m);
+  return { isExact: text.includes("key_counts_exact:1"), keyCount: Number(/db0:keys=(\d+)/.exec(text)?.[1] ?? 0) };
+}
+
+test("an approximate table's counts are shown as inexact on any node, until a sweep has corrected them", async () => {
+  await start({ keyCount: "Approximate" });
+  expect(await readCounts(0)).toEqual({ isExact: true, keyCount: 0 });
+  const tooHigh = await waitFor(async () => {
+    await overwrite();
+    const counts = await readCounts(0);
+    return counts.keyCount > KEY_COUNT && counts;
+  });
+  expect(tooHigh).toMatchObject({ isExact: false });
+  await nodes.flush();
+  const exact = await waitFor(
+    async () => {
+      const counts = await readCounts(2);
+      return counts.isExact && counts;
+    },
+    { timeoutMs: 60_000 },
+  );
+  expect(exact).toMatchObject({ keyCount: KEY_COUNT });
+  expect(await nodes.client(0).call("INFO stats")).toContain("key_counts_exact:1");
+  expect(nodes.complaints).toEqual([]);
+}, 90_000);
+
+test.each([
+  ["an approximate table's counts are not called exact", { keyCount: "Approximate" } as const, 0],
+  ["an exact table's counts are called exact", {}, 1],
+])("while a slot's leader is down, %s", async (_, table, value) => {
+  await start(table);
+  await nodes.stopNode(nodes.node(1));
+  expect(await nodes.client(0).call("INFO stats")).toContain(`key_counts_exact:${value}`);
+});
