@@ -158,6 +158,8 @@ export interface TableRow {
   readonly replicas: number;
   readonly keys: number;
   readonly bytes: number;
+  /** The prefix for `keys` and `bytes`: `~` if the table has `keyCount: Approximate`, so that both can be too high. */
+  readonly countMark: "~" | "";
   readonly opsPerSecond: number | null;
   readonly errorsPerSecond: number | null;
   readonly p99Ms: number | null;

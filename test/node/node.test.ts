@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
@@ -155,6 +155,26 @@ it("a node that waits for managers reports that on /readyz, and can be stopped w
   redis.disconnect();
   await node.stop();
   await play.stop();
+});
+
+it("a member stores a table with keyCount Approximate in a directory that 0.6.0 refuses", async () => {
+  const play = new Playground();
+  const { manager } = await play.manager(await play.embedded());
+  await waitForLeader([manager]);
+  const client = play.client([manager]);
+  await client.putCluster(putClusterRequest(1));
+  await client.putTable("default", putTableRequest({ slots: 2, replicas: 1, keyCount: "Approximate" }));
+  const [secretFile, dataDir] = [join(directory, "secret"), join(directory, "data")];
+  await writeFile(secretFile, SECRET);
+  const [port, peerPort] = [`${await freePort()}`, `${await freePort()}`];
+  const running = await start({ port, peerPort, secretFile, dataDir, managers: manager.url });
+  const redis = await RespClient.connect(running.clientPort);
+  await waitFor(async () => (await redis.call("SET k v")) === "OK");
+  expect(await redis.call("PIKA KEYSPACE")).toHaveLength(33);
+  redis.close();
+  await running.stop();
+  await play.stop();
+  expect(JSON.parse(await readFile(join(dataDir, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 4 });
 });
 
 it("KEYS returns sorted keys with --ordered-keys", async () => {

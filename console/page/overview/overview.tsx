@@ -12,12 +12,13 @@ import { TableList } from "./table-list.tsx";
 
 function factsOf({ nodes, tables, managers }: Overview): string[] {
   const total = (field: "keys" | "bytes") => tables.reduce((sum, table) => sum + table[field], 0);
+  const mark = tables.find(({ countMark }) => countMark !== "")?.countMark ?? "";
   return [
     countOf(nodes.length, "node"),
     countOf(managers.length, "manager"),
     countOf(tables.length, "table"),
-    `${formatCount(total("keys"))} keys`,
-    formatBytes(total("bytes")),
+    `${mark}${formatCount(total("keys"))} keys`,
+    mark + formatBytes(total("bytes")),
   ];
 }
 

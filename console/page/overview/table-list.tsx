@@ -111,9 +111,9 @@ function Row({ row }: { row: TableRow }) {
       <td class={quietIfZero(row.threadShare)} data-label="Thread">
         {formatShare(row.threadShare)}
       </td>
-      <td class={`${quietIfZero(row.keys)} wide-only`}>{formatCount(row.keys)}</td>
+      <td class={`${quietIfZero(row.keys)} wide-only`}>{row.countMark + formatCount(row.keys)}</td>
       <td class={quietIfZero(row.bytes)} data-label="Size">
-        {formatBytes(row.bytes)}
+        {row.countMark + formatBytes(row.bytes)}
       </td>
       <td class={row.quotaShare === null ? "number muted no-quota" : "number"} data-label="Quota">
         {row.quotaShare === null ? formatShare(null) : <Share share={row.quotaShare} level={row.quotaLevel} />}

@@ -27,8 +27,8 @@ export function TablePage({ view }: { view: TableView }) {
     table.mode,
     ...(table.writes === null ? [] : [table.writes]),
     ...(table.modules.length === 0 ? [] : [`modules: ${table.modules.join(", ")}`]),
-    `${formatCount(table.keys)} keys`,
-    formatBytes(table.bytes),
+    `${table.countMark}${formatCount(table.keys)} keys`,
+    table.countMark + formatBytes(table.bytes),
   ];
   const tools = (
     <a class="button" href={eventsLink({ table: table.name })}>

@@ -3,6 +3,7 @@
 import { type LiveReply, NO_TRAFFIC, type Traffic } from "../../../node/meta/api/insight-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../node/meta/api/standby-api.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import { LAGGING } from "../../../operator/diagnosis/rules/standbys.ts";
 import type { QuotaView, Severity, StandbyView, TableRow } from "../../api/views.ts";
 
@@ -60,6 +61,7 @@ export function describeTableRow(table: TableReply, rates: Rates | undefined): T
     replicas: table.replicas,
     keys: table.keys,
     bytes: table.bytes,
+    countMark: countMarkOf(table.spec),
     opsPerSecond: rates?.commandsPerSecond ?? null,
     errorsPerSecond: rates?.errorsPerSecond ?? null,
     p99Ms: rates?.latencyMs?.p99 ?? null,

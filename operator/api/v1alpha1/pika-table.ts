@@ -5,6 +5,7 @@
 
 import { z } from "zod";
 import { splitKeysSchema, userNameSchema } from "../../../node/meta/schemas.ts";
+import { KEY_COUNTS } from "../../../node/meta/tables/key-count.ts";
 import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../../../node/meta/tables/split-keys.ts";
 import { TABLE_MODULES } from "../../../node/meta/tables/table-modules.ts";
 import { TABLE_PRIORITIES } from "../../../node/meta/tables/table-priority.ts";
@@ -24,6 +25,7 @@ import {
 } from "./fields.ts";
 import { TWO_REPLICAS_FAULT } from "./table/consistency.ts";
 import { DEFAULT_SLOTS, findDistributionFault } from "./table/distribution.ts";
+import { findKeyCountFault } from "./table/key-count.ts";
 import { findStandbyFaults, replicaOfSpec, STANDBY_SPEC_RULES } from "./table/replica-of.ts";
 import {
   EVICTION_NEEDS_LIMIT,
@@ -189,6 +191,12 @@ export const tableSpec = z
       .describe(
         "Keeps an ordered index of the keys, so that KEYS and SCAN with a prefix and the range commands read only what they return. It can be changed, and the index is built in the background. Defaults to false, to true with distribution Range, and to the source's value in a standby. Needs feature level 3.",
       ),
+    keyCount: z
+      .enum(KEY_COUNTS)
+      .optional()
+      .describe(
+        "Approximate overwrites strings without reading them from disk. DBSIZE and the table's size can then be too high, and expired keys are removed later. It excludes quota.maxBytes and ordered keys, and needs feature level 7. Defaults to Exact. It cannot be changed.",
+      ),
     passwordSecretRef: secretKeyRef
       .optional()
       .describe(
@@ -291,8 +299,8 @@ export const pikaTable = z
     path: ["spec", "replicas"],
   })
   .superRefine(({ spec }, context) => {
-    const fault = findDistributionFault(spec);
-    if (fault) context.addIssue({ code: "custom", path: ["spec", fault.field], message: fault.message });
+    const fault = findDistributionFault(spec) ?? findKeyCountFault(spec);
+    if (fault) context.addIssue({ code: "custom", path: ["spec", ...fault.field.split(".")], message: fault.message });
     for (const { path, message } of findStandbyFaults(spec))
       context.addIssue({ code: "custom", path: ["spec", ...path], message });
   });

@@ -52,7 +52,7 @@ export function planPasswords(ref: SecretKeyRef | undefined, manifest: Manifest)
   return { password, ...(previousPassword !== undefined && { previousPassword }) };
 }
 
-/** Converts a PikaTable's `users`, `quota`, `priority`, `readOnly`, `redisVersion` and `modules` for the local plan. */
+/** Converts a PikaTable's `users`, `quota` and other features (table/features.ts) for the local plan. */
 export function planFeatures(
   located: Located<PikaTable>,
   manifest: Manifest,

@@ -8,6 +8,7 @@ import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/
 import { FAILOVER_LEVEL, releaseOfLevel } from "../../../node/meta/protocol-version.ts";
 import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type NodeStateWord, nodeStateOf } from "../../diagnosis/node-state.ts";
@@ -170,8 +171,8 @@ function tableRow(table: TableReply): string[] {
     `${table.slots.withLeader}/${table.slots.total}`,
     `${table.replicas}`,
     table.spec.passwordHashes.length > 0 ? "yes" : "NONE",
-    `${table.keys}`,
-    formatBytes(table.bytes),
+    `${countMarkOf(table.spec)}${table.keys}`,
+    `${countMarkOf(table.spec)}${formatBytes(table.bytes)}`,
     table.isTogether === undefined ? "spread" : table.isTogether ? "together" : "gathering",
     `${table.slots.migrating ?? 0}`,
     modeOf(table),

@@ -14,6 +14,7 @@ import {
   type Traffic,
 } from "../../../node/meta/api/insight-api.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import { nodeStateOf } from "../../diagnosis/node-state.ts";
 import { readTableFindings } from "../../diagnosis/read-findings.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
@@ -118,7 +119,9 @@ function printHead(
     : (findUnfilledState(table) ?? (table.isReady ? "ready" : "not ready"));
   const mode = (table.presentConsistency ?? table.spec.consistency).toLowerCase();
   output.line(`table     ${table.name}   ${readiness}   ${mode}, ${formatCount(table.replicas, "replica")}`);
-  output.line(`data      ${formatCount(table.keys, "key")}, ${formatBytes(table.bytes)}`);
+  const mark = countMarkOf(table.spec);
+  const caveat = mark && " (keyCount Approximate: both can be too high)";
+  output.line(`data      ${mark}${formatCount(table.keys, "key")}, ${mark}${formatBytes(table.bytes)}${caveat}`);
   output.line(`slots     ${withLeader}/${total} with a leader, ${underReplicated} under-replicated, ${lost} lost`);
   if (table.spec.passwordHashes.length === 0) output.line("password  NONE: clients need no password for this table");
   if (table.readOnly) output.line(`writes    ${describeWrites(table.readOnly)}`);

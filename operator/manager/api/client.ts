@@ -115,7 +115,7 @@ import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
 import { STANDBY_LEVEL } from "../../../node/meta/tables/standby.ts";
 import { decodeTopology } from "../../../node/meta/topology/codec.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
-import { describeLevelRefusal, EXPIRIES_FIELD, type FieldLevel } from "../core/field-levels.ts";
+import { describeLevelRefusal, EXPIRIES_FIELD, type FieldLevel, KEY_COUNT_FIELD } from "../core/field-levels.ts";
 import { RereadSecret } from "./reread-secret.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
@@ -293,6 +293,7 @@ export class ManagerClient {
    * drop `replicaOf` and create a writable table. Such specs are therefore sent with `slots: 0`, which those managers refuse.
    */
   async putTable(name: string, request: PutTableRequest): Promise<{ clusterId: string; epoch: number }> {
+    await this.#guardKeyCount(request.spec);
     await this.#guardExpiries(request.spec);
     const guarded = guardSpec(request.spec);
     const body = guarded ? { ...request, spec: guarded.spec } : request;
@@ -303,6 +304,16 @@ export class ManagerClient {
       const { message, ...data } = describeLevelRefusal(guarded);
       throw new OperatingError("NotSupported", message, { data, cause: error });
     }
+  }
+
+  /**
+   * Refuses `keyCount` if the leading manager does not know it. Managers of 0.6.0 would drop the field, and create an exact table.
+   * A newer manager checks the feature level itself, because it may raise the level of a new cluster for this request.
+   */
+  async #guardKeyCount({ keyCount }: RequestedSpec): Promise<void> {
+    if (keyCount === undefined || ((await this.status()).maxFeatureLevel ?? 1) >= KEY_COUNT_FIELD.level) return;
+    const { message, ...data } = describeLevelRefusal(KEY_COUNT_FIELD);
+    throw new OperatingError("NotSupported", message, { data });
   }
 
   /**

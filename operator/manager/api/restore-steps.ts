@@ -124,7 +124,8 @@ async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promis
   const keys = session.loads().get(table.id)?.keys ?? 0;
   if (isFresh && keys > 0) {
     // Keep the words "has keys": the restore command of versions up to 0.5.0 searches the message for them.
-    const message = `table ${table.name} has keys, about ${keys}: restore into a new or empty table`;
+    const caveat = table.keyCount ? ". Its count is approximate: if you have deleted all keys, send FLUSHALL" : "";
+    const message = `table ${table.name} has keys, about ${keys}: restore into a new or empty table${caveat}`;
     return faultOf({ code: "RestoreRefused", message, reason: TARGET_NOT_EMPTY });
   }
   if (isFresh && countSlots(state, record, session.observed).withLeader === table.slots) return undefined;

@@ -24,6 +24,7 @@ import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-acce
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
+import { findKeyCountChange, findKeyCountFault } from "../../api/v1alpha1/table/key-count.ts";
 import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table/rules.ts";
 import { acceptRestoreSpec, markTables } from "../backup/core/marks.ts";
 import { consensusOf } from "../consensus/core/majorities.ts";
@@ -151,12 +152,12 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const spec = toStoredSpec(requested);
   const ofStandby = findStandbyFault(spec, current);
   if (ofStandby) return { ok: false, fault: ofStandby };
-  const unworkable = distributionFault(requested) ?? replicasFault(spec) ?? quotaFault(spec);
+  const unworkable = layoutFault(requested) ?? replicasFault(spec) ?? quotaFault(spec);
   if (unworkable) return unworkable;
   const ofUsers = findDeclaredFault(state, name, spec.users) ?? (current ? undefined : findLoginClash(state, name));
   if (ofUsers) return { ok: false, fault: ofUsers };
   // Check immutable fields before the feature level: waiting for a higher level would not make this change valid.
-  const change = current && findRangeChange(current.spec, spec);
+  const change = current && (findRangeChange(current.spec, spec) ?? findKeyCountChange(current.spec, spec));
   if (change) return refuse("Immutable", `table ${name} ${change.message}`, `spec.${change.field}`);
   const field = state.assignments.size > 0 ? findLaterField(state, spec) : findUnstorableField(state, spec);
   if (field !== undefined) return { ok: false, fault: { code: "NotSupported", ...describeLevelRefusal(field) } };
@@ -231,8 +232,8 @@ function toStoredSpec(requested: RequestedSpec): TableSpec {
   return { ...rest, ...keyLayoutOf(requested) };
 }
 
-function distributionFault(spec: RequestedSpec): DesiredResult | undefined {
-  const fault = findDistributionFault(spec);
+function layoutFault(spec: RequestedSpec): DesiredResult | undefined {
+  const fault = findDistributionFault(spec) ?? findKeyCountFault(spec);
   return fault && refuse("BadRequest", `${fault.field} ${fault.message}`, `spec.${fault.field}`);
 }
 

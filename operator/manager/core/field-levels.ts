@@ -12,6 +12,7 @@ import type { RequestedSpec } from "../../../node/meta/api/manager-api.ts";
 import { MODULE_TYPES_LEVEL } from "../../../node/meta/module-types.ts";
 import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { RETIMING_LEVEL } from "../../../node/meta/tables/expiry-modes.ts";
+import { KEY_COUNT_LEVEL } from "../../../node/meta/tables/key-count.ts";
 import { READ_ONLY_LEVEL } from "../../../node/meta/tables/read-only.ts";
 import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
 import { STANDBY_LEVEL } from "../../../node/meta/tables/standby.ts";
@@ -41,6 +42,8 @@ const USER_READ_FROM = "users.readFrom";
  */
 export const EXPIRIES_FIELD: FieldLevel = { field: "replicaOf.promote.expiries", level: RETIMING_LEVEL };
 
+export const KEY_COUNT_FIELD: FieldLevel = { field: "keyCount", level: KEY_COUNT_LEVEL };
+
 /** The feature level that introduced `redisVersion` and `clientRouting: Standalone`. */
 const IDENTITY_LEVEL = 3;
 
@@ -50,6 +53,7 @@ const IDENTITY_LEVEL = 3;
  * The rule also holds for a table that is not placed yet.
  */
 const UNSTORABLE_FIELDS: readonly FieldRow[] = highestFirst([
+  { ...KEY_COUNT_FIELD, isUsed: (spec) => spec.keyCount !== undefined },
   {
     field: USER_READ_FROM,
     level: READ_FROM_LEVEL,

@@ -118,6 +118,7 @@ const FULL: TableRow = {
   replicas: 3,
   keys: 888e6,
   bytes: 888 * GIB,
+  countMark: "~",
   opsPerSecond: 888_000,
   errorsPerSecond: 88_800,
   p99Ms: 888,

@@ -2,6 +2,7 @@
 
 import type { Resource } from "../../../operator/kube/core/api-object.ts";
 import {
+  approximate,
   BACKUPS,
   CLUSTERS,
   certManager,
@@ -361,6 +362,10 @@ export const CHANGED: readonly (readonly [what: string, resource: Resource, from
       ranges(["g"], { clientRouting: "Redirect" }),
       "cannot be Redirect",
     ],
+    ["a table becomes approximate", TABLES, table(), approximate(), fixed("keyCount")],
+    ["a table becomes exact", TABLES, approximate(), table(), "copy the data with pika import"],
+    ["the default keyCount is set explicitly", TABLES, table(), table({ keyCount: "Exact" }), ""],
+    ["an approximate table gets ordered keys", TABLES, approximate(), approximate({ orderedKeys: true }), "be true"],
     ["ordered keys are switched on", TABLES, table(), table({ orderedKeys: true }), ""],
     ["ordered keys are switched off", TABLES, table({ orderedKeys: true }), table({ orderedKeys: false }), ""],
     ["the default distribution is set explicitly", TABLES, table(), table({ distribution: "Hash" }), ""],

@@ -2,6 +2,7 @@
 
 import type { Resource } from "../../../operator/kube/core/api-object.ts";
 import {
+  approximate,
   BACKUPS,
   backup,
   CLUSTERS,
@@ -203,6 +204,9 @@ export const CREATED: readonly (readonly [what: string, resource: Resource, spec
   ["an empty tableName", TABLES, table({ tableName: "" }), ""],
   ["distribution Hash", TABLES, table({ distribution: "Hash" }), ""],
   ["an unknown distribution", TABLES, table({ distribution: "Ring" }), 'Unsupported value: "Ring"'],
+  ["an approximate table", TABLES, approximate({ orderedKeys: false, quota: { maxConnections: 5 } }), ""],
+  ["an approximate table with a size limit", TABLES, approximate({ quota: { maxBytes: "1Gi" } }), "cannot be set with"],
+  ["an approximate Range table", TABLES, ranges(["g"], { keyCount: "Approximate" }), "cannot be Range with keyCount"],
   ["ordered keys", TABLES, table({ orderedKeys: true, clientRouting: "Redirect" }), ""],
   ["a Range table", TABLES, ranges(["g", "n"], { orderedKeys: true, clientRouting: "Standalone" }), ""],
   ["1,023 split keys of the maximum length", TABLES, ranges(MOST_KEYS), ""],

@@ -30,6 +30,7 @@ export const standby = (more: Spec = {}, spec: Spec = {}): Spec =>
 export const restore = (more: Spec = {}): Spec => table({ restore: more });
 export const ranges = (splitKeys: readonly unknown[], more: Spec = {}): Spec =>
   table({ distribution: "Range", splitKeys, ...more });
+export const approximate = (more: Spec = {}): Spec => table({ keyCount: "Approximate", ...more });
 export const MOST_KEYS = Array.from({ length: 1023 }, (_, index) => `${1000 + index}`.padStart(256, "k"));
 export const TIME = "2026-12-27T09:30:00Z";
 export const certManager = { issuerRef: { name: "i" } };

@@ -134,6 +134,14 @@ spec:
                   message: "spec.distribution cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore"
                 - rule: "!has(self.splitKeys) || !has(oldSelf.splitKeys) || self.splitKeys == oldSelf.splitKeys"
                   message: "spec.splitKeys cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore"
+                - rule: (has(self.keyCount) && self.keyCount == 'Approximate') == (has(oldSelf.keyCount) && oldSelf.keyCount == 'Approximate')
+                  message: "spec.keyCount cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore"
+                - rule: "!(has(self.keyCount) && self.keyCount == 'Approximate') || !(has(self.distribution) && self.distribution == 'Range')"
+                  message: "spec.distribution cannot be Range with keyCount Approximate, because a Range table has ordered keys: use Hash, or use a table with keyCount Exact"
+                - rule: "!(has(self.keyCount) && self.keyCount == 'Approximate') || !has(self.orderedKeys) || !self.orderedKeys"
+                  message: "spec.orderedKeys cannot be true with keyCount Approximate, because the ordered index must know which keys are new: leave it out, or use a table with keyCount Exact"
+                - rule: "!(has(self.keyCount) && self.keyCount == 'Approximate') || !has(self.quota) || !has(self.quota.maxBytes)"
+                  message: "spec.quota.maxBytes cannot be set with keyCount Approximate, because the table's size can be too high: leave it out, or use a table with keyCount Exact"
                 - rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))"
                   message: spec.tableName must be at most 40 lower-case letters, digits and '-', starting with a letter, and not 'admin', which is the administrator
                 - rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : (has(self.consistency) && self.consistency == 'Consistent') ? 3 : 2)"
@@ -234,6 +242,12 @@ spec:
                 orderedKeys:
                   type: boolean
                   description: Keeps an ordered index of the keys, so that KEYS and SCAN with a prefix and the range commands read only what they return. It can be changed, and the index is built in the background. Defaults to false, to true with distribution Range, and to the source's value in a standby. Needs feature level 3.
+                keyCount:
+                  type: string
+                  description: Approximate overwrites strings without reading them from disk. DBSIZE and the table's size can then be too high, and expired keys are removed later. It excludes quota.maxBytes and ordered keys, and needs feature level 7. Defaults to Exact. It cannot be changed.
+                  enum:
+                    - Exact
+                    - Approximate
                 passwordSecretRef:
                   type: object
                   description: Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, anybody who can connect can use the table.
@@ -848,7 +862,7 @@ spec:
                 keys:
                   type: integer
                   format: int64
-                  description: Number of keys, rounded to two significant digits. Absent during a restore.
+                  description: Number of keys, rounded to two significant digits. Absent during a restore. With keyCount Approximate, it can be too high.
                   minimum: 0
                   maximum: 9007199254740991
                 bytes:
@@ -859,7 +873,7 @@ spec:
                   maximum: 9007199254740991
                 size:
                   type: string
-                  description: bytes for people, such as 1.2GiB.
+                  description: bytes for people, such as 1.2GiB. It begins with ~ if the table has keyCount Approximate.
                   maxLength: 16
                 usageTime:
                   type: string

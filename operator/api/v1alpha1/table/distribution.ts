@@ -32,7 +32,7 @@ export const RANGE_IS_ORDERED =
   "cannot be false with distribution Range, which always keeps keys in order: leave it out";
 export const RANGE_CANNOT_REDIRECT =
   "cannot be Redirect with distribution Range, because cluster clients find a key's node by its hash: use Forward or Standalone";
-export const RANGES_ARE_FIXED =
+export const NEEDS_NEW_TABLE =
   "cannot be changed: create a new table and copy the data with pika import, or restore a backup into it with spec.restore";
 
 /** Returns an error if the distribution fields contradict each other. The split keys themselves are checked by their schema. */
@@ -66,12 +66,12 @@ export function findRangeChange(stored: KeyLayout, wanted: KeyLayout): Distribut
   const [has, wants] = [stored.splitKeys, wanted.splitKeys];
   if (isSameData(has, wants)) return undefined;
   if (has === undefined || wants === undefined) {
-    return { field: "distribution", message: `has distribution ${distributionOf(stored)}, which ${RANGES_ARE_FIXED}` };
+    return { field: "distribution", message: `has distribution ${distributionOf(stored)}, which ${NEEDS_NEW_TABLE}` };
   }
   const index = has.findIndex((key, at) => key !== wants[at]);
   const difference =
     has.length === wants.length
       ? `another key at splitKeys[${index}]`
       : `${has.length + 1} ranges, not ${wants.length + 1}`;
-  return { field: "splitKeys", message: `has ${difference}, and splitKeys ${RANGES_ARE_FIXED}` };
+  return { field: "splitKeys", message: `has ${difference}, and splitKeys ${NEEDS_NEW_TABLE}` };
 }

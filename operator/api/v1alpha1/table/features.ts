@@ -1,6 +1,6 @@
 /**
- * Converts a PikaTable's `users`, `quota`, `priority`, `readOnly`, `redisVersion` and `modules` to fields of the TableSpec that
- * is sent to the managers. The operator and `pika up` share this code. Pure.
+ * Converts a PikaTable's `users`, `quota`, `priority`, `readOnly`, `redisVersion`, `modules` and `keyCount` to fields of the
+ * TableSpec that is sent to the managers. The operator and `pika up` share this code. Pure.
  * - A field that the table does not use is omitted, because older managers would not store it.
  * - If a field is invalid, the value that the managers already have is kept. A new user that is invalid is omitted.
  * - An invalid field does not block the others. For example, one user can be removed while another user's Secret is missing.
@@ -14,8 +14,9 @@ import { MAX_RULES_LENGTH, type TableUser } from "../../../../node/meta/tables/t
 import { bytesOfQuantity } from "../fields.ts";
 import { type Passwords, readPasswords, type SecretFault, type SecretLookup } from "../passwords.ts";
 import type { PikaTable } from "../pika-table.ts";
+import { storedKeyCount } from "./key-count.ts";
 
-type Feature = "users" | "quota" | "priority" | "readOnly" | "redisVersion" | "modules";
+type Feature = "users" | "quota" | "priority" | "readOnly" | "redisVersion" | "modules" | "keyCount";
 type Spec = Pick<PikaTable["spec"], Feature>;
 type UserSpec = NonNullable<Spec["users"]>[number];
 
@@ -54,7 +55,7 @@ export function convertFeatures(spec: Spec, sources: FeatureSources): ConvertedF
       ...(spec.priority && spec.priority !== "Normal" && { priority: spec.priority }),
       ...(spec.readOnly && { readOnly: true }),
       ...(spec.redisVersion === "7.4" && { redisVersion: spec.redisVersion }),
-      ...dropAbsent({ modules: storedModules(spec.modules) }),
+      ...dropAbsent({ modules: storedModules(spec.modules), keyCount: storedKeyCount(spec) }),
     },
     faults: [...converted.flatMap(({ faults }) => faults), ...(fault ? [fault] : [])],
     passwords: new Map(converted.flatMap(({ user, passwords }) => (user && passwords ? [[user.name, passwords]] : []))),

@@ -5,11 +5,12 @@ import { RESOURCE_NAME_RULE, type ValidationRule } from "../fields.ts";
 import { TWO_REPLICAS_FAULT } from "./consistency.ts";
 import {
   KEYS_NEED_RANGE,
+  NEEDS_NEW_TABLE,
   RANGE_CANNOT_REDIRECT,
   RANGE_IS_ORDERED,
   RANGE_NEEDS_KEYS,
-  RANGES_ARE_FIXED,
 } from "./distribution.ts";
+import { APPROXIMATE_HAS_NO_ORDER, APPROXIMATE_HAS_NO_RANGES, APPROXIMATE_HAS_NO_SIZE_LIMIT } from "./key-count.ts";
 
 /**
  * The CEL expression for the table's name in the cluster. It reads `metadata.name`, so it works only in rules at the root of the
@@ -19,6 +20,7 @@ const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self
 
 const IS_CONSISTENT = "(has(self.consistency) && self.consistency == 'Consistent')";
 const IS_RANGE = "(has(self.distribution) && self.distribution == 'Range')";
+const IS_APPROXIMATE = "(has(self.keyCount) && self.keyCount == 'Approximate')";
 const LEADERS = "(has(self.leaders) ? self.leaders : 'Spread')";
 
 function ofOld(expression: string): string {
@@ -101,10 +103,23 @@ const DISTRIBUTION_RULES: readonly ValidationRule[] = [
     rule: `!${IS_RANGE} || !has(self.clientRouting) || self.clientRouting != 'Redirect'`,
     message: `spec.clientRouting ${RANGE_CANNOT_REDIRECT}`,
   },
-  { rule: `${IS_RANGE} == ${ofOld(IS_RANGE)}`, message: `spec.distribution ${RANGES_ARE_FIXED}` },
+  { rule: `${IS_RANGE} == ${ofOld(IS_RANGE)}`, message: `spec.distribution ${NEEDS_NEW_TABLE}` },
   {
     rule: "!has(self.splitKeys) || !has(oldSelf.splitKeys) || self.splitKeys == oldSelf.splitKeys",
-    message: `spec.splitKeys ${RANGES_ARE_FIXED}`,
+    message: `spec.splitKeys ${NEEDS_NEW_TABLE}`,
+  },
+];
+
+const KEY_COUNT_RULES: readonly ValidationRule[] = [
+  { rule: `${IS_APPROXIMATE} == ${ofOld(IS_APPROXIMATE)}`, message: `spec.keyCount ${NEEDS_NEW_TABLE}` },
+  { rule: `!${IS_APPROXIMATE} || !${IS_RANGE}`, message: `spec.distribution ${APPROXIMATE_HAS_NO_RANGES}` },
+  {
+    rule: `!${IS_APPROXIMATE} || !has(self.orderedKeys) || !self.orderedKeys`,
+    message: `spec.orderedKeys ${APPROXIMATE_HAS_NO_ORDER}`,
+  },
+  {
+    rule: `!${IS_APPROXIMATE} || !has(self.quota) || !has(self.quota.maxBytes)`,
+    message: `spec.quota.maxBytes ${APPROXIMATE_HAS_NO_SIZE_LIMIT}`,
   },
 ];
 
@@ -122,6 +137,7 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
     `${IS_RANGE} || (has(self.slots) ? self.slots : 64) == (has(oldSelf.slots) ? oldSelf.slots : 64)`,
   ),
   ...DISTRIBUTION_RULES,
+  ...KEY_COUNT_RULES,
   {
     rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))",
     message:

@@ -36,14 +36,20 @@ export const tableStatus = z
       .min(0)
       .meta({ format: "int64" })
       .optional()
-      .describe("Number of keys, rounded to two significant digits. Absent during a restore."),
+      .describe(
+        "Number of keys, rounded to two significant digits. Absent during a restore. With keyCount Approximate, it can be too high.",
+      ),
     bytes: z
       .int()
       .min(0)
       .meta({ format: "int64" })
       .optional()
       .describe("Bytes stored, rounded to two significant digits."),
-    size: z.string().max(16).optional().describe("bytes for people, such as 1.2GiB."),
+    size: z
+      .string()
+      .max(16)
+      .optional()
+      .describe("bytes for people, such as 1.2GiB. It begins with ~ if the table has keyCount Approximate."),
     usageTime: usageTime.optional(),
     address: z.string().max(512).optional().describe("The address that clients connect to."),
     binding: z

@@ -52,6 +52,7 @@ function describe({ name, spec }: TableReply): string {
   const fields = [
     `tableName: ${name}`,
     ...listLayoutFields(name, spec),
+    ...(spec.keyCount ? [`keyCount: ${spec.keyCount}`] : []),
     ...(spec.replicas === null ? [] : [`replicas: ${spec.replicas}`]),
     ...(spec.consistency === "Consistent" ? ["consistency: Consistent"] : []),
     ...(spec.leaders === "Together" ? ["leaders: Together"] : []),

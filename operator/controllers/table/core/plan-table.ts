@@ -8,6 +8,7 @@ import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
 import { hasHeardNodes } from "../../../api/v1alpha1/table/eviction-guard.ts";
+import { findKeyCountChange, findKeyCountFault } from "../../../api/v1alpha1/table/key-count.ts";
 import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { isDeclared } from "../../../api/v1alpha1/table/standby-spec.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -150,7 +151,7 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   const wanted = withStandby(observation, known, ordinary);
   const impossible =
     findStandbyFault(observation, known) ??
-    judgeDistribution(observation, known, wanted) ??
+    judgeLayout(observation, known, wanted) ??
     findRestoreFault(observation, known);
   if (impossible) return { blocker: impossible, desired: undefined, known };
   const { spec, fault } = holdBack(observation, wanted, stored);
@@ -181,19 +182,19 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
 }
 
 /**
- * Validates how the spec distributes keys among slots: by hash, or by ranges with split keys.
- * For an existing table, the distribution must also match what the managers have stored, which the API server cannot check.
+ * Validates how the spec distributes keys among slots, by hash or by ranges with split keys, and how it counts them.
+ * For an existing table, both must also match what the managers have stored, which the API server cannot check.
  * A standby is exempt from that second check, because the managers perform it.
  */
-function judgeDistribution(
+function judgeLayout(
   { spec }: TableObservation,
   known: TableReply | undefined,
   wanted: DeclaredSpec,
 ): Blocker | undefined {
-  const fault = findDistributionFault(spec);
+  const fault = findDistributionFault(spec) ?? findKeyCountFault(spec);
   if (fault) return fail("InvalidSpec", `spec.${fault.field} ${fault.message}`);
   if (!known || wanted.replicaOf) return undefined;
-  const change = findRangeChange(known.spec, wanted);
+  const change = findRangeChange(known.spec, wanted) ?? findKeyCountChange(known.spec, wanted);
   return change && fail("Immutable", `spec.${change.field}: the existing table ${known.name} ${change.message}`);
 }
 

@@ -6,6 +6,7 @@
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { DEFAULT_SLOTS, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
+import { findKeyCountChange, storedKeyCount } from "../../../api/v1alpha1/table/key-count.ts";
 import { declareStandby, standbyPlanOf } from "../../../api/v1alpha1/table/standby-spec.ts";
 import { type Blocker, waitFor } from "../../core/task.ts";
 import { clusterNameOf, type LiveTable, type TableSpec, tableNameOf } from "./table-observation.ts";
@@ -58,8 +59,10 @@ function canAdopt(table: LiveTable, known: TableReply): boolean {
   if (spec.restore || spec.replicaOf) return false;
   if (known.standby && known.standby.state !== "Promoted") return false;
   const { splitKeys: _, ...stored } = known.spec;
-  const wanted = declareStandby({ ...stored, ...keyLayoutOf(spec) }, standbyPlanOf(spec, known.name), known);
-  return wanted.slots === known.spec.slots && findRangeChange(known.spec, wanted) === undefined;
+  const ordinary = { ...stored, ...keyLayoutOf(spec), keyCount: storedKeyCount(spec) };
+  const wanted = declareStandby(ordinary, standbyPlanOf(spec, known.name), known);
+  const change = findRangeChange(known.spec, wanted) ?? findKeyCountChange(known.spec, wanted);
+  return wanted.slots === known.spec.slots && change === undefined;
 }
 
 function isOlder(a: LiveTable, b: LiveTable): boolean {

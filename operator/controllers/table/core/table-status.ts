@@ -1,6 +1,7 @@
 /** Builds the status of a PikaTable from its observed state and its plan. Pure. */
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { countMarkOf } from "../../../../node/meta/tables/key-count.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { isWritten } from "../../../kube/core/status-change.ts";
 import { PORTS } from "../../../resources/child-names.ts";
@@ -85,7 +86,9 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
     observedGeneration: live.metadata.generation ?? 0,
     ...(replicas === undefined ? {} : { replicas }),
     ...(slots === undefined ? {} : { slots }),
-    ...(usage ? { ...usage.values, size: sizeText(usage.values.bytes), usageTime: usage.time } : {}),
+    ...(usage
+      ? { ...usage.values, size: countMarkOf(spec) + sizeText(usage.values.bytes), usageTime: usage.time }
+      : {}),
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
     ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
     ...(plan.userBindings?.length ? { userBindings: plan.userBindings.map((name) => ({ name })) } : {}),

@@ -234,7 +234,9 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
 function matchDeclared(declared: TableRecord, found: TopologyTable): TableRecord | undefined {
   const isOrdinary = !declared.table.standby && !found.standby;
   const isAlike = isOrdinary && hasSameLayout(declared.table, found);
-  return matchFoundStandby(declared, found) ?? (isAlike ? declared : undefined);
+  const match = matchFoundStandby(declared, found) ?? (isAlike ? declared : undefined);
+  // The stored slots keep their kind of counts, whatever the new record says.
+  return match?.table.keyCount === found.keyCount ? match : undefined;
 }
 
 /** Whether every key maps to the same slot in both tables. */
@@ -244,7 +246,8 @@ function hasSameLayout(a: TopologyTable, b: TopologyTable): boolean {
 
 function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionInput): TableRecord {
   const ranges = table.firstKeys && { splitKeys: splitKeysOf(table.firstKeys) };
-  const spec = { ...specFieldsOf(table), slots: table.slots, replicas: table.replicas, ...ranges };
+  const { slots, replicas, keyCount } = table;
+  const spec = { ...specFieldsOf(table), slots, replicas, ...ranges, ...(keyCount && { keyCount }) };
   const usersEpoch = table.users && found.epoch;
   return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, usersEpoch, table };
 }

@@ -58,3 +58,9 @@ test("viewUsers escapes ACL rules, and shows no rules for ACL SETUSER users if t
   expect(viewUsers(table, { users })).toEqual([{ ...guest, rules: "on nopass +ping", isOpen: true }, declared]);
   expect([table, tableReply(2)].map((one) => describeTableRow(one, undefined).hasPassword)).toEqual([true, false]);
 });
+
+test("the counts of an approximate table are marked", () => {
+  const exact = tableReply(1);
+  const approximate = { ...exact, spec: { ...exact.spec, keyCount: "Approximate" as const } };
+  expect([exact, approximate].map((one) => describeTableRow(one, undefined).countMark)).toEqual(["", "~"]);
+});

@@ -230,3 +230,10 @@ test("status lists the tables with ordered keys, and the progress of their index
   ]);
   expect((await print({}, {}, {})).flat()).not.toContain("ORDERED");
 });
+
+test("status marks the key count and the size of an approximate table", async () => {
+  const spec = { passwordHashes: [], keyCount: "Approximate" } as unknown as TableReply["spec"];
+  const rowOf = async (table: object) => (await print({}, {}, { keys: 7, ...table })).find(([name]) => name === "t");
+  expect(await rowOf({ spec })).toEqual(expect.arrayContaining(["~7", "~0 B"]));
+  expect(await rowOf({})).toEqual(expect.arrayContaining(["7", "0 B"]));
+});

@@ -1,4 +1,4 @@
-/** Ordered keys and ranges in the plan, the status and the events of a PikaTable. */
+/** Ordered keys, ranges and `keyCount` in the plan, the status and the events of a PikaTable. */
 
 import { expect, test } from "vitest";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
@@ -14,6 +14,7 @@ import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../su
 import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const ORDERED = { orderedKeys: true };
+const APPROXIMATE = { keyCount: "Approximate" };
 const RANGES = { distribution: "Range", splitKeys: ["g", "n"] };
 
 interface Scene {
@@ -50,7 +51,7 @@ const conditionOf = ({ conditions }: TableStatus, type: string) => conditions?.f
 
 /** What the managers say once they have the spec. */
 function store(spec: object, percent?: number): TableReply {
-  const { desired } = plan(see(spec));
+  const { desired } = plan(see(spec, { level: 7 }));
   const total = desired?.spec.slots;
   const slots = { total, withLeader: total, underReplicated: 0, lost: 0 };
   const index = percent !== undefined && { orderedKeys: { isReady: percent === 100, percent } };
@@ -81,8 +82,10 @@ test.each([
     /^spec.distribution: the existing table orders has distribution Hash/,
   ],
   [{ ...RANGES, splitKeys: ["g"] }, { slots: 2 }, /^spec.distribution: .* has distribution Range/],
+  [{}, APPROXIMATE, /^spec.keyCount: the existing table orders has keyCount Exact.*pika import.*spec.restore/],
+  [APPROXIMATE, { keyCount: "Exact" }, /^spec.keyCount: .* has keyCount Approximate/],
   [RANGES, { ...RANGES, splitKeys: ["g", "m"] }, /^spec.splitKeys: .* at splitKeys\[1\].*spec.restore/],
-])("an existing table with other ranges is not adopted: %#", (has, wants, message) => {
+])("an existing table with other ranges or another keyCount is not adopted: %#", (has, wants, message) => {
   expect(plan(see(wants, { known: { ...store(has), owner: "former" } }))).toMatchObject({
     desired: undefined,
     blocker: { kind: "Fail", reason: "Immutable", message: expect.stringMatching(message) },
@@ -93,6 +96,7 @@ test("the condition for an orphaned table lists the spec fields needed to adopt 
   const describe = (spec: object) =>
     reportOrphans({ ...observe({ nodes: {} }), orphanedTables: [store(spec)] }).conditions[0]?.message;
   expect(describe(RANGES)).toContain('{tableName: orders, distribution: Range, splitKeys: ["g","n"]}');
+  expect(describe(APPROXIMATE)).toContain("{tableName: orders, slots: 64, keyCount: Approximate}");
   expect(describe(ORDERED)).toContain("{tableName: orders, slots: 64, orderedKeys: true}");
   expect(describe({ ...RANGES, splitKeys: ["g".repeat(200)] })).toContain("status --table orders -o json");
 });
@@ -128,4 +132,20 @@ test("OrderedKeysReady reports an index build that waits for disk space", () => 
   const orderedKeys = { isReady: false, percent: 5, readyReplicas: 0, replicas: 2, fullNodes: ["demo-nodes-1"] };
   const status = statusOf(see(ORDERED, { known: { ...store(ORDERED), orderedKeys } }));
   expect(conditionOf(status, "OrderedKeysReady")?.message).toContain("waits for disk space on demo-nodes-1");
+});
+
+test("an approximate table is not created below feature level 7, or with a field that needs exact counts", () => {
+  const waiting = { desired: undefined, blocker: { message: expect.stringMatching(/^spec.keyCount .*level 7/) } };
+  expect(plan(see(APPROXIMATE, { level: 6 }))).toMatchObject(waiting);
+  expect(plan(see({ ...APPROXIMATE, quota: { maxBytes: "1Gi" } }, { level: 7 }))).toMatchObject({
+    desired: undefined,
+    blocker: { reason: "InvalidSpec", message: expect.stringMatching(/^spec.quota.maxBytes cannot be set/) },
+  });
+});
+
+test("an approximate table is sent to the managers once, and its size is marked in the status", () => {
+  const known = { ...store(APPROXIMATE), keys: 10, bytes: 2048 };
+  const settled = see(APPROXIMATE, { known, level: 7 });
+  expect([known.spec.keyCount, plan(settled).desired]).toEqual(["Approximate", undefined]);
+  expect(statusOf(settled).size).toMatch(/^~2/);
 });

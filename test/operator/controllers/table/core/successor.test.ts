@@ -4,6 +4,7 @@ import { findConflict, findSuccessor } from "../../../../../operator/controllers
 import type { LiveTable } from "../../../../../operator/controllers/table/core/table-observation.ts";
 
 const DELETED = { deletionTimestamp: "2026-01-02T00:00:00Z" };
+const APPROXIMATE = { keyCount: "Approximate" };
 const RANGES = { spec: { slots: 2, splitKeys: ["m"] } };
 
 /** The creation times are equal, so the names give the order of age. */
@@ -29,6 +30,10 @@ test.each<[string, boolean, LiveTable, object]>([
   ],
   ["no replicaOf, and the table is a standby", false, table("b"), { standby: { state: "Following" } }],
   ["another slot count", false, table("b", { slots: 64 }), {}],
+  ["the same keyCount", true, table("b", APPROXIMATE), { spec: { slots: 2, ...APPROXIMATE } }],
+  ["keyCount Exact, like the table", true, table("b", { keyCount: "Exact" }), {}],
+  ["keyCount Approximate, and the table is exact", false, table("b", APPROXIMATE), {}],
+  ["no keyCount, and the table is approximate", false, table("b"), { spec: { slots: 2, ...APPROXIMATE } }],
   ["other ranges", false, table("b", { splitKeys: ["n"] }), RANGES],
   ["another distribution", false, table("b"), RANGES],
   ["spec.restore", false, table("b", { restore: {} }), {}],

@@ -262,3 +262,16 @@ test.each([
   expect(record?.table.name.replace(/-\d+$/, "")).toBe(name);
   expect(record).toMatchObject({ spec: { splitKeys: ["g"] }, table: { firstKeys: ["", "Zw=="], orderedKeys: true } });
 });
+
+test.each([
+  ["no table", undefined, "a"],
+  ["an approximate table", { keyCount: "Approximate" } as const, "a"],
+  ["an exact table", {}, "a-lost"],
+])("a recovered table stays approximate if its name was declared for %s", (_what, spec, name) => {
+  const approximate = { keyCount: "Approximate" } as const;
+  const { lost, found, restored } = lose((state) => put(withLevel(state, 7), "a", approximate));
+  const state = adopt(spec ? put(withLevel(restored, 7), "a", spec) : restored, found);
+  const record = [...state.tables.values()].find(({ table }) => table.hashSeed === identityOf(lost, "a"));
+  expect(record?.table.name.replace(/-\d+$/, "")).toBe(name);
+  expect(record).toMatchObject({ spec: approximate, table: approximate });
+});
