@@ -25,6 +25,7 @@ import type { Quotas } from "../quota/quotas.ts";
 import type { FollowingStatus } from "../replication/streams/follower.ts";
 import { CommandRate, countExecuted } from "./command-rate.ts";
 import { DiskWaits } from "./disk-waits.ts";
+import { ExpiryWatch } from "./expiry-watch.ts";
 import type { NodeReport } from "./manager-agent.ts";
 import { type ReplicaIndex, reportOrderedKeys } from "./ordered-keys-progress.ts";
 import type { Peering } from "./peering.ts";
@@ -84,6 +85,7 @@ export class NodeReporter implements NodeReport {
   readonly #thread = new ThreadLoad();
   readonly #diskWaits = new DiskWaits();
   readonly #reads = new ReadLoad();
+  readonly #expiry = new ExpiryWatch();
   readonly #slotTimes = new SlotTimes();
   #lostSeen = { entries: 0, sinceMs: 0 };
   #reportedLoss: NodeLoad["lostWrites"];
@@ -188,10 +190,13 @@ export class NodeReporter implements NodeReport {
     const orderedKeys = reportOrderedKeys(this.#indexes());
     const slotsAhead = this.#slotsAhead();
     const failingCopies = this.#failingCopies();
+    const isApproximate = (table: TableId) => this.#sources.topology?.()?.tables.get(table)?.keyCount === "Approximate";
+    const lateExpiry = data ? this.#expiry.report(data, clock.monotonicMs(), isApproximate) : [];
     const limitBytes = this.#sources.memoryLimitBytes;
     return {
       ...(slotsAhead.length > 0 && { slotsAhead }),
       ...(failingCopies.length > 0 && { failingCopies }),
+      ...(lateExpiry.length > 0 && { lateExpiry }),
       ...(quotas.length > 0 && { quotas }),
       ...(orderedKeys.length > 0 && { orderedKeys }),
       opsPerSecond: Math.max(0, server()?.statistics.commandsPerSecond ?? 0),

@@ -28,10 +28,24 @@ class RecentGrowth {
   }
 }
 
+class RecentReads {
+  readonly #readMs = new RecentGrowth();
+  readonly #readCount = new RecentGrowth();
+  readonly #overwriteCount = new RecentGrowth();
+
+  /** Returns the reader's recent time, and the part of it that overwrites took. */
+  update(reader: Reader, keptShare: number): { readonly readMs: number; readonly overwriteMs: number } {
+    const readMs = this.#readMs.update(reader.readMs, keptShare);
+    const readCount = this.#readCount.update(reader.readCount, keptShare);
+    const overwriteCount = this.#overwriteCount.update(reader.overwriteCount, keptShare);
+    return { readMs, overwriteMs: readCount > 0 ? (readMs * overwriteCount) / readCount : 0 };
+  }
+}
+
 export class ReadLoad {
   readonly #hits = new RecentGrowth();
   readonly #misses = new RecentGrowth();
-  readonly #readMs = new WeakMap<Reader, RecentGrowth>();
+  readonly #reads = new WeakMap<Reader, RecentReads>();
   #backlogShare = 0;
   #lastMs: number | undefined;
   #delayedAtMs = Number.NEGATIVE_INFINITY;
@@ -46,18 +60,27 @@ export class ReadLoad {
     const lookups = hits + this.#misses.update(sample.misses, keptShare);
     let [totalMs, mainMs] = [0, 0];
     let main: Reader | undefined;
+    const overwriteMsByTable = new Map<TableId, number>();
     for (const reader of sample.readers) {
-      const readMs = this.#readMs.getOrInsert(reader, new RecentGrowth()).update(reader.readMs, keptShare);
+      const recent = this.#reads.getOrInsertComputed(reader, () => new RecentReads());
+      const { readMs, overwriteMs } = recent.update(reader, keptShare);
+      const table = reader.table as TableId | undefined;
+      if (table !== undefined && overwriteMs > 0)
+        overwriteMsByTable.set(table, (overwriteMsByTable.get(table) ?? 0) + overwriteMs);
       totalMs += readMs;
       if (readMs > mainMs) [main, mainMs] = [reader, readMs];
     }
     const inFlight = Math.round((10 * totalMs) / AVERAGE_MS) / 10;
     const percent = Math.round((100 * mainMs) / totalMs);
+    const [overwrites] = [...overwriteMsByTable]
+      .map(([table, overwriteMs]) => ({ table, percent: Math.round((100 * overwriteMs) / totalMs) }))
+      .sort((a, b) => b.percent - a.percent);
     return {
       inFlight,
       backlogPercent: Math.round(100 * this.#backlogShare),
       ...(lookups >= 1 && { hitPercent: Math.round((1000 * hits) / lookups) / 10 }),
       ...(main && inFlight > 0 && { main: { kind: main.kind, table: main.table as TableId | undefined, percent } }),
+      ...(overwrites && inFlight > 0 && overwrites.percent > 0 && { overwrites }),
       ...(nowMs - this.#delayedAtMs < AVERAGE_MS && { hasDelayedWrites: true }),
     };
   }

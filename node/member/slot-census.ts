@@ -1,6 +1,7 @@
 /**
- * Adds up, by table, the size and the lag of the slots that this node leads. A node may hold many thousands of replicas, so the
- * census runs in steps between commands. A slot that changes its role meanwhile may be counted in either role.
+ * Adds up, by table, the size and the lag of the slots that this node leads, and finds the expiry lag of all its replicas.
+ * A node may hold many thousands of replicas, so the census runs in steps between commands.
+ * A slot that changes its role meanwhile may be counted in either role.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -13,6 +14,7 @@ import { LagMarks } from "../replication/core/lag-marks.ts";
 import { isLearnerIn } from "../replication/core/learners.ts";
 import type { ReplicationLeader } from "../replication/streams/leader.ts";
 import type { SlotReplica } from "../shard/replica/slot-replica.ts";
+import { measureExpiryLagMs, type WatchedPlane } from "./expiry-watch.ts";
 
 export const STEP_REPLICAS = 512;
 
@@ -53,6 +55,8 @@ export class LedSlots {
 export class Census {
   /** Totals over the slots that this node leads, by table. A table is absent if the node leads none of its slots. */
   readonly tables = new Map<TableId, LedSlots>();
+  /** The longest expiry lag of each table's replicas. A table is absent if nothing is due. */
+  readonly expiryLagsMs = new Map<TableId, number>();
   replicaCount = 0;
   leadingCount = 0;
   /** The lag of all followers, including learners. */
@@ -66,9 +70,8 @@ export class Census {
   }
 }
 
-export interface SlotCensusDeps {
+export interface SlotCensusDeps extends WatchedPlane {
   readonly clock: Clock;
-  readonly replicas: { all(): Iterable<SlotReplica> };
   /** The source of follower lag and consensus statistics. Undefined on a standalone node. */
   readonly replication:
     | {
@@ -89,11 +92,13 @@ export class SlotCensus {
   }
 
   *take(): Steps<Census> {
-    const { clock, replicas, replication } = this.#deps;
+    const { clock, replicas, engine, replication } = this.#deps;
     const census = new Census();
     let nowMs = clock.monotonicMs();
     for (const replica of replicas.all()) {
       if (replica.role === "leader") this.#countLeader(census, replica, nowMs);
+      const lagMs = measureExpiryLagMs(engine, replica);
+      if (lagMs > (census.expiryLagsMs.get(replica.table) ?? 0)) census.expiryLagsMs.set(replica.table, lagMs);
       if (++census.replicaCount % STEP_REPLICAS !== 0) continue;
       yield;
       nowMs = clock.monotonicMs();

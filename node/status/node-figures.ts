@@ -35,7 +35,7 @@ export class NodeFigures {
     this.#deps = deps;
     this.series = deps.series;
     this.pace = new Pace(deps.plane.engine.account, "monitoring");
-    this.#slots = new SlotCensus({ ...deps, replicas: deps.plane.replicas });
+    this.#slots = new SlotCensus({ ...deps, replicas: deps.plane.replicas, engine: deps.plane.engine });
   }
 
   /** Updates the statistics of the storage engine, the slots and the tables. Await each call before making the next. */
@@ -55,6 +55,7 @@ export class NodeFigures {
         keyspace: plane.executors.keyspaceOf(id),
         commits: replication?.consensus.commitDurationsOf(id),
         led: this.census.tables.get(id),
+        expiryLagMs: this.census.expiryLagsMs.get(id) ?? 0,
         clientCount: clientCounts.get(id) ?? 0,
         threadMs: plane.engine.account.tableMsOf(id),
       };

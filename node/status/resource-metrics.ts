@@ -66,6 +66,11 @@ export function observeResources(metrics: Metrics, node: ObservedResources): voi
     () => plane.engine.measureCacheUse().misses,
   );
   observe("cache_evictions_total", "entries dropped from the cache to make room", () => plane.engine.stats.evictions);
+  observe(
+    "swept_records_total",
+    "records that sweeps have read in order, to remove expired keys or to correct approximate counts",
+    () => plane.engine.sweeper.readCount,
+  );
   observe("data_bytes", "size of the data directory, including the binlog", () => storage.diskBytes);
   observe("binlog_bytes", "size of the binlog", () => plane.log.sizeBytes());
   observe("engine_compactions_total", "compactions of the storage engine", () => figures.store.compactionCount);

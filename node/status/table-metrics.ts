@@ -4,9 +4,11 @@ import type { Metrics } from "../base/metrics.ts";
 import { COMMAND_KINDS, ERROR_REASONS } from "../calls/command-counts.ts";
 import type { TableRow, TableSeries } from "./table-series.ts";
 
+type Observe = (name: string, help: string, read: (row: TableRow) => number) => void;
+
 export function observeTables(metrics: Metrics, series: TableSeries): void {
   observeCommands(metrics, series);
-  const observe = (name: string, help: string, read: (row: TableRow) => number) =>
+  const observe: Observe = (name, help, read) =>
     metrics.observeEach({ name: `pika_table_${name}`, help, labels: ["table"] }, () =>
       series.rows.values().map((row) => [[row.name], read(row)]),
     );
@@ -21,21 +23,7 @@ export function observeTables(metrics: Metrics, series: TableSeries): void {
     "time of this node's command thread that the table's commands and background work took; max of the rate over nodes",
     ({ threadMs }) => threadMs / 1000,
   );
-  observe(
-    "keyspace_hits_total",
-    "keys that reads found, at the node that executed them; sum over nodes",
-    ({ keyspace }) => keyspace.hits,
-  );
-  observe(
-    "keyspace_misses_total",
-    "keys that reads did not find, at the node that executed them; sum over nodes",
-    ({ keyspace }) => keyspace.misses,
-  );
-  observe(
-    "expired_keys_total",
-    "expired keys that this node removed as a leader; sum over nodes",
-    ({ keyspace }) => keyspace.expiredKeys,
-  );
+  observeKeyspace(observe);
   observe("slots_led", "slots that this node leads; sum over nodes", ({ led }) => led.slotCount);
   observe("keys", "keys in the slots led here; sum over nodes", ({ led }) => led.keyCount);
   observe("bytes", "bytes of keys and values in the slots led here; sum over nodes", ({ led }) => led.sizeBytes);
@@ -76,6 +64,29 @@ export function observeTables(metrics: Metrics, series: TableSeries): void {
   metrics.observe(
     { name: "pika_node_tables_aggregated", help: 'tables beyond metricsTables, which are summed as table="(other)"' },
     () => series.aggregatedCount,
+  );
+}
+
+function observeKeyspace(observe: Observe): void {
+  observe(
+    "keyspace_hits_total",
+    "keys that reads found, at the node that executed them; sum over nodes",
+    ({ keyspace }) => keyspace.hits,
+  );
+  observe(
+    "keyspace_misses_total",
+    "keys that reads did not find, at the node that executed them; sum over nodes",
+    ({ keyspace }) => keyspace.misses,
+  );
+  observe(
+    "expired_keys_total",
+    "expired keys that this node removed as a leader; sum over nodes",
+    ({ keyspace }) => keyspace.expiredKeys,
+  );
+  observe(
+    "expiry_lag_seconds",
+    "how long the oldest expired key has waited for its removal, in the leaders and followers here; max over nodes",
+    ({ expiryLagMs }) => expiryLagMs / 1000,
   );
 }
 

@@ -35,6 +35,8 @@ export interface TableSample {
   /** The table's commit latencies. Undefined unless it is a consistent table. */
   readonly commits: Durations | undefined;
   readonly led: LedSlots | undefined;
+  /** The longest expiry lag of the table's replicas on this node, including followers. */
+  readonly expiryLagMs: number;
   readonly clientCount: number;
   /** The command thread's time charged to the table since the node started. */
   readonly threadMs: number;
@@ -71,11 +73,18 @@ class Counters {
 export class TableRow extends Counters {
   readonly name: string;
   led = new LedSlots();
+  expiryLagMs = 0;
   clientCount = 0;
 
   constructor(name: string) {
     super();
     this.name = name;
+  }
+
+  resetGauges(): void {
+    this.led = new LedSlots();
+    this.expiryLagMs = 0;
+    this.clientCount = 0;
   }
 }
 
@@ -116,8 +125,7 @@ export class TableSeries {
     this.#known = known;
     this.#updatedMs = nowMs;
     const rows: TableRow[] = [];
-    this.#other.led = new LedSlots();
-    this.#other.clientCount = 0;
+    this.#other.resetGauges();
     for (const [i, table] of tables.entries()) {
       if (i % STEP_TABLES === 0 && tables.length >= STEP_TABLES) yield;
       const row = table.isChosen ? ownRowOf(table) : this.#other;
@@ -149,6 +157,7 @@ export class TableSeries {
       clientCount,
       Math.max(led?.lagMs ?? 0, led?.commitLagMs ?? 0),
       sample.threadMs - table.seen.threadMs,
+      sample.expiryLagMs,
     ];
     return table;
   }
@@ -159,11 +168,12 @@ export class TableSeries {
  * The floors, in the order of `measures`, are:
  * - per elapsed second: 100 commands, 10 errors and 100 ms of latency
  * - 1 MiB of data, 100 clients and a lag of 10 s
- * - 10 % of the command thread's time.
+ * - 10 % of the command thread's time
+ * - an expiry lag of 10 min.
  */
 function leastTotalsOf(elapsedMs: number): readonly number[] {
   const seconds = Math.max(LEAST_ROUND_MS, elapsedMs) / 1000;
-  return [100 * seconds, 10 * seconds, 100 * seconds, 1024 * 1024, 100, 10_000, 100 * seconds];
+  return [100 * seconds, 10 * seconds, 100 * seconds, 1024 * 1024, 100, 10_000, 100 * seconds, 600_000];
 }
 
 function nothingSeen(): Pick<KnownTable, "seen" | "seenTotals"> {
@@ -176,8 +186,7 @@ function totalsOf(counts: CommandCounts): KnownTable["seenTotals"] {
 
 function ownRowOf(table: KnownTable): TableRow {
   table.row ??= new TableRow(table.sample.name);
-  table.row.led = new LedSlots();
-  table.row.clientCount = 0;
+  table.row.resetGauges();
   return table.row;
 }
 
@@ -185,5 +194,6 @@ function addTo(row: TableRow, { sample, seen }: KnownTable): void {
   row.addDifference(sample, seen);
   seen.copyFrom(sample);
   if (sample.led !== undefined) row.led.add(sample.led);
+  row.expiryLagMs = Math.max(row.expiryLagMs, sample.expiryLagMs);
   row.clientCount += sample.clientCount;
 }

@@ -23,6 +23,7 @@ import { findFailingCopies } from "./rules/copies.ts";
 import { findDamage, findDiskFaults, findFillingDisks } from "./rules/disks.ts";
 import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
 import { findHeldQuotas } from "./rules/evictions.ts";
+import { findLateExpiry } from "./rules/expiry.ts";
 import { findLowIndexMemory } from "./rules/index-memory.ts";
 import { findCrowding, findOverload, findUnevenRanges } from "./rules/load.ts";
 import { findDrainsAndEvictions, findOutages } from "./rules/nodes.ts";
@@ -52,6 +53,7 @@ export const SHARED_RULES: readonly Rule[] = [
   findModeChanges,
   findFragility,
   findSaturatedDisks,
+  findLateExpiry,
   findCrowding,
   findOverload,
   findUnevenRanges,

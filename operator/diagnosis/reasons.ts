@@ -361,7 +361,14 @@ const ROWS = {
     about: "node",
     manual: "operations/sizing.md#iops",
     meaning:
-      "A node's disk has limited it for most of the last minute. The finding names the table or job that reads most.",
+      "A node's disk has limited it for most of the last minute. The finding names the table or job that reads most, and `keyCount: Approximate` if overwrites cause most reads.",
+  },
+  ExpiryBehind: {
+    severity: "warning",
+    about: "table",
+    manual: "operations/troubleshoot.md#warnings",
+    meaning:
+      "For minutes, a node has removed expired keys over 2 min late, so they pile up on its disk. A table with `keyCount: Approximate` is also allowed the time of two sweeps.",
   },
   ThreadNearlyFull: {
     severity: "warning",

@@ -12,6 +12,7 @@ import { diskReportSchema } from "../reports/disk-report.ts";
 import { diskSpeedSchema, peerDisksSchema } from "../reports/disk-speed.ts";
 import { engineReportSchema } from "../reports/engine-report.ts";
 import { failingCopiesSchema } from "../reports/failing-copies.ts";
+import { lateExpirySchema } from "../reports/late-expiry.ts";
 import { nodeBusySchema } from "../reports/node-busy.ts";
 import { orderedKeysReportSchema, orderedKeysStatusSchema } from "../reports/ordered-keys-report.ts";
 import { heldQuotaSchema, quotaReportSchema, quotaStatusSchema } from "../reports/quota-report.ts";
@@ -185,6 +186,8 @@ const nodeLoadSchema = z.object({
   slotsAhead: slotsAheadSchema.optional(),
   /** The slot copies that keep failing. Absent if there are none. */
   failingCopies: failingCopiesSchema.optional(),
+  /** The tables whose expiry is behind. Absent if there are none, and before 0.7.0. */
+  lateExpiry: lateExpirySchema.optional(),
   storage: engineReportSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
   tables: z.array(z.tuple([tableIdSchema, countSchema, countSchema])).max(MAX_HEARTBEAT_TABLES),

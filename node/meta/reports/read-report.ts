@@ -12,6 +12,8 @@ export const readReportSchema = z.object({
   backlogPercent: countSchema.optional(),
   /** The work with the largest share of the reads' time. `kind` is a key of WORK_KINDS, possibly of a later release. */
   main: z.object({ kind: z.string().max(64), table: tableIdSchema.optional(), percent: countSchema }).optional(),
+  /** The table whose overwrites of strings, by commands and by the replay, take the largest share of the reads' time. */
+  overwrites: z.object({ table: tableIdSchema, percent: countSchema }).optional(),
   /** Set if writes have been delayed in that time, because the flushes could not keep up. */
   hasDelayedWrites: z.literal(true).optional(),
 });

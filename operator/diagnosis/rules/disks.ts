@@ -8,8 +8,9 @@ import type { TableId } from "../../../node/meta/ids.ts";
 import { describeForecast, NEAR_FULL_SECONDS } from "../../../node/meta/reports/disk-forecast.ts";
 import { lowRoomBytes } from "../../../node/meta/reports/disk-report.ts";
 import { listRunning, type Member, namesOf, type RuleInput, type TableFacts } from "../facts.ts";
-import { makeFinding } from "../finding.ts";
-import { joinNames } from "../wording.ts";
+import { type Explanation, makeFinding } from "../finding.ts";
+import { joinNames, nameTables } from "../wording.ts";
+import { EXPIRY_REMEDY, listLateTables } from "./expiry.ts";
 
 const DISK_REASONS = ["DiskFull", "DiskWriteFailed", "DiskSpaceLow"] as const;
 type DiskReason = (typeof DISK_REASONS)[number];
@@ -43,11 +44,14 @@ export function findFillingDisks(input: RuleInput): Finding[] {
   });
   if (found.length === 0) return [];
   const names = namesOf(found);
+  const explanation = {
+    text: `at the present rate the disk will soon be full on ${listSome(names)}`,
+    remedy: "raise spec.nodes.storage.size or maxSize, add nodes or delete data",
+  };
   return [
     makeFinding("DiskFillingUp", {
       title: `The disk is filling up on ${joinNames(names)}`,
-      text: `at the present rate the disk will soon be full on ${listSome(names)}`,
-      remedy: "raise spec.nodes.storage.size or maxSize, add nodes or delete data",
+      ...blameExpiry(explanation, found, input.tables),
       nodes: names,
       figures: found.map(measure),
     }),
@@ -65,17 +69,31 @@ export function findDiskFaults({ nodes, tables, previous }: RuleInput): Finding[
     if (found.length === 0) return [];
     const refusesWrites = reason !== "DiskSpaceLow" && found.some(({ leads }) => leads > 0);
     const isSpace = reason !== "DiskWriteFailed";
-    return makeFinding(reason, {
-      severity: refusesWrites ? "error" : "warning",
-      title: `${TITLES[reason]} on ${joinNames(namesOf(found))}`,
+    const explanation = {
       text: describe(reason, found, refusesWrites),
       remedy: isSpace
         ? "raise spec.nodes.storage.size, add nodes or delete data"
         : "check the volume and the kernel log",
+    };
+    return makeFinding(reason, {
+      severity: refusesWrites ? "error" : "warning",
+      title: `${TITLES[reason]} on ${joinNames(namesOf(found))}`,
+      // A full disk needs room first, and can itself hold up the expiry.
+      ...(reason === "DiskSpaceLow" ? blameExpiry(explanation, found, tables) : explanation),
       nodes: namesOf(found),
       figures: [...found.map(measure), ...(isSpace && tables.length > 1 ? nameLargestTable(found, tables) : [])],
     });
   });
+}
+
+/** Names expiry as the likely cause of a shortage of space, if it is behind on one of the nodes. */
+function blameExpiry(plain: Explanation, nodes: readonly Member[], tables: readonly TableFacts[]): Explanation {
+  const late = listLateTables(nodes, tables).map(({ table }) => table.name);
+  if (late.length === 0) return plain;
+  return {
+    text: `${plain.text}, probably because the expiry of ${nameTables(late)} is behind`,
+    remedy: `${EXPIRY_REMEDY}; to gain time, raise spec.nodes.storage.size`,
+  };
 }
 
 function reasonOf({ disk, roomBytes, diskBytes }: NodeLoad, previous: string | undefined): DiskReason | undefined {

@@ -4,7 +4,8 @@ import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { WorkKind } from "../../../node/base/time/work-kinds.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
-import { listRunning, type RuleInput } from "../facts.ts";
+import { KEY_COUNT_LEVEL } from "../../../node/meta/tables/key-count.ts";
+import { listRunning, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 
 /** A device's counters include other processes. So the node itself must have reads in progress, or its thread must wait. */
@@ -38,18 +39,40 @@ export function findSaturatedDisks(input: RuleInput): Finding[] {
     const owner = main?.table === undefined ? "" : ` of ${table ? `table ${table.name}` : "another table"}`;
     const reader = main && `${READERS[main.kind] ?? "the background work"}${owner}`;
     const isDominant = main !== undefined && main.percent > 50;
-    const cause = isDominant ? `, and most reads come from ${reader}` : isReading ? "" : " by writes";
+    const overwritten = isReading ? findOverwritten(input, load) : undefined;
+    const source = overwritten ? `overwrites in table ${overwritten.name}` : isDominant ? reader : undefined;
+    const cause = source ? `, and most reads come from ${source}` : isReading ? "" : " by writes";
+    const blamed = overwritten ?? (isDominant ? table : undefined);
+    const advice = overwritten
+      ? `; or move the data of table ${overwritten.name} to a new table with \`keyCount: Approximate\`, which overwrites strings without reading them`
+      : "";
     return makeFinding("DiskSaturated", {
       title: `The disk of ${name} is saturated`,
       text: `the disk of ${name} is saturated${cause}`,
       remedy: isReading
-        ? "give the volumes more IOPS, raise spec.nodes.config.cacheBytes, or add nodes"
+        ? `give the volumes more IOPS, raise spec.nodes.config.cacheBytes, or add nodes${advice}`
         : "give the volumes more IOPS and throughput, or add nodes; with fsync: always, use volumes that sync faster",
       nodes: [name],
-      tables: table && isDominant ? [table.name] : [],
-      figures: [...(main ? [`${main.percent} % of the reads come from ${reader}`] : []), ...measure(load)],
+      tables: blamed ? [blamed.name] : [],
+      figures: [
+        ...(overwritten ? [`${load.reads?.overwrites?.percent} % of the reads come from ${source}`] : []),
+        ...(main && !overwritten ? [`${main.percent} % of the reads come from ${reader}`] : []),
+        ...measure(load),
+      ],
     });
   });
+}
+
+/** Returns the table whose overwrites cause most of the node's reads, if `keyCount: Approximate` is possible for its data. */
+function findOverwritten({ status, tables }: RuleInput, { reads }: NodeLoad): TableFacts | undefined {
+  const overwrites = reads?.overwrites;
+  if (overwrites === undefined || overwrites.percent <= 50 || status.featureLevel < KEY_COUNT_LEVEL) return undefined;
+  const table = tables.find(({ id }) => id === overwrites.table);
+  if (table === undefined) return undefined;
+  const { keyCount, quota, orderedKeys } = table.spec;
+  // A standby must count its keys as its source does.
+  const isStandby = table.standby !== undefined && table.standby.state !== "Promoted";
+  return keyCount || quota?.maxBytes !== undefined || orderedKeys || isStandby ? undefined : table;
 }
 
 function isSaturated({ diskLoad, reads, thread }: NodeLoad, scale: number): boolean {

@@ -235,6 +235,10 @@ function tableDetails(names: Names): Panel[] {
       rated("evicted_keys_total", " evicted"),
       rated("expired_keys_total", " expired"),
     ),
+    chart(["Expiry lag", "s"], "The ten highest. How long the oldest expired key has waited for its removal.", [
+      top(maxBy(TABLE, table("expiry_lag_seconds"))),
+      names.table,
+    ]),
     chart(["Quota used", "percentunit"], "The ten highest. The size against quota.maxBytes.", [
       top(QUOTA_USE),
       names.table,

@@ -28,7 +28,8 @@ function setUp(shape: { tableCount: number; replicaCount: number; limit: number 
     for (let slot = 0; slot < replicaCount; slot++) {
       work.replicas++;
       const table = 1 + (slot % tableCount);
-      yield { table, slot, role: "leader", last: { index: 1 }, shard: { recordCount: 1, data: { usedBytes: table } } };
+      const shard = { recordCount: 1, state: { nowMs: 1 }, data: { usedBytes: table, nextExpiryMs: 2 } };
+      yield { table, slot, role: "leader", last: { index: 1 }, shard };
     }
   }
   const keyspaceOf = () => {
@@ -51,7 +52,7 @@ function setUp(shape: { tableCount: number; replicaCount: number; limit: number 
 test("tables beyond the limit of 100 share the (other) series", async () => {
   const { metrics, views } = setUp({ tableCount: 1000, replicaCount: 1000, limit: 100 });
   const samples = parseSamples(await metrics.text());
-  expect([...samples.keys()].filter((series) => series.startsWith("pika_table_"))).toHaveLength(101 * 40);
+  expect([...samples.keys()].filter((series) => series.startsWith("pika_table_"))).toHaveLength(101 * 41);
   expect(samples.get("pika_node_tables_aggregated")).toBe(900);
   expect(samples.get('pika_table_keys{table="(other)"}')).toBe(900);
   expect(samples.get('pika_table_bytes{table="t1000"}')).toBe(1000);

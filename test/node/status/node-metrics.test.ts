@@ -29,6 +29,7 @@ test("/metrics shows table and resource metrics, and applies a change of metrics
     pika_node_cache_limit_bytes: 8 * 2 ** 20,
     pika_node_cache_misses_total: 0,
     pika_node_engine_write_stalls_total: 0,
+    pika_node_swept_records_total: 0,
     pika_node_tables_aggregated: 0,
   });
   const positive = ["memory_used_bytes", "binlog_bytes", "cache_hits_total", "event_loop_busy_seconds_total"];

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
 import { NO_STATISTICS } from "../../../node/engine/store/statistics.ts";
-import type { Topology } from "../../../node/meta/topology/topology.ts";
+import type { Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { NodeFigures } from "../../../node/status/node-figures.ts";
 import { observeTables } from "../../../node/status/table-metrics.ts";
 import { TableSeries } from "../../../node/status/table-series.ts";
@@ -14,8 +14,8 @@ import type { LiveNode } from "../../support/nodes/live-node.ts";
 import { openNodes } from "../../support/nodes/open-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-async function start(isConsistent = false) {
-  const nodes = await openNodes({ slots: 4, cacheBytes: 8 * 1024 * 1024, isConsistent });
+async function start(isConsistent = false, table: Partial<TopologyTable> = {}) {
+  const nodes = await openNodes({ slots: 4, cacheBytes: 8 * 1024 * 1024, isConsistent, table });
   const view = { topology: () => nodes.topology.value };
   const all = [0, 1, 2].map((index) => {
     const { server, plane, peering } = nodes.node(index);
@@ -110,6 +110,35 @@ test("a follower counts the hits of its own reads, and only the leader counts an
     return [0, 1].every((index) => nodes.node(index).plane.engine.expirer.expiredCount === 1);
   });
   expect(await read("expired_keys_total")).toEqual([1, 0, 0]);
+});
+
+test("the expiry lag shows on the leader and on its follower, until the expired key is removed", async () => {
+  const { nodes, read, connect } = await start();
+  const redis = connect(nodes.node(0));
+  const planes = [0, 1].map((index) => nodes.node(index).plane);
+  for (const plane of planes) plane.setActiveExpiry(false);
+  await redis.set("brief", "1", "PX", 1);
+  await nodes.caughtUp();
+  await nodes.flush();
+  const listLagging = async () => `${(await read("expiry_lag_seconds")).map((seconds = -1) => Math.sign(seconds))}`;
+  await waitFor(async () => {
+    await redis.set("other{brief}", "moves the slot's time");
+    return (await listLagging()) === "1,1,0";
+  });
+  for (const plane of planes) plane.setActiveExpiry(true);
+  await waitFor(async () => (await listLagging()) === "0,0,0");
+});
+
+test("expired fields that a sweep has left to an HDEL, as on a standby, are no expiry lag", async () => {
+  const { nodes, read, connect } = await start(false, { keyCount: "Approximate", redisVersion: "7.4" });
+  const redis = connect(nodes.node(0));
+  const { engine, executors } = nodes.node(0).plane;
+  engine.expirer.fields = undefined;
+  await redis.multi().hset("hash", "brief", "1", "kept", "1").call("HPEXPIRE", "hash", 1, "FIELDS", 1, "brief").exec();
+  await nodes.flush();
+  const spaces = [...executors.all()].flatMap(({ table, slot }) => engine.slot(table, slot) ?? []);
+  const hasDue = () => spaces.some((space) => engine.sweeper.lag.measureMs(space) > 0);
+  await waitFor(async () => hasDue() && (await read("expiry_lag_seconds"))[0] === 0 && hasDue());
 });
 
 test("errors are counted by reason, including the errors from a failed log write", async () => {

@@ -13,7 +13,7 @@ const NAMES = ["a", "b", "c", "d", "e"];
 
 function tableNamed(name: string) {
   const counters = { commands: new CommandCounts(), keyspace: new KeyspaceCounts(), commits: new DurationHistogram() };
-  return { name, ...counters, led: new LedSlots(), clientCount: 1, threadMs: 0 };
+  return { name, ...counters, led: new LedSlots(), expiryLagMs: 0, clientCount: 1, threadMs: 0 };
 }
 
 /** Raises each number of `countersOf` by `count`. */

@@ -1,5 +1,6 @@
-import { expect, test } from "vitest";
-import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
+import { describe, expect, test } from "vitest";
+import type { NodeLoad, TableReply } from "../../../node/meta/api/manager-api.ts";
+import { KEY_COUNT_LEVEL } from "../../../node/meta/tables/key-count.ts";
 import { diagnose } from "../../../operator/diagnosis/diagnose.ts";
 import type { PreviousFinding } from "../../../operator/diagnosis/facts.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply } from "../../console/server/core/snapshots.ts";
@@ -11,10 +12,14 @@ const calm = { ...diskLoad, isSaturated: false };
 const reads = { inFlight: 6, backlogPercent: 90, main: { kind: "command", table: TABLE.id, percent: 90 } };
 const BY_TABLE = `, and most reads come from the commands of table ${TABLE.name}`;
 
-function find(load: Partial<NodeLoad>, previous: PreviousFinding[] = []) {
+function find(
+  load: Partial<NodeLoad>,
+  previous: PreviousFinding[] = [],
+  { table = TABLE, featureLevel = KEY_COUNT_LEVEL } = {},
+) {
   const members = [nodeReply(0, { load: { ...IDLE_LOAD, ...load } }), nodeReply(1), nodeReply(2)];
-  const { status, nodes } = snapshotOf({ nodes: members });
-  const facts = { status, nodes, tables: [TABLE], backups: [], reported: [], previous, holdersOf: () => new Map() };
+  const { status, nodes } = snapshotOf({ nodes: members }, { featureLevel });
+  const facts = { status, nodes, tables: [table], backups: [], reported: [], previous, holdersOf: () => new Map() };
   return diagnose(facts)
     .ofCluster()
     .filter(({ reason }) => reason === "DiskSaturated");
@@ -52,6 +57,34 @@ test.each<[string, Partial<NodeLoad>]>([
   ["the node is of an older release", { thread: { busyPercent: 95 } }],
 ])("DiskSaturated is not raised if %s", (_, load) => {
   expect(find(load)).toEqual([]);
+});
+
+describe("if overwrites in one table cause most reads", () => {
+  const main = { kind: "replay", table: TABLE.id, percent: 45 };
+  const loadOf = (percent: number) => ({ reads: { ...reads, main, overwrites: { table: TABLE.id, percent } } });
+  const withSpec = (spec: Partial<TableReply["spec"]>) => ({ table: { ...TABLE, spec: { ...TABLE.spec, ...spec } } });
+
+  test("DiskSaturated names the table and keyCount, although no single reader has most of them", () => {
+    expect(find(loadOf(80), [], withSpec({ quota: { maxOpsPerSecond: 1000 } }))).toMatchObject([
+      {
+        text: "the disk of demo-nodes-0 is saturated, and most reads come from overwrites in table t1",
+        remedy: expect.stringMatching(/more IOPS.* table t1 .*`keyCount: Approximate`/),
+        tables: ["t1"],
+        figures: ["80 % of the reads come from overwrites in table t1"],
+      },
+    ]);
+  });
+
+  test.each<[string, number, Parameters<typeof find>[2]]>([
+    ["they cause only half", 50, {}],
+    ["the table has it already", 80, withSpec({ keyCount: "Approximate" })],
+    ["the table has a size quota", 80, withSpec({ quota: { maxBytes: 1e9 } })],
+    ["the table has ordered keys", 80, withSpec({ orderedKeys: true })],
+    ["the table is a standby", 80, { table: { ...TABLE, standby: { state: "Following" } } }],
+    ["the feature level is too low", 80, { featureLevel: KEY_COUNT_LEVEL - 1 }],
+  ])("DiskSaturated does not name keyCount if %s", (_, percent, cluster) => {
+    expect(find(loadOf(percent), [], cluster)).toMatchObject([{ remedy: expect.not.stringContaining("keyCount") }]);
+  });
 });
 
 test("DiskSaturated clears only well below its threshold", () => {

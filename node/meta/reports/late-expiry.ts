@@ -1,0 +1,15 @@
+/** A node's report on the tables whose expiry is behind. Nodes before 0.7.0 do not send it, and older managers ignore it. */
+
+import { z } from "zod";
+import { countSchema, MAX_TABLES, tableIdSchema } from "../schemas.ts";
+
+export const lateExpirySchema = z
+  .array(
+    z.object({
+      table: tableIdSchema,
+      /** The longest that an expired record has been waiting for its removal, in any of the table's replicas on the node. */
+      lagMs: countSchema,
+    }),
+  )
+  .max(MAX_TABLES);
+export type LateExpiry = z.infer<typeof lateExpirySchema>;
