@@ -2,18 +2,23 @@
  * Three linked nodes with a table of 64 slots that lead together, beside one redis-server, on one clock. A round's three
  * connections go to the leader, the follower and the node that holds nothing. The cache is tiny and the store seems slow, so
  * commands often miss and begin again. Beside a Redis of 7.4 or later, the table has `redisVersion: "7.4"`.
+ * An approximate table has fewer slots, and each round ends only when its counts have become exact.
  */
 
 import { nextTurn } from "../../node/base/clock.ts";
 import { sessionCommands } from "../../node/clients/commands/session-commands.ts";
 import { CommandRegistry, dataCommands } from "../../node/commands/registry.ts";
+import type { KeyCount } from "../../node/meta/tables/key-count.ts";
 import { RespClient } from "../support/clients/resp-client.ts";
 import { LinkedNodes } from "../support/nodes/linked-nodes.ts";
+import type { LiveNode } from "../support/nodes/live-node.ts";
 import type { RedisVersion } from "../support/random-commands/family.ts";
 import { findRedisServer } from "../support/redis/redis-releases.ts";
 import { RedisServer } from "../support/redis/redis-server.ts";
 import type { FormChanges } from "../support/storage/stored-forms.ts";
 import { countBuffers, readPages } from "../support/storage/stored-pages.ts";
+import { waitFor } from "../support/wait-for.ts";
+import { countBlindWrites, findInexactCount, listSpaces, measureExcess } from "./approximate-counts.ts";
 import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } from "./round.ts";
 import { elementsOf, findDifference, movesKeys } from "./same-reply.ts";
 import { SharedClock } from "./shared-clock.ts";
@@ -23,6 +28,8 @@ const CACHE_BYTES = 24 * 1024;
 /** The leader's key space is compared after so many batches, and the follower's at the end of a round. */
 const CHECKED_EVERY = 10;
 const SHOWN_CHARACTERS = 300;
+/** The clock's step while sweeps are awaited. Like the steps of a round, it ends on no key's last millisecond. */
+const SWEEP_STEP_MS = 37 * 30;
 
 /** What reads the whole value of each type. */
 const READS: Readonly<Record<string, (key: string) => Words>> = {
@@ -50,20 +57,25 @@ export class Comparison {
   /** How many of these Redis answered with an error. */
   errorCount = 0;
   keyCount = 0;
+  /** The batches in which the leader and the follower have written blindly, and the keyspace events that were compared. */
+  readonly blindBatchCounts = [0, 0];
+  eventCount = 0;
   /** Called with each command of a round and Redis's reply to it. */
   onCommand: ((connection: number, command: Words, reply: string) => void) | undefined;
   readonly #clock: SharedClock;
   readonly #nodes: LinkedNodes;
   readonly #redis: RedisServer;
   readonly #version: RedisVersion;
+  readonly #isApproximate: boolean;
   readonly #round = { hasMovedKeys: false };
   #isSliced = false;
 
   private constructor(
     clock: SharedClock,
     nodes: LinkedNodes,
-    { redis, version }: { redis: RedisServer; version: RedisVersion },
+    { redis, version, isApproximate }: { redis: RedisServer; version: RedisVersion; isApproximate: boolean },
   ) {
+    this.#isApproximate = isApproximate;
     this.#version = version;
     this.#clock = clock;
     this.#nodes = nodes;
@@ -81,7 +93,7 @@ export class Comparison {
   async countWriteBuffers(): Promise<number> {
     const { plane, store } = this.#nodes.node(1);
     await plane.save();
-    const spaces = [...plane.executors.all()].flatMap(({ table, slot }) => plane.engine.slot(table, slot) ?? []);
+    const spaces = listSpaces(this.#nodes.node(1));
     return countBuffers((await Promise.all(spaces.map(({ generation }) => readPages(store, generation)))).flat());
   }
 
@@ -94,14 +106,20 @@ export class Comparison {
     }
   }
 
-  static async start(version: RedisVersion): Promise<Comparison> {
+  static async start(version: RedisVersion, keyCount: KeyCount = "Exact"): Promise<Comparison> {
+    const isApproximate = keyCount === "Approximate";
     const clock = new SharedClock();
     // Redis orders texts by the locale.
     const redis = await RedisServer.start({ ...clock.environment, LC_ALL: "C" }, findRedisServer(version));
-    const nodes = new LinkedNodes({ slots: 64, cacheBytes: CACHE_BYTES, clock, onReadSync: () => clock.slowRead() });
+    const nodes = new LinkedNodes({
+      ...(isApproximate ? { slots: 8, table: { keyCount } } : { slots: 64 }),
+      cacheBytes: CACHE_BYTES,
+      clock,
+      onReadSync: () => clock.slowRead(),
+    });
     await nodes.start();
     if (version !== "7.0") nodes.publish({ redisVersion: "7.4" });
-    return new Comparison(clock, nodes, { redis, version });
+    return new Comparison(clock, nodes, { redis, version, isApproximate });
   }
 
   /** The commands of both servers that one of them refuses in a script and the other does not. */
@@ -135,17 +153,20 @@ export class Comparison {
    * @param changes reads the leader's store before each batch.
    */
   async run(seed: number, changes?: FormChanges): Promise<void> {
-    const round = new Round(seed, this.#version);
+    const round = new Round(seed, this.#version, this.#isApproximate);
     this.#round.hasMovedKeys = false;
     const nodes = [...Array.from({ length: CONNECTION_COUNT }, (_, node) => node), 0, 1];
     const pairs = await Promise.all(nodes.map((node) => this.#connect(node, round.protocol)));
     const [atLeader, atFollower] = pairs.slice(CONNECTION_COUNT) as [Pair, Pair];
+    const listener = round.hasEvents ? await this.#connect(2, 3) : undefined;
+    if (listener) pairs.push(listener);
     try {
       await send(
         atLeader,
         BEGINNING.map((command) => ({ command })),
       );
       await atFollower.ours.exchange([["readonly"]]);
+      if (this.#isApproximate) await listen(atLeader, listener);
       let batchCount = 0;
       for (const { connection, steps, laterMs, isFlushed, isSliced } of round.batches()) {
         if (isFlushed || changes) await this.#nodes.node(0).plane.engine.flusher.flushAll();
@@ -154,19 +175,53 @@ export class Comparison {
         this.#clock.advance(laterMs);
         // A node reads the clock once in a turn.
         await nextTurn();
+        const blindBefore = this.#holders.map(countBlindWrites);
         const replies = await send(pairs[connection] as Pair, steps, this.onCommand?.bind(undefined, connection));
         this.commandCount += steps.length;
         this.errorCount += replies.filter((reply) => reply[0] === "-").length;
+        if (this.#isApproximate) await this.#inspectCounts(atLeader.ours, blindBefore);
         if (++batchCount % CHECKED_EVERY === 0) await this.#compareKeys(atLeader);
       }
       await this.#nodes.caughtUp();
       await this.#compareKeys(atFollower);
+      if (this.#isApproximate) {
+        await this.#awaitSweeps(atLeader.ours, listener);
+        await this.#compareKeys(atLeader);
+      }
       const [complaint] = this.#nodes.complaints.splice(0);
       if (complaint !== undefined)
         throw new Error(`a node complained in the round of seed ${seed}`, { cause: complaint });
     } finally {
       for (const { ours, theirs } of pairs) for (const socket of [ours, theirs]) socket.close();
     }
+  }
+
+  get #holders(): LiveNode[] {
+    return [0, 1].map((index) => this.#nodes.node(index));
+  }
+
+  async #inspectCounts(client: RespClient, blindBefore: readonly number[]): Promise<void> {
+    const excess = await measureExcess(client);
+    if (excess.some((count) => count < 0)) throw new Difference(`DBSIZE is too low: it exceeds KEYS by ${excess}`);
+    for (const [i, node] of this.#holders.entries())
+      if (countBlindWrites(node) > (blindBefore[i] ?? 0))
+        this.blindBatchCounts[i] = (this.blindBatchCounts[i] ?? 0) + 1;
+  }
+
+  /** Lets time pass until the counts are exact, and both servers have announced the same keys. */
+  async #awaitSweeps(client: RespClient, listener: Pair | undefined): Promise<void> {
+    let problem: string | undefined;
+    const isSettled = async () => {
+      problem = (await findInexactCount(client, this.#holders)) ?? (listener && findUnmatchedEvent(listener));
+      if (problem === undefined) return true;
+      await this.#nodes.flush();
+      this.#clock.advance(SWEEP_STEP_MS);
+      return false;
+    };
+    await waitFor(isSettled).catch((cause: unknown) => {
+      throw new Difference(`after the sweeps, ${problem}`, { cause });
+    });
+    this.eventCount += listener?.theirs.pushes.length ?? 0;
   }
 
   async #connect(node: number, protocol: number): Promise<Pair> {
@@ -194,6 +249,20 @@ export class Comparison {
       this.keyCount += keys.length;
     }
   }
+}
+
+/** Subscribes the listener to the events `new` and `expired`. Without one, it turns them off, because they make a leader read. */
+async function listen(pair: Pair, listener: Pair | undefined): Promise<void> {
+  await send(pair, [{ command: ["config", "set", "notify-keyspace-events", listener ? "Enx" : ""] }]);
+  if (listener) await send(listener, [{ command: ["psubscribe", "__keyevent@*"] }]);
+}
+
+/** Compares how often each event has come. Their order differs, because each server collects expired keys at its own time. */
+function findUnmatchedEvent({ ours, theirs }: Pair): string | undefined {
+  const [own = [], other = []] = [ours, theirs].map(({ pushes }) => pushes.map(String));
+  const countIn = (events: readonly string[], event: string) => events.filter((one) => one === event).length;
+  const event = [...new Set([...own, ...other])].find((one) => countIn(own, one) !== countIn(other, one));
+  return event && `${event} came ${countIn(own, event)} times here, and ${countIn(other, event)} times from Redis`;
 }
 
 /** Sends the steps to both at once, and answers Redis's replies. */

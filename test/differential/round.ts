@@ -22,6 +22,7 @@ import { sortFamily } from "../support/random-commands/sort.ts";
 import { sortedSetFamily } from "../support/random-commands/sorted-sets.ts";
 import { streamFamily } from "../support/random-commands/streams.ts";
 import { stringFamily } from "../support/random-commands/strings.ts";
+import { Overwrites } from "./overwrites.ts";
 
 export type Words = readonly string[];
 
@@ -52,6 +53,8 @@ export const DATABASES = ["0", "1", "15"];
 export const LARGE_SEED = 101;
 /** The rounds of the other multiples of this seed have values of some kB. */
 export const MEDIUM_SEED = 13;
+/** In an approximate table, the rounds of the multiples of this seed only overwrite, and their keyspace events are compared. */
+export const EVENTS_SEED = 3;
 const ROUND_BATCHES = 20;
 const BATCH_PIECES = 30;
 /** The families' collections have a few kB. In half of the rounds their longest element gets this size, so that they become trees. */
@@ -103,6 +106,11 @@ end
 return replies`;
 }
 
+function inScript(inner: readonly Step[]): Step {
+  const words = inner.flatMap(({ command }) => [`${command.length}`, ...command]);
+  return { command: ["eval", scriptOf("pcall", 2), "0", ...words], inner };
+}
+
 /** What frameworks do: a lock's release, a rate limiter, and a key whose name is read from another. */
 const SCRIPTS = [
   "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end",
@@ -139,19 +147,25 @@ export const BEGINNING: readonly Words[] = [
 
 export class Round {
   readonly protocol: 2 | 3;
+  readonly hasEvents: boolean;
   readonly #random: RandomSource;
   readonly #families: readonly CommandFamily[];
   readonly #large: LargeCollections | undefined;
   readonly #medium: MediumValues | undefined;
+  readonly #overwrites: Overwrites | undefined;
   readonly #longBytes: number;
 
-  constructor(seed: number, version: RedisVersion) {
+  /** @param isApproximate adds overwrites of many keys, which also push the other keys out of the cache. */
+  constructor(seed: number, version: RedisVersion, isApproximate = false) {
     this.protocol = seed % 2 === 0 ? 3 : 2;
     this.#longBytes = seed % 4 < 2 ? STRETCHED_BYTES : 0;
     this.#random = new RandomSource(seed, version);
     const families = this.#random.picks(version === "8" ? REDIS_8_FAMILIES : FAMILIES, 1, 3);
     const apart = families.flatMap((family) => KEPT_APART.get(family) ?? []);
     this.#families = families.filter((family) => !apart.includes(family));
+    this.hasEvents = isApproximate && seed % EVENTS_SEED === 0 && seed % LARGE_SEED !== 0 && seed % MEDIUM_SEED !== 0;
+    const choices = { databases: DATABASES, livesMs: LIVES_MS, hasEvents: this.hasEvents };
+    this.#overwrites = isApproximate ? new Overwrites(this.#random, choices) : undefined;
     this.#large = seed % LARGE_SEED === 0 ? new LargeCollections(this.#random) : undefined;
     this.#medium = seed % MEDIUM_SEED === 0 && !this.#large ? new MediumValues(this.#random) : undefined;
   }
@@ -173,6 +187,11 @@ export class Round {
   #piece(): Step[] {
     const random = this.#random;
     const kind = random.integer(0, 99);
+    if (this.#overwrites && (this.hasEvents || random.chance(0.6))) {
+      const inner = this.#overwrites.draw().map((command) => ({ command }));
+      if (kind < 20 && inner[0]?.command[0] !== "eval") return [inScript(inner)];
+      return kind < 50 ? this.#transaction(inner) : inner;
+    }
     const sized = (this.#large ?? this.#medium)?.draw().map((command) => ({ command }));
     if (sized) return kind < 20 ? this.#transaction(sized) : sized;
     if (kind < 8) return this.#transaction(this.#some(true));
@@ -286,9 +305,7 @@ export class Round {
       read,
       ["xinfo", "consumers", "idle", "readers"],
     ].map((command) => ({ command }));
-    const words = inner.flatMap(({ command }) => [`${command.length}`, ...command]);
-    const script = { command: ["eval", scriptOf("pcall", 2), "0", ...words], inner };
-    return random.chance(0.5) ? [script] : this.#transaction(inner);
+    return random.chance(0.5) ? [inScript(inner)] : this.#transaction(inner);
   }
 
   #command(): Step {

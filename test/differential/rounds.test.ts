@@ -9,7 +9,7 @@ import { hasRedis } from "../support/redis/side-by-side.ts";
 import { FormChanges } from "../support/storage/stored-forms.ts";
 import { Comparison } from "./comparison.ts";
 import { findUnsent } from "./option-coverage.ts";
-import { LARGE_SEED, MEDIUM_SEED } from "./round.ts";
+import { EVENTS_SEED, LARGE_SEED, MEDIUM_SEED } from "./round.ts";
 import { findDifference } from "./same-reply.ts";
 import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
@@ -39,6 +39,27 @@ describe.runIf(hasRedis && hasClock)("comparison with redis-server, using a shar
   it("the first 100 random rounds send every option of every command", async () => {
     const redis = await comparison.connectToRedis();
     expect(await findUnsent(redis, 100, "7.0").finally(() => redis.close())).toEqual([]);
+  });
+});
+
+describe.runIf(hasRedis && hasClock)("comparison of a table with approximate counts with redis-server", () => {
+  let comparison: Comparison;
+  beforeAll(async () => {
+    comparison = await Comparison.start("7.0", "Approximate");
+  });
+  afterAll(() => comparison.stop());
+
+  it.each(seeds({ first: 1, count: 2 }))("replies and keys match, and the counts become exact (seed %i)", (seed) =>
+    comparison.run(seed),
+  );
+
+  it("the events new and expired match", async () => {
+    await comparison.run(EVENTS_SEED);
+    expect(comparison.eventCount).toBeGreaterThan(100);
+  });
+
+  it("the rounds above made the leader and the follower write blindly", () => {
+    expect(Math.min(...comparison.blindBatchCounts)).toBeGreaterThan(5);
   });
 });
 

@@ -21,9 +21,15 @@ function long(part: string, ...variables: readonly string[]): Part {
   return (draw) => ["test-long", `PART=${part}`, ...variables, `TEST_SEED=${draw.seed}`];
 }
 
-function compared(version: string): Part {
+function compared(version: string, ...variables: string[]): Part {
   return (draw) =>
-    long("differential", `REDIS=${version}`, `COMMANDS=${times(50_000, draw)}`, `FIRST=${draw.seed}`)(draw);
+    long(
+      "differential",
+      `REDIS=${version}`,
+      ...variables,
+      `COMMANDS=${times(50_000, draw)}`,
+      `FIRST=${draw.seed}`,
+    )(draw);
 }
 
 /** The first word of a name is its group: `sim` selects `sim-consistent` too. */
@@ -35,6 +41,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "sim-consistent": seeded("sim STORY=consistent", 200),
   "sim-ordered": seeded("sim STORY=ordered", 48),
   "sim-warming": seeded("sim STORY=warming", 52),
+  "sim-approximate": seeded("sim STORY=approximate", 24),
   "sim-named": seeded("sim PART=named", 10),
   "sim-mutants": () => ["sim-mutants"],
   "sim-standby": seeded("sim PART=standby", 2000),
@@ -46,6 +53,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   stalls: long("properties", "TEST_STALLS=1"),
   "differential-7.0": compared("7.0"),
   "differential-7.4": compared("7.4"),
+  "differential-approximate": compared("7.4", "KEY_COUNT=Approximate"),
   "differential-modules": seeded("test-long PART=differential-modules", 200),
   "kill-sweep": long("kill-sweep"),
   "stop-orders": long("stop-orders"),

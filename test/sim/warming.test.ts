@@ -15,3 +15,10 @@ test(`a successor accepts only records that equal its own, and then takes the sl
     expect.arrayContaining(["change handOver", "change restart", "change move", "warm hand-overs"]),
   );
 });
+
+test(`the replicas of an approximate table agree, and their counts become exact (seeds from ${first})`, {
+  timeout: hangLimitMs(),
+}, async () => {
+  const results = await Array.fromAsync(runJob({ first, count: budget(1), story: "approximate" }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+});

@@ -1,14 +1,17 @@
 /**
  * A node that is killed with SIGKILL at random moments, many times, while several connections write: nothing that was
  * acknowledged is lost, nothing is there twice or in part, under fsync `always` and `everysec`.
+ * In a table with approximate counts, no overwritten value comes back either, and the counts become exact.
  */
 
 import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { ListWriter } from "../support/clients/list-writers.ts";
+import { Overwriter } from "../support/clients/overwriter.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
+import { waitFor } from "../support/wait-for.ts";
 
 const KILLS = budget(6);
 /** A life is long enough for some flushes of the database at times, and short enough for many kills. */
@@ -45,3 +48,24 @@ for (const fsync of ["always", "everysec"] as const) {
     expect(writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0)).toBeGreaterThan(1000);
   });
 }
+
+test(`approximate counts: blind overwrites survive every kill (seed ${SEED})`, { timeout: hangLimitMs() }, async () => {
+  const random = new Prng(SEED);
+  const cluster = new ProcessCluster();
+  onTestFinished(() => cluster.remove());
+  const flags = ["--key-count", "Approximate", "--standalone-slots", "4", "--cache-bytes", "4Mi"];
+  const { port } = await cluster.startAlone({ flags });
+  const overwriter = new Overwriter(port);
+  for (let kill = 0; kill < budget(2); kill++) {
+    const writing = overwriter.run();
+    const blindBefore = overwriter.blindCount;
+    await waitFor(() => overwriter.blindCount > blindBefore + 100, { what: "blind writes", timeoutMs: 60_000 });
+    await delay(clock, random.nextBelow(LONGEST_LIFE_MS));
+    await cluster.end("SIGKILL");
+    await writing;
+    await cluster.startAlone({ flags });
+    expect(await overwriter.findFaults(5)).toEqual([]);
+  }
+  await waitFor(() => overwriter.hasExactCounts());
+  expect(await overwriter.findFaults()).toEqual([]);
+});

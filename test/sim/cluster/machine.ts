@@ -213,6 +213,7 @@ export class NodeProcess {
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
         hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,
+        isApproximate: (table) => topology()?.tables.get(table)?.keyCount === "Approximate",
         level: () => topology()?.featureLevel ?? 1,
         ...around.shape.planeOptions,
         ...around.planeOptions,

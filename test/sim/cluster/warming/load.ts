@@ -9,7 +9,7 @@ import { Connection } from "../ordered/connection.ts";
 
 type Command = readonly string[];
 
-const DATABASES = ["0", "0", "1", "5"];
+export const DATABASES = ["0", "0", "1", "5"];
 const SEND_EVERY_MS = 40;
 const PIPELINE_COMMANDS = 5;
 const TREE_BYTES = 17_000;

@@ -5,6 +5,7 @@
 
 import { present } from "../../../../node/base/assert.ts";
 import { STOP_WARMING_LIMIT_MS } from "../../../../node/meta/api/warming-api.ts";
+import type { StoredKeyCount } from "../../../../node/meta/tables/key-count.ts";
 import { replicaOn } from "../../../../operator/manager/core/together.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
@@ -29,10 +30,12 @@ const SNAPSHOT_RETRY = "cannot write the snapshot's position to the binlog";
 class WarmingCluster extends OrderedCluster {
   /** Called when a node is offered records of a slot by a real warming. */
   onWarming: ((slot: number, machine: Machine) => void) | undefined;
+  keyCount: StoredKeyCount | undefined;
 
   override putTable(): void {
     const { slots, replicas, leaders, consistency } = this.shape;
-    this.put("/v1/tables/default", tableSpec({ slots, replicas, leaders, consistency, redisVersion: "7.4" }));
+    const spec = tableSpec({ slots, replicas, leaders, consistency, redisVersion: "7.4" });
+    this.put("/v1/tables/default", { ...spec, keyCount: this.keyCount });
   }
 
   override watch(node: NodeProcess): void {
@@ -92,7 +95,7 @@ const PLANNED_CHANGES = {
 } satisfies Record<string, (cluster: WarmingCluster, leader: Machine) => Promise<void>>;
 
 /** Twelve consecutive seeds have each planned change in each kind of table. */
-export function setWarmingStage(world: SimulatedWorld, seed: number) {
+export function setWarmingStage(world: SimulatedWorld, seed: number, keyCount?: StoredKeyCount) {
   const shape: OrderedShape = {
     nodes: 3,
     replicas: 3,
@@ -107,6 +110,7 @@ export function setWarmingStage(world: SimulatedWorld, seed: number) {
     hasActiveExpiry: true,
   };
   const cluster = new WarmingCluster(world, shape);
+  cluster.keyCount = keyCount;
   return { cluster, name: "warming", play: () => play(cluster, seed) };
 }
 

@@ -1,0 +1,36 @@
+/** Checks the key counts of an approximate table's replicas against the keys that they have, and notes their blind writes. */
+
+import type { SlotSpace } from "../../node/engine/slot-space.ts";
+import type { RespClient } from "../support/clients/resp-client.ts";
+import type { LiveNode } from "../support/nodes/live-node.ts";
+import { DATABASES } from "./round.ts";
+
+export function listSpaces({ plane }: LiveNode): SlotSpace[] {
+  return [...plane.executors.all()].flatMap(({ table, slot }) => plane.engine.slot(table, slot) ?? []);
+}
+
+/** Returns the blind writes that no sweep has accounted for yet. */
+export function countBlindWrites(node: LiveNode): number {
+  return listSpaces(node).reduce((sum, { approximation }) => sum + (approximation?.blindCount ?? 0), 0);
+}
+
+/** Returns, for each database, by how much DBSIZE exceeds the keys that KEYS lists. */
+export async function measureExcess(client: RespClient): Promise<number[]> {
+  const commands = DATABASES.flatMap((database) => [["select", database], ["dbsize"], ["keys", "*"]]);
+  const replies = await client.askAll(commands);
+  return DATABASES.map((_, i) => Number(replies[3 * i + 1]) - (replies[3 * i + 2] as unknown[]).length);
+}
+
+/** Returns how the counts of the leader and its follower are still inexact, or undefined. */
+export async function findInexactCount(client: RespClient, holders: readonly LiveNode[]): Promise<string | undefined> {
+  const excess = await measureExcess(client);
+  if (excess.some((count) => count !== 0)) return `DBSIZE exceeds KEYS by ${excess}`;
+  if (!`${await client.ask("info", "stats")}`.includes("key_counts_exact:1")) return "INFO has key_counts_exact:0";
+  const [led, followed] = holders.map((node) =>
+    listSpaces(node)
+      .toSorted((a, b) => a.slot - b.slot)
+      .map(({ databases, keyCount, hasExactCounts }) => (hasExactCounts ? (databases?.visibleCount ?? keyCount) : "?"))
+      .join(),
+  );
+  return led === followed ? undefined : `the leader's slots count ${led}, and the follower's ${followed}`;
+}
