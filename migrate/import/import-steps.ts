@@ -12,6 +12,7 @@ import {
   notMade,
 } from "../../node/meta/safety/verdict.ts";
 import type { Address } from "../../operator/redis/address.ts";
+import { isApproximate } from "../../operator/redis/approximate-counts.ts";
 import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
 import type { ImportDeps, Printer } from "../../operator/redis/patience.ts";
 import { type Server, unlessRefused } from "../../operator/redis/server.ts";
@@ -63,7 +64,8 @@ export async function hasDatabase(target: Server, facts: ServerFacts, database: 
 export async function introduce(server: Server, facts: ServerFacts, output: Printer): Promise<number> {
   const count = await countKeys(server, facts);
   const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
-  const size = hasStaleCounts(facts) && count === 0 ? "keys not counted" : formatKeys(count);
+  const bound = isApproximate(facts.info) && count > 0 ? "at most " : "";
+  const size = hasStaleCounts(facts) && count === 0 ? "keys not counted" : `${bound}${formatKeys(count)}`;
   const ranges = facts.distribution === undefined ? "" : ` in ${facts.distribution.ranges.all.length} ranges`;
   output.line(`${server.address.side}: ${server.address.label}, ${product}, ${size}${ranges}`);
   return count;
@@ -172,7 +174,8 @@ async function conclude(job: DatabaseImport, position: Position, output: Printer
   if (kept > 0) parts.push(`left ${formatNumber(kept)} as the target had them (--replace overwrites)`);
   if (gone > 0) parts.push(`${formatNumber(gone)} ${job.goneText}`);
   output.line(parts.join("; "));
-  const total = hasStaleCounts(targetFacts) ? undefined : await patience.insist(() => countKeys(target, targetFacts));
+  const isUncounted = hasStaleCounts(targetFacts) || isApproximate(targetFacts.info);
+  const total = isUncounted ? undefined : await patience.insist(() => countKeys(target, targetFacts));
   const inAll = total === undefined ? "" : `, and ${formatNumber(total)} in all`;
   const inTarget = `the target has ${formatNumber(present)} of them${inAll}`;
   output.line(`the source has ${formatKeys(present + missing)}; ${inTarget}`);

@@ -3,6 +3,7 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import { splitPassword } from "../../node/meta/tables/combined-password.ts";
 import { parseAnnounced } from "./address.ts";
+import { type Ask, isApproximate, readTableCounts, scanForDatabases, type TableCounts } from "./approximate-counts.ts";
 import { countKvrocksDatabases } from "./kvrocks.ts";
 import { type ClusterNode, interrupted } from "./link.ts";
 import { itemsOf, Server, unlessRefused } from "./server.ts";
@@ -34,6 +35,7 @@ export interface Master {
 
 const INFO_BYTES = 4 * 1024 * 1024;
 const RANGES_BYTES = 16 * 1024 * 1024;
+const SCAN_BYTES = 128 * 1024 * 1024;
 const MAX_PIKA_DATABASES = 64;
 /**
  * The INFO fields that may hold the version, in order of preference. `redis_version` is last, because other products use it for
@@ -42,7 +44,10 @@ const MAX_PIKA_DATABASES = 64;
 const VERSION_FIELDS = ["pika_version", "valkey_version", "kvrocks_version", "version", "redis_version"];
 
 export async function readInfo(server: Server, node: ClusterNode, section: string): Promise<Map<string, string>> {
-  const text = String(await server.callAt(node, ["INFO", section], INFO_BYTES));
+  return parseInfoFields(String(await server.callAt(node, ["INFO", section], INFO_BYTES)));
+}
+
+export function parseInfoFields(text: string): Map<string, string> {
   return new Map([...text.matchAll(/^(\w+):(.*?)\r?$/gm)].map(([, name = "", value = ""]) => [name, value]));
 }
 
@@ -184,15 +189,48 @@ export function hasStaleCounts({ product }: ServerFacts): boolean {
   return product === "Pika" || product === "Kvrocks";
 }
 
-/** Sums DBSIZE over all masters. */
+/** Sums DBSIZE over all masters. For an approximate table, the result may be too high. */
 export async function countKeys(server: Server, facts: ServerFacts): Promise<number> {
   const masters = await findMasters(server, facts);
   const counts = await Promise.all(masters.map(({ node }) => unlessRefused(server.callAt(node, ["DBSIZE"]))));
   return counts.reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
 }
 
+/** Reads the counts of a table with `keyCount: Approximate`. Returns undefined for any other server. */
+export async function readApproximateCounts(server: Server, { info }: ServerFacts): Promise<TableCounts | undefined> {
+  return isApproximate(info) ? await readTableCounts((command) => server.call(command, INFO_BYTES)) : undefined;
+}
+
 /** Returns a map from the number of each non-empty database to its key count. A count of 0 means that the count is unknown. */
 export async function findDatabases(server: Server, facts: ServerFacts): Promise<ReadonlyMap<number, number>> {
+  return (await surveyDatabases(server, facts)).counts;
+}
+
+/** Like `findDatabases`. If `isInexact` is set, the list of databases is right, but their counts may be too high. */
+export async function surveyDatabases(
+  server: Server,
+  facts: ServerFacts,
+): Promise<{ readonly counts: ReadonlyMap<number, number>; readonly isInexact: boolean }> {
+  const table = await readApproximateCounts(server, facts);
+  if (table === undefined) return { counts: await countDatabases(server, facts), isInexact: false };
+  const scan = (own: Server) =>
+    scanForDatabases(table, async (database): Promise<Ask> => {
+      await own.call(["SELECT", database]);
+      return (command) => own.call(command, SCAN_BYTES);
+    });
+  const numbers = table.isExact ? [...table.databases.keys()] : await withOwnConnection(server, scan);
+  const counts = new Map(numbers.map((database) => [database, table.databases.get(database)?.all ?? 0]));
+  return { counts, isInexact: !table.isExact };
+}
+
+/** Runs `work`, which may send SELECT, on a temporary connection. */
+function withOwnConnection<Result>(server: Server, work: (own: Server) => Promise<Result>): Promise<Result> {
+  const own = new Server(server.address, server.clock);
+  own.otherNodes = server.otherNodes;
+  return work(own).finally(() => own.close(interrupted("it is not needed")));
+}
+
+async function countDatabases(server: Server, facts: ServerFacts): Promise<ReadonlyMap<number, number>> {
   if (facts.product === "Pika") return await probeDatabases(server, MAX_PIKA_DATABASES);
   if (facts.product === "Kvrocks") return await probeDatabases(server, await countKvrocksDatabases(server));
   const counts = new Map<number, number>();
@@ -215,11 +253,7 @@ export async function findDatabases(server: Server, facts: ServerFacts): Promise
  */
 async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, number>> {
   const reply = await unlessRefused(server.call(["PIKA", "KEYSPACE"]));
-  if (reply === undefined) {
-    const own = new Server(server.address, server.clock);
-    own.otherNodes = server.otherNodes;
-    return await probeDatabases(own, MAX_PIKA_DATABASES).finally(() => own.close(interrupted("it is not needed")));
-  }
+  if (reply === undefined) return await withOwnConnection(server, (own) => probeDatabases(own, MAX_PIKA_DATABASES));
   const numbers = itemsOf(reply).map(Number);
   return new Map(numbers.flatMap((count, at) => (at % 2 === 0 && count > 0 ? [[at / 2, count] as const] : [])));
 }
@@ -231,6 +265,9 @@ async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, 
 export async function countLastingKeys(server: Server, facts: ServerFacts): Promise<number | undefined> {
   if (hasStaleCounts(facts)) return undefined;
   const { database = 0 } = server.address;
+  const approximate = await readApproximateCounts(server, facts);
+  if (approximate !== undefined)
+    return approximate.isExact ? (approximate.databases.get(database)?.lasting ?? 0) : undefined;
   const ofTable = facts.product === "Pika cluster" ? await unlessRefused(server.call(["PIKA", "KEYSPACE"])) : undefined;
   if (ofTable !== undefined) {
     const [all = 0, expiring = 0] = itemsOf(ofTable).slice(2 * database);

@@ -3,6 +3,7 @@
  * Pure.
  */
 
+import type { LogReading } from "../../../operator/redis/table-logs.ts";
 import type { SlotMap } from "./slot-map.ts";
 
 export type Info = ReadonlyMap<string, string>;
@@ -27,6 +28,8 @@ export interface MasterState extends KeyCounts {
   /** `rdb_changes_since_last_save`, which does not count expiries. Undefined if the server does not report it. */
   readonly unsavedCount?: number | undefined;
   readonly slotMap: SlotMap | undefined;
+  /** The log positions of a table with approximate counts, if the user may read them. */
+  readonly logs?: LogReading | undefined;
 }
 
 export interface Loss {
@@ -185,6 +188,16 @@ export function hasShrunk(before: KeyCounts, now: KeyCounts): boolean {
   // If there are too few, count all keys.
   const measure = before.lastingCount >= MIN_HALVED_KEYS ? "lastingCount" : "keyCount";
   return before[measure] >= MIN_HALVED_KEYS && 2 * now[measure] < before[measure];
+}
+
+/**
+ * Returns whether an approximate table still has keys, and most of each slot's log. If so, a fall of its counts is no loss:
+ * a sweep has corrected them, or clients have deleted keys. A failover loses only the end of a log.
+ */
+export function hasKeptLogs({ logs: before }: MasterState, { logs: now, keyCount }: MasterState): boolean {
+  if (before === undefined || now?.tableId !== before.tableId || keyCount === 0) return false;
+  const indexes = new Map(now.slots.map(([slot, , index]) => [slot, index]));
+  return before.slots.every(([slot, , index]) => 2 * (indexes.get(slot) ?? -1) >= index);
 }
 
 function findCalled(before: MasterState, now: MasterState, commands: readonly string[]): string | undefined {

@@ -9,11 +9,13 @@ import { randomUUID } from "node:crypto";
 import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Address } from "../../../operator/redis/address.ts";
+import { isApproximate } from "../../../operator/redis/approximate-counts.ts";
 import type { Command } from "../../../operator/redis/command-socket.ts";
 import type { Connection } from "../../../operator/redis/connection.ts";
 import { type ClusterNode, interrupted, openLink, toError } from "../../../operator/redis/link.ts";
 import { ErrorReply, type Reply } from "../../../operator/redis/reply-parser.ts";
 import { errorReplyOf, fieldsOf, itemsOf, unlessRefused } from "../../../operator/redis/server.ts";
+import { type LogReading, logReadingSchema } from "../../../operator/redis/table-logs.ts";
 import { unfit } from "../preflight.ts";
 import { EventCoverage } from "./event-coverage.ts";
 import { countCallsIn, countKeysIn, findSilentWrite, type Info, type MasterState, parseInfo } from "./master-state.ts";
@@ -271,7 +273,16 @@ export class MasterWatch {
       // Omit the change counter if the ACL hides some keys from this user. It would include writes to keys that are not imported.
       unsavedCount: unsaved === undefined || this.#hidesKeys ? undefined : Number(unsaved),
       slotMap,
+      logs: await this.#readLogs(control),
     };
+  }
+
+  /** Reads the log positions of an approximate table, whose counts cannot show whether it has lost data. */
+  async #readLogs(control: Connection): Promise<LogReading | undefined> {
+    const info = this.#pair?.info;
+    if (info === undefined || !isApproximate(info)) return undefined;
+    const slots = await unlessRefused(this.#ask(control, ["PIKA", "LOGS"]));
+    return logReadingSchema.safeParse({ tableId: info.get("table_id"), slots }).data;
   }
 
   async #readMasterInfo(control: Connection): Promise<Info> {

@@ -19,7 +19,16 @@ import { errorReplyOf, Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import type { ChangeFeed, FeedListener } from "../follow/ports.ts";
-import { countChanges, findChange, findLoss, hasShrunk, type Loss, type MasterState, sumOf } from "./master-state.ts";
+import {
+  countChanges,
+  findChange,
+  findLoss,
+  hasKeptLogs,
+  hasShrunk,
+  type Loss,
+  type MasterState,
+  sumOf,
+} from "./master-state.ts";
 import { MasterWatch, type SourceKind } from "./master-watch.ts";
 
 export interface ServerFeedDeps {
@@ -258,7 +267,8 @@ class ServerFeed implements ChangeFeed {
     // A table reports all its changes, so the only thing left to detect is data loss.
     // A sharp drop in its key count is treated as a loss only if it follows an outage. Otherwise clients have deleted the keys.
     const [before, now] = [sumOf(this.#states), sumOf(states)];
-    if (this.#wasUnseen && hasShrunk(before, now)) refuseLoss({ who: "the source", before, now });
+    const isKept = this.#states.every((former) => states.every((state) => hasKeptLogs(former, state)));
+    if (this.#wasUnseen && !isKept && hasShrunk(before, now)) refuseLoss({ who: "the source", before, now });
     return undefined;
   }
 

@@ -21,8 +21,8 @@ export interface Announcements {
   moreCount: number;
 }
 
-export interface WatchFacts extends Omit<TargetSurvey, "keyCount"> {
-  /** By how much the target's key count fell during the watch. */
+export interface WatchFacts extends Omit<TargetSurvey, "keyCount" | "isInexact"> {
+  /** By how much the target's key count fell during the watch. 0 if the counts are inexact. */
   readonly expiredKeyCount: number;
   /** How many hash fields expired during the watch. Undefined if the target does not report that. */
   readonly expiredFieldCount: number | undefined;

@@ -13,7 +13,7 @@ import { type Check, type CopyVerdict, checkNone, isComplete, PASSED } from "../
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { describeName, type KeyName, toName } from "./core/key-name.ts";
 import type { Follower, FollowerDeps } from "./follower.ts";
-import { compareCounts, compareNames, HIDDEN_EVICTIONS } from "./key-census.ts";
+import { awaitCounts, compareCounts, compareNames, HIDDEN_EVICTIONS } from "./key-census.ts";
 import type { FinalOutcome } from "./ports.ts";
 import { type Shapes, SourceWrites } from "./source-writes.ts";
 
@@ -192,9 +192,11 @@ export class Cutover {
     // In both cases, the import already reports that an unknown number of keys is missing.
     if (follower.eviction !== undefined || follower.gaps.length > 0) return { census: PASSED };
     const deps = { ...this.#deps, failures: follower.sync.failures };
+    const isPassCertain = !this.#hasFinalPass && (follower.suspicion ?? feed.finalPassReason) !== undefined;
+    if (!isPassCertain) await awaitCounts(deps, report);
     const counts = await compareCounts(deps);
     const mismatch = counts?.mismatch;
-    const isPassDue = !this.#hasFinalPass && (mismatch ?? follower.suspicion ?? feed.finalPassReason) !== undefined;
+    const isPassDue = isPassCertain || (!this.#hasFinalPass && mismatch !== undefined);
     const reason = mismatch ?? counts?.missingCount ?? (steps.mayMissEvictions ? HIDDEN_EVICTIONS : undefined);
     if (isPassDue || reason === undefined) return { census: PASSED, mismatch };
     report(`${reason}, so each key is looked up`);

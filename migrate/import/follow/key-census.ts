@@ -3,9 +3,11 @@
  * It only reads.
  */
 
+import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import { type Check, checkNone, notMade, PASSED } from "../../../node/meta/safety/verdict.ts";
 import type { Side } from "../../../operator/redis/address.ts";
+import { awaitExactCounts } from "../../../operator/redis/approximate-counts.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
 import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
 import { askBoth, SIDES } from "../../compare/sides.ts";
@@ -29,7 +31,7 @@ const RECOUNT_MS = 100;
 
 /**
  * A problem found by comparing key counts. Each field is a message for the user.
- * `mismatch` is set if the counts differ. `missingCount` is set if the source or the target reports no count.
+ * `mismatch` is set if the counts differ. `missingCount` is set if the source or the target reports no exact count.
  */
 export interface CountFinding {
   readonly mismatch?: string;
@@ -38,18 +40,33 @@ export interface CountFinding {
 
 export const HIDDEN_EVICTIONS = "the target does not show whether it evicts keys";
 
-/** Returns a message for the user if the source or the target reports no key count. */
+/** Returns a message for the user if the source or the target reports no key count. An approximate table may have one later. */
 export async function findMissingCount({
   keyspaces,
   patience,
 }: Pick<CensusDeps, "keyspaces" | "patience">): Promise<string | undefined> {
   const counts = await patience.insist(() => askBoth((side) => keyspaces.at(0).countLasting(side)));
-  const side = SIDES.find((one) => counts[one] === undefined);
+  const approximate = await patience.insist(() => askBoth((side) => keyspaces.readApproximateCounts(side)));
+  const side = SIDES.find((one) => counts[one] === undefined && approximate[one] === undefined);
   return side && describeMissingCount(side);
 }
 
 function describeMissingCount(side: Side): string {
   return `the ${side} shows no count of its keys`;
+}
+
+/**
+ * Waits until the counts of approximate tables are exact, but no longer than looking up each key would take.
+ * So a small table does not lengthen the pause of the application's writes.
+ */
+export async function awaitCounts(deps: CensusDeps, report: (text: string) => void): Promise<void> {
+  const { keyspaces, patience } = deps;
+  for (const side of SIDES) {
+    const read = () => patience.insist(() => keyspaces.readApproximateCounts(side));
+    if ((await read())?.isExact !== false) continue;
+    const readAgain = async () => present(await read(), "the counts of an approximate table");
+    await awaitExactCounts(`the ${side}`, readAgain, { ...deps, leastMs: 0, report });
+  }
 }
 
 /** Compares the counts of the keys without an expiry. Returns undefined if they agree. */
@@ -68,8 +85,13 @@ async function compareIn(
   { keyspaces, patience, failures }: CensusDeps,
 ): Promise<CountFinding | undefined> {
   const { source, target } = await patience.insist(() => askBoth((side) => keyspaces.at(database).countLasting(side)));
-  if (source === undefined) return { missingCount: describeMissingCount("source") };
-  if (target === undefined) return { missingCount: describeMissingCount("target") };
+  if (source === undefined || target === undefined) {
+    const side = source === undefined ? "source" : "target";
+    const approximate = await patience.insist(() => keyspaces.readApproximateCounts(side));
+    return {
+      missingCount: approximate ? `the ${side}'s key counts are still approximate` : describeMissingCount(side),
+    };
+  }
   const failed = [...failures.reasons.keys()].filter((name) => fromName(name).database === database);
   if (Math.abs(source - target) <= failed.length + failures.unnamedCount) return undefined;
   const where = database === 0 ? "" : ` in database ${database}`;

@@ -1,6 +1,7 @@
 /** The interfaces through which `pika import --follow` accesses the databases of the source and the target. */
 
 import type { Side } from "../../../operator/redis/address.ts";
+import type { TableCounts } from "../../../operator/redis/approximate-counts.ts";
 import type { LogReading } from "../../../operator/redis/table-logs.ts";
 import type { KeyTask } from "../../../operator/redis/writer/key-writer.ts";
 import type { KeyPage, ScanPosition } from "../key-pages.ts";
@@ -35,7 +36,7 @@ export interface Keyspace {
   isInSource(key: Buffer): Promise<boolean>;
   /** Whether only this side has the key, and the key is not about to expire there. */
   isOnlyIn(side: Side, key: Buffer): Promise<boolean>;
-  /** Counts the keys without an expiry. Undefined if the side shows no count. */
+  /** Counts the keys without an expiry. Undefined if the side shows no exact count. */
   countLasting(side: Side): Promise<number | undefined>;
   readShape(side: Side, key: Buffer): Promise<KeyShape>;
   /** Deletes the key in the target. */
@@ -61,10 +62,14 @@ export interface Keyspaces {
   readonly sourceKeyCount: number;
   /** The same count for the source's databases that are not imported. */
   readonly outsideKeyCount: number;
+  /** Whether those two counts may be too high, because the source is an approximate table. */
+  readonly hasInexactCounts: boolean;
   /** Whether a source database that is not imported has one of these keys. It skips the databases that the user may not read. */
   hasAnyOutside(keys: readonly Buffer[]): Promise<boolean>;
   /** Returns a table's log positions. Returns undefined if the side is not a table, or does not show them to this user. */
   readLogs(side: Side): Promise<LogReading | undefined>;
+  /** Returns the counts of a table with `keyCount: Approximate`, or undefined if the side is not such a table. */
+  readApproximateCounts(side: Side): Promise<TableCounts | undefined>;
   at(database: number): Keyspace;
   /**
    * Maps the database in a change notification to the entries of `numbers` in which the key must be copied.

@@ -9,8 +9,9 @@ import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Address, Side } from "../../../operator/redis/address.ts";
+import type { TableCounts } from "../../../operator/redis/approximate-counts.ts";
 import { Server } from "../../../operator/redis/server.ts";
-import { countKeys, findDatabases } from "../../../operator/redis/survey.ts";
+import { countKeys, findDatabases, readApproximateCounts, surveyDatabases } from "../../../operator/redis/survey.ts";
 import { type LogReading, readLogs } from "../../../operator/redis/table-logs.ts";
 import { hasDatabase, inDatabase } from "../import-steps.ts";
 import { KeyPages, readFirstKeys } from "../key-pages.ts";
@@ -32,6 +33,8 @@ export interface TargetSurvey {
   readonly isWhole: boolean;
   /** The keys in all databases, including expired keys that the server has not removed yet. */
   readonly keyCount: number;
+  /** Whether `keyCount` may be too high, because the target is an approximate table. */
+  readonly isInexact: boolean;
 }
 
 const PROBED_KEYS = 100;
@@ -42,6 +45,7 @@ export class ServerKeyspaces implements Keyspaces {
   losses: readonly string[] = [];
   sourceKeyCount = 0;
   outsideKeyCount = 0;
+  hasInexactCounts = false;
   /**
    * Reserves one more target database for this import (target-claim.ts), and returns false if another import is using it.
    * The callback is undefined until the import has started.
@@ -109,18 +113,24 @@ export class ServerKeyspaces implements Keyspaces {
   }
 
   async surveyTarget(): Promise<TargetSurvey> {
-    const counts = await this.#withOwn("target", (own) => findDatabases(own, this.at(0).plan.target));
+    const { counts, isInexact } = await this.#withOwn("target", (own) => surveyDatabases(own, this.at(0).plan.target));
     const imported = this.targets.map(({ address }) => address.database ?? 0);
     return {
       isAmbiguous: counts.size > 1,
       isWhole: counts.keys().every((database) => imported.includes(database)),
       keyCount: counts.values().reduce((sum, count) => sum + count, 0),
+      isInexact,
     };
   }
 
   readLogs(side: Side): Promise<LogReading | undefined> {
     const { ends, plan } = this.at(0);
     return readLogs(ends[side], plan[side]);
+  }
+
+  readApproximateCounts(side: Side): Promise<TableCounts | undefined> {
+    const { ends, plan } = this.at(0);
+    return readApproximateCounts(ends[side], plan[side]);
   }
 
   /** Counts the target's keys in the imported databases. */
@@ -142,7 +152,7 @@ export class ServerKeyspaces implements Keyspaces {
 
   async discover(): Promise<readonly number[]> {
     const { ends, plan } = this.at(0);
-    const counts = await findDatabases(ends.source, plan.source);
+    const { counts, isInexact } = await surveyDatabases(ends.source, plan.source);
     this.#sourceDatabaseCount = Math.max(this.#sourceDatabaseCount, counts.size);
     const isNew = (database: number) => this.affectedBy(database).length === 0;
     const found: number[] = [];
@@ -158,6 +168,7 @@ export class ServerKeyspaces implements Keyspaces {
     // never copy them.
     for (const database of found) this.#open(database, plan);
     this.sourceKeyCount = [...counts].reduce((sum, [database, count]) => sum + (isNew(database) ? 0 : count), 0);
+    this.hasInexactCounts = isInexact;
     const leftOut = [...counts.keys()].filter(isNew);
     this.losses = [
       ...this.#describeLeftOut(leftOut.filter((database) => !occupied.includes(database))),

@@ -34,6 +34,7 @@ export class SourceWrites {
   #firstLogs: LogReading | undefined;
   #firstKeyCount = 0;
   #firstOutsideCount = 0;
+  #isFirstInexact = false;
   /** Set if keys came and went during this attempt to finish, but possibly in a database that is not imported. */
   #doubt: string | undefined;
   /** The keys, as latin1, that were reported as changed during this attempt to finish, and that no imported database has. */
@@ -51,6 +52,7 @@ export class SourceWrites {
     await this.#deps.follower.discoverDatabases();
     this.#firstKeyCount = this.#deps.keyspaces.sourceKeyCount;
     this.#firstOutsideCount = this.#deps.keyspaces.outsideKeyCount;
+    this.#isFirstInexact = this.#deps.keyspaces.hasInexactCounts;
     this.#vanished.clear();
     this.#doubt = undefined;
   }
@@ -77,9 +79,13 @@ export class SourceWrites {
     // Keys that were reported as changed and no longer exist may simply have expired, but then the key count must have fallen by
     // as many. Any surplus consists of keys that clients have created and deleted again.
     const outsideDrop = this.#mayHoldForeignNames ? this.#firstOutsideCount - keyspaces.outsideKeyCount : 0;
-    const drop = Math.max(0, this.#firstKeyCount - keyspaces.sourceKeyCount) + Math.max(0, outsideDrop);
+    const countedDrop = Math.max(0, this.#firstKeyCount - keyspaces.sourceKeyCount) + Math.max(0, outsideDrop);
+    // An inexact count also falls when a sweep corrects it, so its fall explains nothing.
+    const isInexact = this.#isFirstInexact || keyspaces.hasInexactCounts;
+    const drop = isInexact ? 0 : countedDrop;
     if (this.#vanished.size <= drop) return undefined;
-    const finding = `${formatKeys(this.#vanished.size - drop)} came and went`;
+    const caveat = isInexact ? " or expired, which its approximate key counts cannot tell apart yet" : "";
+    const finding = `${formatKeys(this.#vanished.size - drop)} came and went${caveat}`;
     if (!this.#mayHoldForeignNames) return finding;
     // If another database has one of the keys, its clients are active and explain the notifications.
     const keys = [...this.#vanished].map((text) => Buffer.from(text, "latin1"));

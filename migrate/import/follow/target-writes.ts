@@ -104,10 +104,12 @@ class WriteWatch {
     if (logged?.isComplete && logged.writeCount === 0 && !this.#announced.hasDoubts) return { writes: false };
 
     const isWhole = before.isWhole && now.isWhole;
+    // An inexact count also falls when a sweep corrects it, so its fall is no evidence of expiries.
+    const isInexact = before.isInexact || now.isInexact;
     const { written, unexplained, undecided } = await this.#announced.examine(keys, {
       isWhole,
       isAmbiguous: before.isAmbiguous || now.isAmbiguous,
-      expiredKeyCount: before.keyCount - now.keyCount,
+      expiredKeyCount: isInexact ? 0 : before.keyCount - now.keyCount,
       expiredFieldCount: logged?.isComplete ? logged.fieldExpiryCount : countExpiredFields(before, now),
     });
     const changeCount = logged?.writeCount ?? now.unsavedCount - before.unsavedCount;
@@ -117,6 +119,7 @@ class WriteWatch {
     if (named !== undefined) return { writes: `${describeName(named)} has just changed` };
     if (isCounted) return { writes: `it has just counted ${formatNumber(changeCount)} changes` };
     const addedCount = now.importedKeyCount - before.importedKeyCount;
+    if (addedCount > 0 && isInexact) return { writes: "its approximate key count has just risen" };
     if (addedCount > 0) return { writes: `it has just gained ${formatKeys(addedCount)}` };
 
     if (unexplained !== undefined) {

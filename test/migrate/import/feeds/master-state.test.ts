@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { findChange, findLoss, type MasterState } from "../../../../migrate/import/feeds/master-state.ts";
+import { findChange, findLoss, hasKeptLogs, type MasterState } from "../../../../migrate/import/feeds/master-state.ts";
 import { parseSlotMap } from "../../../../migrate/import/feeds/slot-map.ts";
 
 function master(id: string, slots: string, more: Partial<MasterState> = {}): MasterState {
@@ -49,4 +49,11 @@ it("findLoss does not mistake deleted or expired keys for a loss of data", () =>
   expect([findLoss([A], [emptied]), findChange([A], [emptied])]).toEqual([undefined, undefined]);
   const sessions = master("a", "0-99", { keyCount: 9000, lastingCount: 1000 });
   expect(findLoss([sessions], [master("a2", "0-99")])).toBeUndefined();
+});
+
+it("hasKeptLogs accepts a failover, but not a lost slot, another table, an empty one or hidden logs", () => {
+  const table = (index: number, tableId = "1", keyCount = 10) =>
+    master("a", "0-99", { keyCount, logs: { tableId, slots: [[0, 1, index, 0, 0, 0]] } });
+  const later = [table(1200), table(990), table(5), table(1200, "2"), table(1200, "1", 0), A];
+  expect(later.map((now) => hasKeptLogs(table(1000), now))).toEqual([true, true, false, false, false, false]);
 });

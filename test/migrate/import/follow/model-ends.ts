@@ -130,6 +130,8 @@ export class ModelEnds {
       losses: [],
       isWholeSource: true,
       outsideKeyCount: 0,
+      hasInexactCounts: false,
+      readApproximateCounts: async () => undefined,
       hasAnyOutside: async () => false,
       findForeignDatabases: async () => [],
       get sourceKeyCount() {
