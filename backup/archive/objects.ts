@@ -53,6 +53,11 @@ const tableFieldsSchema = z.object({
   dynamicUsers: z.array(z.string().regex(USER_NAME_PATTERN)).max(MAX_USERS_OF_TABLE).optional(),
   /** Present if the table is read-only. It is stored only from feature level 5 on. */
   readOnly: z.literal(true).optional(),
+  /**
+   * Present if the base copies lack the expiry index, and their counts may be too high.
+   * Such a description has feature level 7, so older releases refuse the table.
+   */
+  keyCount: z.literal("Approximate").optional(),
 });
 
 /** The table's description, stored as table.json. Replaying the log requires its `id`, `slots` and `hashSeed`. */

@@ -7,6 +7,7 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import type { ClusterId } from "../../node/meta/ids.ts";
+import { KEY_COUNT_LEVEL } from "../../node/meta/tables/key-count.ts";
 import { listDynamic } from "../../node/meta/tables/table-users.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { packDocument } from "../archive/container.ts";
@@ -37,6 +38,7 @@ function describeTable(clusterId: ClusterId, table: TopologyTable, level: number
     ...(firstKeys && { bounds: [{ fromMs: 0, firstKeys }] }),
     dynamicUsers: listDynamic(table.users).map((user) => user.name),
     ...(table.readOnly && level >= READ_ONLY_LEVEL && { readOnly: true }),
+    ...(table.keyCount && { keyCount: table.keyCount }),
   };
 }
 
@@ -67,7 +69,8 @@ export class TableDescriber {
     const current = tables.get(table.id);
     const isSame = current !== undefined && tableFolder(clusterId, current) === folder;
     if (!isSame && this.#handled !== undefined) return;
-    const level = archiveLevel(this.#context);
+    // An older release would ignore `keyCount`, and trust the counts of the base copies.
+    const level = Math.max(archiveLevel(this.#context), table.keyCount ? KEY_COUNT_LEVEL : 0);
     const description = describeTable(clusterId, isSame ? current : table, level);
     const bytes = packDocument(description, level);
     if (this.#handled?.bytes.equals(bytes) && clock.monotonicMs() < this.#handled.retryMs) return;

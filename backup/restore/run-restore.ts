@@ -13,6 +13,7 @@ import { formatTypedTime } from "../../node/base/text/typed-time.ts";
 import { MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { formatCount } from "../../operator/cli/output.ts";
+import { awaitExactCounts, type TableCounts } from "../../operator/redis/approximate-counts.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { type Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
@@ -28,12 +29,11 @@ import { formatContents, listMissing, type Missing } from "./missing-keys.ts";
 import { type OpenSource, RestoreSource } from "./restore-source.ts";
 import { RestoreStatus } from "./restore-status.ts";
 import { estimateScratchBytes } from "./scratch-space.ts";
+import { countKeys, hasOtherKeys } from "./target-keys.ts";
 import {
   abortGate,
   closeGate,
-  countKeys,
   ENDED,
-  type KeyCounts,
   notEmptyError,
   readGate,
   readTarget,
@@ -42,6 +42,8 @@ import {
 } from "./target-table.ts";
 
 const TICK_MS = 1000;
+/** The least time that an approximate target gets to correct its counts. */
+const COUNT_WAIT_MS = 120_000;
 
 /** @throws OperatingError, or the signal's reason. See exit-codes.ts. */
 export async function runRestore(request: RestoreRequest, deps: ImportDeps): Promise<void> {
@@ -114,6 +116,9 @@ class Restore {
       const source = await this.#plan(found);
       const { moment } = source.plan;
       if (lane === undefined || this.#request.dryRun) return output.line("dry run: nothing was written");
+      // The managers close only a table whose count is 0. An approximate table that was emptied key by key must correct it first.
+      if (found === undefined && !lane.target.isGated)
+        await this.#awaitCounts(() => this.#insist(lane, () => countKeys(lane)));
       if (found === undefined && lane.target.isGated && suitsCopies(source.plan, this.#request)) {
         const offer = { moment, token: this.#request.restoreToken };
         await offerSeed(lane, offer, new Patience(this.#request.patience, this.#deps));
@@ -172,7 +177,7 @@ class Restore {
     const found = await readJournal(lane);
     if (this.#request.acceptMissing) return found;
     if (found === undefined) {
-      if ((await countKeys(lane)).all === 0) return undefined;
+      if (!(await hasOtherKeys(lane, false))) return undefined;
       // Read the journal again, because the keys may come from another restore that has just begun.
       throw (await readJournal(lane)) ? interrupted("the target has changed") : notEmptyError(lane.target);
     }
@@ -213,7 +218,8 @@ class Restore {
     }
     await journal.outwaitOwner();
     await this.#insist(lane, () => journal.save(lane));
-    if (found === undefined && (await this.#countKeys(lane)).all > 0) throw notEmptyError(lane.target);
+    if (found === undefined && (await this.#insist(lane, () => hasOtherKeys(lane, true))))
+      throw notEmptyError(lane.target);
     return journal;
   }
 
@@ -248,13 +254,27 @@ class Restore {
     output.line(`opened the table without ${formatContents(missing)}`);
   }
 
-  /** Counts the target's keys, excluding the journal. The journal must exist. */
-  #countKeys(lane: Lane): Promise<KeyCounts> {
-    return this.#insist(lane, async () => {
-      const { all, lasting } = await countKeys(lane);
-      if (all === 0) throw interrupted("the target cannot count its keys");
-      return { all: all - 1, lasting: lasting - 1 };
-    });
+  /** Counts the target's keys without an expiry, excluding the journal. The journal must exist. */
+  async #countLasting(lane: Lane): Promise<number> {
+    const read = async (): Promise<TableCounts> => {
+      const counts = await countKeys(lane);
+      if (counts.all === 0) throw interrupted("the target cannot count its keys");
+      return counts;
+    };
+    return (await this.#awaitCounts(() => this.#insist(lane, read))).lasting - 1;
+  }
+
+  /** Returns the target's counts once they are exact. @throws OperatingError `GaveUp` if that takes too long. */
+  async #awaitCounts(read: () => Promise<TableCounts>): Promise<TableCounts> {
+    const report = (text: string) => this.#deps.output.line(text);
+    const counts = await awaitExactCounts("the target", read, { ...this.#deps, leastMs: COUNT_WAIT_MS, report });
+    if (counts.isExact) return counts;
+    const remedy =
+      "check that its disks have room and that this user may run PIKA KEYSPACE, and run this command again";
+    throw new OperatingError(
+      "GaveUp",
+      `the target's key counts are still approximate, so they cannot be checked; ${remedy}`,
+    );
   }
 
   async #copy(lane: Lane, source: OpenSource, journal: Journal): Promise<void> {
@@ -277,7 +297,7 @@ class Restore {
       for (let isRepeated = false; ; isRepeated = true) {
         await copySlots({ ...this.#request, ...source, journal, target, status, onSlots, fail }, this.#deps);
         const { lastingCount, missing } = journal.tally;
-        const missingCount = lastingCount - (missing?.lastingCount ?? 0) - (await this.#countKeys(lane)).lasting;
+        const missingCount = lastingCount - (missing?.lastingCount ?? 0) - (await this.#countLasting(lane));
         if (missingCount <= 0) break;
         const problem = `the target has lost ${formatKeys(missingCount)} that it had acknowledged`;
         journal.tally = NOTHING_DONE;
@@ -382,7 +402,7 @@ class Restore {
     await tryBriefly(target, async (lane) => {
       if (target.isGated && !((await readGate(lane)) === "restoring" && (await closeGate(lane)))) return;
       if (journal !== undefined) {
-        isUndone ||= !this.#hasBegunSlots && (await countKeys(lane)).all === 1;
+        isUndone ||= !this.#hasBegunSlots && !(await hasOtherKeys(lane, true).catch(() => true));
         await (isUndone ? journal.remove(lane) : journal.release(lane));
       }
       if (!target.isGated) return;

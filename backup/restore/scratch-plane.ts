@@ -39,6 +39,8 @@ export interface ScratchPlaneOptions {
   readonly directory: string;
   readonly table: TableId;
   readonly hashKey: HashKey;
+  /** Whether the archived table has approximate counts. An exact slot would trust those of the base copy. */
+  readonly isApproximate: boolean;
 }
 
 /** The steps that rebuild one slot, in their order. */
@@ -60,7 +62,7 @@ export class ScratchPlane {
   readonly #failure = new AbortController();
 
   constructor(options: ScratchPlaneOptions, clock: Clock) {
-    const { directory, hashKey } = options;
+    const { directory, hashKey, isApproximate } = options;
     const fatal = (error: unknown) => this.#fail(error);
     this.#options = options;
     this.#clock = clock;
@@ -76,6 +78,7 @@ export class ScratchPlane {
         pinnedLogBytes: 4 * SEGMENT_BYTES,
         watermarkBytes: 0,
         hashKeyOf: () => hashKey,
+        isApproximate: () => isApproximate,
         hasPeers: () => false,
         level: () => MAX_FEATURE_LEVEL,
       },

@@ -143,7 +143,8 @@ export class SlotRestorer {
     if (this.#plane === undefined) {
       const { ScratchPlane } = await import("./scratch-plane.ts");
       const options = { directory: join(directory, `plane-${slot}`), table: table.id as TableId };
-      this.#plane = new ScratchPlane({ ...options, hashKey: this.#hashKey }, clock);
+      const isApproximate = table.keyCount === "Approximate";
+      this.#plane = new ScratchPlane({ ...options, hashKey: this.#hashKey, isApproximate }, clock);
       await this.#plane.start();
     }
     this.#planeBytes += SLOT_OVERHEAD_BYTES;

@@ -1,5 +1,5 @@
 /**
- * Helpers for the target table of a restore: its address, its clock, its key counts and its gate.
+ * Helpers for the target table of a restore: its address, its clock and its gate.
  * The gate (PKRESTORE) keeps clients out during the restore.
  */
 
@@ -14,12 +14,6 @@ import type { TargetPlan } from "../../operator/redis/writer/values.ts";
 
 /** The target's reply to PKRESTORE STATE. `ungated` means that it does not support PKRESTORE, and so cannot keep clients out. */
 export type GateState = "none" | "restoring" | "restored" | "ungated";
-
-export interface KeyCounts {
-  readonly all: number;
-  /** The keys without an expiry. */
-  readonly lasting: number;
-}
 
 const NO_GATE = /^(NOTSUPPORTED|ERR unknown command)/;
 
@@ -119,15 +113,4 @@ export async function report(lane: Lane, verb: "REPORT" | "END", progress: Resto
  */
 export async function abortGate(lane: Lane): Promise<void> {
   await unlessRefused(lane.call(lane.target.entry, ["PKRESTORE", "ABORT"]));
-}
-
-/** Counts the target's keys in all databases. The counts are 0 if the node that answers cannot reach every slot's leader. */
-export async function countKeys(lane: Lane): Promise<KeyCounts> {
-  const text = String(await lane.call(lane.target.entry, ["INFO", "keyspace"]));
-  const counts = { all: 0, lasting: 0 };
-  for (const [, keys, expires] of text.matchAll(/^db\d+:keys=(\d+),expires=(\d+)/gm)) {
-    counts.all += Number(keys);
-    counts.lasting += Number(keys) - Number(expires);
-  }
-  return counts;
 }

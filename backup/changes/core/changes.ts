@@ -19,7 +19,7 @@ import { parsePath } from "../../../node/datatypes/json/paths/parse-path.ts";
 import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { commandRegistry } from "../../restore/core/touched-keys.ts";
 
-/** A FLUSHALL, FLUSHDB or SWAPDB in one slot. It is logged only in slots that it changes. */
+/** A FLUSHALL, FLUSHDB or SWAPDB in one slot. An exact slot logs it only if it changes something. */
 export interface TableChange {
   readonly effect: "flush" | "swap";
   /** The command's name in lower case. */

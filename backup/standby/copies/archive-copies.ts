@@ -8,6 +8,8 @@ import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { NamedQueues } from "../../../node/shard/named-queues.ts";
+import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
+import { APPROXIMATE_MARK } from "../../../node/shard/standby/copy-level.ts";
 import { isSamePosition, type StoredBase } from "../../archive/core/chain.ts";
 import { missingObject, readDescription } from "../../archive/documents.ts";
 import { basesFolder, tableKey } from "../../archive/names.ts";
@@ -36,6 +38,7 @@ export class ArchiveCopies implements SourceCopies {
 
   async openBase(base: StoredBase, signal: AbortSignal): Promise<SlotCopy> {
     signal.throwIfAborted();
+    const table = await this.#describe(base, signal);
     const closed = new AbortController();
     const entries = readBase(this.#deps.store, base, AbortSignal.any([signal, closed.signal]));
     const { position, nowMs, keyCount, expiringCount, sizeBytes, databases } = base.copy;
@@ -43,7 +46,8 @@ export class ArchiveCopies implements SourceCopies {
       closed.abort();
       await entries.return();
     };
-    return { state: { position, nowMs, keyCount, expiringCount, sizeBytes, databases }, entries, close };
+    const state = { position, nowMs, keyCount, expiringCount, sizeBytes, databases };
+    return withKind({ state, entries, close }, table);
   }
 
   async openReplayed(step: SlotStep, signal: AbortSignal): Promise<SlotCopy> {
@@ -65,14 +69,14 @@ export class ArchiveCopies implements SourceCopies {
         closing ??= copy.close().finally(leave);
         return closing;
       };
-      return { ...copy, close };
+      return withKind({ ...copy, close }, table);
     } catch (error) {
       leave();
       throw error;
     }
   }
 
-  /** Returns the source table's description. Replaying the log requires its table id and hash seed. */
+  /** Returns the source table's description. A copy needs its `keyCount`, and a replay also its id and hash seed. */
   async #describe(base: StoredBase, signal: AbortSignal): Promise<ArchivedTable> {
     const folder = base.folder.slice(0, base.folder.lastIndexOf(basesFolder("")));
     if (this.#described?.folder === folder) return this.#described.table;
@@ -82,4 +86,13 @@ export class ArchiveCopies implements SourceCopies {
     this.#described = { folder, table };
     return table;
   }
+}
+
+/** Marks the copy of an approximate slot, so that an exact slot refuses it. */
+function withKind(copy: SlotCopy, { keyCount }: ArchivedTable): SlotCopy {
+  async function* readMarked(): AsyncGenerator<readonly SnapshotEntry[]> {
+    yield [APPROXIMATE_MARK];
+    yield* copy.entries;
+  }
+  return keyCount === "Approximate" ? { ...copy, entries: readMarked() } : copy;
 }

@@ -48,7 +48,8 @@ export async function replaySlot(
       throw new OperatingError("ScratchFull", `${formatBytes(freeBytes)} are free`);
     // Import the data plane lazily, because it is slow to load and most replicators never need it.
     const { ScratchPlane } = await import("../../restore/scratch-plane.ts");
-    plane = new ScratchPlane({ directory, table: table.id as TableId, hashKey: hashKeyOf(table) }, clock);
+    const options = { directory, table: table.id as TableId, hashKey: hashKeyOf(table) };
+    plane = new ScratchPlane({ ...options, isApproximate: table.keyCount === "Approximate" }, clock);
     await plane.start();
     const scratch = await plane.begin(step.slot, base.copy);
     for await (const entries of readBase(store, base, signal)) await scratch.install(entries);

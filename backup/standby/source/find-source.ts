@@ -26,11 +26,11 @@ export interface SourceName {
 }
 
 export function describeSource({ folder, table }: CatalogTable): StandbySource {
-  const { clusterId, slots, hashSeed } = table;
+  const { clusterId, slots, hashSeed, keyCount } = table;
   const firstKeys = table.bounds?.at(-1)?.firstKeys;
   const leaders = table.leaders === "Together" && { leaders: "Together" as const };
   const order = firstKeys ? { firstKeys: [...firstKeys] } : table.orderedKeys && { orderedKeys: true as const };
-  return { clusterId, folder, slots, hashSeed, ...order, ...leaders };
+  return { clusterId, folder, slots, hashSeed, ...order, ...leaders, ...(keyCount && { keyCount }) };
 }
 
 function missingSource(store: ObjectStore, what: string): string {

@@ -19,7 +19,7 @@ export type Generation = number;
 const KIND_BODY = 0x00;
 const KIND_RECORD = 0x01;
 export const KIND_PAGE = 0x02;
-const KIND_EXPIRY = 0x03;
+export const KIND_EXPIRY = 0x03;
 export const KIND_DROPPED_TREE = 0x04;
 /** The kind byte of a record outside key space 0. Unlike with KIND_RECORD, the key includes the key space's number. */
 const KIND_KEYSPACE_RECORD = 0x05;

@@ -59,6 +59,8 @@ const standbySourceSchema = z.object({
   leaders: z.literal("Together").optional(),
   /** Set if the source is a Hash table with ordered keys. Stored from feature level 5 on. */
   orderedKeys: z.literal(true).optional(),
+  /** Set if the source has approximate key counts. A standby must have the same, so this is not stored. */
+  keyCount: z.literal("Approximate").optional(),
 });
 export type StandbySource = z.infer<typeof standbySourceSchema>;
 

@@ -8,7 +8,7 @@ import { EntryView, sizeOfEntry } from "../../base/bytes/entry-view.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import { Pace } from "../../base/time/pace.ts";
 import { DatabaseMap } from "../../engine/format/database-map.ts";
-import { isDataKey, isIndexKind, recordKey } from "../../engine/format/key-codec.ts";
+import { isDataKey, isIndexKind, KIND_EXPIRY, recordKey } from "../../engine/format/key-codec.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { SlotRecord } from "../../engine/format/slot-record.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
@@ -17,7 +17,7 @@ import { IncomingCopy, WRITE_BYTES } from "../copies/incoming-copy.ts";
 import { type SlotCopiesDeps, spaceOf } from "../copies/slot-switch.ts";
 import type { SnapshotEntry, SnapshotState } from "../replica/replica-log.ts";
 import type { SlotShard } from "../slot-shard.ts";
-import { KIND_LEVEL_MARK, levelOfEntry } from "./copy-level.ts";
+import { APPROXIMATE_MARK, KIND_LEVEL_MARK, levelOfEntry } from "./copy-level.ts";
 import { refusal } from "./refusal.ts";
 
 /** The size of a copy's write batches. The database stalls while it syncs a batch, so larger batches give more throughput. */
@@ -44,15 +44,19 @@ export class CopyGeneration {
   /**
    * Adds entries to the copy. The first entries are buffered, to estimate how well the copy compresses.
    * Entries of an ordered index are dropped, because the replica builds its own.
+   * An approximate slot also drops those of the expiry index, because nothing would ever remove them.
    * @throws OperatingError BadEntries, EntryTooNew, NoRoom, and the errors of the database.
    */
   async write(entries: readonly SnapshotEntry[]): Promise<void> {
+    const isApproximate = spaceOf(this.#deps.engine, this.#shard).approximation !== undefined;
     for (const entry of entries) {
       const sizeBytes = sizeOfEntry(entry);
       const isView = entry instanceof EntryView;
       const keyBytes = isView ? entry.keyEnd - entry.keyStart : entry.key.length;
       const kind = (isView ? entry.buf[entry.keyStart] : entry.key[0]) ?? 0;
       this.#checkLevel(levelOfEntry(entry));
+      if (kind === KIND_EXPIRY && isApproximate) continue;
+      if (kind === KIND_LEVEL_MARK && !isApproximate) this.#refuseApproximate(entry);
       if (isDataKey(kind, keyBytes)) {
         this.#gathered.push(entry);
         this.#uncheckedBytes += sizeBytes;
@@ -149,6 +153,13 @@ export class CopyGeneration {
       "EntryTooNew",
       `${problem}, and this cluster has ${level}: upgrade it to the source's release, and raise its feature level`,
     );
+  }
+
+  /** An exact slot would keep the wrong counts of an approximate slot's copy, and would never remove its expired keys. */
+  #refuseApproximate(mark: SnapshotEntry): void {
+    if (!APPROXIMATE_MARK.value.equals(mark.value)) return;
+    const remedy = "delete this table, and create it again with keyCount: Approximate";
+    throw refusal("BadEntries", `the source has keyCount Approximate, and this standby has Exact: ${remedy}`);
   }
 
   #checkRoom(sizeBytes: number): void {

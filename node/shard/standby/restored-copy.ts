@@ -2,6 +2,7 @@
  * Receives a slot's data from a restore, on the slot's leader, while the table is closed to clients (docs/formats/standby.md,
  * "Copies in a restore").
  * The restore sends only records and pages. From these, the leader derives the database keys, expiry entries and key counts.
+ * So it does not matter whether the source's counts were approximate. An approximate slot drops the expiry entries again.
  * Calls must not overlap.
  *
  * Invariants

@@ -2,10 +2,12 @@
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import type { CatalogTable } from "../../../backup/archive/catalog.ts";
 import { unpackDocument } from "../../../backup/archive/container.ts";
 import { readTable } from "../../../backup/archive/documents.ts";
 import { baseDoneKey, basesFolder, namedBackupKey, tableKey } from "../../../backup/archive/names.ts";
 import { namedBackupSchema, unpackPart } from "../../../backup/archive/objects.ts";
+import { describeSource } from "../../../backup/standby/source/find-source.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { isIndexKind } from "../../../node/engine/format/key-codec.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
@@ -113,6 +115,19 @@ test.each([
   await world.archived();
   await running.stop();
   expect((await readTable(world.store, FOLDER))?.readOnly).toBe(readOnly);
+});
+
+test("the archive records that a table is approximate, at a feature level that 0.6.0 refuses", async () => {
+  const world = await ArchiverWorld.create(1, { ...ORDERS, keyCount: "Approximate" });
+  const running = world.startArchiver();
+  await world.write(20);
+  await world.archived();
+  await expectPresentRestorable(world);
+  await running.stop();
+  const { level, content } = JSON.parse(String(world.store.objects.get(tableKey(FOLDER))));
+  expect([level > 6, content.keyCount]).toEqual([true, "Approximate"]);
+  const table = await readTable(world.store, FOLDER);
+  expect(table && describeSource({ folder: FOLDER, table } as CatalogTable).keyCount).toBe("Approximate");
 });
 
 test("a base copy has all that a snapshot has, except the ordered index", async () => {

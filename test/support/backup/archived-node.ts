@@ -12,6 +12,7 @@ import { readU64, viewOf } from "../../../node/binlog/entry.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import { RespClient } from "../clients/resp-client.ts";
 import { LiveNode } from "../nodes/live-node.ts";
+import { APPROXIMATE } from "../nodes/phantom-keys.ts";
 import { LOG_IDENTITY, TABLE } from "../storage/test-log.ts";
 import { waitFor } from "../wait-for.ts";
 
@@ -52,15 +53,17 @@ export class ArchivedNode {
     this.node = node;
     this.client = new RespClient(node.port);
     this.#folder = tableFolder(table.clusterId, table);
-    const document = { ...table, replicas: 1, consistency: "Asynchronous", leaders: "Together" };
+    const keyCount = node.source.current()?.tables.get(TABLE)?.keyCount;
+    const document = { ...table, replicas: 1, consistency: "Asynchronous", leaders: "Together", keyCount };
     const bounds = splitKeys && [{ fromMs: 0, firstKeys: firstKeysOf(splitKeys) }];
     const layout = bounds && { leaders: "Spread", distribution: "Range", orderedKeys: true, bounds };
     this.#put(tableKey(this.#folder), packDocument({ ...document, ...layout }));
   }
 
-  static async start(slots = 4, splitKeys?: readonly string[]): Promise<ArchivedNode> {
+  static async start(slots = 4, splitKeys?: readonly string[], isApproximate = false): Promise<ArchivedNode> {
     const ownClock = new LimitedClock();
-    const node = await LiveNode.start({ slots, splitKeys, clock: ownClock, cacheBytes: 32 * 1024 * 1024 });
+    const kind = isApproximate && APPROXIMATE;
+    const node = await LiveNode.start({ slots, splitKeys, clock: ownClock, cacheBytes: 32 * 1024 * 1024, ...kind });
     return new ArchivedNode(node, ownClock, splitKeys);
   }
 

@@ -103,6 +103,7 @@ export class ArchiverWorld {
       await machine.start({
         isArchived: () => world.table?.isArchived === true,
         hasOrderedKeys,
+        isApproximate: () => table.keyCount === "Approximate",
         level: () => world.entryLevel,
       });
       await machine.host.create(world.slots.map((slot) => ({ table: TABLE, slot, replica: replicaOf(node, slot) })));

@@ -12,6 +12,7 @@ import type { RestoreRequest } from "../../../operator/cli/backup/restore-verb.t
 import { Output } from "../../../operator/cli/output.ts";
 import { RespClient } from "../clients/resp-client.ts";
 import { LiveNode } from "../nodes/live-node.ts";
+import { APPROXIMATE } from "../nodes/phantom-keys.ts";
 import { ArchivedNode } from "./archived-node.ts";
 
 /** Lets a lease run out five times as fast. Wall time is real, since keys expire by it. */
@@ -29,6 +30,8 @@ export interface BenchShapes {
   readonly targetSlots?: number;
   readonly sourceSplitKeys?: readonly string[];
   readonly targetSplitKeys?: readonly string[];
+  readonly isSourceApproximate?: boolean;
+  readonly isTargetApproximate?: boolean;
 }
 
 /** The exit code, the reason and the message. */
@@ -62,8 +65,10 @@ export class RestoreBench {
 
   static async start(shapes: BenchShapes = {}): Promise<RestoreBench> {
     const { sourceSlots = 4, targetSlots = 4, sourceSplitKeys, targetSplitKeys: splitKeys } = shapes;
-    const target = await LiveNode.start({ slots: targetSlots, splitKeys, cacheBytes: 32 * 1024 * 1024 });
-    const bench = new RestoreBench(await ArchivedNode.start(sourceSlots, sourceSplitKeys), target);
+    const kind = shapes.isTargetApproximate && APPROXIMATE;
+    const target = await LiveNode.start({ slots: targetSlots, splitKeys, cacheBytes: 32 * 1024 * 1024, ...kind });
+    const source = await ArchivedNode.start(sourceSlots, sourceSplitKeys, shapes.isSourceApproximate);
+    const bench = new RestoreBench(source, target);
     await new Promise<void>((resolve) => bench.#proxy.listen(0, "127.0.0.1", resolve));
     return bench;
   }

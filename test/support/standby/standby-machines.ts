@@ -33,6 +33,7 @@ export interface SiteOptions {
   readonly cluster?: string;
   /** A standby's clock is an hour ahead of a source's. */
   readonly isStandby?: boolean;
+  readonly isApproximate?: boolean;
 }
 
 /** One machine with a replica of each slot. */
@@ -145,7 +146,8 @@ export class Site {
   async #start(): Promise<void> {
     const { level = 4, isStandby, cluster = isStandby ? "d" : "c" } = this.#options;
     const identity = { ...LOG_IDENTITY, cluster: cluster.repeat(32) as ClusterId };
-    await this.machine.start({ identity, level: () => level, cacheBytes: 64 * MIB, segmentBytes: MIB });
+    const isApproximate = () => this.#options.isApproximate === true;
+    await this.machine.start({ identity, level: () => level, isApproximate, cacheBytes: 64 * MIB, segmentBytes: MIB });
     if (isStandby) this.machine.plane.executors.setStandby(TABLE, "following");
   }
 }

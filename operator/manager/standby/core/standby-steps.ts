@@ -83,6 +83,13 @@ function takeShape(state: ClusterState, record: TableRecord, source: StandbySour
   const unusable = findLayoutFault({ ...record.table, slots: source.slots, firstKeys: source.firstKeys });
   if (unusable)
     return refuse(`the archive's description of the source is damaged: ${unusable.field} ${unusable.message}`);
+  if (source.keyCount !== record.table.keyCount) {
+    const [has, own] = [source.keyCount ?? "Exact", record.table.keyCount ?? "Exact"];
+    const remedy = `delete this table, and create it again with keyCount: ${has}. To change keyCount, restore a backup into a new table`;
+    return refuse(
+      `spec.keyCount: the source has ${has}, not ${own}. A standby must count as its source does: ${remedy}`,
+    );
+  }
   const laidOut = withLayout(record, { ...source, leaders: isTogether ? "Together" : undefined });
   const shaped = { ...withSource(laidOut, source), credentialsEpoch: comingEpoch(state) };
   const mismatch = findShapeMismatch(shape, shaped.spec);

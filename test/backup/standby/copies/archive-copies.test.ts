@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { packDocument } from "../../../../backup/archive/container.ts";
 import type { StoredBase } from "../../../../backup/archive/core/chain.ts";
-import { baseFolder, basePartKey, tableKey } from "../../../../backup/archive/names.ts";
+import { baseFolder, basePartKey, tableFolder, tableKey } from "../../../../backup/archive/names.ts";
 import { type BaseCopy, packPart } from "../../../../backup/archive/objects.ts";
 import { ArchiveCopies } from "../../../../backup/standby/copies/archive-copies.ts";
 import type { SlotCopy, SlotStep } from "../../../../backup/standby/ports.ts";
@@ -28,9 +28,9 @@ let base: StoredBase;
 let step: SlotStep;
 let digests: { readonly base: string; readonly last: string };
 
-async function storeBase(node: TestDataPlane): Promise<StoredBase> {
+async function storeBase(node: TestDataPlane, table = FOLDER): Promise<StoredBase> {
   const source = await node.replica(0).openSnapshot(undefined, true);
-  const folder = baseFolder(FOLDER, 0, { timeMs: 5, run: "0".repeat(16) });
+  const folder = baseFolder(table, 0, { timeMs: 5, run: "0".repeat(16) });
   const totals = { partCount: 0, entryCount: 0, sizeBytes: 0, storedBytes: 0 };
   for (let some = await source.next(500_000); some.length > 0; some = await source.next(500_000)) {
     const body = new ByteWriter();
@@ -46,8 +46,8 @@ async function storeBase(node: TestDataPlane): Promise<StoredBase> {
 }
 
 /** Applies the copy at a standby's leader, and closes it. */
-async function digestOf(copy: SlotCopy): Promise<string> {
-  const replica = (await new TestDataPlane(new TestDisk(), OPTIONS).lead(1)).replica(0);
+async function digestOf(copy: SlotCopy, options = OPTIONS): Promise<string> {
+  const replica = (await new TestDataPlane(new TestDisk(), options).lead(1)).replica(0);
   try {
     const staged = await replica.openCopy(copy.state);
     for await (const entries of copy.entries) await staged.write(entries);
@@ -146,4 +146,36 @@ test("openReplayed fails with ScratchFull before reading a slot that is too larg
   const copy = { base: changeBase({ storedBytes: 2 ** 52, partCount: 99 }), cause: "Gap" } as const;
   const refusal = { code: "ScratchFull", message: expect.stringContaining("copying slot 0 again needs") };
   await expect(copies.openReplayed({ ...step, copy }, signal)).rejects.toMatchObject(refusal);
+});
+
+test("a copy of an approximate slot, plain or replayed, fills an approximate slot and is refused by an exact one", async () => {
+  const exact = { ...OPTIONS, level: () => 7 };
+  const approximate = { ...exact, isApproximate: () => true };
+  const table = { ...ORDERS, clusterId: "a".repeat(32), leaders: "Spread", keyCount: "Approximate" };
+  const folder = tableFolder(table.clusterId, table);
+  await store.put(tableKey(folder), packDocument(table));
+  const node = await new TestDataPlane(new TestDisk(), { ...approximate, cacheBytes: 64 * 1024 }).lead(1);
+  const replica = node.replica(0);
+  for (let i = 0; i < 600; i++) {
+    await node.run(0, "SET", `key-${i % 300}`, "v".repeat(1000), "PX", 100_000);
+    if (i % 30 === 0) await node.endTurn().then(() => node.plane.engine.flusher.flushAll());
+  }
+  await node.endTurn();
+  const [own, ownDigest] = [await storeBase(node, folder), await replica.digest()];
+  expect(own.copy.keyCount).toBeGreaterThan(300);
+  await node.run(0, "SET", "key-1", "later");
+  await node.run(0, "APPEND", "key-2", "later");
+  await node.endTurn();
+  async function* entries(): AsyncGenerator<Buffer> {
+    yield* present(replica.entriesFrom(own.copy.position.index + 1, Number.POSITIVE_INFINITY), "the log");
+  }
+  const ownStep: SlotStep = { slot: 0, copy: { base: own, cause: "Gap" }, last: replica.last, entries };
+  for (const [open, digest] of [
+    [() => copies.openBase(own, signal), ownDigest],
+    [() => copies.openReplayed(ownStep, signal), await replica.digest()],
+  ] as const) {
+    expect(await digestOf(await open(), approximate)).toBe(digest);
+    await expect(digestOf(await open(), exact)).rejects.toThrow("create it again with keyCount: Approximate");
+    await expect(digestOf(await open(), { ...exact, level: () => 6 })).rejects.toMatchObject({ code: "EntryTooNew" });
+  }
 });

@@ -3,18 +3,23 @@
 import { expect, onTestFinished, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { SystemClock } from "../../../../node/base/clock.ts";
+import { KIND_EXPIRY } from "../../../../node/engine/format/key-codec.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { findCopyBlocker } from "../../../../node/meta/tables/restore-copies.ts";
+import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { LedRestoredSlots } from "../../../../node/replication/standby/restored-slots.ts";
 import { RestoredCopy } from "../../../../node/shard/standby/restored-copy.ts";
 import { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLE = tableId(1);
 /** `SET k hi` in database 2. */
 const CHUNK = Buffer.from("02016b03016869", "hex");
+/** `SET e hi PXAT 1` in database 0. */
+const EXPIRING = Buffer.from("0001650b1100000000000000016869", "hex");
 
-async function openCopy() {
-  const nodes = await new LinkedNodes({ slots: 1, table: { isRestoring: true } }).start();
+async function openCopy(settings: Partial<TopologyTable> = {}) {
+  const nodes = await new LinkedNodes({ slots: 1, table: { isRestoring: true, ...settings } }).start();
   onTestFinished(() => nodes.stop());
   const { plane, peering } = nodes.node(0);
   const slots = new LedRestoredSlots({
@@ -46,6 +51,25 @@ test("applying a restored copy gives the leader and its follower the copy's keys
     "1",
   ]);
 });
+
+test.each([
+  [undefined, 1],
+  ["Approximate", 0],
+] as const)(
+  "with keyCount %s, a restored key with a TTL gets %i expiry entries, and is removed",
+  async (keyCount, count) => {
+    const { nodes, copy, replicaOf } = await openCopy({ keyCount });
+    const { plane } = nodes.node(0);
+    plane.setActiveExpiry(false);
+    await copy.write(EXPIRING);
+    await copy.apply(new AbortController().signal);
+    const snapshot = await replicaOf(0).openSnapshot();
+    const entries = await snapshot.next(Number.POSITIVE_INFINITY).finally(() => snapshot.close());
+    expect([snapshot.keyCount, entries.filter(({ key }) => key[0] === KIND_EXPIRY).length]).toEqual([2, count]);
+    plane.setActiveExpiry(true);
+    await waitFor(() => replicaOf(0).shard.recordCount === 1 && plane.engine.slot(TABLE, 0)?.hasExactCounts);
+  },
+);
 
 test.each([
   ["was given up", {}, AbortSignal.abort()],

@@ -15,8 +15,8 @@ const NUMBERS = Array.from({ length: 1600 }, (_, number) => number);
 const expiryOf = (number: number) => EXPIRIES[number % EXPIRIES.length] as number;
 const HASHES = { large: NUMBERS, small: NUMBERS.slice(0, 8) };
 
-async function setUp(level = 5): Promise<Site> {
-  const source = await (await Site.create({ level })).lead(7);
+async function setUp(level = 5, isApproximate = false): Promise<Site> {
+  const source = await (await Site.create({ level, isApproximate })).lead(7);
   const expiring = (numbers: readonly number[]) => numbers.filter((number) => expiryOf(number) > 0);
   await source.exec(
     ...NUMBERS.map((number): Line => [number % 3, "SET", number, "v"]),
@@ -26,7 +26,18 @@ async function setUp(level = 5): Promise<Site> {
       ...expiring(fields).map((field): Line => [5, "HPEXPIREAT", key, expiryOf(field), "FIELDS", 1, field]),
     ]),
   );
-  const site = await (await (await Site.create({ isStandby: true, level })).lead(1)).fillFrom(source);
+  if (isApproximate) {
+    // After a restart, the source does not know its stored keys, and counts each overwritten one again.
+    await source.machine.plane.engine.flusher.flushAll();
+    await source.restart();
+    await source.lead(8);
+    // The slot has trees, so it writes blindly only after a sweep has found them.
+    await source.machine.plane.engine.sweeper.runRound();
+    const lasting = NUMBERS.filter((number) => expiryOf(number) < 0);
+    for (const number of lasting) await source.exec([number % 3, "SET", number, "w"]);
+    expect(source.replica().shard.recordCount).toBeGreaterThan(NUMBERS.length + 100);
+  }
+  const site = await (await (await Site.create({ isStandby: true, level, isApproximate })).lead(1)).fillFrom(source);
   await site.replica().standby.seal(1, MOMENT);
   return site;
 }
@@ -58,10 +69,10 @@ const RESULTS = {
 const expected = (mode: ExpiryMode) =>
   [...NUMBERS, ...HASHES.large, ...HASHES.small].map((number) => RESULTS[mode][number % EXPIRIES.length]);
 
-test.each(["keep", "shift", "drop"] as const)(
-  "a promotion handles the TTL of each key and field exactly once: mode %s",
-  async (mode) => {
-    const site = await setUp();
+test.each((["keep", "shift", "drop"] as const).flatMap((mode) => [[mode, false] as const, [mode, true] as const]))(
+  "a promotion handles the TTL of each key and field exactly once: mode %s, approximate counts: %s",
+  async (mode, isApproximate) => {
+    const site = await setUp(isApproximate ? 7 : 5, isApproximate);
     const counts = mode === "keep" ? { keyCount: 400, fieldCount: 402 } : { keyCount: 0, fieldCount: 0 };
     expect(await finish(site, mode)).toEqual({ wasDone: true, ...counts });
     expect(await readExpiries(site)).toEqual(expected(mode));

@@ -124,6 +124,23 @@ test.each<[StandbySpec["shape"], Partial<TableSpec>, StandbySource, string]>([
   },
 );
 
+test.each([
+  [undefined, "Approximate", "the source has Approximate, not Exact"],
+  ["Approximate", undefined, "the source has Exact, not Approximate"],
+] as const)(
+  "a standby with keyCount %s refuses a source with %s, and takes one of its own kind",
+  async (own, other, text) => {
+    const cluster = await Standby.cluster(7);
+    await cluster.put({}, own ? { keyCount: own } : {});
+    await cluster.notify({ source: { ...SOURCE, keyCount: other } });
+    const problem = { reason: "ShapeMismatch", message: expect.stringContaining(`spec.keyCount: ${text}`) };
+    expect(cluster.standby).toMatchObject({ state: "Waiting", problem });
+    await cluster.notify({ source: { ...SOURCE, keyCount: own } });
+    await cluster.play.pass(2000);
+    expect([cluster.sent("s").standby, cluster.sent("s").keyCount]).toEqual(["filling", own]);
+  },
+);
+
 test("a spec change that a standby does not support is refused with the path of the field", async () => {
   const old = await Standby.cluster(3);
   expect(await old.put()).toMatchObject({ error: { path: "spec.replicaOf", neededLevel: 4 } });
