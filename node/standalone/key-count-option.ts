@@ -7,10 +7,15 @@
 import { OperatingError } from "../base/errors.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { KeyCount } from "../meta/tables/key-count.ts";
-import type { NodeOptions } from "../options/node-options.ts";
+
+interface KeyCountOptions {
+  readonly keyCount: KeyCount;
+  readonly orderedKeys: boolean;
+  readonly managers: readonly string[];
+}
 
 /** @throws OperatingError `InvalidOption` if `--key-count Approximate` cannot work with another option. */
-export function checkKeyCountOptions(options: Pick<NodeOptions, "keyCount" | "orderedKeys" | "managers">): void {
+export function checkKeyCountOptions(options: KeyCountOptions): void {
   if (options.keyCount !== "Approximate") return;
   if (options.managers.length > 0) {
     const text = "--key-count is for a node without managers: remove it, and set spec.keyCount of a PikaTable instead";
