@@ -13,6 +13,7 @@
 import { present } from "../../node/base/assert.ts";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { waitFor } from "../support/wait-for.ts";
+import { checkApproximateCounts, listInexactTables } from "./checks/approximate-counts.ts";
 import { Cache } from "./checks/cache.ts";
 import { checkCalmErrands } from "./checks/calm-errands.ts";
 import { CHECKS, findStaleCaches } from "./checks/checks.ts";
@@ -118,6 +119,7 @@ export class SwarmRun {
       await followed?.finish();
       if (this.#plan.hasRest) await this.#runLastStep();
       await this.#standby?.finish(this.#contents);
+      if (this.#isAtLeast("0.7.0")) await checkApproximateCounts(ground);
       await compareReplicas(ground);
       await checkNodeZones(ground);
       if (calmErrands) await checkCalmErrands(ground, calmErrands);
@@ -221,6 +223,8 @@ export class SwarmRun {
     await fault.end?.(scene);
     await this.#finishApply(step, await applying);
     await this.#settle();
+    const inexact = this.#isAtLeast("0.7.0") ? await listInexactTables(cluster.setup) : [];
+    if (inexact.length > 0) this.verdict.print(`  blind writes in ${inexact.join(", ")}`);
     const { counters = [], operations = [] } = (await impatient?.finish()) ?? {};
     load.operations.push(...operations);
     const lostJobs = this.#isAtLeast("0.6.0") ? await stopWorkers(scene) : [];

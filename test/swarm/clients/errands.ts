@@ -12,6 +12,8 @@ import { type Place, transact, twinOf } from "./workload.ts";
 export interface ErrandPlace extends Place {
   /** The size of a large value. */
   readonly sizeBytes: number;
+  /** The table's DBSIZE may be too high. */
+  readonly isApproximate?: true;
 }
 
 export interface Errand {
@@ -100,9 +102,9 @@ const FLUSHED_KEYS = KEY_LETTERS.flatMap((letter) => Array.from({ length: 100 },
 const flush: Errand = {
   prepare: () => FLUSHED_KEYS.map((key) => ["SET", key, 1]),
   command: () => ["FLUSHDB"],
-  async inspect(connection) {
+  async inspect(connection, { isApproximate }) {
     const [count, size] = await connection.askAll([["EXISTS", ...FLUSHED_KEYS], ["DBSIZE"]]);
-    if (count !== size) return `${count} keys, and a DBSIZE of ${size}`;
+    if (isApproximate ? Number(size) < Number(count) : size !== count) return `${count} keys, and a DBSIZE of ${size}`;
     if (count === 0) return "after";
     return count === FLUSHED_KEYS.length ? "before" : "partial";
   },

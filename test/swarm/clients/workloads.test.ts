@@ -46,6 +46,24 @@ test("keys fails if SCAN misses a key, or a value is damaged", async () => {
   await expect(WORKLOADS.keys.readLast(await connectTo("+1000001x\r\n"), PLACE)).rejects.toThrow(WrongReply);
 });
 
+test("overwritten passes on a real node, and fails if a deleted string is back", async () => {
+  const client = (await openNode()).client();
+  const place = { ...PLACE, key: "b:{one-overwritten-0}" };
+  for (let value = 1; value <= 250; value++) await WORKLOADS.overwritten.append(client, place, value);
+  expect(await WORKLOADS.overwritten.readAll(client, place)).toHaveLength(250);
+  await client.ask("SET", `${place.key}:5`, 5);
+  await expect(WORKLOADS.overwritten.readAll(client, place)).rejects.toThrow("1 overwritten strings");
+});
+
+test("flush-db accepts an approximate DBSIZE that is too high, but none that is too low", async () => {
+  const inspect = async (answer: string) =>
+    ERRANDS["flush-db"].inspect(await connectTo(answer), { ...PLACE, sizeBytes: 0, isApproximate: true });
+  expect([await inspect(":3\r\n:4\r\n"), await inspect(":3\r\n:2\r\n")]).toEqual([
+    "partial",
+    "3 keys, and a DBSIZE of 2",
+  ]);
+});
+
 test("the JSON workloads fail on half of a transaction, on damaged text and on a reply that is not JSON", async () => {
   const read = async (name: "json" | "large-json", text: string) =>
     WORKLOADS[name].readAll(await connectTo(`+${text}\r\n`), PLACE);

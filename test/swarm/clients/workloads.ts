@@ -250,6 +250,32 @@ const patternDelete: Workload = {
   since: "0.6.0",
 };
 
+const SHADOW_COUNT = 200;
+/** Every fifth overwrite is deleted at once, which must also delete the value that it has replaced without reading it. */
+const OVERWRITE_SCRIPT = `local length = redis.call('RPUSH', KEYS[1], ARGV[1])
+local shadow = KEYS[1] .. ':' .. length % ${SHADOW_COUNT}
+redis.call('SET', shadow, ARGV[2])
+if ARGV[1] % 5 == 0 then redis.call('DEL', shadow) end
+return length`;
+const shadowValue = (value: number) => (value % 3 === 0 ? largeValue(value) : `${value}`);
+
+/** Each number also replaces one of many strings, in turn. In a table with `keyCount: Approximate`, that can be a blind write. */
+const overwritten: Workload = {
+  ...list,
+  append: async (connection, { key }, value) =>
+    Number(await connection.ask("EVAL", OVERWRITE_SCRIPT, 1, key, value, shadowValue(value))),
+  async readAll(connection, place) {
+    const all = await list.readAll(connection, place);
+    const wanted = new Array<string | null>(SHADOW_COUNT).fill(null);
+    for (const [index, value] of all.entries())
+      wanted[(index + 1) % SHADOW_COUNT] = value % 5 === 0 ? null : shadowValue(value);
+    const found = (await connection.ask("MGET", ...wanted.map((_, index) => `${place.key}:${index}`))) as Decoded[];
+    const wrongCount = wanted.filter((value, index) => found[index] !== value).length;
+    demand(wrongCount === 0, `${wrongCount} overwritten strings do not match their list`);
+    return all;
+  },
+};
+
 const ROWS = {
   list: { ...list, isLight: true },
   string,
@@ -260,6 +286,7 @@ const ROWS = {
   stream,
   queue,
   keys,
+  overwritten,
   group,
   function: functionCall,
   published,

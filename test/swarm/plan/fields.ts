@@ -4,6 +4,7 @@
  */
 
 import { IO_THREAD_BYTES } from "../../../node/base/process/io-threads.ts";
+import type { KeyCount } from "../../../node/meta/tables/key-count.ts";
 import { TABLE_MODULES } from "../../../node/meta/tables/table-modules.ts";
 import type { Dice } from "./dice.ts";
 import {
@@ -69,6 +70,11 @@ function drawMemoryLimit(dice: Dice, { spec }: FieldContext): number {
   return dice.pick([200 * MIB + threadBytes, 256 * MIB]);
 }
 
+function drawKeyCount(_: Dice, { spec }: FieldContext): KeyCount {
+  const needsExact = spec.distribution === "Range" || spec.orderedKeys || valueAt(spec, "quota.maxBytes");
+  return needsExact ? "Exact" : "Approximate";
+}
+
 const oneOf =
   (...values: readonly unknown[]) =>
   (dice: Dice) =>
@@ -131,6 +137,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "nodes.config.ioThreads", share: 0.5, edits: 0, since: "0.4.0", draw: oneOf(0, 1, 2) },
   { path: "nodes.config.compression", share: 0.5, edits: 0, since: "0.6.0", draw: oneOf("lz4", "zstd") },
   { path: "nodes.config.handOverCache", share: 0.3, since: "0.7.0", draw: oneOf("cold", "cold", "warm") },
+  { path: "nodes.config.stopWarmingSeconds", share: 0.3, edits: 0, since: "0.7.0", draw: oneOf(0, 2) },
   { path: "nodes.config.memoryBytes", share: 0.3, edits: 0, draw: drawMemoryLimit },
   // These fit the small disks, and let the background check find damage within a step.
   { path: "nodes.config.segmentBytes", share: 1, draw: oneOf("1Mi", "4Mi") },
@@ -209,6 +216,7 @@ export const TABLE_FIELDS: readonly Field[] = [
   },
   // The clients stay below this limit too.
   { path: "quota.maxConnections", share: 0.3, since: "0.4.0", draw: oneOf(500, 2000) },
+  { path: "keyCount", share: 0.5, edits: 0, since: "0.7.0", draw: drawKeyCount },
   { path: "priority", share: 0.5, since: "0.4.0", draw: oneOf("Low", "Normal", "High") },
   // The clients must be able to write. The step `read-only` sets it to true.
   { path: "readOnly", share: 0.2, since: "0.4.0", draw: oneOf(false) },

@@ -214,7 +214,9 @@ function drawSetup(dice: Dice, forced: Forced): Setup | undefined {
   const values = hasContrast ? [weakest, { consistency: "Consistent" }] : [forced.table];
   for (const [index, table] of TABLES.slice(0, dice.between(2, TABLES.length)).entries())
     setup &&= addSpec(dice, setup, { table, values: values[index] ?? {} });
-  return setup;
+  // Writes are blind only if their keys do not all fit the cache.
+  const hasApproximate = setup && allTableSettings(setup).some(({ isApproximate }) => isApproximate);
+  return setup && hasApproximate ? applyEdit(setup, { path: "nodes.config.cacheBytes", value: "4Mi" }) : setup;
 }
 
 function drawTarget(dice: Dice, setup: Setup, { name, interrupts }: DrawnFault): Pick<Step, "table" | "role"> {
@@ -299,7 +301,9 @@ function addErrands(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences"
     const name = isPossible && (isForced || dice.chance(ERRAND_SHARE)) ? names.shift() : undefined;
     if (name === undefined) return step;
     const spansSlots = plan.sequences.some((one) => one.table === step.table && one.spansSlots);
-    return { ...step, errand: { name, place: { key: ERRAND_KEY, spansSlots, sizeBytes: dice.pick(sizes) } } };
+    const { isApproximate } = tableSettings(plan.setup, step.table);
+    const place = { key: ERRAND_KEY, spansSlots, sizeBytes: dice.pick(sizes), ...(isApproximate && { isApproximate }) };
+    return { ...step, errand: { name, place } };
   });
 }
 

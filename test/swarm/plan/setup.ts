@@ -52,6 +52,8 @@ export interface TableSettings {
   readonly isTogether: boolean;
   readonly isRedirecting: boolean;
   readonly isStandalone: boolean;
+  /** Its counts may be too high. */
+  readonly isApproximate?: boolean;
   readonly password: string | undefined;
   /** That of `USER`, if the table has this user. */
   readonly userPassword: string | undefined;
@@ -135,6 +137,7 @@ export function tableSettings(setup: Setup, table: string): TableSettings {
     isTogether: spec.leaders === "Together",
     isRedirecting: spec.clientRouting === "Redirect",
     isStandalone: spec.clientRouting === "Standalone",
+    isApproximate: spec.keyCount === "Approximate",
     password: spec.passwordSecretRef?.key,
     userPassword: spec.users?.find(({ name }) => name === USER)?.passwordSecretRef.key,
     localUserPassword: spec.users?.find(({ name }) => name === LOCAL_USER)?.passwordSecretRef.key,
@@ -163,6 +166,7 @@ function isValidTable(setup: Setup, table: string): boolean {
   // A held cluster stays at level 3.
   if (isLevelHeld && (priority !== "Normal" || quota?.maxConnections !== undefined || modules.length > 0)) return false;
   if (isLevelHeld && parsed.data.spec.users?.some(({ readFrom }) => readFrom === "Local")) return false;
+  if (isLevelHeld && parsed.data.spec.keyCount === "Approximate") return false;
   const zoneOf = (index: number) => (hasZones ? (ZONES[index % ZONES.length] ?? "") : "");
   const isAllowed = (index: number) =>
     (zones?.includes(zoneOf(index)) ?? true) && (nodes?.includes(nodeName(index)) ?? true);

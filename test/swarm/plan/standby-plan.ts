@@ -42,6 +42,7 @@ export function drawStandby(
     spec: {
       clusterRef: { name: CLUSTER },
       replicas: 3,
+      ...(tableSettings(first, source).isApproximate && { keyCount: "Approximate" }),
       replicaOf: drawReplicaOf(dice, tableSettings(first, source).name, backup),
     },
     promote: drawPromotion(dice, hasWrongClock),
