@@ -4,7 +4,7 @@ import { type Contents, readContents } from "../migration/checker.ts";
 import { RespClient, type Words } from "../support/clients/resp-client.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { DATABASES, databaseOf, familyOf, isData, selectKeys } from "./keys.ts";
-import { type PlaceSetup, RIGHTS, type User } from "./setup.ts";
+import { isApproximate, type PlaceSetup, RIGHTS, type User } from "./setup.ts";
 import type { Writer } from "./writer.ts";
 
 /** Every login has this password. */
@@ -15,6 +15,7 @@ export const SMALL_MAXMEMORY = "2mb";
 export class Place {
   readonly name: string;
   readonly isTable: boolean;
+  readonly isApproximate: boolean;
   readonly limit: string | undefined;
   /** All keys at the last audit, including work keys and brief ones. */
   listed: readonly string[] = [];
@@ -29,9 +30,11 @@ export class Place {
   readonly #port: number;
   #client: RespClient | undefined;
 
-  constructor({ name, kind, limit }: PlaceSetup, port: number) {
+  constructor(setup: PlaceSetup, port: number) {
+    const { name, kind, limit } = setup;
     this.name = name;
     this.isTable = kind === "table";
+    this.isApproximate = isApproximate(setup);
     this.limit = limit;
     this.#port = port;
   }

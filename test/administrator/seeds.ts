@@ -4,11 +4,12 @@ import { present } from "../../node/base/assert.ts";
 import { Dice } from "../swarm/plan/dice.ts";
 import { Violation } from "./invariants.ts";
 import { drawSetup, type Setup } from "./setup.ts";
-import { Site } from "./site.ts";
+import { isBefore, Site } from "./site.ts";
 import { APPLICATION_STEPS, drawKeys, stopWriter, write } from "./steps/applications.ts";
 import { ARCHIVE_STEPS } from "./steps/archive.ts";
 import { COPY_STEPS } from "./steps/copies.ts";
 import { FOLLOWING_STEPS, finish } from "./steps/following.ts";
+import { miscount } from "./steps/miscounts.ts";
 import { World } from "./world.ts";
 
 export interface SeedsOptions {
@@ -33,11 +34,10 @@ const STEP_COUNT = 12;
 const BATCH_SEEDS = 40;
 
 const diceFor = (seed: number, purpose: string): Dice => new Dice(seed).fork()(purpose);
-const setupOf = (seed: number): Setup => drawSetup(seed, diceFor(seed, "setup"));
 
 /** Factors for the weights of steps. With the same weights in all seeds, long sequences of one kind would be rare. */
-function drawEmphasis(seed: number): Readonly<Record<string, number>> {
-  if (setupOf(seed).hasBackup) return Object.fromEntries(Object.keys(FOLLOWING_STEPS).map((name) => [name, 0.25]));
+function drawEmphasis(seed: number, { hasBackup }: Setup): Readonly<Record<string, number>> {
+  if (hasBackup) return Object.fromEntries(Object.keys(FOLLOWING_STEPS).map((name) => [name, 0.25]));
   return diceFor(seed, "emphasis").maybe(
     { stop: 6, resume: 1.5, finish: 0.5, follow: 0.5, "start-writer": 0.15 },
     0.35,
@@ -59,13 +59,16 @@ export function describeResult({ seed, trace, failure }: SeedResult, flags: read
 }
 
 async function playBatch(seeds: readonly number[], options: SeedsOptions): Promise<SeedResult[]> {
+  const mayApproximate = !isBefore(options.program, 7);
+  const setupOf = (seed: number): Setup => drawSetup(seed, diceFor(seed, "setup"), mayApproximate);
   const sharing = seeds.map(setupOf).filter(({ hasBackup }) => !hasBackup);
   const shared = sharing.length > 0 ? await Site.start(options.program, sharing) : undefined;
   const waiting = seeds.values();
   const results: SeedResult[] = [];
   const work = async () => {
     for (const seed of waiting) {
-      const result = await playSeed(seed, setupOf(seed).hasBackup ? undefined : shared, options);
+      const setup = setupOf(seed);
+      const result = await playSeed({ seed, setup }, setup.hasBackup ? undefined : shared, options);
       options.onResult?.(result);
       results.push(result);
     }
@@ -74,11 +77,15 @@ async function playBatch(seeds: readonly number[], options: SeedsOptions): Promi
   return results;
 }
 
-async function playSeed(seed: number, shared: Site | undefined, options: SeedsOptions): Promise<SeedResult> {
+async function playSeed(
+  { seed, setup }: { readonly seed: number; readonly setup: Setup },
+  shared: Site | undefined,
+  options: SeedsOptions,
+): Promise<SeedResult> {
   let world: World | undefined;
   try {
-    world = new World(seed, shared ?? (await Site.start(options.program, [setupOf(seed)])), options.patienceMs);
-    await play(world);
+    world = new World(seed, shared ?? (await Site.start(options.program, [setup])), options.patienceMs);
+    await play(world, setup);
     return { seed, trace: world.trace, failure: undefined };
   } catch (error) {
     const lines = [error instanceof Violation ? error.message : (error as Error).stack];
@@ -92,9 +99,9 @@ async function playSeed(seed: number, shared: Site | undefined, options: SeedsOp
   }
 }
 
-async function play(world: World): Promise<void> {
+async function play(world: World, start: Setup): Promise<void> {
   const { seed } = world;
-  for (const setup of setupOf(seed).places) {
+  for (const setup of start.places) {
     const place = await world.addPlace(setup);
     if (setup.data) await write(world, place, drawKeys(diceFor(seed, setup.name), setup.name, setup.data));
   }
@@ -104,13 +111,17 @@ async function play(world: World): Promise<void> {
     await step();
     await world.audit();
   };
-  const emphasis = drawEmphasis(seed);
+  const emphasis = drawEmphasis(seed, start);
   const stepOf = (name: string) => present(STEPS[name], "a step");
   while (world.step < STEP_COUNT) {
     const dice = diceFor(seed, `step ${world.step}`);
     const name = dice.pickWeighted(Object.keys(STEPS), (one) => (emphasis[one] ?? 1) * stepOf(one).weight(world));
+    if (diceFor(seed, `miscount ${world.step}`).chance(0.6)) await miscount(world);
     await take(() => stepOf(name).run(world, dice));
   }
   await take(() => Promise.all(world.places.map((place) => stopWriter(world, place))));
-  for (const job of world.running) await take(() => finish(world, job));
+  for (const job of world.running) {
+    await miscount(world);
+    await take(() => finish(world, job));
+  }
 }

@@ -70,9 +70,14 @@ const SETTINGS = {
     { distribution: "Range", splitKeys: ["m"] },
   ],
 };
+/** An approximate table cannot order its keys. */
+const UNORDERED = SETTINGS.table.filter((settings) => !("orderedKeys" in settings || "splitKeys" in settings));
 
-/** Most data are small, because they would otherwise take most of a seed's time. */
-export function drawSetup(seed: number, dice: Dice): Setup {
+/**
+ * Most data are small, because they would otherwise take most of a seed's time.
+ * @param mayApproximate whether the program has `keyCount: Approximate`. Every third seed then uses it.
+ */
+export function drawSetup(seed: number, dice: Dice, mayApproximate: boolean): Setup {
   const hasBackup = dice.chance(0.2);
   const limit = dice.maybe({ limit: dice.pick(["noeviction", "allkeys-lru", "volatile-random"]) }, 0.25);
   const isTableLimited = dice.chance(0.5);
@@ -91,5 +96,15 @@ export function drawSetup(seed: number, dice: Dice): Setup {
     draw(`orders-${seed}`, "table", hasBackup ? fill(SMALL, HEAVY) : fill(SMALL)),
     draw(`spare-${seed}`, "table", isTableLimited ? limit : {}),
   ];
-  return { hasBackup, places };
+  if (!mayApproximate || seed % 3 !== 1) return { hasBackup, places };
+  const names = dice.subset(places.filter((place) => place.kind === "table" && !place.limit).map(({ name }) => name));
+  const approximate = (place: PlaceSetup): PlaceSetup => ({
+    ...place,
+    settings: { ...dice.pick(UNORDERED), keyCount: "Approximate" },
+  });
+  return { hasBackup, places: places.map((place) => (names.includes(place.name) ? approximate(place) : place)) };
+}
+
+export function isApproximate({ settings }: PlaceSetup): boolean {
+  return settings.keyCount === "Approximate";
 }

@@ -8,10 +8,19 @@ import { findPortBase } from "../support/processes/local-cluster.ts";
 import { LocalProcesses } from "../support/processes/local-processes.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { PASSWORD } from "./place.ts";
-import type { Setup } from "./setup.ts";
+import { isApproximate, type Setup } from "./setup.ts";
 
 export const SMALL_QUOTA = "1Mi";
+/** The cache of a cluster with approximate tables. Writes to the table BALLAST push their keys out of it. */
+export const SMALL_CACHE_BYTES = 4 * 1024 * 1024;
+export const BALLAST = "ballast";
 const START_MS = 150_000;
+
+/** Whether the program is a release before 0.`minor`.0. */
+export function isBefore(program: string, minor: number): boolean {
+  const version = execFileSync(program, ["--version"], { encoding: "utf8" });
+  return Number(/^0\.(\d+)\./.exec(version)?.[1]) < minor;
+}
 
 export class Site {
   readonly cluster: LocalProcesses;
@@ -41,6 +50,7 @@ export class Site {
       site.edit(name, { ...settings, quota: limit && { maxBytes: SMALL_QUOTA, evictionPolicy: limit } });
       if (hasBackup) site.archived.add(name);
     }
+    if (setups.some(({ places }) => places.some(isApproximate))) site.edit(BALLAST, { slots: 1 });
     // In the foreground, the cluster also ends when Ctrl-C ends the test.
     const supervisor = cluster.start(site.write());
     const isReady = () => cluster.findRecord()?.phase === "ready";
@@ -56,8 +66,7 @@ export class Site {
 
   /** Returns at once for a release before 0.6.0, whose archiver does not log when it stops archiving a table. */
   async untilUnarchived(table: string): Promise<void> {
-    const version = execFileSync(this.cluster.program, ["--version"], { encoding: "utf8" });
-    if (!/^0\.[1-5]\./.test(version)) await this.cluster.untilUnarchived(table);
+    if (!isBefore(this.cluster.program, 6)) await this.cluster.untilUnarchived(table);
   }
 
   /** Adds the table if it is new. A field that is undefined is removed. */
@@ -69,7 +78,8 @@ export class Site {
   /** Writes `cluster.yaml`, and returns its path. */
   write(): string {
     const backup = this.archived.size > 0 ? { url: this.archiveUrl, tables: [...this.archived] } : undefined;
-    const spec = { nodes: { replicas: this.#nodeCount }, backup };
+    const config = this.tables.has(BALLAST) ? { cacheBytes: SMALL_CACHE_BYTES } : undefined;
+    const spec = { nodes: { replicas: this.#nodeCount, config }, backup };
     const objects = this.cluster.manifestOf(spec, Object.fromEntries(this.tables));
     return this.cluster.writeManifest(`${objects}\n${secretText("login", { password: PASSWORD })}`);
   }

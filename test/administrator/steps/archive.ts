@@ -79,7 +79,7 @@ async function restoreInPlace(world: World, dice: Dice): Promise<void> {
   const { place } = moment;
   const backup = `before-${world.step}`;
   const runbook = dice.pick(listRunbooks(place.name, backup));
-  const quota = dice.chance(0.35) ? { maxBytes: SMALL_QUOTA } : undefined;
+  const quota = dice.chance(0.35) && !place.isApproximate ? { maxBytes: SMALL_QUOTA } : undefined;
   const [overwrites, isDryRun] = [quota === undefined && dice.chance(0.15), dice.chance(0.08)];
   await stopClients(world, place);
   const before: Moment = { place, backup, contents: await place.read(), liveFamily: undefined };
@@ -113,7 +113,8 @@ async function addStandby(world: World, dice: Dice): Promise<void> {
   const [name, source] = [`standby-${world.seed}`, drawArchived(world, dice)];
   // The backup waits until the archive has the present table, and not only an earlier one of that name.
   await backUp(world, source);
-  await apply(world, name, { replicaOf: { url: world.site.archiveUrl, table: source.name } });
+  const keyCount = source.isApproximate ? "Approximate" : undefined;
+  await apply(world, name, { replicaOf: { url: world.site.archiveUrl, table: source.name }, keyCount });
   world.standby = { name, source, isCutOff: false, isPromoted: false };
 }
 
@@ -136,7 +137,7 @@ async function promote(world: World, dice: Dice): Promise<void> {
   if (isPlanned) demandSuccess(code);
   if (code !== 0 && code !== 3) return;
   standby.isPromoted = true;
-  const place = await world.addPlace({ name, kind: "table", settings: {} });
+  const place = await world.addPlace({ name, kind: "table", settings: { ...world.site.tables.get(name) } });
   if (code === 0) await demandMoment(place, moment);
   if (way === "switch") await apply(world, source.name, { readOnly: undefined });
 }

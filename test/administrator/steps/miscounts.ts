@@ -1,0 +1,53 @@
+/** An application overwrites uncached keys just before a step, so that the step meets counts that are really too high. */
+
+import { BRIEF } from "../keys.ts";
+import { Place } from "../place.ts";
+import { BALLAST, SMALL_CACHE_BYTES } from "../site.ts";
+import type { World } from "../world.ts";
+
+const KEYS = Array.from({ length: 100 }, (_, index) => `${BRIEF}:reloaded-${index}`);
+const EMPTY_DATABASE = 12;
+const DATABASES = [0, EMPTY_DATABASE];
+const VALUE_BYTES = 1000;
+const MAX_ROUNDS = 5;
+
+/**
+ * Leaves the keys of each approximate table as they are, and its counts too high until the next sweep.
+ * It spares the targets of unfinished imports, whose promises end once another client has written there.
+ */
+export async function miscount(world: World): Promise<void> {
+  const targets = [...world.jobs.values()]
+    .filter(({ state }) => state !== "finished")
+    .map(({ route }) => route.target.place);
+  for (const place of world.places.filter((one) => one.isApproximate && !targets.includes(one))) {
+    const sendAll = async (commands: readonly (readonly string[])[]) => {
+      for (const database of DATABASES) await place.send(database, commands);
+    };
+    const countKeys = async () => Number((await place.send(EMPTY_DATABASE, [["DBSIZE"]]))[0]);
+    const writes = KEYS.map((key) => ["SET", key, "v"]);
+    await sendAll(writes);
+    for (let round = 0; round < MAX_ROUNDS && (await countKeys()) <= KEYS.length; round++) {
+      await emptyCaches(world);
+      await sendAll(writes);
+    }
+    await sendAll(KEYS.map((key) => ["DEL", key]));
+    world.noteWrites(
+      place,
+      KEYS.map((key) => `0 ${key}`),
+    );
+    world.note(`an application reloads keys in ${place.name}, whose empty database now counts ${await countKeys()}`);
+  }
+}
+
+/** Pushes the tables' keys out of the caches with those of another table. */
+async function emptyCaches(world: World): Promise<void> {
+  const ballast = new Place({ name: BALLAST, kind: "table", settings: {} }, world.site.cluster.clientPort(0));
+  const length = (2 * SMALL_CACHE_BYTES) / VALUE_BYTES;
+  const value = "b".repeat(VALUE_BYTES);
+  await ballast
+    .send(
+      0,
+      Array.from({ length }, (_, index) => ["SET", index, value]),
+    )
+    .finally(() => ballast.disconnect());
+}
