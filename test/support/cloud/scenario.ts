@@ -3,6 +3,7 @@
 import { readdirSync } from "node:fs";
 import { expect, onTestFinished } from "vitest";
 import { DEFAULT_DETECTION_MS } from "../../../node/meta/lease-rules.ts";
+import { parsePositive } from "../../bench/harness/flags.ts";
 import { ProgramCopy } from "../../releases/program-copy.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { PIKA } from "../processes/program.ts";
@@ -44,6 +45,11 @@ export async function startInCloud(options: ScenarioOptions = {}): Promise<Scena
   await cluster.startManager();
   for (let index = 0; index < nodeCount; index++) await cluster.startNode();
   return { cluster, cloud };
+}
+
+/** Multiplies a count of keys or seconds by the variable `SCALE`. A small one only shows that a scenario runs. */
+export function scaled(count: number): number {
+  return Math.ceil(count * parsePositive("scale", process.env.SCALE || "1"));
 }
 
 /** Prints what the running test has measured. Call it before the assertions, so that a failed run shows its figures too. */
