@@ -153,6 +153,11 @@ export class Round {
   readonly #large: LargeCollections | undefined;
   readonly #medium: MediumValues | undefined;
   readonly #overwrites: Overwrites | undefined;
+  /**
+   * After a SWAPDB, a watched key that is not cached counts as changed (docs/reference/limits.md). Overwrites keep the cache cold,
+   * so their rounds leave out one of the two commands.
+   */
+  readonly #omitted: "swapdb" | "watch" | undefined;
   readonly #longBytes: number;
 
   /** @param isApproximate adds overwrites of many keys, which also push the other keys out of the cache. */
@@ -166,6 +171,7 @@ export class Round {
     this.hasEvents = isApproximate && seed % EVENTS_SEED === 0 && seed % LARGE_SEED !== 0 && seed % MEDIUM_SEED !== 0;
     const choices = { databases: DATABASES, livesMs: LIVES_MS, hasEvents: this.hasEvents };
     this.#overwrites = isApproximate ? new Overwrites(this.#random, choices) : undefined;
+    if (isApproximate) this.#omitted = seed % 5 < 2 ? "watch" : "swapdb";
     this.#large = seed % LARGE_SEED === 0 ? new LargeCollections(this.#random) : undefined;
     this.#medium = seed % MEDIUM_SEED === 0 && !this.#large ? new MediumValues(this.#random) : undefined;
   }
@@ -188,7 +194,7 @@ export class Round {
     const random = this.#random;
     const kind = random.integer(0, 99);
     if (this.#overwrites && (this.hasEvents || random.chance(0.6))) {
-      const inner = this.#overwrites.draw().map((command) => ({ command }));
+      const inner = this.#overwrites.draw().map((command) => this.#stepOf(command));
       if (kind < 20 && inner[0]?.command[0] !== "eval") return [inScript(inner)];
       return kind < 50 ? this.#transaction(inner) : inner;
     }
@@ -206,6 +212,10 @@ export class Round {
     return isFrequency || BLOCKING.has(step.command[0] as string) ? this.#transaction([step]) : [step];
   }
 
+  #stepOf(command: Words): Step {
+    return { command: command[0] === this.#omitted ? ["dbsize"] : command };
+  }
+
   #some(mayBeScripts: boolean): Step[] {
     const random = this.#random;
     const one = () => (mayBeScripts && random.chance(0.05) ? this.#script() : this.#command());
@@ -221,7 +231,7 @@ export class Round {
     const hasOtherWatch =
       this.#medium !== undefined || this.#families.some((family) => WATCHED_OTHERWISE.includes(family));
     const keys = this.#random.picks(hasOtherWatch ? OWN_KEYS : [...KEYS, ...OWN_KEYS], 1, 2);
-    return { command: this.#random.chance(0.1) ? ["unwatch"] : ["watch", ...keys] };
+    return this.#stepOf(this.#random.chance(0.1) ? ["unwatch"] : ["watch", ...keys]);
   }
 
   /** Shows whether this one command counts as a change of the watched keys. */
@@ -230,7 +240,7 @@ export class Round {
     if (BLOCKING.has(step.command[0] as string)) return [];
     const watched = step.command.slice(1, 3).filter((word) => word !== "counted");
     const exec = { command: ["exec"], after: step.command };
-    return [{ command: ["unwatch"] }, { command: ["watch", "a", ...watched] }, step, { command: ["multi"] }, exec];
+    return [{ command: ["unwatch"] }, this.#stepOf(["watch", "a", ...watched]), step, { command: ["multi"] }, exec];
   }
 
   #script(): Step {
@@ -310,7 +320,7 @@ export class Round {
 
   #command(): Step {
     const random = this.#random;
-    if (random.chance(0.07)) return { command: this.#beyondFamilies() };
+    if (random.chance(0.07)) return this.#stepOf(this.#beyondFamilies());
     // Without their hash tags the keys of geo and SORT lie in any slots.
     const generated = random.pick(this.#families).generate(random);
     const words = generated
