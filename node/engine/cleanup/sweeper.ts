@@ -40,6 +40,8 @@ interface Swept {
   upToMs: number;
   /** When the slot may be considered again, in monotonic ms. */
   nextMs: number;
+  /** Until when the slot is left to the expirer even if its table is overloaded, because it had too few due records. */
+  lightUntilMs: number;
 }
 
 interface Running {
@@ -55,8 +57,8 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   readonly lag: ExpiryLag;
   readonly #budget = new SweepBudget(POLL_MS);
   readonly #swept = new WeakMap<SlotSpace, Swept>();
-  /** The exact slots that have needed sweeps lately, with their expired records per ms. */
-  readonly #overloaded = new Map<SlotSpace, number>();
+  /** The exact slots of tables that have needed sweeps lately. */
+  readonly #overloaded = new Map<SlotSpace, { readonly expiredPerMs: number; readonly untilMs: number }>();
   /** The first sweep has the next step. */
   readonly #running: Running[] = [];
   #nextChoiceMs = 0;
@@ -102,8 +104,8 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   /** Starts a sweep in each table that has none, on the slot that has waited longest. */
   #choose(nowMs: number): void {
     this.#nextChoiceMs = nowMs + CHOICE_MS;
-    for (const space of this.#overloaded.keys()) {
-      const isOver = nowMs > this.#sweptOf(space).nextMs + OVERLOAD_MS && this.lagMsOf(space) <= BEHIND_MS;
+    for (const [space, { untilMs }] of this.#overloaded) {
+      const isOver = nowMs > untilMs && this.lagMsOf(space) <= BEHIND_MS;
       if (isOver || space.isDropped || space.isComplete || !this.deps.expirer.isEnabled) this.#endOverload(space);
     }
     const chosen = new Map<number, SlotSpace>();
@@ -165,12 +167,26 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
     swept.nextMs = this.deps.clock.monotonicMs() + Math.max(PAUSE_MS, isNeedless ? lagMs / 4 : 0);
     swept.upToMs = sweep.isFinished ? sweep.fromMs : 0;
     if (!isExact) return false;
-    if (!sweep.isFinished) this.#endOverload(space);
-    else {
-      this.#overloaded.set(space, sweep.expiredCount / lagMs);
-      this.#limitSearches();
-    }
+    swept.lightUntilMs = isNeedless && !sweep.isFinished ? swept.nextMs + OVERLOAD_MS : 0;
+    if (sweep.isFinished) this.#noteOverload(space, sweep.expiredCount / lagMs);
+    else this.#endOverload(space);
     return false;
+  }
+
+  /**
+   * Marks a swept slot as overloaded, and with it the table's other slots. Otherwise the expirer would saturate the disk to keep
+   * up with a few of them. Until its own sweep, a late slot is assumed to have the same rate, and any other slot none.
+   */
+  #noteOverload(swept: SlotSpace, expiredPerMs: number): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    const untilMs = nowMs + OVERLOAD_MS;
+    this.#overloaded.set(swept, { expiredPerMs, untilMs });
+    for (const space of this.deps.spaces()) {
+      const isKnown = this.#overloaded.has(space) || nowMs < this.#sweptOf(space).lightUntilMs;
+      if (space.table !== swept.table || space.isComplete || isKnown) continue;
+      this.#overloaded.set(space, { expiredPerMs: this.#needsSweep(space) ? expiredPerMs : 0, untilMs });
+    }
+    this.#limitSearches();
   }
 
   #endOverload(space: SlotSpace): void {
@@ -181,7 +197,8 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 
   /** Stops the expirer's point reads in the overloaded slots if they could not keep up anyway, and resumes them otherwise. */
   #limitSearches(): void {
-    const isHopeless = this.#overloaded.values().reduce((sum, rate) => sum + rate, 0) > this.deps.expirer.readsPerMs;
+    const expiredPerMs = this.#overloaded.values().reduce((sum, slot) => sum + slot.expiredPerMs, 0);
+    const isHopeless = expiredPerMs > this.deps.expirer.readsPerMs;
     for (const space of this.#overloaded.keys())
       space.searchLimitMs = isHopeless ? this.#sweptOf(space).upToMs : Number.POSITIVE_INFINITY;
   }
@@ -192,6 +209,6 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   }
 
   #sweptOf(space: SlotSpace): Swept {
-    return this.#swept.getOrInsertComputed(space, () => ({ upToMs: 0, nextMs: 0 }));
+    return this.#swept.getOrInsertComputed(space, () => ({ upToMs: 0, nextMs: 0, lightUntilMs: 0 }));
   }
 }

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { SLOT } from "../../../support/storage/engine-harness.ts";
 import { replace, SIZES, SweptSlot, sizeOf } from "../../../support/storage/swept-slot.ts";
 
 const LIVE_COUNT = 1000;
@@ -89,6 +90,30 @@ test.each([
     expect([expirer.expiredCount, slot.engine.sweeper.readCount]).toEqual([305, LIVE_COUNT + 305]);
   },
 );
+
+test("an overloaded table gets no point reads in a slot that is not late yet, until that slot proves to be light", async () => {
+  const slot = await SweptSlot.open();
+  await slot.fill("due", 300, { expireAtMs: slot.harness.nowMs + 1000 });
+  const openOther = () => slot.engine.openSlot({ ...SLOT, slot: 1 }, 1);
+  const written = openOther();
+  for (const [i, afterMs] of [12_000, 26_000, ...Array(300).fill(1e6)].entries())
+    await slot.harness.runOn(written, (tx) => replace(tx, `key${i}`, { expireAtMs: slot.harness.nowMs + afterMs }));
+  await slot.restart();
+  const [{ harness, engine }, other] = [slot, openOther()];
+  for (const space of [slot.space, other]) space.advanceTime(harness.nowMs);
+  await engine.expirer.runRound();
+  engine.expirer.readsPerMs = 0.001;
+  const countExpiredAfter = async (ms) => {
+    await slot.sweep(ms);
+    other.advanceTime(harness.nowMs);
+    await engine.sweeper.runRound();
+    await engine.expirer.runRound();
+    return engine.expirer.expiredCount;
+  };
+  expect(await countExpiredAfter(13_000)).toBe(300);
+  expect(await countExpiredAfter(11_000)).toBe(301);
+  expect(await countExpiredAfter(3000)).toBe(302);
+});
 
 test("DEBUG SET-ACTIVE-EXPIRE 0 stops sweeps too", async () => {
   const slot = await openBehind(300);
