@@ -35,6 +35,11 @@ const KINDS: Readonly<Record<string, Kind>> = {
   },
 };
 
+/** Returns a command that caches a record of any type. TYPE would read only the head of a long record. */
+function toRead(key: string): Command {
+  return ["OBJECT", "ENCODING", key];
+}
+
 export class WarmingLoad {
   /** All error replies so far. */
   readonly errors: string[] = [];
@@ -58,7 +63,7 @@ export class WarmingLoad {
 
   /** Reads the keys that `fill` writes first, and that the followers have therefore evicted. Only the leaders cache them again. */
   async readOldest(): Promise<void> {
-    await this.#cluster.request([["SELECT", "0"], ...this.#keys.map(({ key }) => ["TYPE", key])]);
+    await this.#cluster.request([["SELECT", "0"], ...this.#keys.map(({ key }) => toRead(key))]);
   }
 
   remove(prefix: string): Promise<void> {
@@ -94,7 +99,7 @@ export class WarmingLoad {
     const { world } = this.#cluster;
     const { key, kind } = world.pick(this.#keys);
     const choice = this.isWriting ? world.random.nextBelow(10) : 0;
-    if (choice < 6) return [["TYPE", key]];
+    if (choice < 6) return [toRead(key)];
     return choice < 9 ? this.#write(key, kind) : [["DEL", key]];
   }
 

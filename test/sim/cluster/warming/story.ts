@@ -21,7 +21,7 @@ import { StrayBatches } from "./stray-batches.ts";
 import { TROUBLES } from "./troubles.ts";
 
 const TROUBLES_PER_SEED = 3;
-/** A planned change, and all troubles together, must each make followers accept at least this many records. */
+/** All troubles together must make followers accept this many records. So must a planned change, if it moves every slot. */
 const MIN_ACCEPTED = 20;
 /** These small caches are warm long before any limit, so a hand-over that takes this long has waited for nothing. */
 const HAND_OVER_MS = STOP_WARMING_LIMIT_MS / 2;
@@ -164,7 +164,9 @@ async function changeLeaders(cluster: WarmingCluster, load: WarmingLoad, seed: n
   cluster.onWarming = undefined;
   for (const slot of warmed.keys()) judge(slot);
   const acceptedCount = world.counts[ACCEPTED] ?? 0;
-  if (acceptedCount < MIN_ACCEPTED) world.fail(`no warming: ${acceptedCount} records accepted in a ${name}`);
+  const movedShare = Math.max(1, warmed.size) / cluster.slots.length;
+  if (acceptedCount < MIN_ACCEPTED * movedShare)
+    world.fail(`no warming: ${acceptedCount} records accepted in a ${name}`);
   if (world.counts.failovers) world.fail(`failed hand-over: a ${name} has caused a failover`);
   if (load.errors.length > 0) world.fail(`error reply: ${load.errors[0]}`);
   if (name === "handOver") cluster.relieve(leader, false);
