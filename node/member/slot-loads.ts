@@ -23,7 +23,7 @@ export class SlotLoads {
     else if (isSame && !isFull) return undefined;
     this.#reported = led.map(({ replica }) => replica);
     return led
-      .map(({ replica, sizeBytes }): [ReplicaId, number, number] => [replica, sizeBytes, this.#rates.get(replica) ?? 0])
+      .map((one): [ReplicaId, number, number] => [one.replica, plannedBytesOf(one), this.rateOf(one.replica)])
       .filter(([, sizeBytes, rate]) => sizeBytes > 0 || rate > 0);
   }
 
@@ -40,4 +40,9 @@ export class SlotLoads {
       shard.commandCount = 0;
     }
   }
+}
+
+/** Overwrites inflate an approximate slot's size between two sweeps. The manager would otherwise move slots back and forth. */
+function plannedBytesOf({ sizeBytes, shard }: SlotReplica): number {
+  return Math.max(0, sizeBytes - (shard.data.doubtfulBytes ?? 0));
 }

@@ -39,6 +39,10 @@ export class EngineSlotData implements SlotData {
     return this.space.sizeBytes;
   }
 
+  get doubtfulBytes(): number {
+    return this.space.approximation?.blindBytes ?? 0;
+  }
+
   get usedBytes(): number {
     return this.space.usedBytes;
   }

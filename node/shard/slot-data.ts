@@ -65,6 +65,8 @@ export interface SlotData {
   readonly nextExpiryMs: number;
   /** The estimated size of the slot's keys and values. */
   readonly sizeBytes: number;
+  /** The part of `sizeBytes` that may count records twice, until a sweep of the approximate slot corrects it. */
+  readonly doubtfulBytes?: number;
   /** The slot's size as counted against a quota. Implementations omit it if `sizeBytes` already excludes deleted data. */
   readonly usedBytes?: number;
   /** Makes `usedBytes` exclude an estimate of the deleted data that has not been garbage-collected yet. */

@@ -76,6 +76,8 @@ export class Approximation {
   recordBytes: number;
   hasBodies: boolean;
   hasGuarded: boolean;
+  /** An estimate of what the uncounted blind writes have added to the slot's size. It is not stored. */
+  blindBytes = 0;
   /** Set while a sweep runs. */
   survey: RecordSurvey | undefined;
   /** The filter of the guarded records. Undefined until a sweep has found them all. */
@@ -100,6 +102,17 @@ export class Approximation {
   /** Whether an uncached record with this salted hash may be replaced without being read. */
   mayReplace(hash: number): boolean {
     return this.#filter?.mayHave(0, hash) === false;
+  }
+
+  noteBlindWrite(sizeBytes: number): void {
+    this.blindCount++;
+    this.blindBytes += sizeBytes;
+  }
+
+  /** Notes that a sweep has corrected the counts for this many blind writes. */
+  noteCounted(count: number): void {
+    this.blindBytes = Math.floor(this.blindBytes * (1 - count / this.blindCount));
+    this.blindCount -= count;
   }
 
   /** Notes a record that a flush encodes. `stored` is the state that the same flush will store. */

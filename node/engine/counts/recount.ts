@@ -67,7 +67,7 @@ export class Recount {
     space.sizeBytes += this.#recordBytes + pageBytes - record.sizeBytes;
     space.isSizeVerified = true;
     approximation.recordBytes += this.#recordBytes - stored.recordBytes;
-    approximation.blindCount -= stored.blindCount;
+    approximation.noteCounted(stored.blindCount);
     approximation.correctionCount = (stored.correctionCount + 1) >>> 0;
   }
 

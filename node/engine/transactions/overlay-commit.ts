@@ -52,7 +52,7 @@ export class OverlayCommit {
       }
       if (approximation !== undefined && entry.pageFlag === 0) {
         approximation.recordBytes += space.sizeBytes - oldSizeBytes;
-        if (entry.isBlind) approximation.blindCount++;
+        if (entry.isBlind) approximation.noteBlindWrite(space.sizeBytes - oldSizeBytes);
       }
     }
     if (!isAlone) cache.endCommit();
