@@ -14,6 +14,8 @@ export interface Victim {
   readonly identity?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly keyCount?: number | undefined;
+  /** Marks an approximate `keyCount`. See `countMarkOf`. */
+  readonly countMark?: string;
   /** Evidence that other clients write to the victim, or false if it was watched and no writes were seen. */
   readonly writes?: string | false | undefined;
   /** Why watching the victim could not rule out writes by other clients. */
@@ -110,8 +112,9 @@ export function refuseMistake(plan: StepPlan, overwritten?: string): void {
 
 /** The lines that a command prints before its step. */
 export function describePlan({ effect, victim, source, problems = [] }: StepPlan): string[] {
-  const { keyCount, writes } = victim;
-  const size = keyCount === undefined ? [] : `${keyCount.toLocaleString("en-US")} key${keyCount === 1 ? "" : "s"}`;
+  const { keyCount, countMark = "", writes } = victim;
+  const size =
+    keyCount === undefined ? [] : `${countMark}${keyCount.toLocaleString("en-US")} key${keyCount === 1 ? "" : "s"}`;
   const use = writes === undefined ? [] : writes === false ? "no writes seen" : `takes writes (${writes})`;
   const cluster = source.clusterId === undefined ? "" : ` of cluster ${source.clusterId}`;
   return [

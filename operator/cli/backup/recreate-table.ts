@@ -10,6 +10,7 @@ import { readProxies } from "../../../node/base/network/proxy-choice.ts";
 import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 import type { LogEndsReply } from "../../../node/meta/api/insight-api.ts";
 import { describePlan, refuseMistake } from "../../../node/meta/safety/step-plan.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import type { ManagerAccess } from "../cluster-flags.ts";
 import type { LocalPlan } from "../local/plan.ts";
@@ -82,7 +83,7 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
       if (codeOf(error) !== "NotFound") throw error;
     });
     deps.output.line(
-      `deleted table ${name} with ${formatCount(table.keys, "key")}; it is created again and filled from the archive`,
+      `deleted table ${name} with ${countMarkOf(table.spec)}${formatCount(table.keys, "key")}; it is created again and filled from the archive`,
     );
   } finally {
     manager.close();

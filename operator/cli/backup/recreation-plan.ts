@@ -6,6 +6,7 @@ import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { TableReply, TableSpec } from "../../../node/meta/api/manager-api.ts";
 import type { StandbySpec } from "../../../node/meta/api/standby-api.ts";
 import type { StepPlan } from "../../../node/meta/safety/step-plan.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import { describeLevelRefusal, findFieldAbove } from "../../manager/core/field-levels.ts";
 import { MAX_SIZE_OVERESTIMATE, type RestorePreview } from "./archive-queries.ts";
 import type { LocalRestore } from "./backup-plan.ts";
@@ -54,7 +55,7 @@ export function planRecreation(observed: ObservedRecreation, archive: VictimArch
   return {
     step: "recreate",
     effect: `delete table ${table.name}${isOpen ? ", which is open for writes," : ""} and fill it from the archive`,
-    victim: { name: table.name, clusterId, keyCount: table.keys },
+    victim: { name: table.name, clusterId, keyCount: table.keys, countMark: countMarkOf(table.spec) },
     source: {
       name: `table ${restore.table}`,
       clusterId: preview.clusterId,

@@ -12,6 +12,7 @@ import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.t
 import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-api.ts";
 import { DRY_RUN_END, describePlan } from "../../../node/meta/safety/step-plan.ts";
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import { describeLevelRefusal, EXPIRIES_FIELD } from "../../manager/core/field-levels.ts";
 import type { FoundCluster, Stdio } from "../cluster-finder.ts";
 import { POLL_MS, STEP_TIMEOUT_MS, type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
@@ -165,7 +166,7 @@ function describeRequest(
     ...describePlan({
       step: "promote",
       effect: `${expiries ? `${expiries} all expiries, and ` : ""}open table ${table} for writes, which cannot be undone`,
-      victim: { name: table, keyCount: keys },
+      victim: { name: table, keyCount: keys, countMark: countMarkOf(spec) },
       source: {
         name: `table ${spec.replicaOf?.table ?? table}`,
         moment: `at ${backup === undefined ? moment : `backup ${backup}`}`,

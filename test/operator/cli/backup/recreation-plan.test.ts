@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { judgePlan, refuseMistake, type StepPlan } from "../../../../node/meta/safety/step-plan.ts";
+import { describePlan, judgePlan, refuseMistake, type StepPlan } from "../../../../node/meta/safety/step-plan.ts";
 import {
   type ObservedRecreation,
   planRecreation,
@@ -36,6 +36,12 @@ test("an in-place restore from another cluster's backup is refused unless the ma
   expect(judge({ preview: STAGING })).toBe("table orders belongs to cluster bb, and this is cluster aa");
   expect(judge({ preview: STAGING, restore: { ...RESTORE, clusterId: "bb" } })).toBeUndefined();
   expect(judge({ preview: STAGING, restore: { ...RESTORE, hasOwnUrl: true } })).toBeUndefined();
+});
+
+test("the plan marks the key count of an approximate table", () => {
+  const table = { ...TABLE, spec: { ...TABLE.spec, keyCount: "Approximate" as const } };
+  expect(describePlan(plan({ table }))).toContain("  changes: orders, ~600 keys");
+  expect(describePlan(plan({}))).toContain("  changes: orders, 600 keys");
 });
 
 test("recreating a promoted table is refused if the manifest still has the replicaOf from before the promotion", () => {
