@@ -1,6 +1,7 @@
 /** `key_counts_exact` of INFO, on three nodes that lead a table's slots in turn. */
 
 import { afterEach, expect, test } from "vitest";
+import { tableId } from "../../../../node/meta/ids.ts";
 import { LinkedNodes, type LinkedOptions } from "../../../support/nodes/linked-nodes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -54,4 +55,14 @@ test.each([
   await start(table);
   await nodes.stopNode(nodes.node(1));
   expect(await nodes.client(0).call("INFO stats")).toContain(`key_counts_exact:${value}`);
+});
+
+test("a wrong count of 0 hides no key from SCAN or KEYS, also in a transaction", async () => {
+  nodes = await new LinkedNodes({ slots: 2, table: { keyCount: "Approximate", leaders: "Together" } }).start();
+  const client = nodes.client(0);
+  await client.call("SET k v");
+  for (const slot of [0, 1]) Object.assign(nodes.node(0).plane.engine.slot(tableId(1), slot) ?? {}, { keyCount: 0 });
+  const replies = await client.askAll(["DBSIZE", "SCAN 0", "KEYS *", "MULTI", "SCAN 0", "KEYS *", "EXEC"]);
+  const found = [["0", ["k"]], ["k"]];
+  expect([replies[0], replies.slice(1, 3), replies.at(-1)]).toEqual([0, found, found]);
 });
