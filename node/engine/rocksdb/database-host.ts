@@ -42,6 +42,7 @@ import {
   type RocksTuning,
   type SstTotals,
 } from "./tuning.ts";
+import { openDatabaseFiles, WriteBack } from "./write-back.ts";
 
 /** The bytes that one step of a check reads. Steps are short because they block batches and iterators. */
 const CHECK_BYTES = 512 * 1024;
@@ -67,6 +68,7 @@ interface Open {
   readonly ranges: RangeReader;
   readonly compactor: Compactor;
   readonly readAhead: BlobReadAhead | undefined;
+  readonly writeBack: WriteBack;
 }
 
 export class DatabaseHost {
@@ -96,10 +98,11 @@ export class DatabaseHost {
   }
 
   close(): void {
-    const { database, compactor, readAhead, location } = this.#opened;
+    const { database, compactor, readAhead, writeBack, location } = this.#opened;
     this.#open = undefined;
     compactor.stop();
     readAhead?.stop();
+    writeBack.stop();
     for (const id of this.#iterators.keys()) this.closeIterator(id);
     for (const { transaction } of this.#snapshots.values()) transaction.abort();
     this.#snapshots.clear();
@@ -111,7 +114,7 @@ export class DatabaseHost {
   }
 
   write(chunks: Chunks, mayBeSplit: boolean): Promise<void> {
-    return this.#opened.writer.write(chunks, mayBeSplit);
+    return this.#wakeWriteBack().writer.write(chunks, mayBeSplit);
   }
 
   sync(): Promise<void> {
@@ -171,15 +174,15 @@ export class DatabaseHost {
   }
 
   compact({ gte, lt }: SentRange): Promise<void> {
-    return this.#opened.compactor.compact({ gte: bufferOf(gte), lt: bufferOf(lt) });
+    return this.#wakeWriteBack().compactor.compact({ gte: bufferOf(gte), lt: bufferOf(lt) });
   }
 
   flushMemtable(): Promise<void> {
-    return this.#opened.compactor.flushMemtable();
+    return this.#wakeWriteBack().compactor.flushMemtable();
   }
 
   compactAll(isForced: boolean): Promise<void> {
-    return this.#opened.compactor.compactAll(isForced);
+    return this.#wakeWriteBack().compactor.compactAll(isForced);
   }
 
   /** Estimates a range's size in SST files. The addon estimates only key counts, so all entries are assumed to have the same size. */
@@ -264,6 +267,12 @@ export class DatabaseHost {
     return present(this.#open, "an open database");
   }
 
+  /** Returns the open database, for a call that may start a flush or a compaction. */
+  #wakeWriteBack(): Open {
+    this.#opened.writeBack.wake();
+    return this.#opened;
+  }
+
   #readRange(read: SentRead, packer: SlicePacker): void {
     const { ranges } = this.#opened;
     const whole = { gte: Buffer.from(read.gte, "latin1"), lt: Buffer.from(read.lt, "latin1") };
@@ -285,7 +294,9 @@ export class DatabaseHost {
     const writer = new BatchWriter(database, tuning.memtableBytes);
     const readAhead = createReadAhead(location, database);
     readAhead?.start();
-    this.#open = { location, database, writer, ranges, compactor, readAhead };
+    const writeBack = createWriteBack(location, database);
+    writeBack.wake();
+    this.#open = { location, database, writer, ranges, compactor, readAhead, writeBack };
   }
 
   /**
@@ -320,6 +331,12 @@ export class DatabaseHost {
     const sizeOf = (name: string) => statSync(join(location, name), { throwIfNoEntry: false })?.size ?? 0;
     return readdirSync(location).reduce((sum, name) => sum + (name.endsWith(".blob") ? sizeOf(name) : 0), 0);
   }
+}
+
+function createWriteBack(location: string, database: NativeDatabase): WriteBack {
+  const isWriting = () =>
+    readProperty(database, "num-running-flushes") > 0 || readProperty(database, "num-running-compactions") > 0;
+  return new WriteBack({ clock: new SystemClock(), files: openDatabaseFiles(location), isWriting });
 }
 
 function createReadAhead(location: string, database: NativeDatabase): BlobReadAhead | undefined {
