@@ -16,6 +16,8 @@ import { waitFor } from "../support/wait-for.ts";
 
 const NODE = "node-0";
 const TABLE = { slots: 8, replicas: 1 };
+/** The background check would read the volume during a measurement. */
+const NODE_FLAGS = [...SMALL_CACHE, "--data-check-seconds", "0"];
 const VALUE_BYTES = 8000;
 const BATCH_KEYS = 100;
 /** Each command has a group of keys that no other command has touched. */
@@ -44,7 +46,7 @@ async function measureRepeatUs({ host, port, process }: ClusterMember, command: 
 }
 
 test("a head is enough for DEL, EXISTS, TYPE, TTL, expiry and eviction", async () => {
-  const { cluster, cloud } = await startInCloud({ volume: "unlimited", nodeCount: 1, nodeFlags: SMALL_CACHE });
+  const { cluster, cloud } = await startInCloud({ volume: "unlimited", nodeCount: 1, nodeFlags: NODE_FLAGS });
   const volume = cloud.volume(NODE);
   await cluster.create(TABLE);
   await cluster.at(NODE, async (redis: Redis) => {
@@ -55,39 +57,29 @@ test("a head is enough for DEL, EXISTS, TYPE, TTL, expiry and eviction", async (
   await cluster.bringBack(NODE);
   const [node, redis] = [cluster.member(NODE), cluster.client(NODE)];
 
-  /**
-   * Returns the volume's reads for each key that `work` reports. They include the flush, and any compaction.
-   * `work` calls its argument to leave out the reads so far.
-   */
-  const measure = async (what: string, work: (restartCount: () => void) => Promise<number>) => {
+  /** Returns the volume's reads for each key that `work` reports. They include the flush, and any compaction. */
+  const measure = async (what: string, work: () => Promise<number>) => {
     await volume.limit("unlimited");
     await volume.dropPageCache();
     for (const path of filesIn(join(cluster.dataOf(NODE), "database"), /\.sst$/)) readFileSync(path);
     await volume.limit("gp3");
     const countCompactions = () => readMetric(node, "pika_node_engine_compactions_total");
-    const [start, compactedBefore] = [volume.counts, await countCompactions()];
-    let before = start;
-    const keyCount = await work(() => (before = volume.counts));
+    const [before, compactedBefore] = [volume.counts, await countCompactions()];
+    const keyCount = await work();
     await redis.save();
     const reads = (volume.counts.reads - before.reads) / keyCount;
     const compactions = (await countCompactions()) - compactedBefore;
-    printFigures({ what, keyCount, reads, compactions, leftOutReads: before.reads - start.reads });
+    printFigures({ what, keyCount, reads, compactions });
     return reads;
   };
   const sendToGroup = (command: string) =>
     measure(command, () => forGroup(command, (key) => redis.callBuffer(command, key)).then(() => GROUP_KEYS));
 
-  const expiryReads = await measure("expiry", async (restartCount) => {
+  const expiryReads = await measure("expiry", async () => {
     const lastingCount = COMMANDS.length * GROUP_KEYS;
     const dueCount = (await redis.dbsize()) - lastingCount;
     expect(dueCount, "the keys that had not expired before the measurement").toBeGreaterThan(GROUP_KEYS / 2);
-    const isOver = async () => {
-      const leftCount = (await redis.dbsize()) - lastingCount;
-      // The background check reads the volume while the test waits for the first expiry.
-      if (leftCount === dueCount) restartCount();
-      return leftCount === 0;
-    };
-    await waitFor(isOver, { timeoutMs: TIMEOUT_MS });
+    await waitFor(async () => (await redis.dbsize()) === lastingCount, { timeoutMs: TIMEOUT_MS });
     return dueCount;
   });
   expect.soft(expiryReads, "expiry").toBeLessThanOrEqual(MAX_READS);
