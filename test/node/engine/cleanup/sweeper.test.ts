@@ -103,7 +103,7 @@ test("an overloaded table gets no point reads in a slot that is not late yet, un
   for (const space of [slot.space, other]) space.advanceTime(harness.nowMs);
   await engine.expirer.runRound();
   engine.expirer.readsPerMs = 0.001;
-  const countExpiredAfter = async (ms) => {
+  const countExpiredAfter = async (ms: number) => {
     await slot.sweep(ms);
     other.advanceTime(harness.nowMs);
     await engine.sweeper.runRound();
