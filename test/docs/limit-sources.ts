@@ -224,6 +224,8 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "LEAST_DIRTY_SHARE",
     "flusher: PRESSURE",
     "MAX_WRITE_DELAY_MS",
+    "OVERRUN.dirtyLimits",
+    "OVERRUN.limitMs",
     "SPARED_SHARE",
   ],
 

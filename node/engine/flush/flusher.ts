@@ -24,6 +24,7 @@ import { type Clock, delay, every, nextTurn, type Timer } from "../../base/clock
 import { codeOf, OperatingError } from "../../base/errors.ts";
 import { SerialQueue } from "../../base/serial-queue.ts";
 import type { Pace } from "../../base/time/pace.ts";
+import { MAX_WRITE_DELAY_MS, OVERRUN } from "../../base/time/write-delays.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { slotKey } from "../format/key-codec.ts";
@@ -122,8 +123,6 @@ const BUSY = { fromDirtyBytes: 2 * 1024 * 1024, ageFactor: 5, maxChangedBytes: 1
  * A small cache reaches its limit on dirty bytes first.
  */
 const ENTRY_LIMIT = { bytesPerEntry: 512, least: 256 * 1024 };
-/** The longest delay of a write, when the dirty limit is reached. */
-const MAX_WRITE_DELAY_MS = 50;
 /** The most batches that a replay waits for between two of its time slices. */
 const RELIEF_BATCHES = 4;
 /** How many copies of a batch the storage engine holds: one in its own write batch, and one in its memtable. */
@@ -270,10 +269,13 @@ export class Flusher {
   /**
    * Returns how long a write should be delayed, so that the flusher can catch up.
    * The delay is 0 while the dirty data is at most half of its limit, and rises to MAX_WRITE_DELAY_MS at the limit.
+   * It is `OVERRUN.delayMs` while the dirty data is far above the limit, but only while a flush is working on it.
    */
   writeDelayMs(): number {
     const load = this.#load();
     if (load <= PRESSURE) return 0;
+    const isOverrun = this.#deps.cache.dirty.sizeBytes > OVERRUN.dirtyLimits * this.#options.dirtyLimitBytes;
+    if (isOverrun && (this.#isScheduled || this.#writing.length > 0)) return OVERRUN.delayMs;
     return MAX_WRITE_DELAY_MS * Math.min(1, (load - PRESSURE) / (1 - PRESSURE)) ** 2;
   }
 

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { MAX_WRITE_DELAY_MS, OVERRUN } from "../../../../node/base/time/write-delays.ts";
 import { WriteThrottle } from "../../../../node/calls/core/write-throttle.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
@@ -34,6 +35,18 @@ test("a write gets its own delay if it is large, if it is not pipelined, or if t
   expect(delaysOf(3, 2, { isSmall: false })).toEqual([2, 2, 2]);
   expect(delaysOf(3, 2, { turnsApart: 2 })).toEqual([2, 2, 2]);
   expect(delaysOf(3, 50)).toEqual([50, 50, 50]);
+});
+
+test("far above the dirty limit, a write waits until the flusher has caught up, but not without end", () => {
+  const throttle = new WriteThrottle();
+  const waitMs = (overrunMs: number) => {
+    let waitedMs = 0;
+    const delayMs = () => (waitedMs < overrunMs ? OVERRUN.delayMs : MAX_WRITE_DELAY_MS);
+    while (throttle.holds(delayMs(), 0, false)) waitedMs += throttle.beginDelay(delayMs());
+    throttle.noteRun(0);
+    return waitedMs;
+  };
+  expect([0, 600, 60_000, 600].map(waitMs)).toEqual([MAX_WRITE_DELAY_MS, 600, OVERRUN.limitMs, 600]);
 });
 
 test("a client's pipeline is not delayed command by command", async ({ onTestFinished }) => {

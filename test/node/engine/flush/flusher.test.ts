@@ -1,5 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
+import { MAX_WRITE_DELAY_MS, OVERRUN } from "../../../../node/base/time/write-delays.ts";
 import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
 import { readText, writeText } from "../../../contract/transaction.contract.ts";
 import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/storage/engine-harness.ts";
@@ -238,6 +239,19 @@ test("write throttling starts at half of the dirty limit and increases gradually
   expect(delays[6]).toBeGreaterThan(0);
   expect(delays[6]).toBeLessThan(20);
   expect(delays[11]).toBe(50);
+  gate.resolve();
+  await tick(3);
+  expect(flusher.writeDelayMs()).toBe(0);
+});
+
+test("at twice the dirty limit, writes wait for the running flush", async () => {
+  const gate = Promise.withResolvers<void>();
+  await open({ deps: { log: { syncExecuted: () => gate.promise } } });
+  const { flusher } = harness.engine;
+  for (let i = 0; i < 19; i++) await write(`k${i}`, 9_990);
+  expect(flusher.writeDelayMs()).toBe(MAX_WRITE_DELAY_MS);
+  for (let i = 19; i < 22; i++) await write(`k${i}`, 9_990);
+  expect(flusher.writeDelayMs()).toBe(OVERRUN.delayMs);
   gate.resolve();
   await tick(3);
   expect(flusher.writeDelayMs()).toBe(0);
