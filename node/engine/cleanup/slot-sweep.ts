@@ -45,6 +45,11 @@ export interface SweepDeps extends BackgroundDeps {
   readonly isDiskLow: () => boolean;
 }
 
+interface SweepOptions {
+  readonly pace: Pace;
+  readonly readAheadBytes?: number | undefined;
+}
+
 /** A key range that is left to read. `settleCount` is the slot's when the iterator was opened. */
 interface Part {
   range: StoreRange;
@@ -69,7 +74,7 @@ export class SlotSweep {
   #left: readonly StoreEntry[] = [];
 
   /** The sweep must be closed. */
-  constructor(space: SlotSpace, pace: Pace, deps: SweepDeps) {
+  constructor(space: SlotSpace, { pace, readAheadBytes }: SweepOptions, deps: SweepDeps) {
     this.space = space;
     this.fromMs = space.nowMs;
     this.#deps = deps;
@@ -78,7 +83,7 @@ export class SlotSweep {
     this.#approximation = space.approximation;
     const ranges = [keyspacesRange(space.generation, 0, 1), keyspacesRange(space.generation, 1, KEYSPACES)];
     if (space.databases === undefined && space.approximation === undefined) ranges.pop();
-    this.#parts = ranges.map((range) => ({ range, hasPages: false, reader: undefined }));
+    this.#parts = ranges.map((range) => ({ range: { ...range, readAheadBytes }, hasPages: false, reader: undefined }));
   }
 
   get isStale(): boolean {
@@ -149,7 +154,7 @@ export class SlotSweep {
     const { iterator, settleCount } = present(part.reader, "an open iterator");
     const entries = await this.#read(iterator, STEP_BYTES);
     const last = entries.at(-1);
-    if (last !== undefined) part.range = { gte: keyBehind(last.key), lt: part.range.lt };
+    if (last !== undefined) part.range = { ...part.range, gte: keyBehind(last.key) };
     else {
       this.#parts.shift();
       await iterator.close();

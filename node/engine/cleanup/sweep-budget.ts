@@ -2,7 +2,7 @@
  * Limits the disk and CPU time of a node's sweeps. Pure.
  *
  * Invariants
- * 1. Sweeps run, or wait for the disk, at most half of the time.
+ * 1. Sweeps run, or wait for the disk, at most half of the time. An *urgent* sweep is exempt: writes read the disk until it ends.
  * 2. They read at most RECORDS_PER_MS, unless they find expired records. Otherwise garbage could arrive faster than it is found.
  */
 
@@ -16,17 +16,29 @@ const LEAST_RECORDS = 128;
 /** Each expired record pays for itself and for three live ones. */
 const RECORDS_PER_EXPIRED = 4;
 const REST_FACTOR = 2;
+/**
+ * An urgent sweep runs on a saturated disk, where its rate depends on its number of reads. So it reads large pieces of each file.
+ * The running sweeps share `allBytes`. A piece is a small share of its slot, because the last one reaches beyond the slot.
+ */
+const READ_AHEAD = { mostBytes: 256 * 1024, leastBytes: 32 * 1024, allBytes: 1024 * 1024, slotShare: 1 / 32 };
 
 export interface SweepStep {
   readonly readCount: number;
   readonly readBytes: number;
   readonly expiredCount: number;
+  readonly isUrgent?: boolean;
 }
 
 /** Returns how long the budget makes a sweep of a slot's live records take. Of a long record, a sweep reads only the head. */
 export function estimateSweepMs(recordCount: number, sizeBytes: number): number {
   const readBytes = Math.min(sizeBytes, recordCount * LONG_RECORD_BYTES);
   return Math.max(LEAST_RECORDS, recordCount, readBytes / RECORD_BYTES) / RECORDS_PER_MS;
+}
+
+/** Returns the read-ahead of a new urgent sweep, or undefined if the store's own is good enough. `sweepCount` includes the new one. */
+export function chooseReadAhead(slotBytes: number, sweepCount: number): number | undefined {
+  const sizeBytes = Math.min(READ_AHEAD.mostBytes, READ_AHEAD.allBytes / sweepCount, READ_AHEAD.slotShare * slotBytes);
+  return sizeBytes < READ_AHEAD.leastBytes ? undefined : Math.floor(sizeBytes);
 }
 
 export class SweepBudget {
@@ -42,10 +54,10 @@ export class SweepBudget {
     return nowMs >= this.#spentUntilMs;
   }
 
-  charge({ readCount, readBytes, expiredCount }: SweepStep, startMs: number, endMs: number): void {
+  charge({ readCount, readBytes, expiredCount, isUrgent }: SweepStep, startMs: number, endMs: number): void {
     const wastedShare = 1 - (RECORDS_PER_EXPIRED * expiredCount) / Math.max(1, readCount);
     const records = Math.max(LEAST_RECORDS, wastedShare * Math.max(readCount, readBytes / RECORD_BYTES));
-    const costMs = Math.max(records / RECORDS_PER_MS, REST_FACTOR * (endMs - startMs));
+    const costMs = Math.max(records / RECORDS_PER_MS, isUrgent ? 0 : REST_FACTOR * (endMs - startMs));
     this.#spentUntilMs = Math.max(this.#spentUntilMs, startMs - this.#pollMs) + costMs;
   }
 }

@@ -16,7 +16,7 @@ import { sliceKey } from "../store/range-slice.ts";
 import { isStoreDamage, type RangeSlice } from "../store/store.ts";
 import { ExpiryLag } from "./expiry-lag.ts";
 import { SlotSweep, type SweepDeps } from "./slot-sweep.ts";
-import { SweepBudget, type SweepStep } from "./sweep-budget.ts";
+import { chooseReadAhead, SweepBudget, type SweepStep } from "./sweep-budget.ts";
 
 const POLL_MS = 100;
 /** How often the slots are checked while no sweep ends. */
@@ -85,7 +85,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
     try {
       const step = running.uncounted ? await this.#countDue(running, running.uncounted) : await running.sweep.step();
       this.readCount += running.uncounted ? 0 : step.readCount;
-      this.#budget.charge(step, startMs, this.deps.clock.monotonicMs());
+      this.#budget.charge({ ...step, isUrgent: isUrgent(space) }, startMs, this.deps.clock.monotonicMs());
       goesOn = this.#review(running);
     } catch (error) {
       this.#sweptOf(space).nextMs = startMs + (isStoreDamage(error) ? DAMAGE_PAUSE_MS : PAUSE_MS);
@@ -129,7 +129,8 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   }
 
   #begin(space: SlotSpace): Running {
-    const sweep = new SlotSweep(space, this.pace, this.deps);
+    const readAheadBytes = isUrgent(space) ? chooseReadAhead(space.sizeBytes, this.#running.length + 1) : undefined;
+    const sweep = new SlotSweep(space, { pace: this.pace, readAheadBytes }, this.deps);
     const lagMs = this.lagMsOf(space);
     if (space.approximation !== undefined) return { sweep, lagMs, uncounted: undefined };
     const fromMs = Math.max(Math.min(space.nextExpiryMs, space.searchedExpiryMs), this.#sweptOf(space).upToMs + 1);
@@ -211,4 +212,9 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   #sweptOf(space: SlotSpace): Swept {
     return this.#swept.getOrInsertComputed(space, () => ({ upToMs: 0, nextMs: 0, lightUntilMs: 0 }));
   }
+}
+
+/** Whether the slot's writes read their old records until it is swept. */
+function isUrgent({ approximation }: SlotSpace): boolean {
+  return approximation?.needsFilter === true;
 }

@@ -80,6 +80,9 @@ export interface NativeTransaction extends NativeReader {
   abort(): void;
 }
 
+/** Without these options, an iterator's read-ahead starts at 8 KiB in each file. `asyncIO` would double the buffers. */
+type ReadAhead = { readonly readaheadSize: number; readonly asyncIO: false } | undefined;
+
 export interface NativeIterator {
   /**
    * Advances the iterator. Returns ITERATOR_RESULT_FAST if it put the entry into the shared buffers.
@@ -93,7 +96,7 @@ export interface Binding {
   readonly Database: new () => NativeDatabase;
   readonly Transaction: new (database: NativeDatabase, options: { disableSnapshot: boolean }) => NativeTransaction;
   readonly Iterator: new (
-    ...args: [source: NativeReader, flags: number, gteEnd: number, ltStart: number, ltEnd: number]
+    ...args: [source: NativeReader, flags: number, gteEnd: number, ltStart: number, ltEnd: number, options?: ReadAhead]
   ) => NativeIterator;
   /** Sets options that apply to every database in the process. */
   config(settings: { blockCacheSize: number; commitThreads: number }): void;

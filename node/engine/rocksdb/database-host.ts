@@ -53,6 +53,7 @@ const BEHIND_ALL_KEYS = Buffer.of(0xff);
 export interface SentRange {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
+  readonly readAheadBytes?: number | undefined;
 }
 
 /** A RangeRead with its bounds as latin1 strings, which are faster than buffers to send between threads. */
@@ -145,9 +146,10 @@ export class DatabaseHost {
     return values;
   }
 
-  openIterator(id: number, { gte, lt }: SentRange, snapshot: number | undefined): void {
+  openIterator(id: number, { gte, lt, readAheadBytes }: SentRange, snapshot: number | undefined): void {
     const source = snapshot === undefined ? undefined : present(this.#snapshots.get(snapshot), "an open snapshot");
-    const native = this.#opened.ranges.open({ gte: bufferOf(gte), lt: bufferOf(lt) }, source?.transaction);
+    const range = { gte: bufferOf(gte), lt: bufferOf(lt), readAheadBytes };
+    const native = this.#opened.ranges.open(range, source?.transaction);
     if (source !== undefined) source.userCount++;
     this.#iterators.set(id, { native, snapshot });
   }

@@ -39,7 +39,7 @@ export class RangeReader {
   }
 
   /** Opens an iterator over a range. An empty bound leaves that side unbounded. */
-  open({ gte, lt }: StoreRange, snapshot?: NativeTransaction, isReverse = false): NativeIterator {
+  open({ gte, lt, readAheadBytes }: StoreRange, snapshot?: NativeTransaction, isReverse = false): NativeIterator {
     const { Iterator, constants } = loadBinding();
     const flags =
       constants.ITERATOR_INCLUDE_VALUES_FLAG |
@@ -47,7 +47,8 @@ export class RangeReader {
       (snapshot ? constants.ITERATOR_CONTEXT_IS_TRANSACTION_FLAG : 0);
     this.#key.whole.set(gte);
     this.#key.whole.set(lt, gte.length);
-    return new Iterator(snapshot ?? this.#database, flags, gte.length, gte.length, gte.length + lt.length);
+    const options = readAheadBytes ? ({ readaheadSize: readAheadBytes, asyncIO: false } as const) : undefined;
+    return new Iterator(snapshot ?? this.#database, flags, gte.length, gte.length, gte.length + lt.length, options);
   }
 
   /**

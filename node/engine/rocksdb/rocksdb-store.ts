@@ -350,6 +350,6 @@ function toSentRead({ gte, lt, limit, maxBytes, isReverse }: RangeRead): SentRea
   return { gte: gte.toString("latin1"), lt: lt.toString("latin1"), limit, maxBytes, isReverse };
 }
 
-function toSent({ gte, lt }: StoreRange): SentRange {
-  return { gte: copyOf(gte), lt: copyOf(lt) };
+function toSent({ gte, lt, readAheadBytes }: StoreRange): SentRange {
+  return { gte: copyOf(gte), lt: copyOf(lt), readAheadBytes };
 }

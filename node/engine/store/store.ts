@@ -39,6 +39,8 @@ export interface StoreRange {
   readonly limit?: number;
   /** An iterator may truncate each value to this many bytes, if that saves work. */
   readonly valueBytes?: number;
+  /** An iterator may read each of its files in pieces of this size, and then keeps one such buffer for each file. */
+  readonly readAheadBytes?: number | undefined;
 }
 
 /** An entry that was read from the store. Its key and value may share their underlying buffer with other entries. */

@@ -174,3 +174,16 @@ test("keys that are written after flushMemtable go into another SST file", async
     expect(filesIn(location, /\.sst$/)).toHaveLength(count);
   }
 });
+
+test("an iterator with read-ahead returns exactly the entries of its range", async () => {
+  const store = await opened(newLocation());
+  const written = entries(0, 2000, 500);
+  await putAll(store, written);
+  await store.flushMemtable();
+  const iterator = store.iterate({ gte: keyOf(100), lt: keyOf(1900), readAheadBytes: 64 * 1024 });
+  const read = await iterator.next(written.length);
+  await iterator.close();
+  expect(read.map(({ value }) => value.toString("hex"))).toEqual(
+    written.slice(100, 1900).map(([, value]) => value.toString("hex")),
+  );
+});
