@@ -64,17 +64,17 @@ rbac:
   # finalizer and block the deletion. If you set this to false, delete those PikaTables before their namespace.
   namespaceDeletion: true
   # Lets the operator get Nodes (a ClusterRole), so that it can spread replicas over the zones in their label
-  # topology.kubernetes.io/zone. Without it, replicas are still kept on different machines. null: true unless watchNamespaces is set.
-  readNodes: null
+  # topology.kubernetes.io/zone. Without it, replicas are still kept on different machines. auto: true unless watchNamespaces is set.
+  readNodes: auto
   # For spec.failover.replaceAfterSeconds: lets the operator list Nodes, and get and patch PersistentVolumes (a ClusterRole), so that
   # it can replace a local volume whose machine is gone. It needs readNodes. These rights cover the volumes of all namespaces.
   replaceVolumes: false
   # Lets the operator manage cert-manager Certificates, for spec.tls.certManager. cert-manager need not be installed.
-  # null: true unless watchNamespaces is set or secrets is named.
-  certManager: null
+  # auto: true unless watchNamespaces is set or secrets is named.
+  certManager: auto
   # Lets the operator manage ServiceMonitors and PrometheusRules, for spec.monitoring. The Prometheus operator need not be
-  # installed. null: true unless watchNamespaces is set or secrets is named.
-  monitoring: null
+  # installed. auto: true unless watchNamespaces is set or secrets is named.
+  monitoring: auto
   # Adds the Pika resources to the roles view, edit and admin, and lets Service Binding controllers read PikaTables.
   # Also creates an unbound role for users of kubectl pika.
   aggregateRoles: true
@@ -133,8 +133,8 @@ monitoring:
   prometheusRule: {enabled: false, labels: {}}
   dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
   # With podMonitor and prometheusRule, the operator also creates a ServiceMonitor and a PrometheusRule in each cluster's
-  # namespace. Use it if Prometheus confines them to their own namespace. It needs rbac.monitoring. null: true on OpenShift.
-  perCluster: null
+  # namespace. Use it if Prometheus confines them to their own namespace. It needs rbac.monitoring. auto: true on OpenShift.
+  perCluster: auto
   # Where you have published the project's files, such as https://git.example.com/pika/blob/v0.3.0. The runbook_url of each
   # alert, also of spec.monitoring, is this URL and a path below docs/. If empty, it is only the path.
   runbookBaseUrl: ""

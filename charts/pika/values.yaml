@@ -14,11 +14,12 @@ cluster:
 
 # The tables, by the name that clients log in with. Each entry may have:
 #   spec                  any field of a PikaTable's spec (`kubectl explain pikatable.spec`), except clusterRef and tableName
+#   enabled               false omits the table. Defaults to true
 #   name                  the name of the PikaTable. Defaults to <cluster>-<table>
 #   labels, annotations   metadata of the PikaTable
 tables:
   # The table of clients that send no user name. It has no password until you set spec.passwordSecretRef.
-  # To leave it out, write `default: null`.
+  # To leave it out, set enabled to false.
   default:
     spec:
       # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.

@@ -1,6 +1,6 @@
 /** What the chart for a cluster renders, and its test's script against a real node. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -51,6 +51,16 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     const rendered = ofKind(objects, "PikaTable");
     expect(rendered.map((table) => table.metadata)).toMatchObject([{ name: "main-bare" }, metadata]);
     expect(rendered[1]?.spec).toEqual({ ...orders, clusterRef: { name: "main" }, tableName: "orders" });
+  });
+
+  test("omits a table that a parent chart disables", () => {
+    const parent = mkdtempSync(join(tmpdir(), "pika-parent-"));
+    onTestFinished(() => rmSync(parent, { recursive: true }));
+    cpSync(CLUSTER_CHART, join(parent, "charts/pika"), { recursive: true });
+    writeFileSync(join(parent, "Chart.yaml"), "{apiVersion: v2, name: shop, version: 1.0.0}");
+    writeFileSync(join(parent, "values.yaml"), "pika: {tables: {default: {enabled: false}, orders: {enabled: true}}}");
+    const tables = ofKind(readObjects(helm(["template", "demo", parent])), "PikaTable");
+    expect(tables.map(({ metadata }) => metadata.name)).toEqual(["demo-orders"]);
   });
 
   test.each([{ external: { endpoints: ["https://etcd.example:2379"] } }, { managed: { storage: { size: "1Gi" } } }])(

@@ -29,11 +29,13 @@
 {{- end -}}
 {{- end }}
 
-{{- /* The tables as YAML, without those that are set to null. */ -}}
+{{- /* The tables as YAML, without those that are disabled. Null disables a table too, but parent charts and GitOps tools drop it. */ -}}
 {{- define "pika.tables" -}}
 {{- $tables := dict -}}
 {{- range $table, $entry := .Values.tables -}}
-{{- if kindIs "map" $entry }}{{ $_ := set $tables $table $entry }}{{ end -}}
+{{- if kindIs "map" $entry -}}
+{{- if ne (toString $entry.enabled) "false" }}{{ $_ := set $tables $table $entry }}{{ end -}}
+{{- end -}}
 {{- end -}}
 {{ toYaml $tables }}
 {{- end }}
