@@ -1,6 +1,7 @@
-# A production cluster. Pods of the same role run on different machines, memory is reserved, every table has a password,
+# A production cluster. Pods of the same role run on different machines, memory is reserved, clients use TLS and passwords,
 # only two namespaces may connect, and the volumes outlive the PikaCluster. All tables are backed up to S3.
-# It needs one machine for each of its six nodes, and a bucket.
+# It needs one machine for each of its six nodes, a bucket, and a certificate with the names of docs/operations/tls.md.
+#   kubectl create secret generic main-certificate -n production --from-file=tls.crt --from-file=tls.key --from-file=ca.crt
 #   kubectl create secret generic default-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl create secret generic orders-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl create secret generic ledger-password -n production --from-literal=password="$(openssl rand -hex 24)"
@@ -11,6 +12,12 @@ kind: PikaCluster
 metadata:
   name: main
 spec:
+  # When you raise the version, also set featureLevel to status.featureLevel, so that you can go back: docs/operations/upgrade.md.
+  version: 0.7.0
+  tls:
+    mode: Required
+    # With cert-manager, replace this by certManager: {issuerRef: {name: …}}.
+    secretRef: {name: main-certificate}
   nodes:
     replicas: 6
     storage:
@@ -124,7 +131,7 @@ spec:
     key: password
   connectionSecret: default-connection
 ---
-# A separate keyspace for one application:   redis-cli --user orders --pass …
+# A separate keyspace for one application:   redis-cli --tls --cacert ca.crt --user orders --pass …
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:

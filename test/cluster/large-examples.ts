@@ -25,11 +25,11 @@ const SMALLER: Readonly<Record<string, unknown>> = {
   cacheBytes: "32Mi",
 };
 
-/** Pings a cluster through its Service until it answers or was silent for so many seconds, and says what came. */
+/** Pings a cluster by TLS through its Service until it answers or was silent for so many seconds, and says what came. */
 const PING = (host: string, seconds: number): string => `
-const { connect } = require("node:net");
+const { connect } = require("node:tls");
 const ping = () => new Promise((resolve) => {
-  const socket = connect(6379, "${host}", () => socket.write("PING\\r\\n"));
+  const socket = connect(6379, "${host}", { rejectUnauthorized: false }, () => socket.write("PING\\r\\n"));
   const end = (text) => { resolve(text); socket.destroy(); clearTimeout(timer); };
   let failure;
   const timer = setTimeout(() => end(failure ?? "no answer"), 1000);
@@ -126,6 +126,12 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
 
   test("the production example, scaled down, admits only the clients that it lists", async () => {
     for (const name of ["production", "search", "elsewhere"]) await stage.createNamespace(name);
+    const { ca, cert, key } = await (await TestCa.create("authority")).identity("main");
+    const secret = {
+      metadata: { name: "main-certificate" },
+      stringData: { "ca.crt": ca, "tls.crt": cert, "tls.key": key },
+    };
+    await new StageNamespace(stage, "production").apply({ apiVersion: "v1", kind: "Secret", ...secret });
     await applySmaller("production", "production.yaml");
     await new StageNamespace(stage, "production").ready("main", ["default", "orders"]);
     // A policy lets a pod in only when the kubelet has reported its address, which may take long.
