@@ -1,7 +1,8 @@
 /**
  * Runs a reconcile as a list of steps, and then writes the status (docs/operator.md, "Steps").
  * If a step returns a blocker, the later steps still run, so that one refused object cannot hold up the rest of a cluster.
- * The status reports the first blocker. A later `stop()`, or an error inside `reportErrors`, replaces that blocker.
+ * The status reports the first blocker. An error inside `reportErrors` replaces that blocker.
+ * A step cannot end the run. Only the list does that, with `stop`.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -47,14 +48,16 @@ export class Outcome {
   }
 }
 
-/** A step returns nothing when it is done, a blocker (wait, retry or fail) with its reason, or `stop()`. */
-export type StepResult = void | Blocker | { readonly kind: "Stop"; readonly blocker: Blocker | undefined };
+/** A step returns nothing when it is done, or a blocker (wait, retry or fail) with its reason. */
+export type StepResult = void | Blocker;
 export type Step<Context> = (context: Context) => StepResult | Promise<StepResult>;
 
-/** Skips all remaining steps. The status reports `blocker` in place of any earlier one. */
-export function stop(blocker?: Blocker): StepResult {
-  return { kind: "Stop", blocker };
+/** The step that skips all remaining steps. */
+export function stop({ outcome }: StepContext): StepResult {
+  outcome.isStopped = true;
 }
+
+export const isBlocked = ({ outcome }: StepContext): boolean => outcome.blocker !== undefined;
 
 /**
  * Runs the steps, writes the status, and returns the requeue delay.
@@ -67,9 +70,8 @@ export async function runReconcile<C extends StepContext>(
   writeStatus: (context: C) => Promise<void>,
 ): Promise<ReconcileResult> {
   await runSteps(context, steps).catch((error) => {
-    // A conflict only shows that the cached object was stale. The retry sees the current object, and writes its status.
-    if (statusOf(error) === 409) throw error;
-    record(context, stop(recordError(context, error)));
+    reportError(context, error);
+    stop(context);
   });
   await writeStatus(context);
   const { error, requeueAfterMs } = context.outcome;
@@ -78,8 +80,8 @@ export async function runReconcile<C extends StepContext>(
 }
 
 /**
- * Returns a step that runs `steps` only if `condition` is true. If `condition` is a type guard, `steps` get the narrowed context
- * type.
+ * Returns a step that runs `steps` for as long as `condition` is true. It is checked before each step.
+ * If `condition` is a type guard, `steps` get the narrowed context type.
  */
 export function when<C extends StepContext, N extends C>(
   condition: (context: C) => context is N,
@@ -87,7 +89,7 @@ export function when<C extends StepContext, N extends C>(
 ): Step<C>;
 export function when<C extends StepContext>(condition: (context: C) => boolean, steps: Step<C>[]): Step<C>;
 export function when<C extends StepContext>(condition: (context: C) => boolean, steps: Step<C>[]): Step<C> {
-  return (context) => (condition(context) ? runSteps(context, steps) : undefined);
+  return (context) => runSteps(context, steps, condition);
 }
 
 /**
@@ -95,10 +97,7 @@ export function when<C extends StepContext>(condition: (context: C) => boolean, 
  * The error is reported in the status.
  */
 export function reportErrors<C extends StepContext>(steps: Step<C>[]): Step<C> {
-  return (context) =>
-    runSteps(context, steps).catch((error) => {
-      context.outcome.blocker = recordError(context, error);
-    });
+  return (context) => runSteps(context, steps).catch((error) => reportError(context, error));
 }
 
 /**
@@ -112,19 +111,26 @@ export function deferErrors<C extends StepContext>(steps: Step<C>[]): Step<C> {
     });
 }
 
-async function runSteps<C extends StepContext>(context: C, steps: readonly Step<C>[]): Promise<void> {
-  for (const step of steps) if (!context.outcome.isStopped) record(context, await step(context));
+async function runSteps<C extends StepContext>(
+  context: C,
+  steps: readonly Step<C>[],
+  condition: (context: C) => boolean = () => true,
+): Promise<void> {
+  const { outcome } = context;
+  for (const step of steps) {
+    if (outcome.isStopped || !condition(context)) return;
+    const blocker = await step(context);
+    if (blocker) outcome.blocker ??= blocker;
+  }
 }
 
-/** Returns the blocker that reports `error`. Saves the error for a retry with backoff, unless it is a missing permission. */
-function recordError({ outcome }: StepContext, error: unknown): Blocker {
+/**
+ * Makes `error` the blocker. Saves it for a retry with backoff, unless it is a missing permission.
+ * @throws a conflict, which only shows that a cached object was stale. The retry sees the current object, and writes the status.
+ */
+function reportError({ outcome }: StepContext, error: unknown): void {
+  if (statusOf(error) === 409) throw error;
   const forbidden = forbiddenOf(error);
   if (!forbidden) outcome.error = error;
-  return forbidden ?? retry("Failed", messageOf(error));
-}
-
-function record({ outcome }: StepContext, result: StepResult): void {
-  if (!result) return;
-  outcome.isStopped = result.kind === "Stop";
-  outcome.blocker = result.kind === "Stop" ? result.blocker : (outcome.blocker ?? result);
+  outcome.blocker = forbidden ?? retry("Failed", messageOf(error));
 }

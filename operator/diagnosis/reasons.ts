@@ -485,6 +485,12 @@ const ROWS = {
     manual: "operations/troubleshoot.md#pods-do-not-start",
     meaning: "A pod of the cluster is not ready. Only `kubectl pika status` reports it.",
   },
+  PodsBlocked: {
+    severity: "error",
+    about: "cluster",
+    manual: "operations/troubleshoot.md#pods-do-not-start",
+    meaning: "Kubernetes would not create a pod of the cluster, or its claim. Only `kubectl pika status` reports it.",
+  },
   ClusterNotReady: {
     severity: "warning",
     about: "cluster",

@@ -146,6 +146,12 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
     return this.#objects.get(key);
   }
 
+  /** Returns the cached version of `object`. Returns undefined if it was deleted, even if another object has taken its name. */
+  latest(object: KubeObject): T | undefined {
+    const cached = this.#objects.get(keyOf(object));
+    return cached?.metadata.uid === object.metadata.uid ? cached : undefined;
+  }
+
   keys(): IterableIterator<string> {
     return this.#objects.keys();
   }

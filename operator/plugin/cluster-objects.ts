@@ -7,6 +7,7 @@ import { escapeControls } from "../../node/base/text/escape-controls.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
 import type { DeclaredTable } from "../cli/prompt/table-login.ts";
+import { arePodsBlocked } from "../diagnosis/blocked-pods.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { COMPONENT_LABEL } from "../resources/child-names.ts";
 
@@ -160,5 +161,11 @@ function findUnreadyCluster(cluster: ClusterObject): Finding[] {
     volumes?.status === "True" && volumes.message !== ready?.message ? `; ${describeCondition(volumes)}` : "";
   const text = `${title}: ${ready ? describeCondition(ready) : "it has no status"}${progress}`;
   const remedy = ready ? "" : "check that the operator runs and watches this namespace";
-  return [makeFinding("ClusterNotReady", { title, text, remedy })];
+  return [
+    makeFinding(arePodsBlocked(cluster.status?.conditions) ? "PodsBlocked" : "ClusterNotReady", {
+      title,
+      text,
+      remedy,
+    }),
+  ];
 }

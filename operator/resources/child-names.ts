@@ -70,6 +70,10 @@ export const RETIRING_NODE = "pika.io/retiring-node";
  * Clusters that earlier operators created lack this annotation.
  */
 export const MEMORY_LIMITED = "pika.io/memory-limited";
+/** Marks the StatefulSets of a cluster whose pods have default requests. Clusters that were created before 0.7.0 lack it. */
+export const DEFAULT_REQUESTS = "pika.io/default-requests";
+/** Annotation on a StatefulSet: when the operator last made Kubernetes retry the creation of a missing pod. */
+export const RETRIED_AT = "pika.io/retried-at";
 /**
  * The time of the last `kubectl rollout restart`. kubectl sets this annotation on a StatefulSet's pod template, and new pods
  * inherit it.
@@ -85,7 +89,14 @@ export const RESTARTS_SINCE = "pika.io/restarts-since";
  * The annotations in which the operator stores state on a StatefulSet.
  * They are preserved when the StatefulSet is recreated to change its claim template.
  */
-export const SET_STATE: readonly string[] = [MEMBERS, UNFILLED, QUOTA_SIZE, MEMORY_LIMITED, RESTARTS_SINCE];
+export const SET_STATE: readonly string[] = [
+  MEMBERS,
+  UNFILLED,
+  QUOTA_SIZE,
+  MEMORY_LIMITED,
+  DEFAULT_REQUESTS,
+  RESTARTS_SINCE,
+];
 /**
  * Annotation that a volume replacement puts on the new claim template. Claims inherit it from the template.
  * Its value is the template's StorageClass and size in bytes, such as `fast/10737418240`.

@@ -21,6 +21,8 @@ export interface ChildChoices {
   readonly memberCounts: Readonly<Record<Role, number>>;
   /** Whether every slot has another replica that can take over. */
   readonly mayLoseNode: boolean;
+  /** The roles whose StatefulSets may be deleted while their pods keep running. Defaults to none. */
+  readonly mayBeOrphaned?: readonly Role[];
 }
 
 export function clusterChildren(blueprint: ClusterBlueprint, choices: ChildChoices): PlannedChild[] {
@@ -30,7 +32,7 @@ export function clusterChildren(blueprint: ClusterBlueprint, choices: ChildChoic
     ...serviceAccounts(blueprint),
     ...services(blueprint),
     ...networkPolicies(blueprint),
-    ...disruptionBudgets(blueprint, (role) => choices.memberCounts[role], choices.mayLoseNode),
+    ...disruptionBudgets(blueprint, (role) => choices.memberCounts[role], choices),
     ...(etcdIsManaged(blueprint) ? [etcdSet(blueprint, choices.etcd)] : []),
     managerSet(blueprint, choices.manager),
     ...[...choices.nodes].map(([zone, choice]) => nodeSet(blueprint, zone, choice)),

@@ -38,6 +38,8 @@ export interface ClusterBlueprint {
   readonly etcdQuotaSize?: string | undefined;
   /** The memory limit of a node's container, unless the spec sets its memory. Undefined means no limit, as in older clusters. */
   readonly nodeMemoryBytes?: number | undefined;
+  /** Whether a pod without `resources` in its template gets the requests of default-requests.ts. */
+  readonly hasDefaultRequests?: boolean | undefined;
   /** Whether pod specs omit the user and group ids, so that the platform can assign them. OpenShift requires this. */
   readonly omitsUserIds?: boolean | undefined;
   /** Whether each Pika node is passed the name of the machine that its pod runs on. Releases before 0.3.0 do not use that name. */

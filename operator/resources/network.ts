@@ -115,15 +115,20 @@ export function serviceAccounts(blueprint: ClusterBlueprint): PlannedChild[] {
  * Builds a PodDisruptionBudget for each role that has several pods. For a single pod, a budget would only block `kubectl drain`.
  * A budget allows one eviction at a time. Unhealthy pods may always be evicted.
  * @param mayLoseNode false if the loss of a node would make a slot unavailable. The nodes' budget is then 0.
+ * @param mayBeOrphaned these roles get `minAvailable`. `maxUnavailable` would count their orphaned pods as spare ones.
  */
 export function disruptionBudgets(
   blueprint: ClusterBlueprint,
   replicasOf: (role: Role) => number,
-  mayLoseNode: boolean,
+  { mayLoseNode, mayBeOrphaned = [] }: { readonly mayLoseNode: boolean; readonly mayBeOrphaned?: readonly Role[] },
 ): PlannedChild[] {
   const { name, spec } = blueprint;
   const hasBatches = (spec.update.maxUnavailable ?? 1) > 1;
   const outsideBatch = hasBatches && { matchExpressions: [{ key: RESTARTING_LABEL, operator: "DoesNotExist" }] };
+  const limitOf = (role: Role) => {
+    const maxUnavailable = role === "node" && !mayLoseNode ? 0 : 1;
+    return mayBeOrphaned.includes(role) ? { minAvailable: replicasOf(role) - maxUnavailable } : { maxUnavailable };
+  };
   return rolesOf(blueprint)
     .filter((role) => replicasOf(role) > 1)
     .map((role) => ({
@@ -131,7 +136,7 @@ export function disruptionBudgets(
       object: {
         metadata: childMetadata(blueprint, nameOf(name, role), labelsOf(name, role)),
         spec: {
-          maxUnavailable: role === "node" && !mayLoseNode ? 0 : 1,
+          ...limitOf(role),
           unhealthyPodEvictionPolicy: "AlwaysAllow",
           selector: { matchLabels: selectorOf(name, role), ...(role === "node" && outsideBatch) },
         },

@@ -20,6 +20,7 @@ import {
   secretNames,
 } from "./child-names.ts";
 import type { ClusterBlueprint } from "./cluster-blueprint.ts";
+import { REQUESTS } from "./default-requests.ts";
 import { inheritedOf } from "./inherited-metadata.ts";
 import { withMemory } from "./node-memory.ts";
 import { followsPlatformRules, withEvictableVolumes } from "./platforms.ts";
@@ -82,13 +83,14 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts & { rea
 /** The fields of a cluster that every pod template depends on. */
 export type PodPlace = Pick<
   ClusterBlueprint,
-  "namespace" | "name" | "spec" | "image" | "clusterDomain" | "omitsUserIds"
+  "namespace" | "name" | "spec" | "image" | "clusterDomain" | "omitsUserIds" | "hasDefaultRequests"
 > & { readonly version?: string | undefined };
 
 export function restrictedPod(
   blueprint: PodPlace,
-  parts: PodParts,
+  given: PodParts,
 ): { readonly metadata: Fields; readonly spec: Fields } {
+  const parts = blueprint.hasDefaultRequests ? withDefaultRequests(given) : given;
   const { role, template } = parts;
   const { name } = blueprint;
   const user = dropAbsent({
@@ -96,6 +98,7 @@ export function restrictedPod(
     tolerations: template?.tolerations,
     topologySpreadConstraints: template?.topologySpreadConstraints,
     priorityClassName: template?.priorityClassName,
+    runtimeClassName: template?.runtimeClassName,
     imagePullSecrets: template?.imagePullSecrets,
   });
   const metadata = {
@@ -127,6 +130,12 @@ export function restrictedPod(
   };
 }
 
+function withDefaultRequests(parts: PodParts): PodParts {
+  const { role, template } = parts;
+  const requests = Object.keys(template?.resources ?? {}).length === 0 ? REQUESTS[role] : undefined;
+  return requests ? { ...parts, template: { ...template, resources: { requests } } } : parts;
+}
+
 /**
  * The preStop sleep of a node's pod, which gives Kubernetes' proxies time to learn that the pod is terminating.
  * Until they do, they still route new connections to the pod, and a node that was already stopping would refuse them.
@@ -152,7 +161,7 @@ function mainContainer(parts: PodParts): Fields {
     terminationMessagePolicy: "FallbackToLogsOnError",
     ...dropAbsent({ livenessProbe: parts.probes?.liveness, lifecycle: lifecycleOf(parts), resources }),
     securityContext: CONTAINER_SECURITY,
-    volumeMounts: [TMP, ...parts.mounts],
+    volumeMounts: [TMP, ...parts.mounts, ...(template?.volumeMounts ?? [])],
   };
 }
 

@@ -14,6 +14,7 @@ import { etcdClientName, etcdPeerName } from "./certificates.ts";
 import {
   CLUSTER_ID,
   DATA_CLAIM,
+  DEFAULT_REQUESTS,
   ENGINE,
   labelsOf,
   MEMBER_CONTAINER,
@@ -446,6 +447,7 @@ function statefulSet(blueprint: ClusterBlueprint, { role, name, template, choice
         [CLUSTER_ID]: blueprint.clusterId,
         [MEMBERS]: String(choice.members ?? choice.replicas),
         [RESTARTS_SINCE]: choice.restartsSince ?? "never",
+        ...(blueprint.hasDefaultRequests && { [DEFAULT_REQUESTS]: "true" }),
       },
     },
     spec: {

@@ -30,6 +30,7 @@ export function tableTemplateOf(
   const {
     sidecars: _sidecars,
     volumes: _volumes,
+    volumeMounts: _mounts,
     topologySpreadConstraints: _spread,
     ...inherited
   } = backupTemplateOf(place);

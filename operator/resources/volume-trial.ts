@@ -23,7 +23,14 @@ export function volumeTrialJob(place: PodPlace): ChildIntent {
   const { storage, podTemplate = {} } = place.spec.etcd?.managed ?? {};
   // Use etcd's pod template, but without its pod affinities and spread constraints.
   // They could make the trial pod unschedulable, because the etcd members may occupy all machines that they allow.
-  const { sidecars: _sidecars, volumes: _volumes, topologySpreadConstraints: _spread, affinity, ...rest } = podTemplate;
+  const {
+    sidecars: _sidecars,
+    volumes: _volumes,
+    volumeMounts: _mounts,
+    topologySpreadConstraints: _spread,
+    affinity,
+    ...rest
+  } = podTemplate;
   const parts: PodParts = {
     role: "volume-trial",
     template: {

@@ -354,6 +354,8 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       ["create", "events"],
       // As dry runs alone.
       ["create", "pods"],
+      ["create", "persistentvolumeclaims"],
+      ["list", "resourcequotas"],
     ];
     for (const [verb, what] of may) {
       await waitFor(() => isAllowed(ACCOUNT, `${verb} ${what}`, "two"), { what: `the right to ${verb} ${what}` });

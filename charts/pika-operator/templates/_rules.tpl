@@ -63,9 +63,13 @@ namespace's administrator may not be allowed to grant the right. */}}
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]
+# Create and the quotas are used only for dry runs, to learn whether a claim's replacement would be refused.
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
-  verbs: [get, list, watch, patch, delete]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [""]
+  resources: [resourcequotas]
+  verbs: [list]
 # Create is used only for dry runs, to learn whether a quota or policy would refuse a pod's replacement. The permission
 # to create StatefulSets already allows creating any pod. Patch puts spec.inheritedMetadata on running pods.
 - apiGroups: [""]

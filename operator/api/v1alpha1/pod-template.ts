@@ -4,7 +4,7 @@
  */
 
 import { z } from "zod";
-import { ATOMIC_LIST, boundedMap, listMap, nameRef } from "./fields.ts";
+import { ATOMIC_LIST, boundedMap, listMap, nameRef, withRules } from "./fields.ts";
 
 /** A part of a Kubernetes PodSpec, passed through without validation. */
 const passedOn = z.record(z.string().max(253), z.unknown());
@@ -19,13 +19,33 @@ const namedList = z
 const passedOnList = z.array(passedOn).max(64).meta(ATOMIC_LIST);
 const stringMap = boundedMap(z.string().max(4096), 64);
 
+/** The pods' own mounts, and the image's program and libraries. */
+const OWN_PATHS = ["/app", "/archive", "/data", "/etc/pika", "/scratch", "/tmp", "/usr/lib", "/usr/local/bin"];
+const PARENT_PATHS = ["", "/etc", "/usr", "/usr/local"];
+/** Matches an own path, a path below one, and a path above one. */
+const COVERS_OWN_PATH = `^((${OWN_PATHS.join("|")})(/.*)?|(${PARENT_PATHS.join("|")})/?)$`;
+const MOUNT_FAULT = `must not be at, above or below ${OWN_PATHS.join(", ")}, which the pods use: choose a path such as /mnt/secrets`;
+
+const volumeMount = z.looseObject({
+  name: z.string().min(1).max(253).describe("Name of a volume in volumes."),
+  mountPath: z
+    .string()
+    .max(512)
+    .regex(/^(\/\.*[^/.][^/]*)*\/?$/, "must be an absolute path without //, . and ..")
+    .refine((path) => !new RegExp(COVERS_OWN_PATH).test(path), MOUNT_FAULT)
+    .meta(withRules([{ rule: `!self.matches('${COVERS_OWN_PATH}')`, message: MOUNT_FAULT }]))
+    .describe("Absolute path in the container. The paths that the pods use themselves are refused."),
+});
+
 export const podTemplate = z
   .strictObject({
     labels: stringMap.optional().describe("Labels for the pods. They cannot override the operator's own labels."),
     annotations: stringMap
       .optional()
       .describe("Annotations for the pods. They cannot override the operator's own annotations."),
-    resources: passedOn.optional().describe("Requests and limits of the main container."),
+    resources: passedOn
+      .optional()
+      .describe("Requests and limits of the main container. They replace the small default requests."),
     nodeSelector: stringMap.optional().describe("Labels that a Kubernetes node must have."),
     tolerations: passedOnList.optional().describe("Tolerations of the pods."),
     affinity: passedOn
@@ -33,6 +53,7 @@ export const podTemplate = z
       .describe("Affinity of the pods. By default, pods of the same role prefer different Kubernetes nodes."),
     topologySpreadConstraints: passedOnList.optional().describe("Topology spread constraints of the pods."),
     priorityClassName: z.string().max(253).optional().describe("PriorityClass of the pods."),
+    runtimeClassName: z.string().min(1).max(253).optional().describe("RuntimeClass of the pods."),
     imagePullSecrets: z
       .array(nameRef)
       .max(16)
@@ -57,7 +78,13 @@ export const podTemplate = z
         "Seconds that a pod has to shut down before it is killed. A node needs up to 20 to hand over its slots, plus time to close its database. With less than 30, it does not warm its successors after SIGTERM.",
       ),
     env: namedList.optional().describe("Environment variables added to the main container."),
-    volumes: namedList.optional().describe("Volumes added to the pods, for sidecars."),
+    volumes: namedList.optional().describe("Volumes added to the pods, for sidecars and volumeMounts."),
+    volumeMounts: z
+      .array(volumeMount)
+      .max(32)
+      .meta(listMap("mountPath"))
+      .optional()
+      .describe("Mounts added to the main container, as the Secrets Store CSI driver needs."),
     sidecars: namedList.optional().describe("Containers that run beside the main one."),
   })
   .describe("Settings for the pods of this role.");

@@ -9,6 +9,7 @@ import { FAILOVER_LEVEL, releaseOfLevel } from "../../../node/meta/protocol-vers
 import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
+import { putBlockedFirst } from "../../diagnosis/blocked-pods.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type NodeStateWord, nodeStateOf } from "../../diagnosis/node-state.ts";
@@ -48,7 +49,9 @@ export interface StatusOptions {
 export async function runStatus(source: StatusSource, options: StatusOptions, output: Output): Promise<CheckCode> {
   const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
   const backups = status.backup && (await source.backups()).backups;
-  const findings = mergeFindings(readFindings({ status, nodes, tables, backups }), options.processFindings ?? []);
+  const findings = putBlockedFirst(
+    mergeFindings(readFindings({ status, nodes, tables, backups }), options.processFindings ?? []),
+  );
   if (options.isJson) {
     const recommendations = findings.filter(({ reason }) => reason === "OlderEngine").map(describeFinding);
     output.line(JSON.stringify({ status, nodes, tables, backups, recommendations, findings }, null, 2));

@@ -6,14 +6,16 @@
 
 import { ReplayWaits } from "../../manager/restarts/core/replay-wait.ts";
 import { HandOverWaits } from "../../manager/restarts/hand-over-waits.ts";
-import { MissingPods } from "../pods/pod-refusals.ts";
+import { MissingPods } from "../pods/missing-pods.ts";
 import { PauseReporter } from "../status/pause-reporter.ts";
 import { ClaimWatch } from "../volumes/claim-watch.ts";
 import { VolumeReplacer, type VolumeReplacerDeps } from "../volumes/volume-replacer.ts";
 import { type MonitoringDeps, MonitoringReconciler } from "./monitoring-reconciler.ts";
 
 export class ClusterMemory {
-  readonly missingPods = new MissingPods();
+  /** The UID of the PikaCluster. */
+  readonly uid: string | undefined;
+  readonly missingPods: MissingPods;
   readonly replayWaits = new ReplayWaits();
   readonly handOverWaits: HandOverWaits;
   readonly claims: ClaimWatch;
@@ -25,7 +27,9 @@ export class ClusterMemory {
   /** The monotonic time before which a refused update of the pods' revision labels is not retried. */
   revisionsDueMs = 0;
 
-  constructor(deps: MonitoringDeps & VolumeReplacerDeps) {
+  constructor(uid: string | undefined, deps: MonitoringDeps & VolumeReplacerDeps) {
+    this.uid = uid;
+    this.missingPods = new MissingPods(deps.clock);
     this.handOverWaits = new HandOverWaits(deps.clock);
     this.claims = new ClaimWatch(deps.clock);
     this.pauses = new PauseReporter(deps.runtime.events);

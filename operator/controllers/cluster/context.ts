@@ -2,6 +2,7 @@
 
 import { keyOf } from "../../kube/core/api-object.ts";
 import type { ArchiverFacts } from "../backup/core/backup-status.ts";
+import { OWNER_GONE } from "../child-applier.ts";
 import type { LiveCluster } from "../core/cluster-observation.ts";
 import type { ManagerConnections, ManagerPort } from "../manager-port.ts";
 import type { ClusterMetrics } from "../status/cluster-metrics.ts";
@@ -41,7 +42,10 @@ export interface PlannedCluster extends ClusterContext, PlanInput {
 
 export const isPlanned = (context: ClusterContext): context is PlannedCluster => "plan" in context;
 
-export const isLeading = ({ runtime }: PlannedCluster): boolean => runtime.isLeading;
+export const isLeading = ({ runtime }: ClusterContext): boolean => runtime.isLeading;
+
+/** Whether `applyChildren` has found that the PikaCluster is deleted. */
+export const isGone = ({ outcome }: ClusterContext): boolean => outcome.blocker === OWNER_GONE;
 
 /**
  * Whether the plan has a blueprint, which holds the resolved settings for building the cluster's child objects.

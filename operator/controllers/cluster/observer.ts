@@ -158,7 +158,7 @@ export class ClusterObserver {
       volumeTrial: this.#observeTrial(live),
       hasRestores: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore),
       hasStandbys: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsPromotion),
-      isNodeBudgetOpen: (budget as { spec?: { maxUnavailable?: number } } | undefined)?.spec?.maxUnavailable === 1,
+      isNodeBudgetOpen: isOpen(budget, live),
       claims: caches.claims.byIndex(BY_CLUSTER, key),
       managerConfig: (config as { data?: Record<string, string> } | undefined)?.data,
       clusterSecret: cluster?.data?.[CLUSTER_SECRET_KEY],
@@ -311,6 +311,13 @@ export class ClusterObserver {
 /** Identifies a PikaCluster as the caller of a poll of its managers. */
 export function clusterCaller(key: string): Caller {
   return { cluster: key, object: "PikaCluster" };
+}
+
+/** Whether the nodes' disruption budget has room for one eviction, in either of its forms. */
+function isOpen(budget: KubeObject | undefined, { status }: LiveCluster): boolean {
+  type Budget = { readonly spec?: { readonly maxUnavailable?: number; readonly minAvailable?: number } };
+  const { maxUnavailable, minAvailable = Number.NaN } = (budget as Budget | undefined)?.spec ?? {};
+  return maxUnavailable === 1 || minAvailable < (status?.nodes?.current ?? 0);
 }
 
 function isRunning({ metadata, status }: Pod): boolean {

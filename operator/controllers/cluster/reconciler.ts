@@ -10,48 +10,58 @@
 import { namespaceOf } from "../../kube/core/api-object.ts";
 import type { ReconcileResult, Reconciler } from "../../runtime/controller.ts";
 import { BY_CLUSTER } from "../caches.ts";
-import { deferErrors, Outcome, reportErrors, runReconcile, type Step, when } from "../step-runner.ts";
+import { deferErrors, isBlocked, Outcome, reportErrors, runReconcile, type Step, stop, when } from "../step-runner.ts";
 import { changeClaims } from "../volumes/claim-changer.ts";
 import { ClusterMemory } from "./cluster-memory.ts";
-import { type ClusterContext, type ClusterDeps, hasBlueprint, hasChildren, isLeading, isPlanned } from "./context.ts";
-import { applyArchiver } from "./steps/apply-archiver.ts";
+import {
+  type ClusterContext,
+  type ClusterDeps,
+  hasBlueprint,
+  hasChildren,
+  isGone,
+  isLeading,
+  isPlanned,
+} from "./context.ts";
+import { applyArchiver, applyMonitoring } from "./steps/add-ons.ts";
 import { applyChildren } from "./steps/apply-children.ts";
-import { applyMonitoring } from "./steps/apply-monitoring.ts";
 import { applyReadOnlyToken } from "./steps/apply-read-only-token.ts";
 import { applyVolumeTrial } from "./steps/apply-volume-trial.ts";
-import { checkRestart } from "./steps/check-restart.ts";
-import { deleteRetiredClaims } from "./steps/delete-retired-claims.ts";
-import { deleteUnboundClaims } from "./steps/delete-unbound-claims.ts";
-import { drainNodes } from "./steps/drain-nodes.ts";
+import {
+  deleteRetiredClaims,
+  deleteUnboundClaims,
+  releaseVolumes,
+  replaceLostVolumes,
+  updateClaims,
+} from "./steps/claims.ts";
 import { handOverSlots } from "./steps/hand-over-slots.ts";
 import { inheritMetadata } from "./steps/inherit-metadata.ts";
+import { drainNodes, sendDesiredState } from "./steps/managers.ts";
 import { observeAndPlan } from "./steps/observe-and-plan.ts";
-import { pruneChildren } from "./steps/prune-children.ts";
-import { pruneClientCertificate } from "./steps/prune-client-certificate.ts";
-import { releaseVolumes } from "./steps/release-volumes.ts";
-import { replaceLostVolumes } from "./steps/replace-lost-volumes.ts";
+import { pruneChildren, pruneClientCertificate } from "./steps/prune-children.ts";
 import { replaceVolumes } from "./steps/replace-volumes.ts";
-import { restartPods } from "./steps/restart-pods.ts";
-import { sendDesiredState } from "./steps/send-desired-state.ts";
-import { unlabelPods } from "./steps/unlabel-pods.ts";
-import { updateClaims } from "./steps/update-claims.ts";
+import { checkRestart, restartPods, retryStatefulSets, unlabelPods } from "./steps/restarts.ts";
 import { updateRevisions } from "./steps/update-revisions.ts";
 import { writeClusterStatus } from "./steps/write-status.ts";
 
+/**
+ * An operator that has lost its Lease may have planned from an outdated spec, so it skips the steps under `isLeading`.
+ * The other steps write only through the ChildWriter, which then throws.
+ */
 const STEPS: Step<ClusterContext>[] = [
   // Release the volumes first: any later step can block, and the user may delete the PikaCluster next.
-  deferErrors([releaseVolumes]),
+  when(isLeading, [deferErrors([releaseVolumes])]),
   observeAndPlan,
+  when(isBlocked, [stop]),
   when(isPlanned, [
     reportErrors([
       // Check that the next pod may restart before `applyChildren` switches its StatefulSet to the new revision.
       checkRestart,
       when(isLeading, [handOverSlots]),
       applyChildren,
+      when(isGone, [stop]),
       when(hasBlueprint, [pruneChildren]),
-      updateClaims,
-      // Only the leading operator runs these steps. An operator that has lost its Lease may have planned from an outdated spec.
       when(isLeading, [
+        updateClaims,
         when(hasBlueprint, [pruneClientCertificate]),
         deleteRetiredClaims,
         deleteUnboundClaims,
@@ -63,14 +73,16 @@ const STEPS: Step<ClusterContext>[] = [
         sendDesiredState,
         drainNodes,
         restartPods,
-        when(hasBlueprint, [applyVolumeTrial, replaceVolumes]),
       ]),
-      when(hasBlueprint, [inheritMetadata, updateRevisions, replaceLostVolumes]),
+      when(hasBlueprint, [
+        when(isLeading, [applyVolumeTrial, replaceVolumes, inheritMetadata, updateRevisions, replaceLostVolumes]),
+      ]),
     ]),
     // The remaining steps never affect `Ready`, and run even if a step above has failed.
-    applyArchiver,
-    applyMonitoring,
-    when(hasChildren, [applyReadOnlyToken]),
+    when(isLeading, [deferErrors([retryStatefulSets])]),
+    deferErrors([applyArchiver]),
+    deferErrors([applyMonitoring]),
+    when(hasChildren, [deferErrors([applyReadOnlyToken])]),
   ]),
 ];
 
@@ -90,12 +102,15 @@ export class ClusterReconciler implements Reconciler {
     // Have the garbage collector delete claims that appeared just as their PikaCluster was deleted.
     // This is not in STEPS, because steps run only while the PikaCluster exists.
     await changeClaims(context.orphans.plan(key, live, caches.claims.byIndex(BY_CLUSTER, key)), context);
-    const memory = this.#memories.getOrInsertComputed(key, () => new ClusterMemory(this.#deps));
-    if (!live || live.metadata.deletionTimestamp !== undefined) {
+    const isLive = live !== undefined && live.metadata.deletionTimestamp === undefined;
+    // The cache may show a PikaCluster of the same name without ever showing the deletion before it.
+    const isRecreated = this.#memories.has(key) && this.#memories.get(key)?.uid !== live?.metadata.uid;
+    if (!isLive || isRecreated) {
       this.#memories.delete(key);
       for (const shared of [context.connections, context.poller, context.metrics]) shared.forget(key);
-      return {};
     }
+    if (!isLive) return {};
+    const memory = this.#memories.getOrInsertComputed(key, () => new ClusterMemory(live.metadata.uid, this.#deps));
     return runReconcile({ ...context, live, memory, deadlineMs: 0 }, STEPS, writeClusterStatus);
   }
 }

@@ -185,7 +185,7 @@ export interface ClusterObservation {
   readonly openTables?: readonly string[] | undefined;
   /** The external hosts that the nodes' certificate is not valid for. */
   readonly uncertifiedHosts?: readonly string[] | undefined;
-  /** Why Kubernetes refuses to create a StatefulSet's missing pod, by the name of the StatefulSet. */
+  /** Why a StatefulSet cannot create a missing pod or its claim, by the name of the StatefulSet. */
   readonly refusals?: ReadonlyMap<string, string>;
   /** Milliseconds since 1970. */
   readonly nowMs: number;

@@ -11,6 +11,7 @@ import type { AnyReason } from "./reasons/reported-reason.ts";
  */
 export type TaskName =
   | "validate"
+  | "statefulsets"
   | "identity"
   | "secrets"
   | "storage class"
@@ -142,12 +143,20 @@ export function retriesOf(outcomes: readonly TaskOutcome[], stepBlocker: Blocker
  * 3. The first incomplete task.
  *
  * If clients' commands are failing, `putHarmFirst` merges that failure into the result.
+ * A blocked StatefulSet comes before all of these, because no pod of it may return until it is unblocked.
  */
 export function chooseBlocker(outcomes: readonly TaskOutcome[], stepBlocker?: Blocker): Blocker | undefined {
   const incomplete = outcomes.flatMap(({ task, result }) => (result.kind === "Complete" ? [] : [{ task, result }]));
-  const harm = incomplete.find(({ task }) => task === "clients")?.result;
-  const first = incomplete.find(({ task }) => task !== "clients");
+  const [harm, blocked] = ["clients", "statefulsets"].map(
+    (name) => incomplete.find(({ task }) => task === name)?.result,
+  );
+  const first = incomplete.find(({ task }) => task !== "clients" && task !== "statefulsets");
   const other = first?.task === "validate" ? first.result : (stepBlocker ?? first?.result);
+  if (blocked) {
+    const details = [harm, other].flatMap((one) => (!one || one.message.includes(blocked.message) ? [] : one.message));
+    // Keep the reason of a refused spec, so that the object stays `Stalled`.
+    return { ...(other?.kind === "Fail" ? other : blocked), message: [blocked.message, ...details].join("; ") };
+  }
   // If a step is blocked or a node's pod is down, that may be the cause of the clients' errors.
   // So use the reason of `other` in these two cases, because it tells the user what to fix.
   return putHarmFirst(harm, other, stepBlocker !== undefined || first?.task === "nodes");

@@ -5,7 +5,7 @@
  */
 
 import type { OperatingError } from "../../../node/base/errors.ts";
-import { controllerUidOf, type KubeObject, type Resource } from "../../kube/core/api-object.ts";
+import type { KubeObject, Resource } from "../../kube/core/api-object.ts";
 import { etcdReplicas } from "../../resources/addresses.ts";
 import { CLAIMS, PODS, STATEFUL_SETS } from "../../resources/kinds.ts";
 import { type NamespaceCaches, storeOf } from "../caches.ts";
@@ -16,15 +16,18 @@ import type { Blocker } from "../core/task.ts";
 import { isTransient } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { claimNameOf } from "../pods/core/node-places.ts";
-import { isReady, podsOf } from "../pods/core/node-sets.ts";
+import { isReady, podsOf, setOfPod } from "../pods/core/node-sets.ts";
 import type { NodeStep } from "../pods/core/plan-spread.ts";
 import type { PodRestart } from "../pods/core/plan-update.ts";
 import { stepNodes } from "../pods/node-stepper.ts";
 import { findRestartBlocker, restartPod } from "../pods/pod-restarter.ts";
 import type { RestartCall } from "../pods/restart-call.ts";
+import { describeHolder, findHolder, findRecreationBlocker } from "../volumes/claim-blockers.ts";
 import { removeObserved } from "../volumes/claim-remover.ts";
-import { mayHoldData, type VolumeRole } from "../volumes/core/volume-roles.ts";
-import { blocked, isClaimGone, isDrained, type Member, type ReplacementAction } from "./core/survey.ts";
+import { isUnschedulable } from "../volumes/core/lost-volumes.ts";
+import { isClaimGone, mayHoldData, type VolumeRole } from "../volumes/core/volume-roles.ts";
+import { blocked, isDrained, type Member, type ReplacementAction } from "./core/survey.ts";
+import { guardPods } from "./orphan-guard.ts";
 
 export interface ActionCall extends RestartCall {
   readonly port: ManagerPort;
@@ -46,12 +49,14 @@ export async function carryOut(action: ReplacementAction, call: ActionCall): Pro
       return stepNodes([action.step], call, toDrainBlocker);
     case "deleteClaim":
       return deleteClaim(action, call);
+    case "deleteUnusedClaim":
+      return deleteUnusedClaim(action, call);
     case "evictPod":
       return evictPod(action, call);
     case "deleteSpareClaim":
-      await deleteSpareClaim(action, call);
-      return undefined;
+      return deleteSpareClaim(action, call);
     case "orphanSet":
+      if (await isSpecCurrent(call)) await guardPods(action.set, call.observation.pods, call);
       await remove(STATEFUL_SETS, action.set, call);
       return undefined;
   }
@@ -66,8 +71,10 @@ function toDrainBlocker({ kind, node }: NodeStep, error: OperatingError): Blocke
 
 async function deleteClaim(action: Action<"deleteClaim">, call: ActionCall): Promise<Blocker | undefined> {
   const { role, member, claim } = action;
+  // A claim's deletion cannot be undone, so first make sure that the claim and its pod can be created again.
+  const refusal = await findClaimBlocker(member, claim, call);
+  if (refusal) return refusal;
   if (mayHoldData(claim)) {
-    // A claim's deletion cannot be undone, so first make sure that its pod can be evicted and created again.
     const blocker = member.pod && (await findRestartBlocker(restartOf(member.pod, role, call), call));
     if (blocker || !(await isDispensable(member, role, call))) return blocker;
   }
@@ -78,20 +85,49 @@ async function deleteClaim(action: Action<"deleteClaim">, call: ActionCall): Pro
   return undefined;
 }
 
+/** Deletes a new claim that has bound where its pod cannot run. */
+async function deleteUnusedClaim(action: Action<"deleteUnusedClaim">, call: ActionCall): Promise<Blocker | undefined> {
+  const { role, member, claim } = action;
+  const refusal = await findClaimBlocker(member, claim, call);
+  if (refusal) return refusal;
+  const pod = await read<Pod>(PODS, member.name, call);
+  if (!pod || pod.metadata.uid !== member.pod?.metadata.uid || !isUnschedulable(pod)) return undefined;
+  if (!(await isDispensable(member, role, call)) || !(await remove(CLAIMS, claim, call))) return undefined;
+  const message = `deleted the new claim ${claim.metadata.name} in order to replace it; its pod cannot be scheduled`;
+  recordEvent(call, { type: "Normal", reason: "OldVolumeDeleted", action: "Replace", message });
+  return undefined;
+}
+
+async function findClaimBlocker({ name }: Member, claim: Claim, call: ActionCall): Promise<Blocker | undefined> {
+  const recreation = { set: setOfPod(call.observation, name), pod: name, claim };
+  const refusal = await findRecreationBlocker(recreation, { client: call.runtime.client, signal: call.signal });
+  return refusal && blocked(`${name} keeps its volume, because ${refusal.message}`).result;
+}
+
 async function evictPod({ role, member, pod }: Action<"evictPod">, call: ActionCall): Promise<Blocker | undefined> {
   const claim = await read<Claim>(CLAIMS, claimNameOf(member.name), call);
   if (!isClaimGone(claim)) return undefined;
   const hasNoVolume = claim === undefined && pod.status?.phase === "Pending";
+  // While its pod runs, a terminating claim blocks nothing.
+  const refusal = claim && (await findClaimBlocker(member, claim, call));
+  if (refusal) return refusal;
   if (!hasNoVolume && !(await isDispensable(member, role, call))) return undefined;
   return restartPod({ ...restartOf(pod, role, call), isBroken: hasNoVolume }, call);
 }
 
-async function deleteSpareClaim({ member, claim }: Action<"deleteSpareClaim">, call: ActionCall): Promise<void> {
-  if ((await read(PODS, member.name, call)) !== undefined) return;
-  if ((await call.port.nodes()).some(({ name, state }) => name === member.name && state !== "retired")) return;
-  if (!(await remove(CLAIMS, claim, call))) return;
+async function deleteSpareClaim(
+  { member, claim }: Action<"deleteSpareClaim">,
+  call: ActionCall,
+): Promise<Blocker | undefined> {
+  if ((await read(PODS, member.name, call)) !== undefined) return undefined;
+  if ((await call.port.nodes()).some(({ name, state }) => name === member.name && state !== "retired"))
+    return undefined;
+  const holder = await findHolder(claim, undefined, { client: call.runtime.client, signal: call.signal });
+  if (holder) return blocked(`the spare node cannot be removed, because ${describeHolder(claim, holder)}`).result;
+  if (!(await remove(CLAIMS, claim, call))) return undefined;
   const message = `deleted the volume ${claim.metadata.name} of the spare node`;
   recordEvent(call, { type: "Normal", reason: "VolumeDeleted", action: "Replace", message });
+  return undefined;
 }
 
 /**
@@ -107,7 +143,7 @@ async function isDispensable({ name, node }: Member, role: VolumeRole, call: Act
 }
 
 function restartOf(pod: Pod, role: VolumeRole, { observation }: ActionCall): PodRestart {
-  const set = observation.sets.find(({ metadata: { uid } }) => uid !== undefined && uid === controllerUidOf(pod));
+  const set = setOfPod(observation, pod.metadata.name ?? "");
   return { pod, role, isBroken: false, hasBudget: true, ...(set && { set }) };
 }
 

@@ -9,6 +9,8 @@ import type { TableChildDeps } from "./table-children.ts";
 export interface TableContext extends StepContext {
   live: LiveTable;
   spec?: TableSpec;
+  /** Whether the cached poll of the managers predates our last request for this table. */
+  isPollStale?: boolean;
 }
 
 /** The context after `parseSpec`. */

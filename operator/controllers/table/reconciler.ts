@@ -4,28 +4,26 @@ import { namespaceOf } from "../../kube/core/api-object.ts";
 import type { ReconcileResult, Reconciler } from "../../runtime/controller.ts";
 import { ensureRestore } from "../backup/restore-reconciler.ts";
 import { ensureReplicator } from "../standby/replicator-reconciler.ts";
-import { Outcome, type ReconcilerDeps, runReconcile, type Step, when } from "../step-runner.ts";
+import { isBlocked, Outcome, type ReconcilerDeps, runReconcile, type Step, stop, when } from "../step-runner.ts";
 import { ensureBindings } from "./binding-reconciler.ts";
 import { amendPlan, hasSpec, isBeingDeleted, isPlanned, type TableContext } from "./context.ts";
-import { awaitFreshPoll } from "./steps/await-fresh-poll.ts";
 import { deleteTable } from "./steps/delete-table.ts";
-import { observeAndPlan } from "./steps/observe-and-plan.ts";
-import { parseSpec } from "./steps/parse-spec.ts";
-import { releaseFinalizer } from "./steps/release-finalizer.ts";
+import { isReleased, releaseFinalizer, updateFinalizer } from "./steps/finalizers.ts";
+import { awaitFreshPoll, isPollStale, observeAndPlan } from "./steps/observe-and-plan.ts";
+import { applyCredentials, parseSpec } from "./steps/parse-spec.ts";
 import { sendSpec } from "./steps/send-spec.ts";
-import { updateFinalizer } from "./steps/update-finalizer.ts";
 import { writeTableStatus } from "./steps/write-status.ts";
 
 const STEPS: Step<TableContext>[] = [
   // Release the finalizer first, so that an invalid spec cannot block a deletion that needs no manager.
   releaseFinalizer,
+  when(isReleased, [stop]),
   parseSpec,
-  when(hasSpec, [
-    awaitFreshPoll,
-    // The reconcile of a deleted PikaTable ends with this step.
-    when(isBeingDeleted, [deleteTable]),
-    observeAndPlan,
-  ]),
+  when(isBlocked, [when(isBeingDeleted, [stop]), applyCredentials, stop]),
+  awaitFreshPoll,
+  when(isPollStale, [stop]),
+  when(hasSpec, [when(isBeingDeleted, [deleteTable, stop]), observeAndPlan]),
+  when(isBlocked, [stop]),
   when(isPlanned, [
     amendPlan(ensureBindings),
     amendPlan(ensureRestore),

@@ -21,7 +21,9 @@ import { isRightMissing } from "../forbidden.ts";
 import { isTransient } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { claimNameOf, memberNamed } from "../pods/core/node-places.ts";
-import { isReady, podsOf } from "../pods/core/node-sets.ts";
+import { isReady, podsOf, setOfPod } from "../pods/core/node-sets.ts";
+import { findRefusal } from "../pods/pod-refusals.ts";
+import { findRecreationBlocker } from "./claim-blockers.ts";
 import {
   findMachinePins,
   findStrandedPods,
@@ -109,6 +111,8 @@ export class VolumeReplacer {
     const lost = `the volume of ${pod.metadata.name} is on the Kubernetes node ${pins[0]?.name}, which no longer exists`;
     const need = findVolumeNeed(observation, stranded);
     if (need !== undefined) return retry("MachineLost", `${lost}: ${need}`);
+    const blocker = await this.#findBlocker(stranded, call);
+    if (blocker !== undefined) return retry("MachineLost", `${lost}: it stays, because ${blocker}`, BLOCKED_RETRY_MS);
     const replacing = retry("MachineLost", `${lost}: it is being replaced`);
     const evidence = await this.#confirm(stranded, call);
     if (evidence === undefined || !runtime.isLeading) return replacing;
@@ -123,6 +127,19 @@ export class VolumeReplacer {
     const fate = `the PersistentVolume ${scope.name} (${claim.status?.capacity?.storage}) is ${isKept ? "kept" : "released for deletion"}`;
     this.#record(observation.live, "VolumeReplaced", `${lost}: deleted the claim ${name}, since ${evidence}; ${fate}`);
     return replacing;
+  }
+
+  /**
+   * Returns the reason why the StatefulSet could not create the claim and the pod again. A pending pod blocks no other pod, but a
+   * missing one would. A dry run that RBAC forbids is skipped, because the cluster could not heal otherwise.
+   */
+  async #findBlocker({ pod, claim }: Bound, { observation, signal }: ReplacementCall): Promise<string | undefined> {
+    const { name = "" } = pod.metadata;
+    const [set, call] = [setOfPod(observation, name), { client: this.#deps.runtime.client, signal }];
+    const blocker = await findRecreationBlocker({ set, pod: name, claim }, call);
+    if (blocker && !blocker.isRightMissing) return blocker.message;
+    const refusal = set && (await findRefusal({ set, name, leaving: pod }, call));
+    return refusal && `Kubernetes would refuse its new pod: ${refusal}`;
   }
 
   /**

@@ -28,6 +28,18 @@ import {
 
 /** What is created, and whether it is accepted: "" or the words of the refusal. */
 export const CREATED: readonly (readonly [what: string, resource: Resource, spec: Spec, refusal: string])[] = [
+  [
+    "a mount of the user's",
+    CLUSTERS,
+    nodes({ podTemplate: { volumeMounts: [{ name: "a", mountPath: "/mnt/a", readOnly: true }] } }),
+    "",
+  ],
+  [
+    "a mount over the data",
+    CLUSTERS,
+    nodes({ podTemplate: { volumeMounts: [{ name: "a", mountPath: "/data/" }] } }),
+    "must not be at, above or below",
+  ],
   ["a minimal cluster", CLUSTERS, nodes(), ""],
   ["a cluster without spec.nodes", CLUSTERS, {}, "spec.nodes: Required value"],
   ["zero nodes", CLUSTERS, nodes({ replicas: 0 }), "greater than or equal to 1"],

@@ -24,6 +24,7 @@ interface StatefulSet extends KubeObject {
 const apiVersion = "pika.io/v1alpha1";
 const POLLING = { timeout: 60_000, interval: 200 };
 const FAST = `${GROWING_CLASS}-fast`;
+const FAST_CLAIMS = `${FAST}.storageclass.storage.k8s.io/persistentvolumeclaims`;
 const original = (size: string) => ({ storage: { storageClassName: GROWING_CLASS, size, replaceWith: null } });
 const REVERT = { nodes: original("10Gi"), etcd: { managed: original("2Gi") } };
 
@@ -38,6 +39,21 @@ const shapeOf = ({ spec }: Claim) => `${spec.storageClassName} ${spec.resources.
 async function untilMessage(place: OperatorPlace, wanted: RegExp): Promise<void> {
   const readMessage = async () => conditionOf(await place.custom("pikaclusters", "demo"), "Ready")?.message;
   await vi.waitFor(async () => expect(await readMessage()).toMatch(wanted), POLLING);
+}
+
+/** Creates a pod that has mounted the claim and has completed. Returns its path. */
+async function holdClaim(place: OperatorPlace, claimName: string): Promise<string> {
+  const volumes = [{ name: "data", persistentVolumeClaim: { claimName } }];
+  const spec = { nodeName: "fake", containers: [{ name: "debug", image: "localhost/debug" }], volumes };
+  await place.api.post(place.path("v1", "pods"), { apiVersion: "v1", kind: "Pod", metadata: { name: "debug" }, spec });
+  await place.api.patch(place.path("v1", "pods", "debug/status"), { status: { phase: "Succeeded" } });
+  return place.path("v1", "pods", "debug");
+}
+
+async function setQuota(place: OperatorPlace, name: string, hard: Record<string, string>): Promise<void> {
+  const path = place.path("v1", "resourcequotas", name);
+  await place.api.apply(path, { apiVersion: "v1", kind: "ResourceQuota", metadata: { name }, spec: { hard } });
+  await vi.waitFor(async () => expect(await place.api.get(path)).toMatchObject({ status: { hard } }), POLLING);
 }
 
 /** The parts that a reverted replacement must leave as they were. */
@@ -110,6 +126,52 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
     const evicted = writes.flatMap((write) => /pods\/demo-(.*)\/eviction/.exec(write)?.[1] ?? []);
     expect([...new Set(evicted)]).toEqual(["nodes-0", "etcd-0", "etcd-1", "etcd-2"]);
     await expect(edit(place, REVERT)).rejects.toThrow("storageClassName cannot be changed");
+  });
+
+  test("a claim stays until the quotas admit its successor, and a new claim that its pod cannot use is replaced", async () => {
+    const place = await start();
+    const before = await readState(place);
+    await setQuota(place, "all", { persistentvolumeclaims: "5" });
+    await setQuota(place, "fast", { [FAST_CLAIMS]: "1" });
+    await edit(place, { nodes: replacing(FAST, "10Gi") });
+    await untilMessage(place, /^demo-nodes-0 keeps its volume, because .* exceeded quota: fast/);
+    expect((await readState(place)).claims).toEqual(expect.arrayContaining(before.claims));
+    const pod = await place.api.get<KubeObject>(place.path("v1", "pods", "demo-nodes-0"));
+    expect(pod.metadata.annotations?.["argocd.argoproj.io/sync-options"]).toBe("Prune=false");
+
+    const untilClass = (storageClassName: string) =>
+      vi.waitFor(async () => {
+        const claim = await place.api.get(place.path("v1", "persistentvolumeclaims", "data-demo-nodes-0"));
+        expect(claim).toMatchObject({ spec: { storageClassName }, status: { phase: "Bound" } });
+      }, POLLING);
+    place.kubelet.hold("demo-nodes-0");
+    await setQuota(place, "fast", { [FAST_CLAIMS]: "2" });
+    await untilClass(FAST);
+    await edit(place, { nodes: replacing(`${FAST}-near`, "10Gi") });
+    await untilClass(`${FAST}-near`);
+    place.kubelet.release("demo-nodes-0");
+    await place.ready("pikaclusters", "demo");
+  });
+
+  test("a claim that a completed pod holds is not deleted, and a StatefulSet that it blocks recovers after its removal", async () => {
+    const place = await start();
+    const before = await readState(place);
+    const holder = await holdClaim(place, "data-demo-etcd-0");
+    await edit(place, { etcd: { managed: replacing(FAST, "2Gi") } });
+    await untilMessage(place, /^demo-etcd-0 keeps its volume, because the pod debug holds the claim data-demo-etcd-0/);
+    expect((await readState(place)).claims).toEqual(expect.arrayContaining(before.claims));
+
+    await place.api.delete(place.path("v1", "persistentvolumeclaims", "data-demo-etcd-0"));
+    await place.api.delete(place.path("v1", "pods", "demo-etcd-0"));
+    await untilMessage(place, /^StatefulSet demo-etcd cannot create its pods: the pod debug holds the claim/);
+    // Each failed attempt doubles the StatefulSet controller's pause, which soon exceeds this test's patience.
+    for (let attempt = 0; attempt < 20; attempt++)
+      await place.api.patch(place.path("apps/v1", "statefulsets", "demo-etcd"), {
+        metadata: { annotations: { attempt: `${attempt}` } },
+      });
+    await place.api.delete(holder);
+    await vi.waitFor(() => place.api.get(place.path("v1", "pods", "demo-etcd-0")), POLLING);
+    await place.ready("pikaclusters", "demo");
   });
 
   test("a nonexistent StorageClass, or a size too small for the data, deletes no volume, and the edit can be reverted", async () => {

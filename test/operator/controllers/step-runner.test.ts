@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { retry, waitFor } from "../../../operator/controllers/core/task.ts";
 import {
   deferErrors,
+  isBlocked,
   Outcome,
   reportErrors,
   runReconcile,
@@ -32,10 +33,16 @@ test.each<[string, Step<Context>[], string]>([
   ],
   ["a group of steps is skipped unless its condition holds", [when(() => false, [a]), b], "b, status Ready"],
   [
-    "stop() inside a group skips all remaining steps, and its blocker is reported",
-    [blocked, when<Context>(() => true, [() => stop(retry("Terminating", "")), a]), b],
-    "status Terminating",
+    "stop inside a group skips all remaining steps, and the blocker is reported",
+    [when<Context>(isBlocked, [stop]), a, blocked, when<Context>(isBlocked, [stop, a]), b],
+    "a, status WaitingForNodes",
   ],
+  [
+    "a group ends when its condition no longer holds",
+    [when(({ log }) => log.length < 1, [a, a]), b],
+    "a, b, status Ready",
+  ],
+  ["a conflict inside reportErrors is retried without a report too", [reportErrors([stale, a]), b], "threw modified"],
   ["a missing permission skips the remaining steps, and is reported as Forbidden", [forbidden, a], "status Forbidden"],
   ["an error outside a group stops the list, and the status reports it", [broken, a], "status Failed, threw timeout"],
   ["a conflict with a newer version of an object is retried without a report", [stale, a], "threw modified"],

@@ -23,6 +23,10 @@ import { CLUSTER_ID, hashPassword, leads, memberReply, observe, readyPods, setti
 
 const FRESH = { clusterId: CLUSTER_ID, clusterSecret: "", adminSecret: "" };
 const RUNNING = { phase: "Running", ...readyPods("node", 1)[0]?.status };
+const UNSCHEDULABLE = {
+  phase: "Pending",
+  conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }],
+};
 const DELETED = { deletionTimestamp: "2026-01-02T03:05:00Z" };
 /** The class whose claims never bind. */
 export const MISSING_CLASS = "nosuch";
@@ -44,6 +48,8 @@ export class VolumeWorld {
   readonly replaced: string[] = [];
   /** Decides whether each write or reaction happens now. */
   happens = (): boolean => true;
+  /** Decides whether a pod cannot be scheduled, although its claim is bound. */
+  isMisplaced = (_pod: string, _claim: Claim | undefined): boolean => false;
   #trial: ClusterObservation["volumeTrial"];
   #uidCount = 0;
 
@@ -138,6 +144,8 @@ export class VolumeWorld {
       this.sets.set(set.metadata.name ?? "", { ...set, metadata: { ...set.metadata, ...DELETED } });
     } else {
       const { claim, member } = action;
+      if (action.kind === "deleteUnusedClaim")
+        assert(this.isMisplaced(member.name, claim), "no pod has used the claim");
       if (action.kind === "deleteClaim" && claim.status?.phase === "Bound") {
         const isEtcd = action.role === "etcd";
         assert("replaceWith" in (isEtcd ? this.etcdStorage : this.nodeStorage), "a deletion needs a request");
@@ -203,8 +211,9 @@ export class VolumeWorld {
 
   /** A node on a new volume inherits the drain of its predecessor. */
   #start(name: string, claim: Claim | undefined): void {
-    this.pods.set(name, { metadata: {}, ...this.pods.get(name), status: RUNNING });
-    if (!name.includes("nodes")) return;
+    const isMisplaced = this.isMisplaced(name, claim);
+    this.pods.set(name, { metadata: {}, ...this.pods.get(name), status: isMisplaced ? UNSCHEDULABLE : RUNNING });
+    if (isMisplaced || !name.includes("nodes")) return;
     const own = { id: claim?.metadata.uid, isAlive: true, load: { diskBytes: 1024 ** 3, tables: [] } };
     this.nodes.set(name, Object.assign(this.nodes.get(name) ?? memberReply(name), own));
   }

@@ -282,7 +282,7 @@ spec:
                             maxLength: 4096
                         resources:
                           type: object
-                          description: Requests and limits of the main container.
+                          description: Requests and limits of the main container. They replace the small default requests.
                           x-kubernetes-preserve-unknown-fields: true
                         nodeSelector:
                           type: object
@@ -314,6 +314,11 @@ spec:
                         priorityClassName:
                           type: string
                           description: PriorityClass of the pods.
+                          maxLength: 253
+                        runtimeClassName:
+                          type: string
+                          description: RuntimeClass of the pods.
+                          minLength: 1
                           maxLength: 253
                         imagePullSecrets:
                           type: array
@@ -371,7 +376,7 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                         volumes:
                           type: array
-                          description: Volumes added to the pods, for sidecars.
+                          description: Volumes added to the pods, for sidecars and volumeMounts.
                           maxItems: 64
                           x-kubernetes-list-type: map
                           x-kubernetes-list-map-keys:
@@ -385,6 +390,33 @@ spec:
                                 type: string
                                 minLength: 1
                                 maxLength: 253
+                            x-kubernetes-preserve-unknown-fields: true
+                        volumeMounts:
+                          type: array
+                          description: Mounts added to the main container, as the Secrets Store CSI driver needs.
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - mountPath
+                          items:
+                            type: object
+                            required:
+                              - name
+                              - mountPath
+                            properties:
+                              name:
+                                type: string
+                                description: Name of a volume in volumes.
+                                minLength: 1
+                                maxLength: 253
+                              mountPath:
+                                type: string
+                                description: Absolute path in the container. The paths that the pods use themselves are refused.
+                                maxLength: 512
+                                pattern: ^(\/\.*[^/.][^/]*)*\/?$
+                                x-kubernetes-validations:
+                                  - rule: "!self.matches('^((/app|/archive|/data|/etc/pika|/scratch|/tmp|/usr/lib|/usr/local/bin)(/.*)?|(|/etc|/usr|/usr/local)/?)$')"
+                                    message: "must not be at, above or below /app, /archive, /data, /etc/pika, /scratch, /tmp, /usr/lib, /usr/local/bin, which the pods use: choose a path such as /mnt/secrets"
                             x-kubernetes-preserve-unknown-fields: true
                         sidecars:
                           type: array
@@ -442,7 +474,7 @@ spec:
                             maxLength: 4096
                         resources:
                           type: object
-                          description: Requests and limits of the main container.
+                          description: Requests and limits of the main container. They replace the small default requests.
                           x-kubernetes-preserve-unknown-fields: true
                         nodeSelector:
                           type: object
@@ -474,6 +506,11 @@ spec:
                         priorityClassName:
                           type: string
                           description: PriorityClass of the pods.
+                          maxLength: 253
+                        runtimeClassName:
+                          type: string
+                          description: RuntimeClass of the pods.
+                          minLength: 1
                           maxLength: 253
                         imagePullSecrets:
                           type: array
@@ -531,7 +568,7 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                         volumes:
                           type: array
-                          description: Volumes added to the pods, for sidecars.
+                          description: Volumes added to the pods, for sidecars and volumeMounts.
                           maxItems: 64
                           x-kubernetes-list-type: map
                           x-kubernetes-list-map-keys:
@@ -545,6 +582,33 @@ spec:
                                 type: string
                                 minLength: 1
                                 maxLength: 253
+                            x-kubernetes-preserve-unknown-fields: true
+                        volumeMounts:
+                          type: array
+                          description: Mounts added to the main container, as the Secrets Store CSI driver needs.
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - mountPath
+                          items:
+                            type: object
+                            required:
+                              - name
+                              - mountPath
+                            properties:
+                              name:
+                                type: string
+                                description: Name of a volume in volumes.
+                                minLength: 1
+                                maxLength: 253
+                              mountPath:
+                                type: string
+                                description: Absolute path in the container. The paths that the pods use themselves are refused.
+                                maxLength: 512
+                                pattern: ^(\/\.*[^/.][^/]*)*\/?$
+                                x-kubernetes-validations:
+                                  - rule: "!self.matches('^((/app|/archive|/data|/etc/pika|/scratch|/tmp|/usr/lib|/usr/local/bin)(/.*)?|(|/etc|/usr|/usr/local)/?)$')"
+                                    message: "must not be at, above or below /app, /archive, /data, /etc/pika, /scratch, /tmp, /usr/lib, /usr/local/bin, which the pods use: choose a path such as /mnt/secrets"
                             x-kubernetes-preserve-unknown-fields: true
                         sidecars:
                           type: array
@@ -649,7 +713,7 @@ spec:
                                 maxLength: 4096
                             resources:
                               type: object
-                              description: Requests and limits of the main container.
+                              description: Requests and limits of the main container. They replace the small default requests.
                               x-kubernetes-preserve-unknown-fields: true
                             nodeSelector:
                               type: object
@@ -681,6 +745,11 @@ spec:
                             priorityClassName:
                               type: string
                               description: PriorityClass of the pods.
+                              maxLength: 253
+                            runtimeClassName:
+                              type: string
+                              description: RuntimeClass of the pods.
+                              minLength: 1
                               maxLength: 253
                             imagePullSecrets:
                               type: array
@@ -738,7 +807,7 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                             volumes:
                               type: array
-                              description: Volumes added to the pods, for sidecars.
+                              description: Volumes added to the pods, for sidecars and volumeMounts.
                               maxItems: 64
                               x-kubernetes-list-type: map
                               x-kubernetes-list-map-keys:
@@ -752,6 +821,33 @@ spec:
                                     type: string
                                     minLength: 1
                                     maxLength: 253
+                                x-kubernetes-preserve-unknown-fields: true
+                            volumeMounts:
+                              type: array
+                              description: Mounts added to the main container, as the Secrets Store CSI driver needs.
+                              maxItems: 32
+                              x-kubernetes-list-type: map
+                              x-kubernetes-list-map-keys:
+                                - mountPath
+                              items:
+                                type: object
+                                required:
+                                  - name
+                                  - mountPath
+                                properties:
+                                  name:
+                                    type: string
+                                    description: Name of a volume in volumes.
+                                    minLength: 1
+                                    maxLength: 253
+                                  mountPath:
+                                    type: string
+                                    description: Absolute path in the container. The paths that the pods use themselves are refused.
+                                    maxLength: 512
+                                    pattern: ^(\/\.*[^/.][^/]*)*\/?$
+                                    x-kubernetes-validations:
+                                      - rule: "!self.matches('^((/app|/archive|/data|/etc/pika|/scratch|/tmp|/usr/lib|/usr/local/bin)(/.*)?|(|/etc|/usr|/usr/local)/?)$')"
+                                        message: "must not be at, above or below /app, /archive, /data, /etc/pika, /scratch, /tmp, /usr/lib, /usr/local/bin, which the pods use: choose a path such as /mnt/secrets"
                                 x-kubernetes-preserve-unknown-fields: true
                             sidecars:
                               type: array
@@ -1189,7 +1285,7 @@ spec:
                             maxLength: 4096
                         resources:
                           type: object
-                          description: Requests and limits of the main container.
+                          description: Requests and limits of the main container. They replace the small default requests.
                           x-kubernetes-preserve-unknown-fields: true
                         nodeSelector:
                           type: object
@@ -1221,6 +1317,11 @@ spec:
                         priorityClassName:
                           type: string
                           description: PriorityClass of the pods.
+                          maxLength: 253
+                        runtimeClassName:
+                          type: string
+                          description: RuntimeClass of the pods.
+                          minLength: 1
                           maxLength: 253
                         imagePullSecrets:
                           type: array
@@ -1278,7 +1379,7 @@ spec:
                             x-kubernetes-preserve-unknown-fields: true
                         volumes:
                           type: array
-                          description: Volumes added to the pods, for sidecars.
+                          description: Volumes added to the pods, for sidecars and volumeMounts.
                           maxItems: 64
                           x-kubernetes-list-type: map
                           x-kubernetes-list-map-keys:
@@ -1292,6 +1393,33 @@ spec:
                                 type: string
                                 minLength: 1
                                 maxLength: 253
+                            x-kubernetes-preserve-unknown-fields: true
+                        volumeMounts:
+                          type: array
+                          description: Mounts added to the main container, as the Secrets Store CSI driver needs.
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - mountPath
+                          items:
+                            type: object
+                            required:
+                              - name
+                              - mountPath
+                            properties:
+                              name:
+                                type: string
+                                description: Name of a volume in volumes.
+                                minLength: 1
+                                maxLength: 253
+                              mountPath:
+                                type: string
+                                description: Absolute path in the container. The paths that the pods use themselves are refused.
+                                maxLength: 512
+                                pattern: ^(\/\.*[^/.][^/]*)*\/?$
+                                x-kubernetes-validations:
+                                  - rule: "!self.matches('^((/app|/archive|/data|/etc/pika|/scratch|/tmp|/usr/lib|/usr/local/bin)(/.*)?|(|/etc|/usr|/usr/local)/?)$')"
+                                    message: "must not be at, above or below /app, /archive, /data, /etc/pika, /scratch, /tmp, /usr/lib, /usr/local/bin, which the pods use: choose a path such as /mnt/secrets"
                             x-kubernetes-preserve-unknown-fields: true
                         sidecars:
                           type: array

@@ -584,7 +584,7 @@ spec:
                       properties:
                         resources:
                           type: object
-                          description: Requests and limits of the main container.
+                          description: Requests and limits of the main container. They replace the small default requests.
                           x-kubernetes-preserve-unknown-fields: true
                         nodeSelector:
                           type: object
@@ -766,7 +766,7 @@ spec:
                       properties:
                         resources:
                           type: object
-                          description: Requests and limits of the main container.
+                          description: Requests and limits of the main container. They replace the small default requests.
                           x-kubernetes-preserve-unknown-fields: true
                         nodeSelector:
                           type: object

@@ -15,9 +15,10 @@ import { findConfigFault, liveConfigOf, startFlagsOf } from "../../../api/v1alph
 import { clusterPlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
 import { certificateNames } from "../../../resources/certificates.ts";
-import { MEMORY_LIMITED, nameOf, QUOTA_SIZE, type Role } from "../../../resources/child-names.ts";
+import { DEFAULT_REQUESTS, MEMORY_LIMITED, nameOf, QUOTA_SIZE, type Role } from "../../../resources/child-names.ts";
 import { clusterChildren } from "../../../resources/children.ts";
 import { type ClusterBlueprint, etcdIsManaged, type PlannedChild } from "../../../resources/cluster-blueprint.ts";
+import { DEFAULT_REQUESTS_SINCE } from "../../../resources/default-requests.ts";
 import { DISRUPTION_BUDGETS, STATEFUL_SETS } from "../../../resources/kinds.ts";
 import { nodeMemoryBytes } from "../../../resources/node-memory.ts";
 import { totalOf } from "../../../resources/node-spread.ts";
@@ -41,7 +42,7 @@ import {
   waitFor,
   waitForLevel,
 } from "../../core/task.ts";
-import { diagnosePods } from "../../pods/core/diagnose-pods.ts";
+import { diagnosePods, findBlockedSet } from "../../pods/core/diagnose-pods.ts";
 import { mayLoseNode } from "../../pods/core/node-budget.ts";
 import { wantedNodeCount } from "../../pods/core/node-count.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "../../pods/core/node-sets.ts";
@@ -64,6 +65,7 @@ import {
   planClaims,
 } from "../../volumes/core/plan-claims.ts";
 import { isHeld, planUnbound, type UnboundPlan } from "../../volumes/core/unbound-claims.ts";
+import { rolesOf, storedStateOf } from "../../volumes/core/volume-roles.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
@@ -262,6 +264,7 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     etcdUser: userSecrets.get(spec.etcd?.external?.authSecretRef?.name ?? "")?.username,
     etcdQuotaSize: etcd?.metadata.annotations?.[QUOTA_SIZE],
     nodeMemoryBytes: memoryOf(observation, settings),
+    hasDefaultRequests: hasDefaultRequests(observation, settings),
     omitsUserIds: settings.omitsUserIds,
     reportsMachine: hasSince(observation, settings, MACHINES_SINCE),
     engine: chooseEngine(observation),
@@ -278,6 +281,14 @@ function memoryOf(observation: ClusterObservation, { nodeOptions }: OperatorSett
   const hasLimit = sets.length === 0 || sets.some(({ metadata }) => metadata.annotations?.[MEMORY_LIMITED] === "true");
   const { config } = observation.spec.nodes;
   return hasLimit && !findConfigFault(config, nodeOptions) ? nodeMemoryBytes(config, nodeOptions) : undefined;
+}
+
+/** Whether the cluster's first StatefulSet was created with default requests, or will be. Other clusters' pods stay as they are. */
+function hasDefaultRequests(observation: ClusterObservation, settings: OperatorSettings): boolean {
+  const { sets, live } = observation;
+  const isNew = sets.length === 0 && live.status?.epoch === undefined;
+  if (isNew) return hasSince(observation, settings, DEFAULT_REQUESTS_SINCE);
+  return sets.some(({ metadata }) => metadata.annotations?.[DEFAULT_REQUESTS] === "true");
 }
 
 function caBundleOfEtcd({ certificates }: ClusterObservation): readonly string[] | undefined {
@@ -313,6 +324,7 @@ function planChildren(
     announced: listAnnounced(observation, plan.spread),
     memberCounts,
     mayLoseNode: mayLoseNode(observation),
+    mayBeOrphaned: rolesOf(observation).filter((role) => storedStateOf(observation, role)?.replacement),
   });
 }
 
@@ -408,7 +420,9 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   // redundancy. `isSpare` then moves that result behind the result for nodes, because a missing node does more harm.
   const isSpare = (result: TaskResult): boolean => hasStarted && manager.kind === "Leads" && result.kind !== "Fail";
   const { result: replacing, explainsDownPods } = judged.replacement;
+  const blocked = ROLES.map((role) => findBlockedSet(observation, role)).find((one) => one !== undefined);
   const results: [TaskName, TaskResult][] = [
+    ["statefulsets", blocked ? retry(blocked.reason, blocked.message, BLOCKED_RETRY_MS) : COMPLETE],
     ["etcd", isSpare(etcd) ? COMPLETE : etcd],
     ["etcd", judgeStore(observation)],
     ["managers", isSpare(managers) ? COMPLETE : managers],
@@ -432,6 +446,7 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   return results.map(([task, result]) => ({ task, result }));
 }
 
+const ROLES: readonly Role[] = ["etcd", "manager", "node"];
 const WORDS: Readonly<Record<Role, readonly [reason: ReadyReason, noun: string]>> = {
   etcd: ["EtcdUnavailable", "etcd members"],
   manager: ["ManagerUnavailable", "managers"],

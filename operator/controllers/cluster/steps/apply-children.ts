@@ -6,13 +6,13 @@ import { secretNames } from "../../../resources/child-names.ts";
 import { inheritedOf } from "../../../resources/inherited-metadata.ts";
 import { storeOf } from "../../caches.ts";
 import { applyInOrder, OWNER_GONE, ownerOf } from "../../child-applier.ts";
-import { type StepResult, stop } from "../../step-runner.ts";
+import type { StepResult } from "../../step-runner.ts";
 import { makeCertificates } from "../../tls/certificate-maker.ts";
 import { recordEvent } from "../cluster-events.ts";
 import type { PlannedCluster } from "../context.ts";
 import { readUncached } from "../presence.ts";
 
-/** Applies the certificates and the planned child objects. Stops the reconcile if the PikaCluster turns out to be deleted. */
+/** Applies the certificates and the planned child objects. Returns OWNER_GONE if the PikaCluster turns out to be deleted. */
 export async function applyChildren(context: PlannedCluster): Promise<StepResult> {
   const { runtime, caches, settings, live, observation, plan, signal } = context;
   const ownerExists = async (): Promise<boolean> => (await readUncached(live, runtime, signal)) !== undefined;
@@ -21,7 +21,7 @@ export async function applyChildren(context: PlannedCluster): Promise<StepResult
   // Ask before writing certificates too. Their Secrets may be garbage-collected first, and `isAnyMissing` does not cover them.
   const hasCertificateWork = plan.certificates?.ca !== undefined || (plan.certificates?.steps.length ?? 0) > 0;
   const isAnyMissing = plan.children.some(({ resource, object }) => !storeOf(caches, resource).byKey(keyOf(object)));
-  if ((hasCertificateWork || isAnyMissing) && !(await ownerExists())) return stop(OWNER_GONE);
+  if ((hasCertificateWork || isAnyMissing) && !(await ownerExists())) return OWNER_GONE;
 
   const { namespace = "", name = "" } = live.metadata;
   const { certificates, certificateSecrets: secrets, nowMs, spec } = observation;
@@ -30,7 +30,7 @@ export async function applyChildren(context: PlannedCluster): Promise<StepResult
   const issuer = { ...call, place, observation: certificates, secrets, nowMs, store: storeOf(caches, SECRETS) };
   const issued = plan.certificates ? await makeCertificates(plan.certificates, issuer) : [];
   const { blocker, written } = await applyInOrder([...issued, ...plan.children], { ...call, ownerExists });
-  if (blocker === OWNER_GONE) return stop(blocker);
+  if (blocker === OWNER_GONE) return blocker;
   reportRenewals(context, written);
   context.areChildrenApplied = blocker === undefined;
   return blocker;

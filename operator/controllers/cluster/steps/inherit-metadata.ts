@@ -25,7 +25,6 @@ export async function inheritMetadata(context: PlannedCluster): Promise<StepResu
   const changes = plan.blueprint ? planInheritance(observation, plan.blueprint.clusterId) : [];
   let blocker: Blocker | undefined;
   for (const { resource, object, patch } of changes) {
-    if (!runtime.isLeading) break;
     const { namespace = "", name = "", uid, resourceVersion } = object.metadata;
     const body = { metadata: { ...patch, uid, resourceVersion } };
     try {

@@ -4,7 +4,7 @@ import { randomHex, sha256 } from "../../../../node/base/auth/mac.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { findForbidden, forbiddenOrThrow } from "../../forbidden.ts";
 import { withSavedSets } from "../../replacement/core/claim-templates.ts";
-import { type StepResult, stop } from "../../step-runner.ts";
+import type { StepResult } from "../../step-runner.ts";
 import { ensureIssuance } from "../../tls/issuance-reconciler.ts";
 import type { ClusterContext, PlannedCluster } from "../context.ts";
 import { listCertifiedHosts } from "../core/external-addresses.ts";
@@ -17,15 +17,15 @@ const SECRET_SIZE_BYTES = 32;
 
 /**
  * Reads the cluster's current state, plans its changes, and adds both to the context for the later steps.
- * Stops the reconcile if the spec cannot be parsed, or if RBAC forbids listing pods, claims or StatefulSets.
+ * Returns a blocker if the spec cannot be parsed, or if RBAC forbids listing pods, claims or StatefulSets.
  */
 export async function observeAndPlan(context: ClusterContext): Promise<StepResult> {
   const { runtime, settings, memory, signal } = context;
   const settled = settleSpec(context.live, settings);
-  if (!("spec" in settled)) return stop(settled);
+  if (!("spec" in settled)) return settled;
   context.deadlineMs = settled.spec.progressDeadlineSeconds * 1000;
   const forbidden = findForbidden(context.caches);
-  if (forbidden) return stop(forbidden);
+  if (forbidden) return forbidden;
 
   const seen = await observe(context, settled);
   const refusals = await memory.missingPods.explain(seen, { client: runtime.client, signal });

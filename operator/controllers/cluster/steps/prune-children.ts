@@ -1,15 +1,18 @@
-/** Deletes the children that are no longer planned. A leftover NetworkPolicy, for example, would still block clients. */
+/** The steps that delete children which are no longer needed. */
 
 import { statusOf } from "../../../kube/api-error.ts";
 import { controllerUidOf, keyOf } from "../../../kube/core/api-object.ts";
+import { SECRETS } from "../../../kube/secret-reader.ts";
 import { NODE_LABEL } from "../../../resources/child-names.ts";
 import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICES } from "../../../resources/kinds.ts";
 import { BY_CLUSTER, storeOf } from "../../caches.ts";
 import { ownerOf, refusalOf } from "../../child-applier.ts";
 import type { Blocker } from "../../core/task.ts";
 import type { StepResult } from "../../step-runner.ts";
+import { findUnusedCopy } from "../../tls/core/client-tls.ts";
 import type { PlannedCluster } from "../context.ts";
 
+/** Deletes the children that are no longer planned. A leftover NetworkPolicy, for example, would still block clients. */
 export async function pruneChildren({ runtime, caches, live, plan, signal }: PlannedCluster): Promise<StepResult> {
   let blocker: Blocker | undefined;
   for (const resource of [NETWORK_POLICIES, DISRUPTION_BUDGETS, SERVICES]) {
@@ -29,4 +32,12 @@ export async function pruneChildren({ runtime, caches, live, plan, signal }: Pla
     }
   }
   return blocker;
+}
+
+/** Deletes the operator's copy of the certificate that nodes present to clients, once no spec, pod template or pod uses it. */
+export async function pruneClientCertificate(context: PlannedCluster): Promise<StepResult> {
+  const { runtime, caches, live, signal } = context;
+  const copy = context.areChildrenApplied && findUnusedCopy(context.observation);
+  const store = storeOf(caches, SECRETS);
+  if (copy) await runtime.children.remove(copy, { owner: ownerOf(live), resource: SECRETS, store, signal });
 }

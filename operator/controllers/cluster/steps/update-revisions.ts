@@ -6,7 +6,6 @@
 
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import { isOtherUid, statusOf } from "../../../kube/api-error.ts";
-import { keyOf } from "../../../kube/core/api-object.ts";
 import { CREATED_REVISION, REVISION_LABEL } from "../../../resources/child-names.ts";
 import { PODS, STATEFUL_SETS } from "../../../resources/kinds.ts";
 import { storeOf } from "../../caches.ts";
@@ -30,7 +29,7 @@ export async function updateRevisions(context: PlannedCluster): Promise<StepResu
   // Skip this step if a StatefulSet has changed since it was observed, because its observed revision may no longer be the newest.
   // For example, `applyChildren` may just have reverted a manual edit.
   const isUnchanged = (set: StatefulSet): boolean =>
-    storeOf(caches, STATEFUL_SETS).byKey(keyOf(set))?.metadata.generation === set.metadata.generation;
+    storeOf(caches, STATEFUL_SETS).latest(set)?.metadata.generation === set.metadata.generation;
   if (!observation.sets.every(isUnchanged)) return;
   for (const change of planRevisions(observation, plan.update.outdatedCount)) {
     const refusal = await relabelPods(context, change).catch((error: unknown) => {
@@ -59,7 +58,6 @@ async function relabelPods(
   const refusal = await findRefusal({ set, name: leaving.metadata.name ?? "", leaving }, { client, signal });
   if (refusal !== undefined) return refusal;
   for (const pod of pods) {
-    if (!runtime.isLeading) break;
     const { namespace = "", name = "", uid } = pod.metadata;
     const annotations = { [CREATED_REVISION]: createdRevisionOf(pod) };
     const body = { metadata: { uid, labels: { [REVISION_LABEL]: revision }, annotations } };

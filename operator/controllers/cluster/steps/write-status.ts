@@ -26,7 +26,7 @@ export async function writeClusterStatus(context: ClusterContext): Promise<void>
   else outcome.requeue(await publish(context, refuse(context, { blocker: outcome.blocker, deadlineMs })));
 
   // Requeue at once if the cluster id has just been stored, because the children can now be created.
-  const hasId = caches.clusters.byKey(keyOf(live))?.status?.clusterID !== undefined;
+  const hasId = caches.clusters.latest(live)?.status?.clusterID !== undefined;
   if (hasId && live.status?.clusterID === undefined) outcome.requeue(0);
 }
 
@@ -46,8 +46,8 @@ async function writePlanned(context: PlannedCluster): Promise<void> {
 
 async function publish(context: ClusterContext, report: StatusReport<ClusterStatus>): Promise<number | undefined> {
   const store = context.caches.clusters;
-  const live = store.byKey(keyOf(context.live)) ?? context.live;
-  // Another operator has stored a cluster id meanwhile, so this plan is void. Reconcile again at once.
-  if (live.status?.clusterID !== context.live.status?.clusterID) return 0;
+  const live = store.latest(context.live);
+  // The plan is void if the PikaCluster was deleted, or if another operator has stored a cluster id. Reconcile again at once.
+  if (!live || live.status?.clusterID !== context.live.status?.clusterID) return 0;
   return publishStatus(report, { ...context, resource: PIKA_CLUSTERS, live, store, eventsOf: eventsOfCluster });
 }

@@ -2,10 +2,12 @@
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { arePodsBlocked, awaitPods } from "../../../diagnosis/blocked-pods.ts";
 import { renderCommands } from "../../../diagnosis/commands.ts";
 import type { PreviousFinding } from "../../../diagnosis/facts.ts";
 import { describeFinding } from "../../../diagnosis/finding.ts";
 import { readFindings, readTableFindings } from "../../../diagnosis/read-findings.ts";
+import { findBlockedSet } from "../../pods/core/diagnose-pods.ts";
 import type { TableObservation } from "../../table/core/table-observation.ts";
 import type { ClusterObservation } from "../cluster-observation.ts";
 import type { ResourceKind } from "../reasons/condition-types.ts";
@@ -22,17 +24,20 @@ export type Health = readonly ShownFinding[];
 const MAX_LINES = 8;
 
 /** Returns the cluster's findings, or an empty list while no manager leads. */
-export function healthOfCluster({ live, manager }: ClusterObservation): Health {
+export function healthOfCluster(observation: ClusterObservation): Health {
+  const { live, manager } = observation;
   if (manager.kind === "Unavailable") return [];
   const { status, nodes, tables } = manager;
-  return route(readFindings({ status, nodes, tables, previous: listPrevious(live.status, []) }), "PikaCluster");
+  const findings = readFindings({ status, nodes, tables, previous: listPrevious(live.status, []) });
+  return route(findBlockedSet(observation, "node") ? awaitPods(findings) : findings, "PikaCluster");
 }
 
 /** Returns the table's findings, or an empty list while the managers do not report the table. */
 export function healthOfTable({ live, cluster, manager }: TableObservation, known: TableReply | undefined): Health {
   if (manager.kind === "Unavailable" || known === undefined) return [];
   const previous = [...listPrevious(cluster?.status, []), ...listPrevious(live.status, [known.name])];
-  return route(readTableFindings({ status: manager.status, nodes: manager.nodes, previous }, known), "PikaTable");
+  const findings = readTableFindings({ status: manager.status, nodes: manager.nodes, previous }, known);
+  return route(arePodsBlocked(cluster?.status?.conditions) ? awaitPods(findings) : findings, "PikaTable");
 }
 
 function route(findings: readonly Finding[], kind: ResourceKind): Health {

@@ -51,7 +51,8 @@ export const READY_REASONS = {
   NotSupported: "The spec uses a feature that the cluster's version or the held feature level does not have.",
   Outdated: "The managers know a newer generation of the spec than the operator sees.",
   PodCrashing: "A container fails to start or keeps exiting.",
-  PodsRefused: "A quota, Pod Security or an admission webhook refuses a pod.",
+  PodsRefused:
+    "A quota, Pod Security or an admission webhook refuses a pod or its claim, or its old claim cannot be deleted.",
   PodUnreachable: "The Kubernetes node of a pod is down or cut off.",
   PodUnschedulable: "The scheduler finds no Kubernetes node for a pod.",
   Promoting: "`spec.replicaOf.promote` is set, and the table does not accept writes yet.",

@@ -148,15 +148,24 @@ export function lastLineOf(text: string): string {
 /** A pod that has been missing for less than this is assumed to be in the process of creation. */
 export const MISSING_MS = 10_000;
 
+/** Reports the first StatefulSet of the role for which the operator has found what blocks a pod or its claim. */
+export function findBlockedSet(observation: ClusterObservation, role: Role): Diagnosis | undefined {
+  for (const set of setsOf(observation, role)) {
+    const why = observation.refusals?.get(set.metadata.name ?? "");
+    if (why !== undefined) return describeBlocked(set, why);
+  }
+  return undefined;
+}
+
 /** Reports a StatefulSet that has been missing a pod for a while. Typically a quota or Pod Security refuses the pod. */
 function missingPods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
-  const sets = setsOf(observation, role);
-  const wordsOf = ({ metadata }: StatefulSet) => observation.refusals?.get(metadata.name ?? "");
-  const refused = sets.find((set) => wordsOf(set) !== undefined) ?? sets.find((set) => isRefused(observation, set));
-  if (!refused) return undefined;
-  const { name } = refused.metadata;
-  const why = wordsOf(refused) ?? `kubectl describe statefulset ${name} says why`;
-  return { reason: "PodsRefused", message: `StatefulSet ${name} cannot create its pods: ${why}` };
+  const short = setsOf(observation, role).find((set) => isRefused(observation, set));
+  const guess = short && describeBlocked(short, `kubectl describe statefulset ${short.metadata.name} says why`);
+  return findBlockedSet(observation, role) ?? guess;
+}
+
+function describeBlocked({ metadata }: StatefulSet, why: string): Diagnosis {
+  return { reason: "PodsRefused", message: `StatefulSet ${metadata.name} cannot create its pods: ${why}` };
 }
 
 export function isRefused(observation: ClusterObservation, set: StatefulSet): boolean {

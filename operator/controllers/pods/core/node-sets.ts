@@ -21,6 +21,11 @@ export function setsOf({ live, sets }: ClusterObservation, role: Role): readonly
   return sets.filter(({ metadata: { name = "" } }) => name === first || name.startsWith(`${first}-`));
 }
 
+/** Returns the StatefulSet that creates the pod of this name, or undefined while it is missing. */
+export function setOfPod({ sets }: Pick<ClusterObservation, "sets">, pod: string): StatefulSet | undefined {
+  return sets.find(({ metadata }) => metadata.uid !== undefined && metadata.name === pod.replace(/-\d+$/, ""));
+}
+
 export function podsOf(observation: Pick<ClusterObservation, "pods">, role: Component): readonly Pod[] {
   return observation.pods.filter(({ metadata }) => metadata.labels?.[COMPONENT_LABEL] === role);
 }

@@ -1,9 +1,10 @@
 /**
  * Decides the next step in replacing the volumes of the nodes or of etcd (docs/decisions/0085-replacing-volumes.md). Pure.
  * Invariants:
- * - A claim is deleted only after its UID has been stored in the PikaCluster's status.
+ * - A claim is deleted only after its member has been stored in the PikaCluster's status.
  * - Only one member (a node, or an etcd server) is without its volume at a time.
  * - A claim that may hold data is deleted only while `replaceWith` is set and all members are up. A node must also be drained.
+ *   A new claim whose pod cannot be scheduled holds no data, even if it is bound.
  * - Once a claim is deleted, its pod gets a new claim even if the user removes `replaceWith`.
  */
 
@@ -11,8 +12,9 @@ import { assert } from "../../../../node/base/assert.ts";
 import { VOLUME_DRAIN_OWNER } from "../../../../node/meta/api/replacement-api.ts";
 import { CLUSTER_ID, CREATED_FOR } from "../../../resources/child-names.ts";
 import type { ChildIntent } from "../../../resources/cluster-blueprint.ts";
+import { findBlockedSet } from "../../pods/core/diagnose-pods.ts";
 import { findDrainBlocker } from "../../pods/core/plan-spread.ts";
-import { mayHoldData } from "../../volumes/core/volume-roles.ts";
+import { isClaimGone, mayHoldData } from "../../volumes/core/volume-roles.ts";
 import { planTemplates } from "./claim-templates.ts";
 import { awaitTrial, findAlteredClaim, findRefusal, findWeakness } from "./preconditions.ts";
 import { awaitSpare, awaitSpareEnd, planNewSpare, planSpareEnd, type Spare } from "./spare-node.ts";
@@ -20,9 +22,9 @@ import {
   blocked,
   type Decision,
   diagnoseMember,
-  isClaimGone,
   isCreatedFor,
   isDrained,
+  isStranded,
   isUp,
   type Member,
   type Survey,
@@ -142,11 +144,12 @@ function planUndrain(input: StepInput): Decision | undefined {
 }
 
 /**
- * Whether the member's pod is Pending on an unbound claim that was created from an earlier claim template.
- * Such a claim may never bind, for example if its StorageClass does not exist.
+ * Whether the member's pod is Pending on an empty claim that was created from an earlier claim template.
+ * Such a claim may never bind, for example if its StorageClass does not exist. Or it has bound where the pod cannot run.
  */
-function hasStaleClaim({ observation, target, outdated }: StepInput, { name, claim, pod }: Member): boolean {
-  if (!claim || isClaimGone(claim) || mayHoldData(claim) || pod?.status?.phase !== "Pending") return false;
+function hasStaleClaim({ observation, target, outdated, current }: StepInput, { name, claim, pod }: Member): boolean {
+  if (!claim || isClaimGone(claim) || pod?.status?.phase !== "Pending") return false;
+  if (mayHoldData(claim) && !(name === current?.name && isStranded(current))) return false;
   const { annotations } = claim.metadata;
   if (annotations?.[CLUSTER_ID] !== observation.live.status?.clusterID || isCreatedFor(claim, target)) return false;
   return annotations?.[CREATED_FOR] !== undefined || outdated.some((member) => member.name === name);
@@ -154,14 +157,17 @@ function hasStaleClaim({ observation, target, outdated }: StepInput, { name, cla
 
 function planUnboundClaim(input: StepInput): Decision | undefined {
   const member = (input.current ? [input.current] : input.members).find((one) => hasStaleClaim(input, one));
-  return member && planDeletion(input, member);
+  if (!member?.claim) return undefined;
+  if (!mayHoldData(member.claim)) return planDeletion(input, member);
+  // Leave the record as it is, because it is the evidence that this claim is new.
+  return { ...replacing(member), action: { kind: "deleteUnusedClaim", role: input.role, member, claim: member.claim } };
 }
 
 function awaitNewVolume({ observation, role, current }: StepInput): Decision | undefined {
   if (!current?.isDeleted) return undefined;
-  // Skip the diagnosis while the old claim is terminating. The pod is missing then only because the StatefulSet waits for that
-  // claim.
-  const why = current.claim?.metadata.deletionTimestamp ? undefined : diagnoseMember(observation, role, current);
+  // While the old claim is terminating, the pod is missing only because the StatefulSet waits for that claim.
+  const isEnding = current.claim?.metadata.deletionTimestamp !== undefined;
+  const why = isEnding ? findBlockedSet(observation, role) : diagnoseMember(observation, role, current);
   return why ? working(`${replacing(current).result.message}: ${why.message}`) : replacing(current);
 }
 

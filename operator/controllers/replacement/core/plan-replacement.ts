@@ -25,7 +25,7 @@ import { listPendingSets, saveSet } from "./claim-templates.ts";
 import { decideNextStep, isDrainedForVolume, QUEUED } from "./next-step.ts";
 import { findRefusal, needsTrial } from "./preconditions.ts";
 import { findSpare } from "./spare-node.ts";
-import { type Decision, isUp, type ReplacementAction, type Survey, surveyVolumes } from "./survey.ts";
+import { type Decision, isUp, type ReplacementAction, type Survey, surveyVolumes, working } from "./survey.ts";
 
 export interface ReplacementPlan {
   readonly result: TaskResult;
@@ -66,6 +66,8 @@ export function planReplacement(
     const decision = decideNextStep({ ...survey, ...own, isUpdating, trialJob: volumeTrialJob(blueprint) });
     status[survey === nodes ? "nodes" : "etcd"] = describeRole(survey, decision, isJoint);
     if (decision) decisions.push(decision);
+    // The spec may still name another class or size. That is judged only once the status has no replacement any more.
+    else if (survey.record && !survey.isRequested) decisions.push(working("the request was withdrawn"));
   }
   const first = (decisions.find((decision) => decision !== QUEUED) ?? decisions[0])?.result;
   const replaced = first && countReplaced(isJoint ? surveys : active);

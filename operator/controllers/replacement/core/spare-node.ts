@@ -17,11 +17,11 @@ import {
   type SparePlace,
 } from "../../pods/core/plan-spread.ts";
 import { hasPlace } from "../../volumes/core/plan-claims.ts";
+import { isClaimGone } from "../../volumes/core/volume-roles.ts";
 import {
   blocked,
   type Decision,
   diagnoseMember,
-  isClaimGone,
   isCreatedFor,
   isUp,
   type Member,
@@ -98,7 +98,9 @@ export function planSpareEnd({ observation }: Survey, spare: Spare | undefined):
 
 export function awaitSpareEnd({ observation, members }: Survey, spare: Spare | undefined): Decision | undefined {
   if (spare === undefined || spare.isKept) return undefined;
-  const { name, node } = spare;
+  const { name, node, claim } = spare;
+  if (claim?.metadata.deletionTimestamp)
+    return working(`removing the spare node ${name}: waiting for the finalizers of the claim ${claim.metadata.name}`);
   const why = node?.state === "draining" && findDrainBlocker(observation, node, members.length);
   return why ? blocked(`the spare node ${name} cannot be drained: ${why}`) : working(`removing the spare node ${name}`);
 }

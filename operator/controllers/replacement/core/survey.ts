@@ -13,8 +13,15 @@ import { type Diagnosis, diagnosePods } from "../../pods/core/diagnose-pods.ts";
 import { claimNameOf, memberNamed, podNameOf } from "../../pods/core/node-places.ts";
 import { isReady } from "../../pods/core/node-sets.ts";
 import { currentSpread, type NodeStep } from "../../pods/core/plan-spread.ts";
+import { isUnschedulable } from "../../volumes/core/lost-volumes.ts";
 import { findRequest, isToBeReplaced, keyOfShape, type VolumeShape } from "../../volumes/core/replacement-request.ts";
-import { mayHoldData, storageOf, storedStateOf, type VolumeRole } from "../../volumes/core/volume-roles.ts";
+import {
+  isClaimGone,
+  mayHoldData,
+  storageOf,
+  storedStateOf,
+  type VolumeRole,
+} from "../../volumes/core/volume-roles.ts";
 
 /** A node or an etcd member, identified by its pod's name in the StatefulSet. `pod`, `claim` and `node` may each be missing. */
 export interface Member {
@@ -34,7 +41,7 @@ export interface Survey {
   readonly isRequested: boolean;
   /**
    * The StorageClass and size that apply without `replaceWith`, and to which the user can revert the spec.
-   * They are the old values until a member has a bound volume of the new class and size.
+   * They are the old values until a member runs on a volume of the new class and size.
    */
   readonly accepted: VolumeShape;
   /** The StorageClass and size for new claims. They come from `replaceWith` if it is set, and otherwise from `accepted`. */
@@ -53,6 +60,7 @@ export type ReplacementAction =
   | { readonly kind: "orphanSet"; readonly set: StatefulSet }
   | { readonly kind: "stepNode"; readonly step: NodeStep }
   | { readonly kind: "deleteClaim"; readonly role: VolumeRole; readonly member: Member; readonly claim: Claim }
+  | { readonly kind: "deleteUnusedClaim"; readonly role: VolumeRole; readonly member: Member; readonly claim: Claim }
   | { readonly kind: "evictPod"; readonly role: VolumeRole; readonly member: Member; readonly pod: Pod }
   | { readonly kind: "deleteSpareClaim"; readonly member: Member; readonly claim: Claim };
 
@@ -78,11 +86,14 @@ export function surveyVolumes(observation: ClusterObservation, role: VolumeRole)
   const record = stored?.replacement;
   const request = findRequest(observation, role);
   const members = listMembers(observation, role).filter(({ name }) => name !== record?.spare);
-  const hasNewVolume = members.some(({ claim }) => claim && mayHoldData(claim) && isCreatedFor(claim, storage));
-  const { storageClassName, size = storage.size } = hasNewVolume ? storage : (stored ?? storage);
-  const accepted = { storageClassName, size };
   const named = members.find(({ name }) => name === record?.current?.pod);
   const isDeleted = isClaimGone(named?.claim) || named?.claim?.metadata.uid !== record?.current?.claimUID;
+  const current = named && { ...named, isDeleted };
+  // The new volume of the current member counts only once that member is up, because its pod may be unable to use it.
+  const settled = members.filter((member) => member !== named || !isDeleted || isUp(member, role));
+  const hasNewVolume = settled.some(({ claim }) => claim && mayHoldData(claim) && isCreatedFor(claim, storage));
+  const { storageClassName, size = storage.size } = hasNewVolume ? storage : (stored ?? storage);
+  const accepted = { storageClassName, size };
   return {
     observation,
     role,
@@ -92,7 +103,7 @@ export function surveyVolumes(observation: ClusterObservation, role: VolumeRole)
     record,
     members,
     outdated: members.filter(({ claim }) => claim && isToBeReplaced(observation, claim)),
-    current: named && { ...named, isDeleted },
+    current,
   };
 }
 
@@ -121,8 +132,12 @@ export function isCreatedFor({ metadata }: Claim, shape: VolumeShape): boolean {
   return metadata.annotations?.[CREATED_FOR] === keyOfShape(shape);
 }
 
-export function isClaimGone(claim: Claim | undefined): boolean {
-  return claim === undefined || claim.metadata.deletionTimestamp !== undefined;
+/**
+ * Whether the member whose volume is being replaced has a new claim that it has never used, because its pod cannot be scheduled.
+ * The status names a member until it is up on its new volume.
+ */
+export function isStranded(current: Survey["current"]): boolean {
+  return current?.isDeleted === true && current.pod !== undefined && isUnschedulable(current.pod);
 }
 
 export function isUp({ pod, node }: Member, role: VolumeRole): boolean {

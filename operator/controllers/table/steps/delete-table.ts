@@ -1,14 +1,11 @@
-/**
- * Deletes the data of a deleted PikaTable, unless another PikaTable waits to adopt them, and then removes the finalizer.
- * Always stops the reconcile.
- */
+/** Deletes the data of a deleted PikaTable, unless another PikaTable waits to adopt them, and then removes the finalizer. */
 
 import { codeOf } from "../../../../node/base/errors.ts";
 import { PIKA_TABLES } from "../../../resources/kinds.ts";
 import type { LiveCluster } from "../../core/cluster-observation.ts";
 import { type Blocker, POLL_MS } from "../../core/task.ts";
 import { findForbiddenClusters } from "../../forbidden.ts";
-import { type StepResult, stop } from "../../step-runner.ts";
+import type { StepResult } from "../../step-runner.ts";
 import { clusterKeyOf, type ParsedTable } from "../context.ts";
 import { waitForManager } from "../core/plan-table.ts";
 import { findSuccessor } from "../core/successor.ts";
@@ -23,9 +20,8 @@ export async function deleteTable(context: ParsedTable): Promise<StepResult> {
   // So `cluster` is undefined here only if this operator may not list PikaClusters, or has lost its Lease.
   const blocker = cluster ? await deleteData(context, cluster) : (findForbiddenClusters(caches) ?? "postponed");
   if (blocker === "postponed") outcome.requeue(POLL_MS);
-  else if (blocker) return stop(blocker);
+  else if (blocker) return blocker;
   else await setFinalizer(context, false);
-  return stop();
 }
 
 /**

@@ -1,22 +1,28 @@
-/**
- * The reconcile step that reads a PikaTable's current state and plans its changes.
- * It adds `observation` and `plan` to the context.
- * It stops the reconcile if RBAC forbids the operator to list PikaClusters.
- */
+/** The steps that read a PikaTable's current state and plan its changes. */
 
 import { sha256 } from "../../../../node/base/auth/mac.ts";
 import { BY_CLUSTER } from "../../caches.ts";
 import { findForbiddenClusters } from "../../forbidden.ts";
-import { type StepResult, stop } from "../../step-runner.ts";
+import type { StepResult } from "../../step-runner.ts";
 import { clusterKeyOf, type ParsedTable, type PlannedTable, type TableContext } from "../context.ts";
 import { planTable } from "../core/plan-table.ts";
 import type { TableObservation, TableSpec } from "../core/table-observation.ts";
-import { pollManagers } from "../manager-calls.ts";
+import { pollManagers, tableCaller } from "../manager-calls.ts";
 import { readPasswordSecrets } from "../password-secrets.ts";
 
+/** Asks for another reconcile if the cached poll of the managers predates our last request for this table. */
+export function awaitFreshPoll(context: TableContext): StepResult {
+  const behindMs = context.poller.behindMs(tableCaller(context.live));
+  context.isPollStale = behindMs !== 0;
+  if (context.isPollStale) context.outcome.requeue(behindMs);
+}
+
+export const isPollStale = (context: TableContext): boolean => context.isPollStale === true;
+
+/** Adds `observation` and `plan` to the context. Returns a blocker if RBAC forbids the operator to list PikaClusters. */
 export async function observeAndPlan(context: ParsedTable): Promise<StepResult> {
   const forbidden = findForbiddenClusters(context.caches);
-  if (forbidden) return stop(forbidden);
+  if (forbidden) return forbidden;
   const observation = await observeTable(context, context.spec);
   Object.assign(context, { ...context, observation, plan: planTable(observation, sha256) } satisfies PlannedTable);
 }

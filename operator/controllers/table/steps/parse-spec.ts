@@ -1,12 +1,12 @@
-/** Parses a PikaTable's spec. If the spec does not fit the schema, applies only its credentials and stops. */
+/** Parses a PikaTable's spec. If the spec does not fit the schema, only its credentials are applied. */
 
 import { sha256 } from "../../../../node/base/auth/mac.ts";
 import { tableSpec } from "../../../api/v1alpha1/pika-table.ts";
 import { isNewer } from "../../../resources/version-order.ts";
 import { failOnSchema } from "../../core/spec-fault.ts";
-import { type StepResult, stop } from "../../step-runner.ts";
+import type { StepResult } from "../../step-runner.ts";
 import { ensureBindings } from "../binding-reconciler.ts";
-import { clusterKeyOf, isBeingDeleted, type TableContext } from "../context.ts";
+import { clusterKeyOf, type TableContext } from "../context.ts";
 import { planCredentials } from "../core/plan-table.ts";
 import { sendPlan } from "../manager-calls.ts";
 import { observeTable } from "./observe-and-plan.ts";
@@ -20,12 +20,9 @@ const CREDENTIAL_FIELDS = [
   "connectionSecretOmitsSsl",
 ];
 
-export async function parseSpec(context: TableContext): Promise<StepResult> {
+export function parseSpec(context: TableContext): StepResult {
   const parsed = tableSpec.safeParse(context.live.spec);
-  if (!parsed.success) {
-    if (!isBeingDeleted(context)) await applyCredentials(context);
-    return stop(failOnSchema(parsed.error));
-  }
+  if (!parsed.success) return failOnSchema(parsed.error);
   context.spec = parsed.data;
 }
 
@@ -33,7 +30,7 @@ export async function parseSpec(context: TableContext): Promise<StepResult> {
  * Applies only the users and the password of a spec that this operator cannot fully parse.
  * Sends nothing to managers that are newer than the operator, because the request could erase fields that only they know.
  */
-async function applyCredentials(context: TableContext): Promise<void> {
+export async function applyCredentials(context: TableContext): Promise<StepResult> {
   const { live, runtime, poller, settings, outcome } = context;
   const fields = Object.entries(live.spec ?? {}).filter(([field]) => CREDENTIAL_FIELDS.includes(field));
   const spec = tableSpec.safeParse(Object.fromEntries(fields)).data;

@@ -1,6 +1,5 @@
 /** The last step of every reconcile of a PikaTable. It writes the status, and decides when to reconcile again. */
 
-import { keyOf } from "../../../kube/core/api-object.ts";
 import { PIKA_TABLES } from "../../../resources/kinds.ts";
 import { deadlineLeftMs, isBriefOutage } from "../../core/conditions.ts";
 import type { StatusReport } from "../../core/health/notices.ts";
@@ -14,7 +13,7 @@ import { type TableStatus, tableNameOf } from "../core/table-observation.ts";
 import { reportTable, tableDeadlineMs, tableProgressOf } from "../core/table-status.ts";
 import { callManagers } from "../manager-calls.ts";
 
-/** Writes the table's status. If a step has stopped the reconcile without a blocker, the status is left unchanged. */
+/** Writes the table's status. If the reconcile was stopped without a blocker, the status is left unchanged. */
 export async function writeTableStatus(context: TableContext): Promise<void> {
   const { isStopped, blocker } = context.outcome;
   try {
@@ -52,8 +51,10 @@ async function writeRefusal(context: TableContext, blocker: Blocker): Promise<vo
   context.outcome.requeue(await publish(context, refuse(context, { blocker, deadlineMs, failures: [blocker.reason] })));
 }
 
-function publish(context: TableContext, report: StatusReport<TableStatus>): Promise<number | undefined> {
+async function publish(context: TableContext, report: StatusReport<TableStatus>): Promise<number | undefined> {
   const store = context.caches.tables;
-  const live = store.byKey(keyOf(context.live)) ?? context.live;
+  const live = store.latest(context.live);
+  // The PikaTable was deleted meanwhile. A new one of the same name must not inherit this status, or it could skip its restore.
+  if (!live) return 0;
   return publishStatus(report, { ...context, resource: PIKA_TABLES, live, store, eventsOf: eventsOfTable });
 }

@@ -34,6 +34,15 @@ export function findRequest(observation: ClusterObservation, role: VolumeRole): 
   return hadClass && replaceWith.storageClassName === undefined ? undefined : replaceWith;
 }
 
+/** Describes how the role's `replaceWith` differs from its `storage`. Returns undefined if it is absent or the same. */
+export function describeMismatch(observation: ClusterObservation, role: VolumeRole): string | undefined {
+  const { replaceWith, ...storage } = storageOf(observation, role);
+  if (replaceWith === undefined || keyOfShape(replaceWith) === keyOfShape(storage)) return undefined;
+  const field = replaceWith.storageClassName === storage.storageClassName ? "size" : "storageClassName";
+  const show = (shape: VolumeShape) => (shape[field] === undefined ? "unset" : `"${shape[field]}"`);
+  return `replaceWith.${field} is ${show(replaceWith)}, but ${field} is ${show(storage)}`;
+}
+
 export function hasOtherClass(claim: Pick<Claim, "spec"> | undefined, { storageClassName }: VolumeShape): boolean {
   return storageClassName !== undefined && claim?.spec?.storageClassName !== storageClassName;
 }

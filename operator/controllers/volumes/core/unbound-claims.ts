@@ -12,7 +12,7 @@ import { toBytes } from "../../../resources/stateful-sets.ts";
 import type { Claim, ClusterObservation, StatefulSet } from "../../core/cluster-observation.ts";
 import { COMPLETE, fail, retry, type TaskResult } from "../../core/task.ts";
 import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
-import { findRequest, historyOf } from "./replacement-request.ts";
+import { describeMismatch, findRequest, historyOf } from "./replacement-request.ts";
 import {
   claimsOf,
   mayHoldData,
@@ -96,7 +96,7 @@ function planRole(observation: ClusterObservation, role: VolumeRole): UnboundPla
     const before = storedStateOf(observation, role)?.storageClassName;
     const remedy = before === undefined ? "remove the field again" : `set it back to "${before}"`;
     const message = `${STORAGE_FIELDS[role]}.storageClassName was changed, but a volume is already bound: ${remedy}, or repeat the class and size in replaceWith`;
-    return { result: fail("Immutable", message), heldRoles, sets: [], claims: [] };
+    return { result: refuse(observation, role, message), heldRoles, sets: [], claims: [] };
   }
   const sets = setsOf(observation, role).filter(
     (set) => otherClass.includes(set) || isTooSmall(observation, set.spec?.volumeClaimTemplates?.[0], role),
@@ -130,7 +130,12 @@ function refuseShrink(observation: ClusterObservation, role: VolumeRole): Unboun
   if (size === undefined) return undefined;
   const alternative = role === "node" ? ", or repeat the class and size in replaceWith" : "";
   const message = `${STORAGE_FIELDS[role]}.size was lowered, but volumes cannot shrink: set it back to ${size}${alternative}`;
-  return { result: fail("Immutable", message), heldRoles: [], sets: [], claims: [] };
+  return { result: refuse(observation, role, message), heldRoles: [], sets: [], claims: [] };
+}
+
+function refuse(observation: ClusterObservation, role: VolumeRole, message: string): TaskResult {
+  const mismatch = describeMismatch(observation, role);
+  return fail("Immutable", mismatch === undefined ? message : `${message}. ${STORAGE_FIELDS[role]}.${mismatch}`);
 }
 
 function isReplacing(observation: ClusterObservation, role: VolumeRole): boolean {

@@ -32,8 +32,17 @@ export function findAttributesWait(observation: ClusterObservation, claim: Claim
       return waitFor("VolumeNotModified", `${lack}, because its driver refuses it: read kubectl describe pvc ${name}`);
     case "Pending":
       return waitFor("VolumeNotModified", `${lack}: check that the class exists (kubectl get volumeattributesclass)`);
-    case "InProgress":
-      return waitFor("ModifyingVolumes", `${lack} yet: its driver is modifying it`);
+    case "InProgress": {
+      // This state also stays while the driver keeps failing, as when a cloud allows only one modification in some hours.
+      const error = claim.status?.conditions?.find(
+        ({ type, status }) => type === "ModifyVolumeError" && status === "True",
+      );
+      if (error) return waitFor("VolumeNotModified", `${lack}, because its driver fails: ${error.message}`);
+      return waitFor(
+        "ModifyingVolumes",
+        `${lack} yet: its driver is modifying it. If this lasts, read kubectl describe pvc ${name}`,
+      );
+    }
     default:
       return waitFor("ModifyingVolumes", `${lack} yet: if this lasts, check that its CSI driver can modify volumes`);
   }

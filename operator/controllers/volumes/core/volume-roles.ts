@@ -52,3 +52,7 @@ export function mayHoldData({ spec, status }: Claim): boolean {
   const hasSource = Boolean(spec?.volumeName) || spec?.dataSource !== undefined || spec?.dataSourceRef !== undefined;
   return hasSource || status?.phase !== "Pending";
 }
+
+export function isClaimGone(claim: Claim | undefined): boolean {
+  return claim === undefined || claim.metadata.deletionTimestamp !== undefined;
+}

@@ -24,7 +24,7 @@ test.each([
   let nowMs = 0;
   const context = {
     runtime: { client, isLeading: true, events: { record } },
-    caches: { children: { get: () => ({ byKey: () => set }) }, pods: { put: vi.fn() } },
+    caches: { children: { get: () => ({ latest: () => set }) }, pods: { put: vi.fn() } },
     clock: { monotonicMs: () => nowMs },
     signal: new AbortController().signal,
     cluster: { metadata: {} },

@@ -38,3 +38,12 @@ test("chooseBlocker ranks an invalid spec first, an API error from applying obje
   expect(chooseBlocker([{ task: "validate", result: COMPLETE }], quota)).toBe(quota);
   expect(chooseBlocker([{ task: "validate", result: COMPLETE }])).toBeUndefined();
 });
+
+test("a blocked StatefulSet leads the message, also before failing commands, and is quoted once", () => {
+  const blocked = { task: "statefulsets", result: retry("PodsRefused", "blocked") } as const;
+  const harm = { task: "clients", result: retry("SlotsWithoutLeader", "no leader") } as const;
+  const nodes = { task: "nodes", result: waitFor("PodsRefused", "1 of 3: blocked") } as const;
+  expect(chooseBlocker([blocked, nodes, harm])).toMatchObject({ reason: "PodsRefused", message: "blocked; no leader" });
+  const invalid = { task: "validate", result: fail("InvalidSpec", "a name") } as const;
+  expect(chooseBlocker([invalid, blocked])).toEqual(fail("InvalidSpec", "blocked; a name"));
+});

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Pod, StatefulSet } from "../../../../operator/controllers/core/cluster-observation.ts";
-import { findRefusal, MissingPods } from "../../../../operator/controllers/pods/pod-refusals.ts";
+import type { StatefulSet } from "../../../../operator/controllers/core/cluster-observation.ts";
+import { findRefusal } from "../../../../operator/controllers/pods/pod-refusals.ts";
 import { readApiError } from "../../../../operator/kube/api-error.ts";
 import type { KubeClient } from "../../../../operator/kube/kube-client.ts";
 
@@ -75,20 +75,4 @@ test("webhook errors omit the source port, so that a repeated error does not rew
   expect(await wordsOf("10.0.0.1:40001")).toBe(await wordsOf("10.0.0.1:40002"));
   expect(await wordsOf("[fd00::1]:40001")).toBe(await wordsOf("[fd00::1]:40002"));
   expect(await wordsOf("10.0.0.1:40001")).toContain("read tcp 10.0.0.1->10.96.0.1:443: read");
-});
-
-test("the operator checks whether the API server rejects a pod only after that pod has been missing for ten seconds", async () => {
-  const missing = new MissingPods();
-  const pod = (name: string, more = {}): Pod =>
-    ({ metadata: { name, ownerReferences: [{ uid: "s" }], ...more } }) as Pod;
-  const two = [pod("demo-nodes-0"), pod("demo-nodes-2")];
-  const asking = call(refuse(403, QUOTA));
-  const explain = (nowMs: number, pods: readonly Pod[]) => missing.explain({ sets: [set], pods, nowMs }, asking);
-  expect(await explain(0, two)).toEqual(new Map());
-  expect(await explain(9999, two)).toEqual(new Map());
-  expect(asking.asked).toEqual([]);
-  expect(await explain(10_000, two)).toEqual(new Map([["demo-nodes", QUOTA]]));
-  expect(asking.asked).toEqual(["demo-nodes-1"]);
-  expect(await explain(11_000, [...two, pod("demo-nodes-1", { deletionTimestamp: "x" })])).toEqual(new Map());
-  expect(await explain(12_000, two)).toEqual(new Map());
 });

@@ -10,6 +10,7 @@ interface Change {
   readonly missingPod?: string;
   readonly isLeading?: boolean;
   readonly isEvictionRefused?: boolean;
+  readonly isHeld?: boolean;
 }
 
 const observation = new VolumeWorld(1).observe();
@@ -24,6 +25,11 @@ async function attempt(kind: string, name: string, change: Change): Promise<bool
   const client = {
     get: async (_: unknown, scope: { name: string }) =>
       objects.find(({ metadata }) => metadata.name === scope.name && scope.name !== change.missingPod),
+    create: async () => undefined,
+    listPage: async () => {
+      const spec = { nodeName: "m", volumes: [{ persistentVolumeClaim: { claimName: claim.metadata.name } }] };
+      return { items: change.isHeld ? [{ metadata: { name: "debug" }, spec }] : [] };
+    },
     delete: async () => (isSent = true),
     evict: async (_: unknown, __: unknown, { isDryRun }: { isDryRun: boolean }) => {
       if (change.isEvictionRefused) throw new Error("refused");
@@ -55,6 +61,16 @@ test.each(["deleteClaim", "evictPod"])(
     expect(await attempt(kind, "demo-etcd-0", { missingPod: "demo-etcd-2" })).toBe(false);
   },
 );
+
+test("a PVC is not deleted if another pod has mounted it", async () => {
+  const spare = { missingPod: "demo-nodes-0", node: { state: "retired" } };
+  expect(await attempt("deleteClaim", "demo-etcd-0", { isHeld: true })).toBe(false);
+  expect(await attempt("deleteSpareClaim", "demo-nodes-0", { ...spare, isHeld: true })).toBe(false);
+});
+
+test("a new PVC is not deleted as unused if its pod has been scheduled meanwhile", async () => {
+  expect(await attempt("deleteUnusedClaim", "demo-nodes-0", {})).toBe(false);
+});
 
 test("a PVC is not deleted if the eviction of its pod is refused", async () => {
   expect(await attempt("deleteClaim", "demo-nodes-0", { isEvictionRefused: true })).toBe(false);

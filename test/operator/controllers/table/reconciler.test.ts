@@ -44,7 +44,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
   const manager = leads(3);
   const reported: string[] = [];
   const known: TableReply[] = [];
-  const world = { refusal: undefined as Error | undefined };
+  const world = { refusal: undefined as Error | undefined, onPoll: () => {} };
   const answer = (verb: string) => async (name: string) => {
     const statuses = api.requests.filter((request) => request.endsWith("/status"));
     reported.push(`${verb} ${name} after ${statuses.length} statuses`);
@@ -55,7 +55,10 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     status: async () => manager.status,
     cluster: async () => manager.cluster,
     nodes: async () => manager.nodes,
-    tables: async () => known,
+    tables: async () => {
+      world.onPoll();
+      return known;
+    },
     putTable: answer("put"),
     deleteTable: answer("delete"),
   };
@@ -98,7 +101,12 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     const stored = api.objects.get(PATH);
     tables.put(api.put(PATH, { ...stored, metadata: { ...stored?.metadata, generation: 2 } }) as unknown as LiveTable);
   };
-  return { api, clusters, edit, world, reported, known, events, messages, step, said, now, clock };
+  const recreate = () => {
+    const { metadata, spec } = api.objects.get(PATH) ?? created;
+    api.objects.delete(PATH);
+    tables.put(api.put(PATH, { metadata: { ...metadata, uid: "other" }, spec }) as unknown as LiveTable);
+  };
+  return { api, clusters, edit, recreate, world, reported, known, events, messages, step, said, now, clock };
 }
 
 test("a PikaTable reports an unexpected error of a step as Failed", async () => {
@@ -108,6 +116,12 @@ test("a PikaTable reports an unexpected error of a step as Failed", async () => 
   world.refusal = new Error("unexpected");
   await expect(step()).rejects.toThrow("unexpected");
   expect(said()).toEqual(["Reconciling Failed: unexpected"]);
+});
+
+test("a PikaTable that is recreated during a reconcile gets nothing of its predecessor", async () => {
+  const { world, recreate, step, now, reported } = scene();
+  world.onPoll = recreate;
+  expect([await step(), now()?.metadata.uid, now()?.status, reported]).toEqual([0, "other", undefined, []]);
 });
 
 describe("a table that a manager refuses", () => {

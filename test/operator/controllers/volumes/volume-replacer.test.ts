@@ -29,6 +29,7 @@ interface Scene {
   readonly hasClaim?: boolean;
   readonly isForbidden?: boolean;
   readonly waitedMs?: number;
+  readonly finalizers?: string[];
 }
 
 /** Reconciles twice, `waitedMs` apart. The last pod of the role is pending. Returns the second reconcile's writes and result. */
@@ -40,7 +41,7 @@ async function run(scene: Scene) {
   }));
   const name = pods[2]?.metadata.name ?? "";
   const annotations = { [ID_ANNOTATION]: CLUSTER_ID, "volume.kubernetes.io/selected-node": "m" };
-  const metadata = { name: `data-${name}`, uid: "claim", annotations };
+  const metadata = { name: `data-${name}`, uid: "claim", annotations, finalizers: scene.finalizers };
   const claim = { metadata, spec: { volumeName: "pv" }, status: { phase: "Bound" } };
   const manager = leads(3, { members: [memberReply(name, { ...REPLACED, ...scene.seen })] });
   const base = observe(spec, { pods, claims: hasClaim ? [claim] : [], manager } as Partial<ClusterObservation>);
@@ -135,3 +136,8 @@ test.each([
     expect(withholdReplacement(observation).failover.replaceAfterSeconds).toBe(seconds);
   },
 );
+
+test("the claim of a lost machine stays while its deletion would block the StatefulSet", async () => {
+  const { result, writes } = await run({ finalizers: ["provisioner.storage.kubernetes.io/cloning-protection"] });
+  expect([result?.message, writes]).toEqual([expect.stringContaining("it stays, because the finalizer"), []]);
+});

@@ -1,12 +1,15 @@
 import fc from "fast-check";
 import { assert, expect, test } from "vitest";
 import { identify } from "../../../../../operator/controllers/cluster/core/identity.ts";
+import type { ClusterPlan } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { Claim, ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { diagnosePods } from "../../../../../operator/controllers/pods/core/diagnose-pods.ts";
 import { awaitTrial } from "../../../../../operator/controllers/replacement/core/preconditions.ts";
 import { awaitSpare, findSpare } from "../../../../../operator/controllers/replacement/core/spare-node.ts";
 import { surveyVolumes } from "../../../../../operator/controllers/replacement/core/survey.ts";
+import { findAttributesWait } from "../../../../../operator/controllers/volumes/core/volume-attributes.ts";
 import { nodeSetName } from "../../../../../operator/resources/child-names.ts";
+import { DISRUPTION_BUDGETS } from "../../../../../operator/resources/kinds.ts";
 import { CLUSTER_ID, NOW_MS } from "../../../../support/operator/cluster-observations.ts";
 import { MISSING_CLASS, VolumeWorld } from "../../../../support/operator/volume-world.ts";
 import { budget } from "../../../../support/random-budget.ts";
@@ -358,4 +361,68 @@ test("the wait for the spare blames no other pod, and reports a refusal only if 
   expect(describeWait()).toMatch(/^ReplacingVolumes: .*kubectl describe statefulset demo-nodes/);
   const refusals = new Map([["demo-nodes", "exceeded quota"]]);
   expect(describeWait({ refusals })).toMatch(/^PodsRefused: .*exceeded quota/);
+});
+
+test.each([
+  ["nodes", "another class", "good"],
+  ["etcd", "another class", "good"],
+  ["nodes", "a plain revert", "old"],
+  ["etcd", "a plain revert", "old"],
+] as const)("a new claim of %s that has bound where its pod cannot run is replaced after %s", (role, _, wanted) => {
+  const world = new VolumeWorld(2);
+  const [field, size] = role === "nodes" ? (["nodeStorage", "10Gi"] as const) : (["etcdStorage", "2Gi"] as const);
+  world.isMisplaced = (pod, claim) => pod.endsWith("-0") && claim?.spec?.storageClassName === "far";
+  world[field] = request("far", size);
+  expect(messageOf(world)).toContain(`demo-${role}-0 is getting its new volume`);
+  if (wanted === "old") withdraw(world);
+  else world[field] = request(wanted, size);
+  expectAtRest(world);
+  expect(new Set(shapesOf(world, role))).toEqual(new Set([`${wanted} ${size}`]));
+});
+
+test("a cluster whose size is reverted while `replaceWith` stays is never ready, and the message names the difference", () => {
+  const world = new VolumeWorld(1);
+  world.nodeStorage = request("new", "1Gi");
+  expect(messageOf(world)).toContain("do not fit");
+  world.nodeStorage = { ...request("new", "1Gi"), size: "10Gi" };
+  const results = Array.from({ length: 20 }, () => world.step()).map(({ unbound, replacement }) =>
+    [unbound?.result, replacement?.result].find((result) => result?.kind !== "Complete"),
+  );
+  expect(results).not.toContain(undefined);
+  expect(results.at(-1)).toMatchObject({
+    reason: "Immutable",
+    message: expect.stringContaining('spec.nodes.storage.replaceWith.size is "1Gi", but size is "10Gi"'),
+  });
+});
+
+test("the disruption budget counts all pods while their StatefulSet is missing", () => {
+  const world = new VolumeWorld(4, ["a", "b"]);
+  const budgetOf = ({ children }: ClusterPlan) =>
+    children.find(({ resource, object }) => resource === DISRUPTION_BUDGETS && object.metadata.name === "demo-nodes")
+      ?.object.spec;
+  EDITS.otherClass(world);
+  const plan = world.settle(
+    () => [...world.sets.values()].some(({ metadata }) => metadata.deletionTimestamp) || world.sets.size < 4,
+  );
+  expect(budgetOf(plan)).toMatchObject({ minAvailable: 3 });
+  expect(budgetOf(world.settle())).toMatchObject({ maxUnavailable: 1 });
+});
+
+test("a volume whose driver keeps failing to modify it is not reported as being modified", () => {
+  const world = new VolumeWorld(1);
+  world.nodeStorage = { storageClassName: "old", volumeAttributesClassName: "gold" };
+  const reasonOf = (conditions: { type: string; status: string; message: string }[]) => {
+    const modifyVolumeStatus = { status: "InProgress", targetVolumeAttributesClassName: "gold" };
+    const claim = {
+      metadata: {},
+      ...world.claims.get("demo-nodes-0"),
+      status: { phase: "Bound", modifyVolumeStatus, conditions },
+    };
+    const wait = findAttributesWait(world.observe(), claim);
+    return `${wait?.reason}: ${wait?.message}`;
+  };
+  expect(reasonOf([])).toMatch(/^ModifyingVolumes: .*kubectl describe pvc/);
+  expect(reasonOf([{ type: "ModifyVolumeError", status: "True", message: "wait 6 hours" }])).toMatch(
+    /^VolumeNotModified: .*wait 6 hours/,
+  );
 });

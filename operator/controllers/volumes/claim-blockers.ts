@@ -1,0 +1,103 @@
+/**
+ * Finds what would keep a StatefulSet from creating a claim again: something holds the old claim, or Kubernetes refuses the new one.
+ * All checks ask the API server, because the caches have only the cluster's own objects.
+ */
+
+import type { V1PodSpec } from "@kubernetes/client-node";
+import type { KubeObject, Resource, Wire } from "../../kube/core/api-object.ts";
+import { CLAIMS, PODS, QUOTAS } from "../../resources/kinds.ts";
+import type { Claim, StatefulSet } from "../core/cluster-observation.ts";
+import { type ClientCall, isQuotaExceeded, type Refusal, tryCreation } from "../dry-run.ts";
+import { isRightMissing } from "../forbidden.ts";
+import { findExceededQuota, type Quota, trialClaim } from "./core/trial-claim.ts";
+
+const PAGE_OBJECTS = "250";
+/** Kubernetes removes this finalizer once no scheduled pod names the claim. A pod that has completed counts too. */
+const IN_USE = "kubernetes.io/pvc-protection";
+/** These finalizers stay until a snapshot or a clone of the volume is finished. */
+const BEING_COPIED = [
+  "snapshot.storage.kubernetes.io/pvc-as-source-protection",
+  "provisioner.storage.kubernetes.io/cloning-protection",
+];
+
+export interface Holder {
+  readonly kind: "pod" | "finalizer";
+  readonly name: string;
+}
+
+/**
+ * Returns what would keep the claim from disappearing after its deletion.
+ * An unknown finalizer counts only once the claim is being deleted, because its controller normally removes it then.
+ * @param ownPod the name of a pod that does not count, because the caller will evict it.
+ */
+export async function findHolder(
+  claim: Claim,
+  ownPod: string | undefined,
+  call: ClientCall,
+): Promise<Holder | undefined> {
+  const { namespace = "", name, finalizers = [], deletionTimestamp } = claim.metadata;
+  type MountingPod = KubeObject & { readonly spec?: Pick<Wire<V1PodSpec>, "nodeName" | "volumes"> };
+  for await (const { metadata, spec } of listAll<MountingPod>(PODS, namespace, call)) {
+    const isMounting = spec?.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName === name);
+    if (isMounting && spec?.nodeName && metadata.name !== ownPod) return { kind: "pod", name: metadata.name ?? "" };
+  }
+  const finalizer = finalizers.find((one) => (deletionTimestamp ? one !== IN_USE : BEING_COPIED.includes(one)));
+  return finalizer === undefined ? undefined : { kind: "finalizer", name: finalizer };
+}
+
+export function describeHolder({ metadata }: Claim, { kind, name }: Holder): string {
+  const remedy = kind === "pod" ? "delete that pod" : "wait for the finalizer's controller, or remove the finalizer";
+  return `the ${kind} ${name} holds the claim ${metadata.name}: ${remedy}`;
+}
+
+/**
+ * Tests with a dry run whether Kubernetes would admit the pod's claim from the StatefulSet's template.
+ * @param leaving the old claim that the new one will replace, if any. Its share of the quotas is treated as free.
+ */
+export async function findClaimRefusal(
+  { set, pod, leaving }: { readonly set: StatefulSet; readonly pod: string; readonly leaving?: Claim | undefined },
+  call: ClientCall,
+): Promise<Refusal | undefined> {
+  const wanted = trialClaim(set, pod);
+  const refusal = await tryCreation(CLAIMS, wanted, call);
+  if (!refusal || !leaving || !isQuotaExceeded(refusal)) return refusal;
+  // A refusal names only one quota. Freeing the old claim may satisfy that one, and not the next.
+  try {
+    const quotas = await Array.fromAsync(listAll<Quota>(QUOTAS, set.metadata.namespace ?? "", call));
+    const message = findExceededQuota(quotas, wanted, leaving);
+    return message === undefined ? undefined : { message, isRightMissing: false };
+  } catch (error) {
+    if (!isRightMissing(error)) throw error;
+    return { message: `${refusal.message}, and the operator may not list resourcequotas`, isRightMissing: true };
+  }
+}
+
+export interface Recreation {
+  /** Undefined if the StatefulSet is missing. Only the holder is checked then. */
+  readonly set: StatefulSet | undefined;
+  readonly pod: string;
+  readonly claim: Claim;
+}
+
+/** Returns the reason why the pod would get no new claim after the deletion of `claim` and of the pod, or undefined. */
+export async function findRecreationBlocker(
+  { set, pod, claim }: Recreation,
+  call: ClientCall,
+): Promise<Refusal | undefined> {
+  const holder = await findHolder(claim, pod, call);
+  if (holder) return { message: describeHolder(claim, holder), isRightMissing: false };
+  const refusal = set && (await findClaimRefusal({ set, pod, leaving: claim }, call));
+  if (!refusal) return undefined;
+  const cause = refusal.isRightMissing ? "the operator cannot test" : "Kubernetes would refuse";
+  return { ...refusal, message: `${cause} its new claim: ${refusal.message}` };
+}
+
+async function* listAll<T>(resource: Resource, namespace: string, { client, signal }: ClientCall): AsyncGenerator<T> {
+  let token = "";
+  do {
+    const parameters = { limit: PAGE_OBJECTS, ...(token && { continue: token }) };
+    const page = await client.listPage(resource, { namespace, parameters, signal });
+    yield* page.items as readonly T[];
+    token = page.continueToken;
+  } while (token);
+}
