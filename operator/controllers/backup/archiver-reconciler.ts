@@ -69,7 +69,7 @@ function describeFailure(error: unknown): Blocker {
 
 async function run({ live }: ClusterObservation, backup: BackupSpec, call: ArchiverCall): Promise<Blocker | undefined> {
   const { runtime, caches, blueprint, signal } = call;
-  if (!blueprint || !runtime.isLeading) return undefined;
+  if (!blueprint) return undefined;
   if (!runsAtLeast(blueprint, BACKUP_SINCE)) {
     const message = `spec.backup needs version ${BACKUP_SINCE}, and the cluster runs ${blueprint.version}: set spec.version`;
     return waitFor("NotSupported", message);
@@ -103,7 +103,7 @@ async function remove(
   { live }: ClusterObservation,
   { runtime, caches, blueprint, signal }: ArchiverCall,
 ): Promise<undefined> {
-  if (!blueprint || !runtime.isLeading) return;
+  if (!blueprint) return;
   for (const resource of [DEPLOYMENTS, SERVICE_ACCOUNTS]) {
     const store = caches.children.get(resource.plural);
     const child = store?.get(blueprint.namespace, nameOf(blueprint.name, "archiver"));

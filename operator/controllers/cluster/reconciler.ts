@@ -45,7 +45,7 @@ import { writeClusterStatus } from "./steps/write-status.ts";
 
 /**
  * An operator that has lost its Lease may have planned from an outdated spec, so it skips the steps under `isLeading`.
- * The other steps write only through the ChildWriter, which then throws.
+ * Any other step then fails at its first write. A deletion checks the Lease again, because its reads take time.
  */
 const STEPS: Step<ClusterContext>[] = [
   // Release the volumes first: any later step can block, and the user may delete the PikaCluster next.
@@ -79,10 +79,12 @@ const STEPS: Step<ClusterContext>[] = [
       ]),
     ]),
     // The remaining steps never affect `Ready`, and run even if a step above has failed.
-    when(isLeading, [deferErrors([retryStatefulSets])]),
-    deferErrors([applyArchiver]),
-    deferErrors([applyMonitoring]),
-    when(hasChildren, [deferErrors([applyReadOnlyToken])]),
+    when(isLeading, [
+      deferErrors([retryStatefulSets]),
+      deferErrors([applyArchiver]),
+      deferErrors([applyMonitoring]),
+      when(hasChildren, [deferErrors([applyReadOnlyToken])]),
+    ]),
   ]),
 ];
 

@@ -6,6 +6,7 @@ import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { chooseBlocker, retry } from "../../../../../operator/controllers/core/task.ts";
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
+import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import {
   CLUSTER_ID,
   hashPassword,
@@ -38,6 +39,20 @@ describe("a cluster that was ready", () => {
     return cluster;
   }
   const unled = leads(3, { slots: UNLED, members: membersWith(3) });
+
+  test("begins its Ready message with a blocked StatefulSet, and advises no loss of data meanwhile", () => {
+    const remedy = "run `pika failover a --accept-data-loss`";
+    const findings = [makeFinding("NoFailoverCandidate", { title: "", text: "8 slots wait", remedy, slots: 8 })];
+    const over = { pods: podsWith(3, 3, 1), manager: leads(3, { slots: UNLED, members: membersWith(2), findings }) };
+    expect(JSON.stringify(reconcile(over).status)).toContain("--accept-data-loss");
+    const sets = [{ metadata: { name: "demo-nodes" } }];
+    const cluster = reconcile({ ...over, sets, refusals: new Map([["demo-nodes", "exceeded quota"]]) });
+    expect(cluster.message("Ready")).toMatch(
+      /^StatefulSet demo-nodes cannot create its pods: exceeded quota; 8 slots wait/,
+    );
+    expect(cluster.states("Ready")).toEqual(["False PodsRefused"]);
+    expect(JSON.stringify(cluster.status)).not.toContain("--accept-data-loss");
+  });
 
   test.each([
     ["an etcd member is down", podsWith(2, 3, 3), "SlotsWithoutLeader"],
