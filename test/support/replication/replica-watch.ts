@@ -80,13 +80,15 @@ export class ReplicaWatch {
     replica.installSnapshot = async (state, signal) => {
       this.#expectIdle(replica, "takes a snapshot");
       this.#busy.add(replica);
-      const sink = await this.#record(() => real.installSnapshot.call(replica, state, signal));
+      const opening = this.#record(() => real.installSnapshot.call(replica, state, signal), "StoreFull");
+      opening.catch(release);
+      const sink = await opening;
       return {
         ...sink,
         suspend: () => sink.suspend().finally(release),
         abort: () => sink.abort().finally(release),
         commit: async () => {
-          await this.#record(sink.commit).finally(release);
+          await this.#record(sink.commit, "StoreFull").finally(release);
           this.copiedSlots.push(replica.slot);
         },
       };
@@ -97,12 +99,14 @@ export class ReplicaWatch {
     if (this.#busy.has(replica)) this.violations.push(`slot ${replica.slot} ${what} while its log is cut or replaced`);
   }
 
-  /** Records what `call` throws or rejects with, and passes it on. */
-  #record<T>(call: () => T): T {
+  /**
+   * Records what `call` throws or rejects with, and passes it on.
+   * @param handledCode the error with which a full disk refuses the call. The caller handles it: a snapshot or a vote is retried.
+   */
+  #record<T>(call: () => T, handledCode = "PromiseNotKept"): T {
     const note = (error: unknown) => {
       const isCancelled = error instanceof Error && error.name === "AbortError";
-      // A full disk refuses a vote, and the caller handles that.
-      if (!isCancelled && codeOf(error) !== "PromiseNotKept") this.violations.push(messageOf(error));
+      if (!isCancelled && codeOf(error) !== handledCode) this.violations.push(messageOf(error));
     };
     try {
       const result = call();
