@@ -163,12 +163,14 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
 
     await place.api.delete(place.path("v1", "persistentvolumeclaims", "data-demo-etcd-0"));
     await place.api.delete(place.path("v1", "pods", "demo-etcd-0"));
-    await untilMessage(place, /^StatefulSet demo-etcd cannot create its pods: the pod debug holds the claim/);
+    const listPods = async () => (await place.list("v1", "pods")).map(({ metadata }) => metadata.name);
+    await vi.waitFor(async () => expect(await listPods()).not.toContain("demo-etcd-0"), POLLING);
     // Each failed attempt doubles the StatefulSet controller's pause, which soon exceeds this test's patience.
     for (let attempt = 0; attempt < 20; attempt++)
       await place.api.patch(place.path("apps/v1", "statefulsets", "demo-etcd"), {
         metadata: { annotations: { attempt: `${attempt}` } },
       });
+    await untilMessage(place, /^StatefulSet demo-etcd cannot create its pods: the pod debug holds the claim/);
     await place.api.delete(holder);
     await vi.waitFor(() => place.api.get(place.path("v1", "pods", "demo-etcd-0")), POLLING);
     await place.ready("pikaclusters", "demo");
