@@ -263,11 +263,11 @@ describe("a starting node", () => {
 
   test("exits if its data directory has a newer format", async () => {
     const data = fresh("newer");
-    const identity = JSON.stringify({ formatVersion: 4, clusterId: home().clusterId, nodeId: STRANGER });
+    const identity = JSON.stringify({ formatVersion: 5, clusterId: home().clusterId, nodeId: STRANGER });
     writeFileSync(join(data, "identity.json"), identity);
     const node = startNode({ data });
     expect(await node.ended()).toBe(1);
-    expect(node.output).toContain("format version 4, this program knows 3; start the version that wrote it");
+    expect(node.output).toContain("format version 5, this program knows 4; start the version that wrote it");
     expect(readFileSync(join(data, "identity.json"), "utf8")).toBe(identity);
   });
 
