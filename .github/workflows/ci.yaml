@@ -19,7 +19,7 @@ jobs:
       image: node:26-bookworm
       options: --privileged --init --volume /tmp --volume /lib/modules:/lib/modules:ro
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The upgrade tests build the released commits.
           fetch-depth: 0

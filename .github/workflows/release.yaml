@@ -19,14 +19,14 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
           package-manager-cache: false
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
         with:
           version: v4.2.0
       - name: Fetch the chart repository's index
@@ -39,7 +39,7 @@ jobs:
             echo "PREVIOUS_INDEX=$RUNNER_TEMP/index.yaml" >> "$GITHUB_ENV"
           fi
       - run: make release REPOSITORY="${REPOSITORY,,}"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: out
@@ -55,14 +55,15 @@ jobs:
       packages: write # the image and the charts
       id-token: write # keyless signing
       attestations: write
+      artifact-metadata: write # the record of where the image and the charts are stored
     env:
       # Most of GitHub's plans offer attestations only to public repositories.
       IS_SIGNED: ${{ !github.event.repository.private }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: out
@@ -73,25 +74,25 @@ jobs:
       - id: pushed
         run: make --silent release-publish >> "$GITHUB_OUTPUT"
       - if: env.IS_SIGNED == 'true'
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest@v4
         with:
           subject-name: ${{ steps.pushed.outputs.image }}
           subject-digest: ${{ steps.pushed.outputs.image-digest }}
           push-to-registry: true
       - if: env.IS_SIGNED == 'true'
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest@v4
         with:
           subject-name: ${{ steps.pushed.outputs.chart }}
           subject-digest: ${{ steps.pushed.outputs.chart-digest }}
           push-to-registry: true
       - if: env.IS_SIGNED == 'true'
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest@v4
         with:
           subject-name: ${{ steps.pushed.outputs.cluster-chart }}
           subject-digest: ${{ steps.pushed.outputs.cluster-chart-digest }}
           push-to-registry: true
       - if: env.IS_SIGNED == 'true'
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest@v4
         with:
           subject-path: out/*
       - if: env.IS_SIGNED != 'true'

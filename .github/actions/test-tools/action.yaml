@@ -11,11 +11,11 @@ runs:
     # The test cluster needs it, and the runners do not load it. The job must mount the runner's /lib/modules.
     - run: modprobe br_netfilter
       shell: bash
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with:
         go-version-file: test/kube/binaries/go.mod
         cache: false
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
