@@ -21,7 +21,7 @@ FROM --platform=${BUILDPLATFORM:-linux/amd64} ${BUILD_IMAGE} AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
 COPY bin/install-rocksdb.mjs bin/
-RUN npm ci --no-audit --no-fund --loglevel=error && test -x node_modules/node/bin/node
+RUN npm ci --no-audit --no-fund --loglevel=error
 COPY tsconfig.json rolldown.config.ts ./
 COPY backup backup
 COPY bin bin

@@ -1,9 +1,9 @@
 # What people do here, one target each. `make help` lists them.
-# Everything runs with the Node of node_modules/ (package `node`), whatever Node the shell has.
+# Everything runs with the Node of node_modules/ (the packages `node-bin-*`), whatever Node the shell has.
 # Programs are called by their paths, because Apple's make does not search the PATH that a Makefile exports.
 
 BIN := node_modules/.bin
-NODE := node_modules/node/bin/node
+NODE := $(BIN)/node
 VITEST := $(NODE) node_modules/vitest/vitest.mjs run
 RUN_PART := $(NODE) test/parts/run.ts
 # One worker for each of CI's two cores: tests with real processes have leases and deadlines, which a starved process misses.
@@ -23,7 +23,9 @@ help: ## list the targets
 
 node_modules/.installed: package.json package-lock.json
 	npm ci --no-audit --no-fund --loglevel=error
-	@test -x $(NODE) || { echo "the npm package 'node' did not install its binary: is npm allowed to run install scripts?" >&2; exit 1; }
+	@# Some versions of npm remove this link when they skip the packages of other platforms, which name the same program.
+	@cd $(BIN) && ln -sf ../node-bin-*/bin/node node
+	@test -x $(NODE) || { echo "npm installed no Node binary. It has them for Linux and macOS, and must not omit optional packages." >&2; exit 1; }
 	@touch $@
 
 .PHONY: install

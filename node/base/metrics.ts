@@ -1,12 +1,12 @@
 /**
- * Prometheus metrics, built on prom-client. Names have the form `pika_<process>_<part>_<what>_<unit>`.
+ * Prometheus metrics, built on Prometheus's client library. Names have the form `pika_<process>_<part>_<what>_<unit>`.
  * Each process owns one registry and passes it to its components. There is no global registry.
  * Hot paths update plain numbers, which `observe` reads at scrape time.
- * Observed metrics with labels can have thousands of series. This file formats them in steps, because prom-client would block the
+ * Observed metrics with labels can have thousands of series. This file formats them in steps, because the library would block the
  * thread.
  */
 
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
+import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "@prometheus-io/client";
 import { assert } from "./assert.ts";
 import { DURATION_BOUNDS_MS, type Durations } from "./durations.ts";
 import { SerialQueue } from "./serial-queue.ts";
@@ -110,9 +110,10 @@ export class Metrics {
     this.#preparations.push(prepare);
   }
 
-  /** Registers prom-client's default metrics: the process's memory, CPU, event loop and garbage collection. */
+  /** Registers the library's default metrics: the process's memory, CPU, event loop and garbage collection. */
   observeProcess(prefix: string): void {
-    collectDefaultMetrics({ register: this.#registry, prefix });
+    // By default the library would wake an idle process ten times a second to sample the event loop's utilization.
+    collectDefaultMetrics({ register: this.#registry, prefix, eventLoopUtilizationTimeout: 1000 });
   }
 
   get contentType(): string {

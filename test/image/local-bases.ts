@@ -75,7 +75,7 @@ export function buildLocalBases(builder: ImageBuilder, architecture: string): Re
 
 function fillBuildImage(folder: string): void {
   copyFileSync(findDebian(`debian-${SUITE}.tar`, ["--variant=essential"]), join(folder, "debian.tar"));
-  copyFileSync(join(ROOT, "node_modules/node/bin/node"), join(folder, "node"));
+  copyFileSync(join(ROOT, "node_modules/.bin/node"), join(folder, "node"));
   const npm = execFileSync("sh", ["-c", "readlink -f $(command -v npm)"], { encoding: "utf8" }).trim();
   cpSync(dirname(dirname(npm)), join(folder, "npm"), { recursive: true });
   copyFileSync(AUTHORITIES, join(folder, "ca-certificates.crt"));

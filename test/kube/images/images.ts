@@ -47,7 +47,7 @@ const images: Readonly<Record<keyof typeof IMAGES, Image>> = {
     environment: PROGRAM_LAYOUT.environment,
     user: USER,
     fill: (root) => {
-      putProgram(root, join(ROOT, "node_modules/node/bin/node"), PROGRAM_LAYOUT.node);
+      putProgram(root, join(ROOT, "node_modules/.bin/node"), PROGRAM_LAYOUT.node);
       const { path, text } = PROGRAM_LAYOUT.launcher;
       writeFileSync(join(root, path), text);
       chmodSync(join(root, path), 0o755);
@@ -143,7 +143,7 @@ function productionPackages(): string[] {
       .filter(([path, { dev, devOptional }]) => path !== "" && !dev && !devOptional && existsSync(join(ROOT, path)))
       .map(([path]) => relative("", path))
       // Types are nothing to a program that runs.
-      .filter((path) => !/^node_modules\/(node$|node-bin-|@types\/)/.test(path))
+      .filter((path) => !/^node_modules\/(node-bin-|@types\/)/.test(path))
       .filter((path) => path.lastIndexOf("node_modules/") === 0)
   );
 }

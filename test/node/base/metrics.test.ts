@@ -41,7 +41,7 @@ test("gauges and histograms have labels", async () => {
   expect(metrics.described.map(({ kind }) => kind)).toEqual(["gauge", "histogram"]);
 });
 
-test("observeEach() formats series exactly like prom-client, including special characters in labels", async () => {
+test("observeEach() formats series exactly like the client library, including special characters in labels", async () => {
   const [ours, theirs] = [new Metrics(), new Metrics()];
   const options = { name: "pika_things", help: "things", labels: ["a", "b"] };
   const series = [1.5, -1e21, Infinity, -Infinity].map((value) => [[`"\\\n${value}`, "é"], value] as const);

@@ -34,6 +34,7 @@ export async function buildPackage(folder: string, sources: ReadonlyMap<string, 
   cpSync(join(ROOT, "package.json"), join(folder, "package.json"));
   // The launcher looks for Node beside the package.
   rmSync(join(folder, "../node-bin-here"), { force: true });
-  symlinkSync(join(ROOT, "node_modules/node"), join(folder, "../node-bin-here"));
+  const node = join(ROOT, `node_modules/node-bin-${process.platform}-${process.arch}`);
+  symlinkSync(node, join(folder, "../node-bin-here"));
   return join(folder, "bin/pika");
 }
