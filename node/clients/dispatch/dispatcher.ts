@@ -1,6 +1,6 @@
 /**
  * Decides what happens to each client command. It is one of these:
- * - refused with an error;
+ * - refused with an error, usually by a check of admission.ts;
  * - queued by MULTI;
  * - run as a session command, such as AUTH or INFO;
  * - sent to its slot as a call. The connection's lane (calls/lane.ts) keeps such calls in order.
@@ -10,23 +10,15 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
+import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { BlockingCall } from "../../calls/blocking/blocking-call.ts";
 import type { Calls } from "../../calls/calls.ts";
 import { KeySplit } from "../../calls/multi-slot/key-split.ts";
-import {
-  errorReply,
-  execAbortText,
-  FILLING,
-  failureText,
-  movedText,
-  noTableText,
-  RESTORING,
-} from "../../calls/replies/refusals.ts";
+import { errorReply, execAbortText, failureText, movedText, noTableText } from "../../calls/replies/refusals.ts";
 import { render } from "../../calls/replies/replies.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
-import type { RunningScripts } from "../../calls/scripts/running-scripts.ts";
 import {
   acrossCall,
   type CommandCall,
@@ -38,7 +30,7 @@ import {
 import { readOrderedScan } from "../../commands/keys/key-search.ts";
 import { goesKeyByKey } from "../../commands/multi-slot/key-by-key.ts";
 import type { CommandRegistry } from "../../commands/registry.ts";
-import type { Command, DataCommand, SessionCommand } from "../../commands/table/command.ts";
+import type { DataCommand, SessionCommand } from "../../commands/table/command.ts";
 import { mayBlock } from "../../commands/table/command.ts";
 import {
   ALL_SLOTS,
@@ -49,11 +41,10 @@ import {
   slotOfCommand,
 } from "../../commands/table/key-slots.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
-import { needsAdministrator } from "../../commands/table/permit.ts";
-import { levelTooLowText, MAX_FEATURE_LEVEL, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { redisSlotOf } from "../../meta/slot.ts";
-import { type Decoder, LEAST_ARGUMENT_LIMIT } from "../../resp/decoder.ts";
-import { ERRORS, noPermissionText } from "../../resp/error-texts.ts";
+import type { Decoder } from "../../resp/decoder.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
 import type { AwaitedCommand, Statistics } from "../admin/statistics.ts";
 import type { UserGate } from "../auth/user-gate.ts";
 import type { Client, DispatchResult } from "../client.ts";
@@ -61,6 +52,7 @@ import { redirectionFor } from "../commands/cluster/announced-addresses.ts";
 import type { Session } from "../commands/session.ts";
 import { HIGH_WATER_BYTES } from "../connection/output-limits.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
+import { Admission, flushesNothing } from "./admission.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { DepartureGate } from "./departure-gate.ts";
 import { asksForFrequency, OBJECT_FREQ, PIKA_FREQ } from "./object-freq.ts";
@@ -70,16 +62,8 @@ import { peekPipeline } from "./pipeline-peek.ts";
 import { hasRoomForCall, mayRunEarly } from "./pipelining.ts";
 import { passQuota } from "./quota-gate.ts";
 import { refusalAsWrite } from "./read-only-gate.ts";
-import { isShutOut, usesData } from "./restore-gate.ts";
 import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
 import { hangUpWhenSpread } from "./spread-meanwhile.ts";
-
-const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
-/**
- * The feature level from which a command may have more than LEAST_ARGUMENT_LIMIT arguments.
- * Older nodes refuse such a command, so a restore could not replay it on them.
- */
-const MANY_ARGUMENTS_LEVEL = 5;
 
 export interface DispatcherDeps {
   readonly registry: CommandRegistry<Session>;
@@ -102,7 +86,7 @@ export class Dispatcher {
   readonly #turn: Turn;
   readonly #pause: ClientPause;
   readonly #observers: Observers;
-  readonly #running: RunningScripts;
+  readonly #admission: Admission;
   readonly #scripts: ScriptGate;
   readonly #deps: DispatcherDeps;
 
@@ -113,8 +97,8 @@ export class Dispatcher {
     this.#pause = deps.pause;
     this.departures = deps.departures;
     this.#observers = deps.observers;
-    this.#running = deps.calls.scripting.running;
     this.#scripts = new ScriptGate(deps.calls.scripting);
+    this.#admission = new Admission({ ...deps, running: deps.calls.scripting.running, scripts: this.#scripts });
     this.plans = new Map(deps.registry.all.map((command) => [command, new CommandPlan(command)]));
   }
 
@@ -143,33 +127,11 @@ export class Dispatcher {
     const isFrequencyAsked = found === OBJECT_FREQ && asksForFrequency(client);
     client.lastCommand = plan.command.name;
     if (!session.access.table.exists) session.findTable();
-    if (!plan.command.isNoAuth && !session.access.isAuthenticated) {
-      const error = refusalOfStranger(session.access, plan);
-      if (error !== undefined) return this.#refuseAny(client, argv, error);
-    }
-    const tooMany = session.access.noteCommand(found);
-    if (tooMany !== undefined) return this.#refuseAny(client, argv, tooMany);
-    const { user } = session.access;
-    if (user !== undefined) {
-      const error = this.#deps.users.refusalOf(client, user, { command: found, argv });
-      if (error !== undefined) return this.#refuse(client, error);
-    } else if (found.isAdmin && !session.access.mayAdminister && needsAdministrator(found, argv))
-      return this.#refuse(client, noPermissionText(found.name));
-    if (session.access.table.featureLevel < MAX_FEATURE_LEVEL) {
-      const error = refusalByLevel(found, argv, session.access.table.featureLevel);
-      if (error !== undefined && found.name !== FLUSH_OF_NOTHING.name) return this.#refuse(client, error);
-      if (error !== undefined) plan = new CommandPlan(FLUSH_OF_NOTHING);
-    }
-    if (session.isSubscribed && session.protocol === 2 && !plan.command.traits.includes("forSubscribers")) {
-      const code = plan.command.isExec ? "EXECABORT Transaction discarded because of:" : "ERR";
-      return this.#refuse(client, `${code} Can't execute '${plan.command.name}': ${ONLY_FOR_SUBSCRIBERS}`);
-    }
-    if (session.access.table.isRestoring && isShutOut(session, plan)) return this.#refuseAny(client, argv, RESTORING);
-    if (session.access.table.standby === "filling" && usesData(session, plan))
-      return this.#refuseAny(client, argv, FILLING);
-    const busy = this.#running.isAny ? this.#scripts.refusalWhileBusy(session.access.table, found) : undefined;
-    // The busy script may be this client's own pending command. Commands pipelined after it must wait instead of getting BUSY.
-    if (busy !== undefined) return client.queue.isEmpty ? this.#refuseAny(client, argv, busy) : "whenEmpty";
+    const refusal = this.#admission.findRefusal(client, plan, argv);
+    if (refusal === "whenEmpty") return refusal;
+    if (refusal !== undefined)
+      return refusal.abortsExec ? this.#refuseAny(client, argv, refusal.error) : this.#refuse(client, refusal.error);
+    if (flushesNothing(found, session.access.table.featureLevel)) plan = new CommandPlan(FLUSH_OF_NOTHING);
     if (session.transaction.isOpen && !plan.command.isTransactionControl) {
       const error = refusalAsWrite(client, found) ?? session.transaction.queue(plan, argv);
       if (error !== undefined) return this.#refuse(client, error);
@@ -178,16 +140,7 @@ export class Dispatcher {
       reply.simple("QUEUED");
       return "done";
     }
-    // CLIENT PAUSE must not keep other clients from logging in.
-    if (this.#pause.isActive && !plan.command.isNoAuth) {
-      const commands = plan.command.isExec ? session.transaction.queued : [{ plan, argv }];
-      const isWrite = commands.some(
-        (one) =>
-          one.plan.command.isPausedAsWrite && !this.#scripts.declaresNoWrites(client, one.plan.command.name, one.argv),
-      );
-      if (this.isPaused(client, isWrite)) return "retry";
-    }
-    if (plan.mayServeBlocked && this.departures.holds(client, plan)) return "retry";
+    if (this.#admission.mustWait(client, plan, argv)) return "retry";
     if (isFrequencyAsked) return this.#runData(client, PIKA_FREQ, argv.derive("PIKA", "FREQ", argv.view(2)));
     const { command } = plan;
     return command.scope === "data" ? this.#runData(client, command, argv) : this.#runSession(client, plan, argv);
@@ -204,9 +157,7 @@ export class Dispatcher {
 
   /** Returns whether CLIENT PAUSE delays the client's command. If so, the client is woken when the pause ends. */
   isPaused(client: Client, isWrite: boolean): boolean {
-    const isHeld = this.#pause.isActive && this.#pause.holds(client.session.access.owner?.id, isWrite);
-    if (isHeld) this.#pause.wait(client);
-    return isHeld;
+    return this.#admission.isPaused(client, isWrite);
   }
 
   /**
@@ -237,6 +188,7 @@ export class Dispatcher {
   #runData(client: Client, command: DataCommand, argv: Argv): DispatchResult {
     const { session, queue } = client;
     const { table, user } = session.access;
+    assert(session.access.isAuthenticated, "only a client that has logged in reaches the data");
     let slot = slotOfCommand(command, argv, table);
     if (!table.exists) return this.#refuse(client, noTableText(table.name));
     let isAcross = false;
@@ -337,6 +289,10 @@ export class Dispatcher {
   }
 
   #call(client: Client, call: CommandCall | TaskCall): DispatchResult {
+    assert(
+      client.queue.isEmpty || (call.kind === "command" && !isBlocking(call)),
+      "a task or a blocking command begins only after all earlier commands are answered",
+    );
     const open = client.session.lane.call(call, this.#turn.reply);
     if (open === undefined) return "done";
     const plan = this.plan as CommandPlan;
@@ -419,21 +375,6 @@ export class Dispatcher {
     this.#turn.reply.error(text);
     return "done";
   }
-}
-
-function refusalOfStranger({ table, isLockedOut }: Client["session"]["access"], plan: CommandPlan): string | undefined {
-  return !table.exists && !isLockedOut && plan.command.traits.includes("withoutTable") ? undefined : ERRORS.noAuth;
-}
-
-/** Returns an error text if the command, or one of its options, needs a higher feature level than the cluster has. */
-function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: number): string | undefined {
-  if (command.level > featureLevel) return levelTooLowText(command.name, command.level);
-  if (argv.count > LEAST_ARGUMENT_LIMIT && featureLevel < MANY_ARGUMENTS_LEVEL) {
-    return levelTooLowText(`${command.name} with more than ${LEAST_ARGUMENT_LIMIT} arguments`, MANY_ARGUMENTS_LEVEL);
-  }
-  const option = command.scope === "data" ? command.laterOption : undefined;
-  const isEarly = option !== undefined && option.level > featureLevel && option.isUsed(argv);
-  return isEarly ? levelTooLowText(option.name, option.level) : undefined;
 }
 
 /**
