@@ -1,5 +1,6 @@
 /** The checks (gates) that can delay or refuse a call on a slot that this node serves. To add a gate, add a row to `passGates`. */
 
+import { assert } from "../base/assert.ts";
 import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { Executors } from "../shard/executor.ts";
 import type { KeyLock } from "../shard/long-runs/key-locks.ts";
@@ -126,6 +127,7 @@ function stopOf(verdict: string | undefined): Stop | false {
 function mustDelay(call: SlotCall, throttle: WriteThrottle, deps: GateDeps): boolean {
   const delayMs = deps.writeDelayMs();
   if (delayMs <= 0) return false;
+  assert(call.isWrite, "lagging flushes delay only writes");
   const { table, weightBytes } = call;
   const isSpared = isLight(call) && deps.recentWrites.isSpared(table.id, weightBytes);
   if (!isSpared && throttle.holds(delayMs, deps.turn.number, weightBytes <= LIGHT_BYTES)) return true;

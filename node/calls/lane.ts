@@ -13,6 +13,7 @@
  *    A returned call fails instead if a later call may already have run, and the client could notice the wrong order.
  */
 
+import { assert } from "../base/assert.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import { GIVE_UP_MS } from "./abandoned-calls.ts";
 import { BlockingCall } from "./blocking/blocking-call.ts";
@@ -336,8 +337,11 @@ export class Lane implements CallLane, Pace {
   onState(open: OpenCall, before: CallState): void {
     const { state, call } = open;
     this.#count(open, before, -1);
+    if (state === "working" && this.#workingCount > 0)
+      assert(!this.#isTaken && !worksAlone(call), "only forwarded reads work beside each other");
     this.#count(open, state, 1);
     if (state === "sent") {
+      assert(!this.#mustDrain, "no call is forwarded while the lane waits for its forwarded calls");
       this.#sentBy = this.world.routes.table;
       this.#mustDrain = (call.weightBytes > LARGE_BYTES && !this.window.isWide) || this.#spansLeaders(call);
     } else if (before === "sent") this.#mustDrain = this.window.count > 0 && (this.#mustDrain || state === "waiting");
@@ -357,7 +361,12 @@ export class Lane implements CallLane, Pace {
       head.next = undefined;
       if (head === this.#lastKept) this.#lastKept = undefined;
     }
-    if (this.#head === undefined) this.#tail = undefined;
+    if (this.#head !== undefined) return;
+    this.#tail = undefined;
+    assert(
+      !this.isHeldUp && this.#workingCount === 0 && this.window.count === 0,
+      "a lane without calls counts none, and holds up no new call",
+    );
   }
 
   /** Returns the call after `open` in the list, even if `open` has just been removed from the list's head. */

@@ -3,7 +3,7 @@
  * The executor's outcomes are classified here, in the same way for all callers.
  */
 
-import { present } from "../base/assert.ts";
+import { assert, present } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { mayServeBlocked } from "../commands/table/command.ts";
@@ -122,7 +122,9 @@ export class LocalSlots {
     this.#pace = pace;
     reply.isRedis74 = call.table.isRedis74;
     this.outputLimitBytes = reply.outputLimitBytes = pace.outputLimitBytes ?? Number.POSITIVE_INFINITY;
+    const mark = reply.length;
     const attempt = isUntimed ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);
+    assert(attempt === "done" || reply.length === mark, "a call that is not done has written no reply");
     this.#pace = undefined;
     this.outputLimitBytes = outerLimitBytes;
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;

@@ -43,10 +43,15 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
 
   execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
     const { activity } = this.node;
+    const { index } = this.log;
     activity.enter(this.log.table, command.activityCode);
     // No `finally` is needed, because `#execute` catches everything that a command throws.
     const outcome = this.#execute(command, argv, reply);
     activity.leave();
+    if (this.log.index !== index) {
+      assert(outcome === "done", "a command that misses the cache, blocks or fails is not logged");
+      assert(!this.isReadOnly, "no command is logged in a read-only table");
+    }
     return outcome;
   }
 
@@ -149,6 +154,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   }
 
   executePrepared(write: PreparedWrite, reply: ReplyWriter): "done" | "miss" | "refused" {
+    assert(this.isLeading && !this.isReadOnly, "only the leader of a writable table executes a prepared write");
     const mark = reply.begin();
     this.begin(0);
     const checkCeiling = (wouldGrow: () => boolean) => this.node.checkCeiling(this.table, wouldGrow);
