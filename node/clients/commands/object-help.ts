@@ -5,8 +5,8 @@ import { ANY_TIME, defineSessionCommands } from "./session-rows.ts";
 
 const help = answerHelp("OBJECT", [
   ["ENCODING <key>", "Return the encoding that Redis would give the value of <key>."],
-  ["FREQ <key>", "Return the access frequency of <key>; it is not tracked."],
-  ["IDLETIME <key>", "Return the seconds since <key> was last used; they are not tracked."],
+  ["FREQ <key>", "Return the estimated access frequency of <key>, with an LFU policy or directly after a SCAN."],
+  ["IDLETIME <key>", "Return 0: the time since <key> was last used is not tracked."],
   ["REFCOUNT <key>", "Return the number of references to the value of <key>: always 1."],
 ]);
 
