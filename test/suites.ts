@@ -32,7 +32,7 @@ const SLOW = [
 /** A file belongs to the first project that takes it. */
 const PROJECTS = {
   long: matches(
-    "test/{sweep,stops,prometheus,image,flux,cloud}/**",
+    "test/{sweep,stops,prometheus,image,flux,cloud,object-stores}/**",
     "test/{migration/migration,programs/logins,standby/standby}.test.ts",
     "test/releases/{older-releases,archived-upgrade}.test.ts",
     "test/packaging/{installed-from-git,whole-release}.test.ts",

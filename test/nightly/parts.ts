@@ -62,6 +62,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   migration: long("migration"),
   administrator: (draw) => long("administrator", `ARGS=--count ${times(120, draw)}`)(draw),
   standby: long("standby"),
+  minio: long("minio"),
   "kube-chart": long("kube-chart"),
   "kube-data": long("kube-data"),
   "kube-faults": long("kube-faults"),

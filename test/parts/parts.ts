@@ -63,6 +63,10 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
     about: "the operator is killed before and after each of its writes",
     args: [VITEST, "run", "--maxWorkers=3", "test/sweep/"],
   },
+  minio: {
+    ...tests(["object-stores/"], "backups on a real MinIO, also through Squid"),
+    packages: ["/usr/sbin/squid:squid"],
+  },
   prometheus: tests(["prometheus/"], "the dashboard and the alerts in a real Prometheus, under load and faults"),
   flux: tests(["flux/"], "Flux's engine applies, prunes and waits on a control plane"),
   "kube-install": onKubernetes("install", "installation and everyday use"),
