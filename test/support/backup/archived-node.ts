@@ -1,4 +1,4 @@
-/** For tests of restores: a node in this process that is archived into a directory on request. */
+/** A node in the test's process whose data a test can archive into a directory, for tests of restores. */
 
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +21,7 @@ const RUN = "0".repeat(16);
 const PART_BYTES = 256 * 1024;
 const TIME_AT = 24;
 
-/** Resolves with a time that all earlier writes are within, and no later one. */
+/** Returns a wall-clock time that is later than all earlier writes, and earlier than all later writes. */
 export async function markMoment(): Promise<number> {
   const timeMs = clock.wallMs() + 2;
   await waitFor(() => clock.wallMs() > timeMs + 2);
@@ -38,7 +38,7 @@ class LimitedClock extends SystemClock {
 }
 
 export class ArchivedNode {
-  /** A test sets its limit so that keys outlive the test's next steps, however slow these are. */
+  /** The node's clock. A test sets its `limitMs` to keep keys from expiring during slow steps. */
   readonly clock: LimitedClock;
   readonly directory = mkdtempSync(join(tmpdir(), "pika-archive-"));
   readonly node: LiveNode;
@@ -71,13 +71,13 @@ export class ArchivedNode {
     return `file://${this.directory}`;
   }
 
-  /** The paths of the objects whose keys match, in order. */
+  /** Returns the sorted file paths of the archive objects whose keys match `pattern`. */
   paths(pattern: RegExp): string[] {
     const keys = readdirSync(this.directory, { recursive: true, encoding: "utf8" }).filter((key) => pattern.test(key));
     return keys.sort().map((key) => join(this.directory, key));
   }
 
-  /** Makes the base copies. Once, before the first `seal`. */
+  /** Writes a base copy of each slot to the archive. Call it once, before the first `seal`. */
   async copy(): Promise<void> {
     const timeMs = await markMoment();
     for (const replica of this.node.plane.replicas.all()) {
@@ -104,7 +104,10 @@ export class ArchivedNode {
     }
   }
 
-  /** Stores the log up to now, and resolves with that time. @param lostSlot as if a failover had lost its new entries. */
+  /**
+   * Archives all new log entries as one log object, and returns the time up to which the archive can then be restored.
+   * @param lostSlot a slot whose new entries are left out, as if a failover had lost them.
+   */
   async seal(lostSlot?: number): Promise<number> {
     const timeMs = await markMoment();
     const body = new ByteWriter();

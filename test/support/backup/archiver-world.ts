@@ -1,6 +1,7 @@
 /**
- * An archiver beside three real data planes, over a network and a store in memory, in virtual time. The test replicates by
- * hand, so it decides what a failover loses. `restore` reads the archive in a way of its own: it follows the entries' CRCs.
+ * Runs a real archiver against three real data planes, with an in-memory network and object store, in virtual time.
+ * The test triggers replication itself, so it decides which writes a failover loses.
+ * `restore` checks the archive independently of the product's restore code, by following the chain of the entries' CRCs.
  */
 
 import { unpackDocument } from "../../../backup/archive/container.ts";
@@ -46,7 +47,7 @@ export const ORDERS: TopologyTable = {
 export const FOLDER = tableFolder(CLUSTER, ORDERS);
 const NODES = [0, 1, 2];
 const STEP_MS = 50;
-/** Virtual time races ahead while compression takes real time, so no deadline may count in it. */
+/** A timeout that never expires. Virtual time advances quickly while compression takes real time, so real timeouts would fire. */
 const NEVER_MS = 1000 * DAY_MS;
 const DEADLINE_MS = 40_000;
 
@@ -55,9 +56,9 @@ export interface RunningArchiver {
   readonly links: MemoryLink[];
   readonly nodeLinks: NodeLinks;
   stop(): Promise<void>;
-  /** Resolves when it has ended. The caller lets the time pass. */
+  /** Signals the archiver to stop, and resolves when it has. Unlike with `stop`, the caller must advance the virtual clock. */
   signalStop(): Promise<void>;
-  /** Nothing that it does from now on reaches the store or a node. */
+  /** Simulates a crash: no further request of this archiver reaches the store or a node. */
   kill(): void;
 }
 
@@ -68,17 +69,17 @@ export class ArchiverWorld {
   readonly offsetsMs = { nodes: [0, 0, 0], archiver: 0, store: 0 };
   readonly machines = NODES.map((node) => new ReplicaMachine(this.#clockAt(() => this.offsetsMs.nodes[node] ?? 0)));
   readonly archivers: RunningArchiver[] = [];
-  /** Where each slot's log ended after each write, oldest first. */
+  /** The last log position of each slot after every write and every failover, oldest first. */
   readonly history: { readonly timeMs: number; readonly positions: readonly LogPosition[] }[] = [];
   wanted: WantedBackup[] | undefined = [];
   isManagerUp = true;
-  /** Where the manager says that the windows of an earlier archiver ended. */
+  /** The end of the restorable windows that an earlier archiver reported, as the manager passes it on to a new archiver. */
   reportedMs = 0;
   table: TopologyTable | undefined = ORDERS;
   leader = 0;
   epoch = 1;
   featureLevel = 3;
-  /** The level of the nodes' entries. */
+  /** The feature level of the log entries that the nodes write. */
   entryLevel = 1;
   readonly #prng: Prng;
   readonly #ends = NODES.map(() => new ArchiveEnds({ clock: this.clock, logger: silentLogger }));
@@ -131,7 +132,7 @@ export class ArchiverWorld {
     });
   }
 
-  /** What the newest archiver says about the table. */
+  /** The newest archiver's report on the table. */
   get report(): TableBackup | undefined {
     return this.archivers.at(-1)?.archiver.report.tables[0];
   }
@@ -210,7 +211,7 @@ export class ArchiverWorld {
     return running;
   }
 
-  /** Breaks the links of all archivers to a node. Returns how to make new ones. */
+  /** Breaks the links from all archivers to a node. Returns a function that reconnects them. */
   cut(node: number): () => void {
     for (const { links } of this.archivers) links[node]?.break();
     return () => {
@@ -218,7 +219,7 @@ export class ArchiverWorld {
     };
   }
 
-  /** Writes to all slots in a millisecond of its own, and returns that. */
+  /** Makes `count` writes in each slot, and returns their timestamp. No other call of `write` uses the same millisecond. */
   async write(count = 3, { isReplicated = true } = {}): Promise<number> {
     await this.clock.advanceAsync(2);
     const leader = this.machine(this.leader);
@@ -233,7 +234,7 @@ export class ArchiverWorld {
     return timeMs;
   }
 
-  /** What `node` lacks is lost. */
+  /** Makes `node` the leader of all slots. The writes that have not been replicated to it are lost. */
   async failOver(node: number): Promise<void> {
     await this.clock.advanceAsync(2);
     const old = this.machine(this.leader);
@@ -248,7 +249,7 @@ export class ArchiverWorld {
     }
   }
 
-  /** Gives a follower the leader's snapshot, so that its log begins there. */
+  /** Installs the leader's snapshot on a follower, whose log then begins at the snapshot's position. */
   async recopy(follower: ReplicaMachine, slot: number): Promise<void> {
     const copy = async () => {
       const source = await this.machine(this.leader).replica(slot).openSnapshot();
@@ -261,7 +262,7 @@ export class ArchiverWorld {
     await this.finish(copy());
   }
 
-  /** Lets virtual time pass until `isReached`. Compression and hashing take real time meanwhile. */
+  /** Advances virtual time until `isReached` returns a truthy value. Fails after `DEADLINE_MS` of real time. */
   async until(isReached: () => unknown): Promise<void> {
     const real = new SystemClock();
     const deadlineMs = real.monotonicMs() + DEADLINE_MS;
@@ -279,13 +280,13 @@ export class ArchiverWorld {
     return await work;
   }
 
-  /** Waits until the store covers the present. */
+  /** Waits until the archiver reports that the table can be restored up to the current time. */
   async archived(): Promise<void> {
     const nowMs = this.clock.wallMs();
     await this.until(() => (this.report?.windows.at(-1)?.untilMs ?? 0) >= nowMs);
   }
 
-  /** The positions and digests of a machine that was filled from the archive up to `timeMs`. */
+  /** Restores the archive up to `timeMs` into a new data plane, and returns each slot's log position and data digest. */
   async restore(timeMs: number): Promise<{ positions: LogPosition[]; digests: string[] }> {
     const objects = [...this.store.objects]
       .map(([key, bytes]) => ({ key, bytes }))
@@ -331,7 +332,7 @@ export class ArchiverWorld {
     return { positions: this.slots.map((slot) => machine.replica(slot).last), digests: await this.#digests(machine) };
   }
 
-  /** What `restore` must give for the present. */
+  /** Returns the leader's current log positions and data digests. A `restore` to the current time must return the same. */
   async current(): Promise<{ positions: readonly LogPosition[]; digests: string[] }> {
     const leader = this.machine(this.leader);
     return { positions: this.slots.map((slot) => leader.replica(slot).last), digests: await this.#digests(leader) };

@@ -3,7 +3,7 @@ import type { ArchiverWorld } from "./archiver-world.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** Resolves when the retention has run once more after `start`, and waits for its next hour. */
+/** Calls `start`, and resolves when the archiver has finished a retention pass and set the timer for its next hourly pass. */
 export async function awaitRetention(world: ArchiverWorld, start: () => unknown): Promise<void> {
   const after = vi.spyOn(world.clock, "after");
   await start();

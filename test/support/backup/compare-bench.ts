@@ -1,4 +1,4 @@
-/** Runs `pika compare` in this process, without pauses and with a tolerance that a slow machine does not exceed. */
+/** Runs `pika compare` in the test's process, with no settle delay and an expiry tolerance large enough for slow machines. */
 
 import { expect } from "vitest";
 import { runCompare } from "../../../migrate/compare/run-compare.ts";
@@ -43,7 +43,7 @@ export async function compareAsText(source: string, target: string, more: More =
   return { isEqual, text: written.join("") };
 }
 
-/** Returns the document of `-o json`. */
+/** Runs `pika compare -o json`, and returns the parsed report. */
 export async function compare(source: string, target: string, more: More = {}): Promise<Report> {
   const { isEqual, text } = await compareAsText(source, target, { ...more, isJson: true });
   const report = JSON.parse(text) as Report;

@@ -1,4 +1,4 @@
-/** Counts the requests that S3 would get for the calls of a store. A listing makes one for each page that is read. */
+/** Wraps an object store, and counts the requests that its calls would send to S3. A listing counts once for each page read. */
 
 import type { ListCall, ListedObject, ObjectStore, StoreCall } from "../../../backup/store/object-store.ts";
 import type { StoreOperation } from "./memory-object-store.ts";
@@ -17,7 +17,7 @@ export class CountingStore implements ObjectStore {
     this.label = store.label;
   }
 
-  /** The counts since the last call. */
+  /** Returns the request counts since the last call, and resets them. */
   takeCounts(): RequestCounts {
     const counts = this.#counts;
     this.#counts = { put: 0, get: 0, list: 0, delete: 0 };

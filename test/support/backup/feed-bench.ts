@@ -8,7 +8,7 @@ import type { OperatingError } from "../../../node/base/errors.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 
 export interface Heard {
-  /** Sorted, each once. A key whose database is known is written as `database/key`. */
+  /** The changed keys, sorted and without duplicates. A key is written as `database/key` if the feed reports its database. */
   readonly keys: readonly string[];
   readonly resets: readonly string[];
 }
@@ -16,7 +16,7 @@ export interface Heard {
 export interface RecordedFeed {
   readonly feed: ChangeFeed;
   readonly failures: readonly OperatingError[];
-  /** Waits for a barrier, and returns what was heard since the last call. */
+  /** Waits until the feed has delivered all earlier changes, and returns the events since the last call. */
   take(): Promise<Heard>;
 }
 

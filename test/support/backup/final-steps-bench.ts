@@ -1,4 +1,4 @@
-/** The final steps of a following import between two servers, without the follower. */
+/** Runs only the final steps of `pika import --follow` between two servers, without the part that follows changes. */
 
 import { onTestFinished } from "vitest";
 import type { FinalOutcome } from "../../../migrate/import/follow/ports.ts";
@@ -32,7 +32,9 @@ export async function startSteps(
   return steps;
 }
 
-/** The outcome with its keys as sorted texts. `differing` has all keys that must be copied again. */
+/**
+ * Awaits the outcome, and converts its keys to sorted strings. In the result, `differing` has all keys that must be copied again.
+ */
 export async function reported(pending: Promise<FinalOutcome>) {
   const { differing, unequal = [], busyKeys = [], ...rest } = await pending;
   const textsOf = (names: FinalOutcome["differing"]) => [...new Set(names.map(({ key }) => String(key)))].sort();

@@ -1,4 +1,4 @@
-/** `pika import --follow` and `pika import finish` in this process. */
+/** Runs `pika import --follow` and `pika import finish` in the test's process. */
 
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
@@ -15,7 +15,7 @@ export function newStateFile(): string {
   return join(makeFolder(), "state.json");
 }
 
-/** A table whose URL refuses PIKA LOGS, as an older cluster does. */
+/** Starts a table whose `url` points to a proxy that makes PIKA LOGS fail, as it does on an older cluster. */
 export async function startTableWithoutLogs(): Promise<TestEnd> {
   const table = await startTable();
   return {
@@ -33,7 +33,10 @@ export function createDeps() {
   return { lines, stop, deps: { clock: new SystemClock(), output, random: () => 0, signal: stopping.signal } };
 }
 
-/** `result` is whether all was copied, or the message of what was thrown. */
+/**
+ * Starts `pika import --follow`. `result` resolves to whether everything was copied, or to the message of the error thrown.
+ * `copied` waits for the end of the first full pass.
+ */
 export function follow(source: GivenEnd, target: GivenEnd, more: Partial<FollowOptions> & { stateFile: string }) {
   const { lines, stop, deps } = createDeps();
   const options = { source, target, deletesExtra: false, patienceSeconds: 20, ...more };
@@ -51,7 +54,7 @@ export async function finish(stateFile: string): Promise<{ result: boolean | str
   return { result: await finishImport({ stateFile }, deps).catch(messageOf), lines };
 }
 
-/** Repeats `write` without a break while `work` runs. */
+/** Calls `write` in a loop for as long as `work` runs. */
 export async function whileWriting<Result>(
   write: () => Promise<unknown>,
   work: () => Promise<Result>,

@@ -1,4 +1,4 @@
-/** What tests of `pika import` need: redis-servers on ports, a proxy that changes or cuts what passes, and a run of it. */
+/** Helpers for tests of `pika import`: source and target servers, a proxy that can rewrite commands, and an import runner. */
 
 import { spawn } from "node:child_process";
 import { hash } from "node:crypto";
@@ -20,7 +20,7 @@ import { freePort } from "../free-port.ts";
 import { LiveNode, type LiveNodeOptions } from "../nodes/live-node.ts";
 import { waitFor } from "../wait-for.ts";
 
-/** A server that ends with the test that started it. */
+/** The source or the target of an import: a server with a connected client. It lasts until the end of the test. */
 export interface TestEnd {
   readonly port: number;
   readonly url: string;
@@ -65,10 +65,13 @@ export async function startTable(options: LiveNodeOptions = {}): Promise<TestEnd
   return await openEnd(node.port);
 }
 
-/** Gives the command to pass on in place of one. `cut` passes it on as it is, and breaks the connection before its reply. */
+/**
+ * Returns the command that the proxy forwards instead of `command`.
+ * With "cut", the proxy forwards the original, and closes the client's connection before the reply.
+ */
 export type Rewrite = (command: readonly string[]) => readonly string[] | "cut";
 
-/** Returns the proxy's URL. `connection` lets `rewrite` tell the proxy's clients apart. */
+/** Starts a proxy for the server `to`, and returns its URL. `rewrite` can use `connection` to tell the proxy's clients apart. */
 export async function startProxy(
   to: TestEnd,
   rewrite: (command: readonly string[], connection: object) => ReturnType<Rewrite>,
@@ -101,7 +104,7 @@ export async function startProxy(
 }
 
 export interface ImportRun {
-  /** Whether all was copied, or the message of what was thrown. */
+  /** Whether everything was copied, or the message of the error that the import threw. */
   readonly result: boolean | string;
   readonly text: string;
 }
@@ -122,7 +125,7 @@ export async function importBetween(
   return { result, text: written.join("") };
 }
 
-/** Each key with a digest of its value, and whether it expires. */
+/** Returns, for each key on the servers, its type, a digest of its value, and whether it has an expiry. */
 export async function readAll(...ends: readonly TestEnd[]): Promise<Record<string, unknown>> {
   const all: Record<string, unknown> = {};
   for (const { ask } of ends) {

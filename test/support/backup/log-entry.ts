@@ -1,4 +1,4 @@
-/** Log entries for the tests of what a restore reads from them. */
+/** Builds binlog entries for tests of the code that reads them during a restore. */
 
 import { Argv } from "../../../node/base/argv.ts";
 import {
@@ -12,7 +12,7 @@ import {
   writeHeader,
 } from "../../../node/binlog/entry.ts";
 
-/** One entry with a command for each line, or a noop without any. */
+/** Returns one entry with a command for each line. Without lines, returns a no-op entry. */
 export function entryOf(...lines: readonly string[]): Buffer {
   const commands = lines.map((line) => Argv.of(...line.split(" ")));
   const buf = Buffer.alloc(commands.reduce((sum, argv) => sum + commandSizeBytes(argv), ENTRY_HEADER_BYTES));

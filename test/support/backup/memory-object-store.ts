@@ -5,14 +5,17 @@ import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 
 export type StoreOperation = "put" | "get" | "list" | "delete";
 
-/** By an object's bytes, so that stores which share `objects` share the times. An object that a test has set has none. */
+/**
+ * The time at which each object was stored. The key is the object's buffer, so stores that share `objects` also share the times.
+ * An object that a test put directly into `objects` has no time.
+ */
 const storedTimes = new WeakMap<Buffer, number>();
 
 export class MemoryObjectStore implements ObjectStore {
   readonly label = "memory://archive";
   /** Tests may read, damage and delete objects here. */
   readonly objects: Map<string, Buffer>;
-  /** Runs before each call. It may throw to fail the call, or return a promise to hold it. */
+  /** Runs before each call. The hook can throw to fail the call, or return a promise to delay it. */
   before: (operation: StoreOperation, key: string, maxBytes?: number) => unknown = () => undefined;
   clock: Pick<Clock, "wallMs"> = new SystemClock();
 

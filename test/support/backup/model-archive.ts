@@ -1,6 +1,6 @@
 /**
- * A table's leaders and its archivers in miniature, writing a real archive into memory. The archivers' decisions are those
- * of the real TableLog. A slot's data is the list of its entries' CRCs, so a restore can be compared with what happened.
+ * A small model of a table's leaders and archivers that writes a real archive into memory. The archivers use the real `TableLog`
+ * for their decisions. A slot's data is just its list of log entries, so a restore can be checked by their CRCs.
  */
 
 import { crc32 } from "node:zlib";
@@ -44,7 +44,7 @@ interface Entry {
 interface Slot {
   term: number;
   entries: Entry[];
-  /** The logs that failovers replaced. */
+  /** The logs of the slot's earlier leaders, each with the time of the failover that replaced it. */
   readonly former: { readonly entries: readonly Entry[]; readonly untilMs: number }[];
 }
 
@@ -85,13 +85,13 @@ export class ModelArchive {
     return this.archivers[0] as Archiver;
   }
 
-  /** Without a command line, the entry is a noop. */
+  /** Appends one entry with these commands to the slot's log. Without commands, the entry is a no-op. */
   write(slot: number, ...lines: readonly string[]): void {
     this.nowMs++;
     this.#append(slot, entryOf(...lines));
   }
 
-  /** One transaction with an entry in each of the slots. */
+  /** Writes one multi-slot transaction, as a group of linked entries with one entry in each of `slots`. */
   writeGroup(slots: readonly number[], line: string): void {
     this.nowMs++;
     const links = slots.map((slot) => {
@@ -105,7 +105,7 @@ export class ModelArchive {
     }
   }
 
-  /** The positions of the entries that the slot's leader has now. */
+  /** Returns the positions of all entries in the log of the slot's current leader. */
   positionsOf(slot: number): LogPosition[] {
     return (this.#slots[slot] as Slot).entries.map(({ position }) => position);
   }
@@ -131,14 +131,14 @@ export class ModelArchive {
     state.term++;
   }
 
-  /** The leader that the last failover replaced leads again, with the log that it had. */
+  /** Fails the slot over to its previous leader, which still has its old log, including the entries lost in the last failover. */
   failBack(slot: number): void {
     const { entries } = (this.#slots[slot] as Slot).former.at(-1) ?? (this.#slots[slot] as Slot);
     this.failOver(slot, 0);
     (this.#slots[slot] as Slot).entries = [...entries];
   }
 
-  /** Starts an archiver that continues the archive, in place of the one with this number. */
+  /** Starts a new archiver that resumes from the stored archive, and puts it at index `at` of `archivers`. */
   async startArchiver(at: number): Promise<void> {
     const archiver = this.#newArchiver();
     const keys = await newestLogKeys(this.store, this.folder, { count: 4 });
@@ -147,7 +147,10 @@ export class ModelArchive {
     this.archivers[at] = archiver;
   }
 
-  /** As when the leader no longer has the entries that the archiver needs. */
+  /**
+   * Simulates a leader that has discarded entries which the archiver still needs.
+   * The archiver skips to the end of the slot's log.
+   */
   loseLog({ log }: Archiver, slot: number): void {
     log.restart(slot, this.#slots[slot]?.entries.at(-1)?.position ?? ORIGIN);
   }
@@ -169,7 +172,7 @@ export class ModelArchive {
     archiver.copies.push({ slot, timeMs: ++this.nowMs, logAfterMs: archiver.log.sealedMs, entries });
   }
 
-  /** Stores the copies also if a failover has voided them. */
+  /** Stores the base copies that `beginCopy` started, even those whose last entries a failover has since discarded. */
   async finishCopies(archiver: Archiver): Promise<void> {
     for (const { slot, timeMs, logAfterMs, entries } of archiver.copies.splice(0)) {
       const folder = names.baseFolder(this.folder, slot, { timeMs, run: archiver.run });
@@ -189,7 +192,7 @@ export class ModelArchive {
     }
   }
 
-  /** Returns the key of the new log object. */
+  /** Stores the entries that the archiver has fetched as a new log object, and returns that object's key. */
   async seal(archiver: Archiver): Promise<string> {
     const sealed = archiver.log.seal();
     const key = names.logKey(this.folder, { timeMs: sealed.timeMs, run: archiver.run });
@@ -198,7 +201,10 @@ export class ModelArchive {
     return key;
   }
 
-  /** Fetches everything, copies the slots that need it or all, and seals. */
+  /**
+   * Brings the archive up to date: fetches all entries, stores base copies where needed, and stores a log object.
+   * With `copiesAll`, every slot gets a new base copy. Returns the log object's key.
+   */
   async catchUp(archiver: Archiver, copiesAll = false): Promise<string> {
     for (const slot of this.#slots.keys()) {
       this.fetch(archiver, slot);
@@ -210,7 +216,10 @@ export class ModelArchive {
     return this.seal(archiver);
   }
 
-  /** An hour passes, each slot gets an entry, and the first archiver stores them. Returns the end of the window. */
+  /**
+   * Advances time by an hour, writes one entry to each slot, and has the first archiver store them.
+   * Returns the new log object's key, and the latest time that can be restored.
+   */
   async passHour({ copies = false } = {}): Promise<{ readonly key: string; readonly timeMs: number }> {
     this.nowMs += HOUR_MS;
     for (const slot of this.#slots.keys()) this.write(slot);
@@ -218,7 +227,7 @@ export class ModelArchive {
     return { key, timeMs: this.first.stored?.window?.untilMs ?? 0 };
   }
 
-  /** Names the latest moment of the first archiver, if it has one. */
+  /** Creates a named backup at the latest time that the first archiver has stored. Returns false if there is no such time. */
   async nameBackup(name: string): Promise<boolean> {
     const { stored } = this.first;
     if (stored?.window === undefined) return false;
@@ -228,7 +237,7 @@ export class ModelArchive {
     return true;
   }
 
-  /** Makes every archiver's next log objects promise nothing before the horizon. */
+  /** Has every archiver store a log object whose restorable windows exclude the time before `horizonMs`, as retention does. */
   async clip(horizonMs: number): Promise<void> {
     for (const archiver of this.archivers) {
       archiver.log.horizonMs = horizonMs;
@@ -236,7 +245,9 @@ export class ModelArchive {
     }
   }
 
-  /** @param write replaces the writing of a noop. */
+  /**
+   * Performs one random action, such as a write, a fetch or a failover. @param write makes a write. The default writes a no-op.
+   */
   async takeRandomStep(random: Prng, write = (slot: number) => this.write(slot)): Promise<void> {
     const slot = random.nextBelow(this.table.slots);
     const archiver = this.archivers[random.nextBelow(this.archivers.length)] as Archiver;
@@ -256,12 +267,12 @@ export class ModelArchive {
     }
   }
 
-  /** The times of the entries that the slot's leader has now. */
+  /** Returns the timestamps of all entries in the log of the slot's current leader. */
   timesOf(slot: number): number[] {
     return (this.#slots[slot] as Slot).entries.map(({ nowMs }) => nowMs);
   }
 
-  /** The times at which something happened in these spans, and their ends. */
+  /** Returns the times that are worth restoring to: both ends of each span, and the time of every entry within it. */
   momentsIn(spans: LogHeader["windows"]): number[] {
     const entries = this.#slots.flatMap((slot) => [slot, ...slot.former].flatMap((log) => log.entries));
     const times = [...new Set(entries.map(({ nowMs }) => nowMs))];
@@ -272,7 +283,10 @@ export class ModelArchive {
     ]);
   }
 
-  /** Restores the moment, and expects each slot to have what one of its leaders had then. Throws as a restore would. */
+  /**
+   * Restores the moment that `query` selects, and asserts that each slot has the log that one of its leaders had at that time.
+   * Throws the same errors as a real restore.
+   */
   async expectRestore(query: Partial<MomentQuery>, store: ObjectStore = this.store): Promise<void> {
     const moment = await findMoment(store, { table: this.table.name, ...query });
     const { bases, logs, ends } = await walkChains(store, moment);
@@ -302,7 +316,7 @@ export class ModelArchive {
     }
   }
 
-  /** Changes one byte of an object; a negative offset counts from its end. */
+  /** Flips one bit of an object, in the byte at `offset`. A negative offset counts from the object's end. */
   damage(key: string, offset: number): void {
     const bytes = Buffer.from(this.store.objects.get(key) as Buffer);
     const at = (offset + bytes.length) % bytes.length;
@@ -319,7 +333,7 @@ export class ModelArchive {
   }
 }
 
-/** Some of the items, drawn without repeats. */
+/** Returns up to `count` random items, drawn without replacement. */
 export function drawSome<T>(random: Prng, items: readonly T[], count: number): T[] {
   const left = [...items];
   return Array.from(

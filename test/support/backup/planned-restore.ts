@@ -1,4 +1,4 @@
-/** What `pika restore` would replay from an ArchiverWorld's store, by the product's own reader and cut. */
+/** Computes which log entries `pika restore` would replay from an `ArchiverWorld`, using the real `ArchiveReader` and `Cut`. */
 
 import { readNewestLog } from "../../../backup/archive/catalog.ts";
 import { latestEntryMs } from "../../../backup/archive/core/named-place.ts";
@@ -19,7 +19,7 @@ export class PlannedRestore {
     this.plan = plan;
   }
 
-  /** The restoring machine's clock shows 1970. */
+  /** Plans a restore. The reader's clock is set to 1970, so the result cannot rely on the restoring machine's clock. */
   static async begin(
     { store }: Pick<ArchiverWorld, "store">,
     query: Omit<MomentQuery, "table"> = {},
@@ -54,8 +54,8 @@ export function indexesAt(world: ArchiverWorld, timeMs: number): number[] {
 }
 
 /**
- * Makes `count` writes, waits until they are archived, and returns the correct current time.
- * It compares log positions rather than windows, because a wrong clock can extend a window into the future.
+ * Makes `count` writes, waits until they are archived, and returns the true current time, without any simulated clock offset.
+ * The wait compares log positions, because a wrong clock can extend the archive's restorable window into the future.
  */
 export async function writeAndStore(world: ArchiverWorld, count = 3): Promise<number> {
   const wanted = indexesAt(world, await world.write(count));

@@ -17,7 +17,7 @@ async function sendAll(end: TestEnd, commands: readonly (readonly string[])[]): 
   if (error !== undefined) throw new Error(JSON.stringify(error));
 }
 
-/** 40 keys in three databases, and a function library. */
+/** Writes 40 random and fixed keys to three databases, and loads a function library. */
 export async function fillSmall(end: TestEnd, seed: number): Promise<void> {
   const random = new Prng(seed);
   for (const [index, key] of ["", "\xff\r\n{}", "12345", ...numbered(30, "key ")].entries()) {
@@ -39,7 +39,7 @@ export async function fillSmall(end: TestEnd, seed: number): Promise<void> {
   ]);
 }
 
-/** Six keys, one of each type, each too large for one RESTORE. */
+/** Writes six keys, one of each type. Each is too large to be imported with a single RESTORE. */
 export async function fillLarge(end: TestEnd): Promise<void> {
   const wide = numbered(1200).map((name) => name.padEnd(4000, "x"));
   await sendAll(end, [
@@ -70,7 +70,9 @@ export async function fillLarge(end: TestEnd): Promise<void> {
   ]);
 }
 
-/** The keys of the databases that `fillSmall` uses with their values and exact expiries, and the libraries. */
+/**
+ * Returns all keys in the databases that `fillSmall` uses, with value digests and exact expiries, and the reply of its function.
+ */
 export async function readEverything(end: TestEnd): Promise<unknown> {
   const databases: unknown[] = [];
   for (const database of DATABASES) {

@@ -14,7 +14,7 @@ import type { ImportDeps } from "../../../operator/redis/patience.ts";
 import { waitFor } from "../wait-for.ts";
 import { type ImportRun, makeFolder, startProgram, type TestEnd } from "./import-bench.ts";
 
-/** A string is hex digits, with any spaces between them. */
+/** Input for `bytesOf`. A string is read as hex digits, ignoring spaces. The parts of an array are concatenated. */
 export type Bytes = string | Buffer | readonly Bytes[];
 
 export function bytesOf(bytes: Bytes): Buffer {
@@ -32,20 +32,20 @@ export function text(value: string | Buffer): Buffer {
   return Buffer.concat([length(bytes.length), bytes]);
 }
 
-/** Eight bytes, little-endian. */
+/** Encodes an RDB timestamp as eight little-endian bytes. */
 export function time(value: number): Buffer {
   const bytes = Buffer.alloc(8);
   bytes.writeBigInt64LE(BigInt(value));
   return bytes;
 }
 
-/** @param typeAndValue as in a payload of DUMP. */
+/** Encodes one key of an RDB file. @param typeAndValue the type byte followed by the value, as in a DUMP payload. */
 export function key(name: string, typeAndValue: Bytes): Buffer {
   const bytes = bytesOf(typeAndValue);
   return bytesOf([bytes.subarray(0, 1), text(name), bytes.subarray(1)]);
 }
 
-/** Versions from 80 on are Valkey's. */
+/** Builds an RDB file: the header, `records`, the end marker and the checksum. Versions from 80 on get Valkey's header. */
 export function rdbFile(version: number, records: Bytes): Buffer {
   const magic = version >= 80 ? `VALKEY0${version}` : `REDIS${String(version).padStart(4, "0")}`;
   const body = bytesOf([Buffer.from(magic), records, "ff"]);
@@ -69,14 +69,14 @@ export function saveFile(bytes: Buffer): string {
   return path;
 }
 
-/** Returns the path of the file. */
+/** Runs SAVE on the server, and returns the path of its RDB file. */
 export async function saveFrom(server: TestEnd): Promise<string> {
   const [saved, directory] = await server.send([["SAVE"], ["CONFIG", "GET", "dir"]]);
   if (saved !== "OK") throw new Error(`SAVE failed: ${JSON.stringify(saved)}`);
   return join((directory as string[])[1] as string, "dump.rdb");
 }
 
-/** Starts a server that has loaded the file with all its checks on. @param path ends with dump.rdb. */
+/** Starts a server that loads the RDB file with full validation. @param path the file, which must be named dump.rdb. */
 export async function startFrom(path: string, program = "redis-server"): Promise<TestEnd> {
   const server = await startProgram(program, [
     "--save",

@@ -1,4 +1,7 @@
-/** Runs `runRestore` in this process: from an ArchivedNode into another node, through a proxy that can lose, hold and break writes. */
+/**
+ * Runs `runRestore` in the test's process, from an `ArchivedNode`'s archive into another node.
+ * A proxy in front of that node can drop or delay writes, and break connections.
+ */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
@@ -15,7 +18,9 @@ import { LiveNode } from "../nodes/live-node.ts";
 import { APPROXIMATE } from "../nodes/phantom-keys.ts";
 import { ArchivedNode } from "./archived-node.ts";
 
-/** Lets a lease run out five times as fast. Wall time is real, since keys expire by it. */
+/**
+ * The restore's timers run this many times as fast, so its lease expires sooner. Wall time stays real, because keys expire by it.
+ */
 const FACTOR = 5;
 const system = new SystemClock();
 const clock: Clock = {
@@ -24,7 +29,7 @@ const clock: Clock = {
   after: (delayMs, run) => system.after(delayMs / FACTOR, run),
 };
 
-/** An end with split keys is a Range table. */
+/** The layouts of the source table and the target table. A table with split keys is a Range table. */
 export interface BenchShapes {
   readonly sourceSlots?: number;
   readonly targetSlots?: number;
@@ -34,7 +39,7 @@ export interface BenchShapes {
   readonly isTargetApproximate?: boolean;
 }
 
-/** The exit code, the reason and the message. */
+/** Awaits a restore, and returns its failure as "EXIT_CODE ERROR_CODE: MESSAGE", or "no failure". */
 export function failureOf(restoring: Promise<void>): Promise<string> {
   return restoring.then(
     () => "no failure",
@@ -45,15 +50,17 @@ export function failureOf(restoring: Promise<void>): Promise<string> {
 export class RestoreBench {
   readonly source: ArchivedNode;
   readonly target: LiveNode;
-  /** Goes past the proxy. */
+  /** A client that is connected directly to the target, bypassing the proxy. */
   readonly client: RespClient;
   readonly scratchDir = mkdtempSync(join(tmpdir(), "pika-scratch-"));
-  /** Of all runs. */
+  /** The combined output of all `restore` calls so far. */
   output = "";
-  /** Gets what a restore sends, as latin1, and gives what the target is to get. Undefined breaks the connection. */
+  /**
+   * Maps each latin1 chunk that a restore sends to the text that the target receives. Returning undefined closes the connection.
+   */
   filter: (text: string) => string | undefined | Promise<string | undefined> = (text) => text;
   dropsReplies = false;
-  /** The connections from restores, and those to the target. */
+  /** The proxy's sockets: `near` ones are connected to a restore, and `far` ones to the target. */
   readonly #sockets = { near: new Set<Socket>(), far: new Set<Socket>() };
   readonly #proxy = createServer((socket) => void this.#relay(socket));
 
@@ -101,7 +108,10 @@ export class RestoreBench {
     return runRestore(request, { clock, output, random: () => 0, signal });
   }
 
-  /** With `near`, the target notices nothing, and still gets a chunk that the filter holds. */
+  /**
+   * Breaks the proxy's connections.
+   * With `near`, breaks only the restore's side, so the target still receives a chunk that `filter` is delaying.
+   */
   breakConnections(side?: "near"): void {
     for (const socket of [...this.#sockets.near, ...(side ? [] : this.#sockets.far)]) socket.destroy();
   }

@@ -1,4 +1,4 @@
-/** Days in the life of one table's archive, with the hourly retention of an archiver, and the requests that this makes. */
+/** Simulates one table's archive over several days, with hourly retention passes, and counts their object store requests. */
 
 import { PruneMemory } from "../../../backup/archive/core/prune-memory.ts";
 import { newestLogKeys } from "../../../backup/archive/log-reader.ts";
@@ -10,10 +10,10 @@ import { HOUR_MS, ModelArchive } from "./model-archive.ts";
 export interface TableLife {
   readonly slots: number;
   readonly retentionDays: number;
-  /** The time between two log objects. */
+  /** The interval at which the archiver stores a log object. */
   readonly sealMs: number;
   readonly copyHours: number;
-  /** How long the objects of a moment stay after it has left the windows. */
+  /** How long objects are kept after the times that they cover have stopped being restorable. */
   readonly graceHours?: number;
 }
 
@@ -37,7 +37,9 @@ export class RetentionDays {
     return this.archive.nowMs - this.#life.retentionDays * 24 * HOUR_MS;
   }
 
-  /** A new process forgets what the retention knew, and looks for the end of the log. */
+  /**
+   * Simulates an archiver restart, which loses the retention's cached state and searches the store for the newest log objects.
+   */
   async restart(): Promise<void> {
     const { archive } = this;
     this.memory = new PruneMemory();
@@ -45,7 +47,7 @@ export class RetentionDays {
     await archive.startArchiver(0);
   }
 
-  /** Returns the requests of the retention and of restarts since the last call. */
+  /** Simulates `count` hours. Returns the store requests that retention passes and restarts have made since the last call. */
   async passHours(count: number): Promise<RequestCounts> {
     for (let hour = 0; hour < count; hour++) await this.#passHour();
     return this.#store.takeCounts();
@@ -61,7 +63,7 @@ export class RetentionDays {
     const { horizonMs } = this;
     first.log.horizonMs = horizonMs;
     const bytes = store.objects.get(await archive.catchUp(first)) as Buffer;
-    // The hour's other objects repeat its last one, which saves compressing them.
+    // Fill the rest of the hour with copies of its last log object, which saves the time to compress new ones.
     for (let timeMs = untilMs - 1000 - this.#life.sealMs; timeMs > fromMs; timeMs -= this.#life.sealMs) {
       const key = logKey(folder, { timeMs, run: first.run });
       await store.before("put", key);

@@ -1,4 +1,4 @@
-/** Three nodes, a manager and an archiver as processes, with writers that remember what was acknowledged. */
+/** Three nodes, a manager and an archiver as real processes, with writers that record which writes were acknowledged. */
 
 import { present } from "../../../node/base/assert.ts";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
@@ -15,7 +15,7 @@ const TABLES = {
 } as const;
 export type TableName = keyof typeof TABLES;
 const TABLE_NAMES = Object.keys(TABLES) as TableName[];
-/** Each has a connection and a list of its own, so that a slot without a leader holds up no other. */
+/** Each writer has its own connection and list, so that a slot without a leader does not block writes to other slots. */
 const WRITERS_PER_NODE = 6;
 const clock = new SystemClock();
 
@@ -31,7 +31,7 @@ export class StoppingCluster {
     return present(this.#archiver, "an archiver");
   }
 
-  /** Starts what does not run, and resolves when both tables are written and archived. */
+  /** Starts every process that is not running, and new writers. Resolves when both tables have been written to and archived. */
   async start(): Promise<void> {
     const { cluster } = this;
     this.#stopWriters();
@@ -66,7 +66,10 @@ export class StoppingCluster {
     await this.cluster.ask((client) => client.putCluster(request));
   }
 
-  /** Sends SIGTERM to each group once the one before has ended, or has had `skewMs`. Resolves with the exit codes. */
+  /**
+   * Sends SIGTERM to the groups of processes in order.
+   * Each group is signalled when the previous one has exited, or after `skewMs` at the latest. Resolves to the exit codes.
+   */
   async stopInOrder(groups: readonly (readonly string[])[], skewMs: number): Promise<(number | string)[]> {
     const ends: Promise<number | string>[] = [];
     for (const group of groups) {
@@ -82,7 +85,10 @@ export class StoppingCluster {
     return present(this.#writers.get(table), "writers").map(({ ledger }) => structuredClone(ledger));
   }
 
-  /** What is wrong with the writers' lists in a restore of the latest moment. */
+  /**
+   * Restores the latest archived state of `table`, and returns a message for each way in which it
+   * contradicts the writers' records.
+   */
   async listMissing(table: TableName, ledgers = this.ledgersOf(table)): Promise<string[]> {
     const port = this.#target.portOf("alone");
     await this.#target.atAlone((redis) => redis.flushall());

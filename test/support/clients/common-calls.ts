@@ -1,4 +1,4 @@
-/** What many tests ask of a server. */
+/** Sequences of commands that many tests send to a server: bulk writes, reading a field of INFO, and dumping a table. */
 
 import { readValue } from "../commands/random-values.ts";
 import type { Decoded } from "./reply-decoder.ts";
@@ -9,7 +9,7 @@ export function sendMany(client: RespClient, count: number, commandOf: (i: numbe
   return client.pipeline(...Array.from({ length: count }, (_, i) => commandOf(i)));
 }
 
-/** Sends `count` commands in short pipelines. @throws ReplyError */
+/** Sends `count` commands in pipelines of 200. @throws ReplyError if a command fails. */
 export async function sendLoad(client: RespClient, count: number, commandOf: (i: number) => Command): Promise<void> {
   for (let from = 0; from < count; from += 200) {
     await client.askAll(Array.from({ length: Math.min(200, count - from) }, (_, i) => commandOf(from + i)));
@@ -20,7 +20,9 @@ export async function readInfoNumber(client: RespClient, name: string): Promise<
   return Number(new RegExp(`^${name}:(\\d+)`, "m").exec(String(await client.ask("INFO")))?.[1]);
 }
 
-/** All keys of all databases with their values and expiries, and the function libraries. The client ends in database 0. */
+/**
+ * Returns all keys of all databases with their values and expiries, and the function libraries. Leaves the client in database 0.
+ */
 export async function readTable(client: RespClient): Promise<Record<string, unknown>> {
   const all: Record<string, unknown> = { functions: await client.ask("FUNCTION", "LIST", "WITHCODE") };
   for (let database = 15; database >= 0; database--) {

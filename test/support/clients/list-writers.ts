@@ -1,8 +1,8 @@
 /**
- * The load that looks for lost writes. Each writer appends 1, 2, 3 … to lists of its own: what a list holds at the end
- * says which appends took effect, in which order, and whether one did twice.
- * An append is acknowledged (it must be there), refused (it must not) or of unknown outcome (either).
- * It also runs in pods, so client-pod.ts must list each file that it imports.
+ * A write load that detects lost writes. Each writer appends increasing numbers to its own lists.
+ * The final contents of a list show which appends took effect, in which order, and whether any took effect twice.
+ * An acknowledged append must be in its list, and a refused append must not. An append with an unknown outcome may be either.
+ * This file also runs in Kubernetes pods, so client-pod.ts must list each file that it imports.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -12,40 +12,46 @@ import { waitFor } from "../wait-for.ts";
 import { findWrongSwings, swingCommand } from "./swinging-values.ts";
 
 const clock = new SystemClock();
-/** Appends in one pipeline, each to the next list. */
+/** The number of appends in one pipeline. Consecutive appends go to consecutive lists. */
 const PIPELINE = 8;
 const RETRY_MS = 20;
-/** What a node's error says whose command may have taken effect. */
+/** Matches a node's error reply to a command that may still have taken effect. */
 const UNKNOWN_OUTCOME = /outcome unknown/;
-/** What the client says when it did not even send. */
+/** Matches the error that ioredis throws when it has not sent the command at all. */
 const UNSENT = /Stream isn't writeable/;
 
 export interface ListPlace {
-  /** Absent: loopback. */
+  /** Defaults to 127.0.0.1. */
   readonly host?: string;
   readonly port: number;
-  /** Absent: the default table. */
+  /** The table to log in to. If absent, the client uses the default table. */
   readonly table?: string;
-  /** Absent: the table has none. */
+  /** Absent if the table has no password. */
   readonly password?: string;
 }
 
 export interface ListWriterOptions extends ListPlace {
-  /** Unique: keys begin with it. */
+  /** The prefix of the writer's keys. Each writer needs a different name. */
   readonly name: string;
-  /** 24 by default. */
+  /** The number of lists to append to. Defaults to 24. */
   readonly listCount?: number;
-  /** Hash tags of the keys, used in turn: so that a test chooses the slots. */
+  /** Hash tags for the keys, assigned to the lists round-robin. A test sets them to choose the slots that are written. */
   readonly tags?: readonly string[];
-  /** Ends each value; large ones fill logs and disks sooner. */
+  /** A suffix for each value. Long padding fills logs and disks sooner. */
   readonly padding?: string | (() => string);
-  /** Between two pipelines, ms: so that a test leaves room for what it watches. */
+  /** The delay between two pipelines. A test sets it so that the load does not starve the activity under test. */
   readonly pauseMs?: number;
-  /** Writes as an application does: one append at a time, and after a failure to the same list. A pause is then a slot's outage. */
+  /**
+   * Whether to write like a simple application: one append at a time, staying on the same list until an append succeeds.
+   * In this mode, `longestPauseMs` measures how long a slot was unavailable.
+   */
   readonly isSerial?: boolean;
-  /** A connection that gives no answer for so long is replaced. */
+  /** The timeout for connecting and for each command. After a timeout, the writer reconnects. */
   readonly timeoutMs?: number;
-  /** Each append is a transaction that also changes a counter, a string, a hash, a second list and swinging values. Not with `tags`. */
+  /**
+   * Whether each append is a transaction that also updates the list's shadows. These are keys whose values can be computed from
+   * the list: a counter, a string, a hash, a second list and the keys of swinging-values.ts. Cannot be combined with `tags`.
+   */
   readonly hasShadows?: boolean;
 }
 
@@ -53,7 +59,7 @@ interface ListState {
   readonly key: string;
   readonly acknowledged: number[];
   readonly refused: Set<number>;
-  /** Appends that a serial writer gave up. They may still be in flight, so later ones may overtake them. */
+  /** A serial writer's appends with an unknown outcome. Such an append may still be in flight, so a later one may overtake it. */
   readonly abandoned: Set<number>;
   readonly hasShadows: boolean;
 }
@@ -74,18 +80,18 @@ export class ListWriter {
   #lastAnswerMs = 0;
   acknowledgedCount = 0;
   unknownCount = 0;
-  /** How often its connection has ended, or could not be made. */
+  /** How often the writer's connection has closed, or a connection attempt has failed. */
   disconnectCount = 0;
   connectCount = 0;
-  /** Error texts of all appends that failed, with how often each came. */
+  /** The number of failed appends by error message, including those with an unknown outcome. */
   readonly failures = new Map<string, number>();
-  /** Error texts of refused appends, with how often each came. */
+  /** The number of refused appends by error message. A refused append has certainly not taken effect. */
   readonly refusals = new Map<string, number>();
-  /** The texts of all errors that came from a node, and not from a connection that ended. */
+  /** The messages of all error replies from nodes. Connection errors are not included. */
   readonly errorReplies = new Set<string>();
-  /** Longest time without an acknowledged append, ms; a figure to report, never to assert. */
+  /** The longest time without an acknowledged append. Tests should report this figure, but never assert on it. */
   longestPauseMs = 0;
-  /** The list and the time at which that pause ended, for whoever looks for its cause in the logs. */
+  /** The key and time of the append that ended the longest pause. Helps to find the cause of the pause in the logs. */
   longestPauseEnd = "";
 
   constructor(options: ListWriterOptions) {
@@ -113,7 +119,7 @@ export class ListWriter {
     this.#running ??= this.#run();
   }
 
-  /** Sends nothing more; resolves when all is answered. */
+  /** Stops sending, and resolves when every append in flight has been answered or has failed. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
@@ -125,7 +131,7 @@ export class ListWriter {
     this.#redis.disconnect();
   }
 
-  /** Resolves once so many more appends were acknowledged. */
+  /** Resolves once `count` more appends have been acknowledged. */
   async advanced(count: number, timeoutMs = 60_000): Promise<void> {
     const wanted = this.acknowledgedCount + count;
     await waitFor(() => this.acknowledgedCount >= wanted, {
@@ -134,7 +140,7 @@ export class ListWriter {
     });
   }
 
-  /** `findFaults` at a node of the writer's table. */
+  /** Runs `findFaults` on this writer's lists, reading them from the node at `port`. */
   faults(port: number, setAside: readonly string[][] = []): Promise<string[]> {
     return findFaults(this.#lists, { ...this.#options, port }, setAside);
   }
@@ -178,7 +184,7 @@ export class ListWriter {
     this.#lastAnswerMs = nowMs;
   }
 
-  /** Whether it was acknowledged. */
+  /** Appends `n` to the list, records the outcome, and returns whether the append was acknowledged. */
   async #append(list: ListState, n: number): Promise<boolean> {
     const { padding = "" } = this.#options;
     const value = `${n}${typeof padding === "string" ? padding : padding()}`;
@@ -228,7 +234,10 @@ async function appendWithShadows(redis: Redis, key: string, value: string): Prom
   for (const [error] of (await multi.exec()) ?? [[new Error("EXEC returned nil")]]) if (error) throw error;
 }
 
-/** The shadows follow from the list alone, unless a transaction took effect in part. */
+/**
+ * Compares the keys that `appendWithShadows` updates with the values that the list implies.
+ * A mismatch means that a transaction was applied only in part.
+ */
 async function compareShadows(redis: Redis, key: string, values: readonly string[]): Promise<string[]> {
   const last = values.at(-1);
   const wanted = [
@@ -247,8 +256,8 @@ async function compareShadows(redis: Redis, key: string, values: readonly string
 }
 
 /**
- * What is wrong with a writer's lists as a node shows them; empty: nothing.
- * @param setAside commands of lost-writes files. An acknowledged append that is among them may be missing.
+ * Reads a writer's lists from the node at `place`, and returns a message for each way in which they contradict the ledger.
+ * @param setAside the commands in the nodes' lost-writes files. An acknowledged append may be missing if it is among them.
  */
 export async function findFaults(ledger: Ledger, place: ListPlace, setAside: readonly string[][] = []) {
   const reader = new Redis(connectionTo(place));
@@ -260,7 +269,7 @@ export async function findFaults(ledger: Ledger, place: ListPlace, setAside: rea
   };
   try {
     const faults: string[] = [];
-    // A few lists may be large, and many lists need a pipeline.
+    // Read in at most 32 batches: one list at a time if there are few, since they may be large, and pipelined if there are many.
     const listsPerRead = Math.ceil(ledger.size / 32);
     for (const lists = [...ledger.values()]; lists.length > 0; )
       faults.push(...(await Promise.all(lists.splice(0, listsPerRead).map(read))).flat());

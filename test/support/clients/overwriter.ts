@@ -1,6 +1,6 @@
 /**
- * A load for tables with `keyCount: Approximate`. Step n replaces one of many keys in a transaction, and also stores n. So the
- * stored number says what every key must be, whichever steps a crash has interrupted.
+ * A write load for tables with `keyCount: Approximate`. Step n is a transaction that replaces one of many keys and stores n in
+ * the key `progress`. After a crash, that number determines the expected value of every key.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -16,7 +16,7 @@ const TREE_BYTES = 17_000;
 
 interface Change {
   write(key: string, text: string): Words[];
-  /** The key's string or list afterwards. */
+  /** Returns the key's value after the write: a string, a list, or null if the key no longer exists. */
   result(text: string): string | string[] | null;
 }
 
@@ -47,17 +47,17 @@ const CHANGES: readonly Change[] = [
     result: longList,
   },
 ];
-/** It has no common divisor with the number of changes, so each key goes through all of them. */
+/** Coprime with `CHANGES.length`, so that every key goes through every kind of change. */
 const KEY_COUNT = 1500;
 
 const keyOf = (step: number) => `over:${step % KEY_COUNT}`;
 const changeOf = (step: number) => CHANGES[step % CHANGES.length] as Change;
 const resultOf = (step: number) => (step < 1 ? null : changeOf(step).result(`${step}`));
-/** The steps that decide what the keys are after the given one. */
+/** Returns the most recent step that wrote each key, given that `last` is the last step that ran. */
 const lastSteps = (last: number) => Array.from({ length: KEY_COUNT }, (_, i) => last - i).filter((step) => step > 0);
 
 export class Overwriter {
-  /** The overwrites after which DBSIZE had grown, although their key existed. */
+  /** The number of steps that increased the excess of DBSIZE over the true key count. Each of them was a blind write. */
   blindCount = 0;
   readonly #port: number;
   readonly #faults: string[] = [];
@@ -67,7 +67,7 @@ export class Overwriter {
     this.#port = port;
   }
 
-  /** Writes until the node ends. */
+  /** Writes until the connection to the node fails. */
   async run(): Promise<void> {
     const client = await this.#connect();
     let step = Number(await client.ask("GET", PROGRESS));
@@ -98,8 +98,8 @@ export class Overwriter {
   }
 
   /**
-   * Returns what is wrong so far. Call it while nothing is written.
-   * @param readEvery only each such value is read, because a read brings its key into the cache. KEYS checks all names.
+   * Returns a message for each fault found so far. Call it only while no writes are running.
+   * @param readEvery reads only every n-th value, because a read loads its key into the cache. KEYS still checks all key names.
    */
   async findFaults(readEvery = 1): Promise<string[]> {
     const client = await this.#connect();
@@ -119,7 +119,7 @@ export class Overwriter {
     return [...faults, ...wrong.map((step) => `${keyOf(step)} lacks the value of step ${step}`)];
   }
 
-  /** Whether INFO calls the counts exact. If it does and DBSIZE is wrong, that is a fault. */
+  /** Returns whether INFO reports the key counts as exact. Records a fault if INFO does so although DBSIZE is wrong. */
   async hasExactCounts(): Promise<boolean> {
     const client = await this.#connect();
     const [info, size, keys] = await client.askAll([["INFO", "stats"], ["DBSIZE"], ["KEYS", "*"]]);

@@ -1,4 +1,4 @@
-/** Decodes RESP2 and RESP3 replies into plain values, for tests. Texts are latin1: one character a byte. */
+/** Decodes RESP2 and RESP3 replies into plain values, for tests. Strings are decoded as latin1, so each character is one byte. */
 
 import { assert } from "../../../node/base/assert.ts";
 
@@ -7,7 +7,7 @@ export interface ErrorReply {
   readonly error: string;
 }
 
-/** Integers beyond 2^53 are bigints, RESP3 doubles numbers, maps Maps and sets Sets. */
+/** A decoded reply. Integers beyond 2^53 become bigints. RESP3's doubles, maps and sets become `number`, `Map` and `Set`. */
 export type Decoded =
   | string
   | number
@@ -23,7 +23,7 @@ export function isErrorReply(reply: Decoded | undefined): reply is ErrorReply {
   return typeof reply === "object" && reply !== null && "error" in reply;
 }
 
-/** All replies that lie in `bytes`, which must end with a whole one. */
+/** Decodes all replies in `bytes`. The last reply must be complete. */
 export function decodeReplies(bytes: Buffer): Decoded[] {
   const reader = new ReplyReader(bytes);
   const replies: Decoded[] = [];

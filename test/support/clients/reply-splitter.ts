@@ -1,8 +1,8 @@
-/** Splits what a server sends into whole replies, and throws at the first line that no RESP reply may have there. */
+/** Splits a server's byte stream into complete replies. Throws at the first line that is not valid RESP. */
 
-/** A script can make Redis send an empty error, and any text as a big number. */
+/** A valid line of RESP. Errors may be empty and big numbers may be any text, because a Lua script can make Redis send both. */
 const LINE = /^(?:[+(-][^\r\n]*|:-?\d{1,20}|[$*]-1|[$*~>%=]\d{1,10}|_|#[tf]|,(?:nan|-?inf|-?\d[\d.eE+-]*))\r\n$/;
-/** What RESP2 has no reply for. */
+/** The type bytes that exist only in RESP3. */
 const RESP3_TYPES = "~>%=_#,(";
 const LF = 10;
 
@@ -10,23 +10,23 @@ export class ReplySplitter {
   readonly #protocol: 2 | 3;
   /** The bytes of the current reply that came in earlier chunks. */
   readonly #earlier: Buffer[] = [];
-  /** How many values the current reply still lacks. */
+  /** The number of RESP values that must still arrive to complete the current reply. */
   #dueCount = 1;
   #line = "";
   /** The unread bytes of the current bulk string; undefined outside of one. */
   #bulkLeftBytes: number | undefined;
 
-  /** With 3 it accepts both protocols. */
+  /** @param protocol 2 accepts only RESP2 replies. 3 accepts both RESP2 and RESP3. */
   constructor(protocol: 2 | 3) {
     this.#protocol = protocol;
   }
 
-  /** Whether no reply is incomplete. */
+  /** Whether the bytes fed so far end exactly at the end of a reply. */
   get isAtEnd(): boolean {
     return this.#earlier.length === 0;
   }
 
-  /** The replies that end in this chunk. Each byte is read once. @throws Error if the bytes are not RESP. */
+  /** Returns the replies that this chunk completes. Scans each byte only once. @throws Error if the bytes are not RESP. */
   feed(chunk: Buffer): Buffer[] {
     const replies: Buffer[] = [];
     let start = 0;
@@ -42,7 +42,7 @@ export class ReplySplitter {
     return replies;
   }
 
-  /** Reads a line or a bulk string, as far as the chunk has it. Returns the next offset. */
+  /** Consumes one line or the payload of a bulk string, stopping early at the end of the chunk. Returns the next offset. */
   #read(chunk: Buffer, at: number): number {
     if (this.#bulkLeftBytes) {
       const sizeBytes = Math.min(this.#bulkLeftBytes, chunk.length - at);

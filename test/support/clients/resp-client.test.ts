@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { ReplySplitter } from "./reply-splitter.ts";
 import { type ClientOptions, ReplyError, RespClient, WrongReply } from "./resp-client.ts";
 
-/** A client of a server that sends `answer` for whatever it reads. */
+/** Starts a fake server that sends `answer` whenever it receives data, and returns a client connected to it. */
 async function answeredWith(answer: string, options: ClientOptions = {}): Promise<RespClient> {
   const server = createServer((socket) => socket.on("error", () => {}).on("data", () => socket.write(answer)));
   await once(server.listen(0, "127.0.0.1"), "listening");

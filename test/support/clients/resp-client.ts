@@ -1,9 +1,9 @@
 /**
- * The socket client of all tests. It never reconnects and never repeats a command. Texts are latin1: one character a byte.
+ * The RESP client that all tests share. It never reconnects or retries. Strings are latin1, so each character is one byte.
  *
  * - `call`, `pipeline`, `ask`, `askAll` and `exchange` send commands and match replies to them. Calls may overlap.
- *   A malformed reply, or one that no command waits for, closes the connection and fails all calls with a WrongReply.
- * - `send` writes any bytes. From then until the next command, what arrives is not parsed and collects in `received`.
+ * - A malformed reply, or one that no command waits for, closes the connection and fails all calls with a WrongReply.
+ * - `send` writes raw bytes. From then until the next command, incoming bytes are not parsed but appended to `received`.
  * - `socket.pause()` stops reading, and `socket.end()` half-closes.
  */
 
@@ -16,7 +16,7 @@ import { ReplySplitter } from "./reply-splitter.ts";
 
 export type Word = string | number;
 export type Words = readonly (Word | Buffer)[];
-/** A string is split at spaces. */
+/** A command as a list of words, or as a string that is split at spaces. */
 export type Command = string | Words;
 
 /** A port, or the path of a Unix socket. */
@@ -28,7 +28,7 @@ export interface ClientOptions {
   readonly tls?: ConnectionOptions;
   /** The client's side stays open after the server has closed its own. */
   readonly allowHalfOpen?: boolean;
-  /** With 2, a type that only RESP3 has is malformed. The client sends no HELLO by itself. */
+  /** If 2, the client treats RESP3-only types as malformed replies. The client never sends HELLO by itself. */
   readonly protocol?: 2 | 3;
   /** The connection fails if a call takes longer. By default calls have no deadline. */
   readonly timeoutMs?: number;
@@ -38,10 +38,10 @@ export interface ClientOptions {
 /** The server answered with an error. */
 export class ReplyError extends Error {}
 
-/** The server sent something that no Redis sends here. */
+/** The server sent malformed RESP, or a reply that no command was waiting for. */
 export class WrongReply extends Error {}
 
-/** Only a fault takes that long. It is less than a test's timeout, which would not say what was received. */
+/** The timeout of `until`. It is shorter than a test's timeout, so that the failure message can show what was received. */
 const WAIT_MS = 50_000;
 const AGGREGATE_NAME = /^[*>]\d+\r\n\$\d+\r\n([a-z-]+)\r\n/;
 const MESSAGE = /^([ps]?message|invalidate|tracking-redir-broken)$/;
@@ -57,11 +57,14 @@ interface Batch {
 
 export class RespClient {
   readonly socket: Socket;
-  /** What has arrived since `send` and was not taken. */
+  /** The raw bytes that have arrived since `send`, minus those that `expect` or `takeThrough` has consumed. */
   received = "";
-  /** Messages, invalidations, lines of MONITOR without their time, and confirmations of subscriptions that no call awaits. */
+  /**
+   * Out-of-band data from the server: pub/sub messages, invalidations, MONITOR lines without their timestamps, and subscription
+   * confirmations that no call is waiting for.
+   */
   readonly pushes: Decoded[] = [];
-  /** If set, it gets the pushes instead of `pushes`. */
+  /** If set, pushes are passed to this callback and are not collected in `pushes`. */
   onPush: ((push: Decoded) => void) | undefined;
   isClosed = false;
   readonly #options: ClientOptions;
@@ -70,11 +73,11 @@ export class RespClient {
   readonly #waiting: Batch[] = [];
   readonly #watchers = new Set<() => void>();
   #isParsing = false;
-  /** In RESP2, only a subscriber's arrays can be messages. */
+  /** Whether the client has ever subscribed. A RESP2 array can be a pub/sub message only after that. */
   #hasSubscribed = false;
   #failure: Error | undefined;
 
-  /** Commands may be sent at once. If the connection is refused, they fail. */
+  /** Commands may be sent before the socket has connected. They fail if the connection is refused. */
   constructor(at: Address | Socket, options: ClientOptions = {}) {
     this.#options = options;
     this.#splitter = new ReplySplitter(options.protocol ?? 3);
@@ -89,7 +92,7 @@ export class RespClient {
     });
   }
 
-  /** @throws Error if nothing listens there, or the TLS handshake fails. */
+  /** Resolves once the client is connected. @throws Error if the connection is refused, or the TLS handshake fails. */
   static async connect(at: Address, options: ClientOptions = {}): Promise<RespClient> {
     const client = new RespClient(at, options);
     await once(client.socket, client.socket instanceof TLSSocket ? "secureConnect" : "connect");
@@ -101,12 +104,15 @@ export class RespClient {
     return this.#failure === undefined;
   }
 
-  /** Replies and pushes in the order of their arrival. It needs `keepsHistory`. */
+  /** All replies and pushes in order of arrival. Requires the option `keepsHistory`. */
   get history(): Decoded[] {
     return present(this.#history, "the history of a client that keeps one");
   }
 
-  /** The reply; an error is `{ error }`. `onReply` is called before anything that arrived later is handled. */
+  /**
+   * Sends a command and returns its reply. An error reply is returned as `{ error }`, and not thrown.
+   * `onReply` is called synchronously, before the client handles any later reply or push.
+   */
   call(command: Command, onReply?: (reply: Decoded) => void): Promise<Decoded> {
     const decodeFirst = (replies: Buffer[]) => decode(replies[0] as Buffer);
     const replies = this.#request([command], onReply && ((all) => onReply(decodeFirst(all))));
@@ -118,17 +124,17 @@ export class RespClient {
     return mayBeIgnored(this.#request(commands).then((replies) => replies.map(decode)));
   }
 
-  /** Like `pipeline`, but gives the bytes of each reply. */
+  /** Like `pipeline`, but returns the raw bytes of each reply. */
   exchange(commands: readonly Command[]): Promise<Buffer[]> {
     return mayBeIgnored(this.#request(commands));
   }
 
-  /** The reply to a command that must succeed. @throws ReplyError */
+  /** Sends a command and returns its reply. @throws ReplyError if the reply is an error. */
   async ask(...words: Words): Promise<Decoded> {
     return (await this.askAll([words]))[0] as Decoded;
   }
 
-  /** The replies to commands that must all succeed. @throws ReplyError with the first error, once all replies have arrived. */
+  /** Sends a pipeline and returns its replies. @throws ReplyError with the first error reply, once all replies have arrived. */
   async askAll(commands: readonly Command[]): Promise<Decoded[]> {
     const replies = (await this.#request(commands)).map(decode);
     const failed = replies.find(isErrorReply);
@@ -136,7 +142,7 @@ export class RespClient {
     return replies;
   }
 
-  /** Waits for at least `count` pushes, and takes all that there are. */
+  /** Waits until at least `count` pushes have arrived, then removes and returns all of them. */
   async takePushes(count: number): Promise<Decoded[]> {
     await this.until(() => this.pushes.length >= count);
     return this.pushes.splice(0);
@@ -149,14 +155,14 @@ export class RespClient {
     return this;
   }
 
-  /** Takes `expected` from the start of `received`. @throws Error if something else arrives. */
+  /** Waits for `expected`, and removes it from the start of `received`. @throws Error if other bytes arrive instead. */
   async expect(expected: string): Promise<void> {
     await this.until(() => this.received.length >= expected.length);
     if (!this.received.startsWith(expected)) throw new Error(`expected ${show(expected)}, got ${show(this.received)}`);
     this.received = this.received.slice(expected.length);
   }
 
-  /** Waits until `received` ends with `end`, and takes all of it. */
+  /** Waits until `received` ends with `end`, then clears `received` and returns its contents. */
   async takeThrough(end: string): Promise<string> {
     await this.until(() => this.received.endsWith(end));
     const { received } = this;
@@ -168,7 +174,10 @@ export class RespClient {
     return this.until(() => this.isClosed);
   }
 
-  /** Checks `isTrue` whenever something arrives. @throws Error if the connection closes first, or after a long wait. */
+  /**
+   * Waits until `isTrue` holds, checking whenever data arrives.
+   * @throws Error if the connection closes first, or after `WAIT_MS`.
+   */
   async until(isTrue: () => boolean): Promise<void> {
     if (isTrue()) return;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -182,7 +191,7 @@ export class RespClient {
     throw new Error(`waited in vain for ${isTrue}: ${state}`, { cause: this.#failure });
   }
 
-  /** Calls that still wait fail. */
+  /** Closes the connection, and rejects all calls that are still waiting for a reply. */
   close(): void {
     this.#fail(new Error("the connection was closed"));
   }
@@ -214,7 +223,7 @@ export class RespClient {
     for (const watch of this.#watchers) watch();
   }
 
-  /** Calls end after the whole chunk, so that a surplus reply fails the call that it follows. */
+  /** Resolves calls only after the whole chunk is parsed, so that an unexpected extra reply fails the call before it. */
   #parse(chunk: Buffer): void {
     const asked = this.#waiting[0]?.commands;
     const done: Batch[] = [];
@@ -242,7 +251,7 @@ export class RespClient {
     }
   }
 
-  /** The value of a push; undefined for the reply to `next`. */
+  /** Decodes `reply` if it is a push. Returns undefined if it is the reply to `next`, the oldest unanswered command. */
   #asPush(reply: Buffer, next: Words | undefined): Decoded | undefined {
     const head = reply.toString("latin1", 0, 48);
     const time = MONITOR_TIME.exec(head)?.[0];
@@ -273,7 +282,7 @@ function decode(reply: Buffer): Decoded {
   return decodeReplies(reply)[0] as Decoded;
 }
 
-/** A test may leave a call blocked when it ends. That the call then fails is no unhandled rejection. */
+/** Keeps a rejection of `promise` from being reported as unhandled, because a test may end while a call is still blocked. */
 function mayBeIgnored<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => {});
   return promise;
@@ -283,7 +292,7 @@ function show(value: unknown): string {
   return JSON.stringify(typeof value === "string" ? value.slice(0, 4000) : value).slice(0, 4000);
 }
 
-/** A command as RESP text. */
+/** Encodes a command as a RESP string. */
 export function command(...words: readonly (string | number)[]): string {
   return encodeText(words);
 }

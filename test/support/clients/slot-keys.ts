@@ -2,7 +2,7 @@
 
 import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 
-/** A key in each slot of a table, by slot. */
+/** Returns one key for each slot of a table. The key at index i hashes to slot i. */
 export function keysOf(table: string, slotCount: number): string[] {
   return Array.from({ length: slotCount }, (_, slot) => {
     for (let attempt = 0; ; attempt++) {

@@ -1,15 +1,15 @@
-/** Every blocking pop, and a worker that closes in it just before a job is pushed. */
+/** A scenario for every blocking pop command: a blocked worker disconnects just before a job is pushed to its queue. */
 
 import { waitFor } from "../wait-for.ts";
 import type { Decoded } from "./reply-decoder.ts";
 import type { RespClient } from "./resp-client.ts";
 
-/** Lines of commands, with `@` in place of the queue's key. */
+/** The commands for one kind of queue. `@` stands for the queue's key. */
 export interface QueueKind {
   readonly create?: string;
   readonly pop: string;
   readonly push: string;
-  /** Takes a job that nobody has got, without waiting. */
+  /** A non-blocking command that takes a job which no worker has received. */
   readonly take: string;
 }
 
@@ -41,7 +41,7 @@ export interface QueueClients {
   readonly producer: RespClient;
 }
 
-/** Sends the pop, and resolves once it waits at the leader of `key`. */
+/** Sends the blocking command `pop` from the worker, and resolves once it is blocked on the node that leads the slot of `key`. */
 export async function block(
   { worker, neighbour }: Omit<QueueClients, "producer">,
   pop: string,
@@ -50,12 +50,16 @@ export async function block(
   const id = Number(await worker.ask("CLIENT", "ID"));
   const replies = worker.pipeline(...pop.replaceAll("@", key).split("; "));
   await waitFor(async () => /flags=\w*b/.test(`${await neighbour.ask("CLIENT", "LIST", "ID", id)}`));
-  // These reads follow the pop on its links. A pop over several slots needs a second round trip.
+  // These reads use the same links between nodes as the pop, so their replies show that the pop has arrived.
+  // A pop over several slots needs a second round trip.
   for (let i = 0; i < 2; i++) await neighbour.ask("EXISTS", key, "idle-1", "idle-2");
   return { id, replies };
 }
 
-/** Closes a blocked worker and pushes a job at once. Returns whether the queue then has that job, once. Leaves no key behind. */
+/**
+ * Disconnects a blocked worker, and immediately pushes a job. Returns whether the queue then holds that job exactly once.
+ * Deletes its keys before it returns.
+ */
 export async function keepsJob(clients: QueueClients, kind: QueueKind, key: string): Promise<boolean> {
   const { worker, neighbour, producer } = clients;
   const run = (...lines: string[]) => producer.askAll(lines.map((line) => line.replaceAll("@", key)));

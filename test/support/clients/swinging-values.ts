@@ -1,13 +1,14 @@
 /**
- * Five values beside a list, one of each type, which grow and shrink as the list gets longer. In every 16 appends, each goes from
- * nothing to a long record and a tree, and back. The list's length alone determines their contents.
+ * Five test values (a hash, a set, a sorted set, a list and a string) that grow and shrink as a writer appends to another list.
+ * In every 16 appends, each value grows from empty through its storage formats (long record, then B+tree) and shrinks back. The
+ * length of the writer's list alone determines their contents.
  */
 
 import { isDeepStrictEqual } from "node:util";
 
 const PEAK = 8;
 const STEP = 40;
-/** The set and the sorted set pass the limit of a record's elements, and the other values the limit of its bytes. */
+/** Sized so that the set and the sorted set outgrow a record by element count, and the other values by size in bytes. */
 const PADDING = { member: 30, value: 70 };
 const TYPES = ["hash", "set", "zset", "list", "string"];
 
@@ -33,12 +34,15 @@ else
   redis.call('SET', KEYS[6], redis.call('GET', KEYS[6]):sub(1, -1 - #table.concat(values)))
 end`;
 
-/** The command that follows each append in its transaction. The keys that begin with `prefix` must lie in the list's slot. */
+/**
+ * Returns the EVAL command that updates the five values. Send it after each append to `list`, in the same transaction.
+ * The keys that begin with `prefix` must be in the slot of `list`.
+ */
 export function swingCommand(list: string, prefix: string): [string, ...string[]] {
   return ["EVAL", SCRIPT, `${1 + TYPES.length}`, list, ...TYPES.map((type) => prefix + type)];
 }
 
-/** The keys whose values do not match a list of this length. */
+/** Returns the keys whose values differ from those that `swingCommand` produces for a list of `length` elements. */
 export async function findWrongSwings(
   ask: (name: string, ...words: string[]) => Promise<unknown>,
   prefix: string,

@@ -1,4 +1,4 @@
-/** A clock that runs many times as fast as the system's, for waits of minutes beside real processes. */
+/** A clock that runs `factor` times as fast as the system clock. It shortens waits of minutes in tests with real processes. */
 
 import { type Clock, SystemClock, type Timer } from "../../../node/base/clock.ts";
 

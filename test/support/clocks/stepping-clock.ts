@@ -1,6 +1,6 @@
 import { SystemClock } from "../../../node/base/clock.ts";
 
-/** Each reading takes a millisecond, so a script that loops is long on any machine. */
+/** A clock whose monotonic time advances by 1 ms on every read, so that a looping script counts as slow on any machine. */
 export class SteppingClock extends SystemClock {
   #readingCount = 0;
 

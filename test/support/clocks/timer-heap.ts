@@ -1,4 +1,4 @@
-/** The timers of a virtual clock as a binary heap. The earliest is first, and of equal ones the one that was added first. */
+/** The timers of a virtual clock as a binary min-heap, ordered by due time and then by insertion order. */
 
 import type { Timer } from "../../../node/base/clock.ts";
 
@@ -6,7 +6,7 @@ export class Pending implements Timer {
   readonly atMs: number;
   readonly sequence: number;
   readonly run: () => void;
-  /** Its index in the heap, or -1 once it is removed. */
+  /** The timer's index in the heap, or -1 after its removal. */
   index = -1;
   readonly #heap: TimerHeap;
 
@@ -50,7 +50,7 @@ export class TimerHeap {
     timer.index = -1;
   }
 
-  /** Puts the timer into the gap at `from`, or as far above or below it as it belongs. */
+  /** Places the timer in the vacant position `from`, and sifts it up or down until the heap is ordered. */
   #settle(timer: Pending, from: number): void {
     const timers = this.#timers;
     let index = from;
@@ -65,7 +65,7 @@ export class TimerHeap {
     timer.index = index;
   }
 
-  /** Returns the index of the gap that it leaves. */
+  /** Moves the timer at index `from` to index `to`. Returns `from`, which is then vacant. */
   #move(from: number, to: number): number {
     const timer = this.#timers[from] as Pending;
     this.#timers[to] = timer;

@@ -28,12 +28,12 @@ export class VirtualClock implements Clock {
     return this.#pending.add(this.#monotonicMs + Math.max(0, delayMs), run);
   }
 
-  /** Moves the wall clock alone, as an administrator or NTP would. */
+  /** Moves only the wall clock, as an administrator or NTP would. */
   jumpWall(byMs: number): void {
     this.#wallOffsetMs += byMs;
   }
 
-  /** Advances without firing a timer, as a blocked event loop does. */
+  /** Advances the time without firing any timer, to simulate a blocked event loop. */
   stall(byMs: number): void {
     this.#monotonicMs += byMs;
   }
@@ -42,14 +42,14 @@ export class VirtualClock implements Clock {
     return this.#pending.size;
   }
 
-  /** Advances by `byMs`, firing what falls due on the way. */
+  /** Advances by `byMs`, and fires every timer that becomes due. */
   advance(byMs: number): void {
     const endMs = this.#monotonicMs + byMs;
     for (let next = this.#due(endMs); next; next = this.#due(endMs)) this.#fire(next);
     this.#monotonicMs = Math.max(this.#monotonicMs, endMs);
   }
 
-  /** As `advance`, but lets promises that a timer resolved run before the next timer. */
+  /** Like `advance`, but after each timer lets the callbacks of resolved promises run. */
   async advanceAsync(byMs: number): Promise<void> {
     const endMs = this.#monotonicMs + byMs;
     await settle();
@@ -78,7 +78,7 @@ export class VirtualClock implements Clock {
   }
 }
 
-/** The clock as a process has it: once that is dead none of its timers fires. */
+/** A simulated process's view of a shared clock. After `kill`, none of the process's timers fires. */
 export class ProcessClock implements Clock {
   readonly #clock: Clock;
   #isAlive = true;
@@ -106,7 +106,7 @@ export class ProcessClock implements Clock {
   }
 }
 
-/** Lets everything that is ready to run do so: promises, and one round of the event loop. */
+/** Waits for one iteration of the event loop, so that all pending promise callbacks run. */
 export function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

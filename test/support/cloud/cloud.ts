@@ -1,6 +1,7 @@
 /**
- * A machine for each member of a ProcessCluster: a host on a limited network, with a limited volume, memory and CPU.
- * A machine has its member's name, and keeps its limits when the member restarts. The manager's has only a link. Needs root.
+ * Gives each member of a ProcessCluster a simulated cloud machine: a network host with a limited link, volume, memory and CPU.
+ * A machine is named after its member, and keeps its limits when the member restarts.
+ * The manager's machine has no volume and no memory limit. Needs root.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -13,10 +14,10 @@ import type { LinkLimits, Wire } from "./wire.ts";
 
 /** The limits with which each machine starts. */
 export interface CloudOptions {
-  /** Without it, the data lie on the local disk, and have no counts. */
+  /** The volume for each node's data. If absent, the data stays on the local disk, and disk operations are not counted. */
   readonly volume?: VolumeKind | undefined;
   readonly link?: LinkLimits | undefined;
-  /** The page cache counts too, as in a container. */
+  /** The memory limit of each node. As in a container, the page cache counts towards it. */
   readonly memoryMib?: number | undefined;
 }
 
@@ -44,7 +45,7 @@ export class Cloud implements Machines {
   async place(name: string, dataDirectory: string): Promise<Placement> {
     const { host, memory, cpu } = this.#machines.get(name) ?? (await this.#add(name, dataDirectory));
     const script = [memory?.entrance, cpu?.entrance, 'exec "$0" "$@"'].filter(Boolean).join(" && ");
-    // A process that outlived a killed run would keep its namespace, volume and cgroups.
+    // Kill the process when its parent dies. Otherwise it would keep its namespace, volume and cgroups after a killed test run.
     const launcher = ["setpriv", "--pdeathsig", "SIGKILL", ...host.link.far, "sh", "-c", script] as const;
     return { host: host.address, launcher };
   }
@@ -61,7 +62,7 @@ export class Cloud implements Machines {
     return present(this.#machine(name).memory, `a memory limit of ${name}`);
   }
 
-  /** Limits a running member, and its later processes. `Infinity` lifts the limit. */
+  /** Limits the CPU of a running member, also after the member restarts. `Infinity` lifts the limit. */
   limitCpu({ name, process }: { name: string; process: { pid: number } }, millicores: number): void {
     const machine = this.#machine(name);
     machine.cpu ??= CpuGroup.create(machine.memory);
@@ -75,12 +76,12 @@ export class Cloud implements Machines {
     return this.#network.cut(this.#machine(name).host, hosts);
   }
 
-  /** Ends all cuts. */
+  /** Ends all network partitions that `cut` has created. */
   heal(): Promise<void> {
     return this.#network.heal();
   }
 
-  /** Lets a killed process end at once, which it cannot while it waits for its volume or its share of CPU. */
+  /** Lifts all CPU and volume limits. A killed process cannot exit while it waits for disk I/O or for its CPU quota. */
   async liftLimits(): Promise<void> {
     const machines = [...this.#machines.values()];
     for (const { cpu } of machines) cpu?.limit(Infinity);

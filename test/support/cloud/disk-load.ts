@@ -1,4 +1,4 @@
-/** Cold data and steady clients, for scenarios that load a cluster's disks with little CPU. */
+/** Uncached data and fixed-rate clients, for scenarios that load a cluster's disks while using little CPU. */
 
 import { randomBytes, randomInt } from "node:crypto";
 import { onTestFinished } from "vitest";
@@ -7,9 +7,9 @@ import type { ProcessCluster } from "../processes/process-cluster.ts";
 
 const clock = new SystemClock({ keepsAlive: true });
 const KEY_COUNT = 12_000;
-/** Values of this size lie in blob files, so each key costs its own disk read. */
+/** RocksDB stores values of this size in blob files, so each key costs its own disk read. */
 export const COLD_VALUE_BYTES = 4096;
-/** A cache that holds only a few of the keys. */
+/** Node flags for a cache that holds only a small share of the keys that `fillColdKeys` writes. */
 export const SMALL_CACHE = ["--cache-bytes", "8Mi"];
 
 export function drawColdKey(): string {
@@ -38,7 +38,7 @@ export class Repeater {
   #longestGapMs = 0;
   #isStopped = false;
 
-  /** @param periodMs the least time from one step's start to the next. */
+  /** @param periodMs the minimum time between the starts of two steps. */
   static start(periodMs: number, step: () => Promise<unknown>): Repeater {
     const repeater = new Repeater();
     onTestFinished(() => repeater.stop());
@@ -50,7 +50,7 @@ export class Repeater {
     this.#isStopped = true;
   }
 
-  /** Returns the longest time without a success since the last call, including a gap that still lasts. */
+  /** Returns the longest time without a success since the last call, including the time since the latest success. */
   takeLongestGapMs(): number {
     const gapMs = Math.max(this.#longestGapMs, clock.monotonicMs() - this.#succeededMs);
     this.#longestGapMs = 0;

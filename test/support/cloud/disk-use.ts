@@ -1,10 +1,12 @@
-/** Measures a running server's files, and judges whether they keep growing. */
+/** Measures the disk usage of a running server, and whether that usage keeps growing. */
 
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 const BLOCK_BYTES = 512;
-/** Compactions move the mean size of a steady database by less than this share. */
+/**
+ * The growth below which a database's size counts as stable. Compactions alone change the mean size by less than this fraction.
+ */
 export const LEVEL_GROWTH = 0.1;
 
 /** Returns the space that a database's files take, without write-ahead logs. A file that is deleted meanwhile counts as empty. */
@@ -19,7 +21,7 @@ export function meanOf(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }
 
-/** Returns the share by which the mean of the last third of the sizes exceeds that of the third before it. */
+/** Returns the relative growth from the mean of the middle third of `sizes` to the mean of the last third. 0.1 means 10%. */
 export function measureGrowth(sizes: readonly number[]): number {
   const third = Math.floor(sizes.length / 3);
   return meanOf(sizes.slice(-third)) / meanOf(sizes.slice(-2 * third, -third)) - 1;

@@ -1,6 +1,8 @@
 /**
- * Clusters that hold a hot set among cold data. A fill is slow, so it is saved, and each test starts on a copy.
- * With `FILLS=directory`, the saved fills outlast the run. Fills of an older `RELEASE` suit a newer program, but not the reverse.
+ * Starts clusters that hold a hot set of keys among cold data.
+ * Filling a cluster is slow, so its data directories are saved as a "fill", and each test starts on a copy.
+ * With `FILLS=directory`, the fills are kept for later runs.
+ * A newer program can open a fill that an older `RELEASE` wrote, but not the reverse.
  */
 
 import { hash } from "node:crypto";
@@ -17,16 +19,16 @@ import { type HotSet, keyOf, makeValue } from "./hot-set.ts";
 import { type Scenario, type ScenarioOptions, startInCloud } from "./scenario.ts";
 import { runTool } from "./tools.ts";
 
-/** Values from this size on lie in blob files. */
+/** RocksDB stores values of at least this size in blob files. */
 const BLOB_BYTES = 2048;
-/** Cold values are as large as they can be while they share files with the hot ones, because that makes a fill cheap. */
+/** The size of cold values. Large values make filling faster, but they must go to the same kind of file as the hot values. */
 const COLD_BYTES = { sst: 1900, blob: 15_000 };
 const BATCH_BYTES = 2 ** 20;
 const OTHER_BYTES = 4000;
 
 export interface Fill {
   readonly hotSet: HotSet;
-  /** The size of all data, as a multiple of the cache. */
+  /** The total size of the hot and cold data, as a multiple of the node's cache size. */
   readonly dataFactor: number;
   readonly nodeCount: number;
   readonly table: Partial<TableSpec>;
@@ -71,7 +73,7 @@ async function saveFill(fill: Fill, target: string): Promise<void> {
   renameSync(`${target}.new`, target);
 }
 
-/** Cold keys lie between the hot ones, both in the order of keys and in the order of writes. */
+/** Yields the commands that write a fill. Cold keys are interleaved with hot keys, both in key order and in write order. */
 function* listFillCommands({ hotSet, dataFactor }: Fill): Generator<Words> {
   const { cacheMib, valueBytes } = hotSet.options;
   const coldBytes = valueBytes < BLOB_BYTES ? COLD_BYTES.sst : COLD_BYTES.blob;
@@ -83,7 +85,7 @@ function* listFillCommands({ hotSet, dataFactor }: Fill): Generator<Words> {
   }
 }
 
-/** Writes keys outside the hot set, for as long as `isDue` says so. */
+/** Writes keys outside the hot set while `isDue` returns true. */
 export function writeOtherKeys(node: Endpoint, isDue: (writtenBytes: number) => boolean): Promise<void> {
   function* list(): Generator<Words> {
     for (let at = 0; isDue(at * OTHER_BYTES); at++) yield ["SET", `other:${Math.random()}`, makeValue(at, OTHER_BYTES)];
@@ -91,7 +93,7 @@ export function writeOtherKeys(node: Endpoint, isDue: (writtenBytes: number) => 
   return writeAll(node, list());
 }
 
-/** Waits for a follower after each batch, so that none falls behind and needs a copy. */
+/** Sends the commands in batches. Each batch ends with WAIT, so that a follower does not fall behind and need a snapshot. */
 export async function writeAll({ host, port }: Endpoint, commands: Iterable<Words>): Promise<void> {
   const client = await RespClient.connect(port, { host });
   let [batch, batchBytes, previous]: [Words[], number, Promise<unknown>] = [[], 0, Promise.resolve()];
@@ -112,7 +114,7 @@ export async function handOver(cluster: ProcessCluster, name: string): Promise<v
   expect(await command.ended(), command.output).toBe(0);
 }
 
-/** Adds up the series of a metric over the running nodes, by the value of their label `result`, or else as `all`. */
+/** Sums a metric over the running nodes, grouped by its label `result`. Series without that label are summed under `all`. */
 export async function sumMetric(nodes: readonly ClusterMember[], metric: string): Promise<Record<string, number>> {
   const sums: Record<string, number> = {};
   for (const { httpUrl } of nodes.filter(({ process }) => !process.hasEnded)) {
@@ -125,12 +127,12 @@ export async function sumMetric(nodes: readonly ClusterMember[], metric: string)
   return sums;
 }
 
-/** The lines that a node has logged about warming. */
+/** Returns the lines that a node has logged about cache warming. */
 export function listWarmingLines({ process }: ClusterMember): string[] {
   return process.output.split("\n").filter((line) => /warm/i.test(line));
 }
 
-/** Drops the page cache of each node, and gives its volume the limits of gp3. */
+/** Drops each node's files from the page cache, and limits its volume to the speed of AWS's gp3. */
 export async function makeDisksCold({ cluster, cloud }: Scenario): Promise<void> {
   const volumes = cluster.nodes.map(({ name }) => cloud.volume(name));
   await Promise.all(volumes.map((volume) => volume.dropPageCache().then(() => volume.limit("gp3"))));

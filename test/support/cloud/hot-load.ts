@@ -1,6 +1,6 @@
 /**
- * Pipelined commands on a hot set. The load compares every byte of every reply, and parses none, so it needs little CPU.
- * Each key belongs to one connection, which makes the expected value exact under writes.
+ * A load of pipelined commands on a `HotSet`. To save CPU, it compares replies with the expected bytes instead of parsing them.
+ * Only one connection uses each key, so the expected value is known exactly even while the load writes.
  */
 
 import { connect, type Socket } from "node:net";
@@ -13,7 +13,7 @@ const clock = new SystemClock({ keepsAlive: true });
 const CONNECTIONS = 24;
 const PIPELINE = 50;
 const RECONNECT_MS = 20;
-/** Writes go to one key in so many. Replication alone would warm a follower if they went to all. */
+/** The load writes only every n-th key. If it wrote all keys, replication alone would warm a follower's cache. */
 const WRITTEN_KEY_STEP = 10;
 
 export interface Endpoint {
@@ -22,20 +22,20 @@ export interface Endpoint {
 }
 
 export interface HotLoadOptions {
-  /** The nodes that take new connections now, like the endpoints of a Service. */
+  /** Returns the nodes that currently accept new connections, like the endpoints of a Kubernetes Service. */
   readonly listEndpoints: () => readonly Endpoint[];
-  /** The most commands a second. The load does not make up for a slow period. */
+  /** The maximum number of commands per second. The load does not speed up to compensate for a slow period. */
   readonly rate?: number;
   readonly writeShare?: number;
 }
 
 export class HotLoad {
-  /** Commands that got the right reply. */
+  /** The numbers of reads and writes that got the expected reply. */
   readCount = 0;
   writeCount = 0;
-  /** Connections that a node closed or refused. */
+  /** The number of connections that a node closed or refused. */
   closedCount = 0;
-  /** Error replies and wrong values. */
+  /** Each unexpected reply (an error or a wrong value), with the start of its request. */
   readonly wrongReplies: string[] = [];
   readonly #hotSet: HotSet;
   readonly #options: HotLoadOptions;
@@ -48,7 +48,7 @@ export class HotLoad {
     this.#options = options;
   }
 
-  /** Runs until `stop` or the end of the test. */
+  /** Starts a load that runs until `stop` or the end of the test. */
   static start(hotSet: HotSet, options: HotLoadOptions): HotLoad {
     const load = new HotLoad(hotSet, options);
     onTestFinished(() => void load.stop());
@@ -56,7 +56,7 @@ export class HotLoad {
     return load;
   }
 
-  /** Resolves when all commands have their replies. */
+  /** Stops the load, and resolves when all commands in flight have been answered. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all(this.#runs);
@@ -108,12 +108,12 @@ export async function readAll(hotSet: HotSet, endpoint: Endpoint): Promise<void>
   connection.close();
 }
 
-/** Closes itself at the first byte that differs from the expected replies. */
+/** A connection that compares incoming bytes with the expected replies, and closes at the first difference. */
 class Connection {
   wrongReply: string | undefined;
   readonly #socket: Socket;
   #exchanges: readonly Exchange[] = [];
-  /** The position in `#exchanges`, and in that reply. */
+  /** The index of the exchange whose reply is arriving, and the byte offset within that reply. */
   #index = 0;
   #offset = 0;
   #onEnd: (isRight: boolean) => void = () => undefined;
@@ -129,7 +129,7 @@ class Connection {
     return !this.#socket.destroyed;
   }
 
-  /** Resolves to whether all replies came and were right. */
+  /** Sends the requests in one write. Resolves to whether all replies arrived and matched. */
   exchange(exchanges: readonly Exchange[]): Promise<boolean> {
     if (!this.isOpen) return Promise.resolve(false);
     [this.#exchanges, this.#index] = [exchanges, 0];

@@ -1,11 +1,14 @@
-/** Keys that take half of a cache, with the exact bytes of each read and of its reply. A load can compare those cheaply. */
+/**
+ * A set of keys that fills half of a node's cache.
+ * It provides the exact bytes of each request and of the expected reply, so that a load generator can check replies cheaply.
+ */
 
 import { createCipheriv } from "node:crypto";
 import { encode, type Words } from "../clients/resp-client.ts";
 
-/** Incompressible, and the same in each run, so that a saved fill stays valid. */
+/** The source of all values. The bytes are incompressible, and the same in every run so that saved test data stays valid. */
 const NOISE = createCipheriv("aes-128-ctr", Buffer.alloc(16), Buffer.alloc(16)).update(Buffer.alloc(2 ** 25));
-/** A prime. It puts the values of neighbouring keys far apart in NOISE. */
+/** The distance in `NOISE` between the values of consecutive keys. A large prime. */
 const STRIDE = 1_000_003;
 const FIELD_BYTES = 100;
 /** The approximate size of a key and its bookkeeping in the cache. */
@@ -18,7 +21,7 @@ export interface Exchange {
 
 export interface HotSetOptions {
   readonly type: "string" | "hash";
-  /** The size of a string, or of all values of a hash. */
+  /** The size of each string value. For a hash, the total size of its field values. */
   readonly valueBytes: number;
   readonly cacheMib: number;
 }
@@ -40,17 +43,17 @@ export class HotSet {
     this.#reads = new Array(this.keyCount).fill(undefined);
   }
 
-  /** The command that creates the key. */
+  /** Returns the command that creates the key with this index. */
   fill(index: number): Words {
     return [this.options.type === "hash" ? "HSET" : "SET", keyOf(index), ...this.#contentOf(index)];
   }
 
-  /** A GET or HGETALL. Its reply reflects every `write` that was returned before. */
+  /** Returns a GET or HGETALL of the key, with the reply to expect after all earlier results of `write` have been sent. */
   read(index: number): Exchange {
     return this.#reads[index] ?? this.#expect(index, this.#contentOf(index));
   }
 
-  /** A write of a new value, or of new values for all fields. */
+  /** Returns a SET or HSET that replaces the key's whole value, and updates the reply that `read` expects. */
   write(index: number): Exchange {
     const content = this.#contentOf(this.keyCount + this.#writeCount++);
     this.#expect(index, content);
@@ -70,7 +73,7 @@ export class HotSet {
     const { type, valueBytes } = this.options;
     const value = makeValue(seed, valueBytes);
     if (type === "string") return [value];
-    // The names have equal lengths, so their sorted order is the order of insertion.
+    // All field names have the same length, so their sorted order equals their insertion order.
     const field = (at: number) => [`f${100 + at}`, value.subarray(at * FIELD_BYTES, (at + 1) * FIELD_BYTES)];
     return Array.from({ length: valueBytes / FIELD_BYTES }, (_, at) => field(at)).flat();
   }

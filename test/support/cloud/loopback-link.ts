@@ -1,13 +1,13 @@
 /**
- * A limited link for processes that share the loopback address, as those of `pika up` do. Rules of nftables choose the packets
- * that leave the loopback device, cross a Wire and return. It works only in a network namespace of the test's own.
+ * A limited link between processes that share the loopback address, such as those of `pika up`. nftables rules divert selected
+ * packets from the loopback device through a `Wire` and back. The test must run in its own network namespace.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { configure, requireCloudTools, runTool } from "./tools.ts";
 import { FAR_DEVICE, type LinkLimits, Wire } from "./wire.ts";
 
-/** Matches of nftables, such as `tcp dport 9222`. Each direction has its own bandwidth. */
+/** The packets to divert, as nftables match expressions such as `tcp dport 9222`. Each direction has its own bandwidth. */
 export interface LinkTraffic {
   readonly outbound: readonly string[];
   readonly inbound: readonly string[];
@@ -25,7 +25,10 @@ export class LoopbackLink {
     this.wire = wire;
   }
 
-  /** A namespace can have one. @throws Error in a namespace that has a route, such as the machine's own. */
+  /**
+   * Creates the link. A network namespace can have only one.
+   * @throws Error if the namespace has a route, as the machine's own namespace does.
+   */
   static async create(): Promise<LoopbackLink> {
     requireCloudTools();
     if (readFileSync("/proc/self/net/route", "utf8").trim().includes("\n")) {
@@ -33,7 +36,7 @@ export class LoopbackLink {
     }
     const wire = await Wire.create(NEAR_DEVICE, { isLocal: true });
     await configure(["env"], [`link set ${NEAR_DEVICE} up`, `link set ${FAR_DEVICE} up`]);
-    // A packet that returns has lost its route, and the kernel would take its loopback address for a forgery.
+    // A packet that returns from the wire is routed again, and the kernel would drop its loopback address as spoofed.
     for (const name of ["route_localnet", "accept_local"]) writeFileSync(`/proc/sys/net/ipv4/conf/lo/${name}`, "1");
     const onArrival = (device: string, rules: readonly string[]) => [
       `add chain netdev link at_${device} { type filter hook ingress device ${device} priority 0; }`,
@@ -41,7 +44,7 @@ export class LoopbackLink {
     ];
     await nft([
       "add table ip link",
-      // It runs after the chains of priority 0, whose marks on connections a match may use.
+      // Priority 10 runs after the chains of priority 0, so a match can use the connection marks that they set.
       "add chain ip link traffic { type filter hook output priority 10; }",
       "add table netdev link",
       ...onArrival("lo", [
@@ -55,7 +58,7 @@ export class LoopbackLink {
     return new LoopbackLink(wire);
   }
 
-  /** Adds this traffic to the link, also that of open connections, and replaces the link's limits. */
+  /** Diverts the matching packets through the link, including those of open connections, and replaces the link's limits. */
   async carry({ outbound, inbound }: LinkTraffic, limits: LinkLimits): Promise<void> {
     await this.wire.limit(limits);
     await configure(["env"], [`link set lo mtu ${ETHERNET_MTU_BYTES}`]);
@@ -65,7 +68,7 @@ export class LoopbackLink {
     ]);
   }
 
-  /** Takes all traffic off the link. */
+  /** Stops diverting packets through the link. */
   async release(): Promise<void> {
     await nft(["flush chain ip link traffic"]);
     await configure(["env"], [`link set lo mtu ${LOOPBACK_MTU_BYTES}`]);

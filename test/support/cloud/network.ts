@@ -1,7 +1,7 @@
 /**
- * Hosts in network namespaces, each with a limited link to one switch. No route leads out of them. Needs root.
- * The creating process reaches every host over a second bridge, without limits or cuts.
- * Only processes hold the namespaces, and those end with their creator, so a killed run leaves nothing behind.
+ * A test network: each host is a network namespace with a limited link to one switch. There is no route to the outside.
+ * The test process reaches every host over a second bridge, which limits and partitions do not affect. Needs root.
+ * The namespaces exist only as long as child processes of the test, so a killed run leaves nothing behind.
  */
 
 import { spawn } from "node:child_process";
@@ -10,7 +10,7 @@ import { configure, requireCloudTools, runTool } from "./tools.ts";
 import { enterNetworkOf, FAR_DEVICE, Wire } from "./wire.ts";
 
 const MAX_HOSTS = 32;
-/** The creator's address in the subnet. */
+/** The last byte of the address of the test process, which creates the network. */
 const CREATOR = 254;
 /** Each network takes one /24 of 198.18.0.0/16, which is reserved for benchmarks and is not routed. */
 const SUBNET_COUNT = 256;
@@ -18,13 +18,13 @@ const WITHOUT_IPV6 = "f=/proc/sys/net/ipv6/conf/all/disable_ipv6; [ ! -e $f ] ||
 
 export interface NetworkHost {
   readonly address: string;
-  /** The name of its port on the switch. */
+  /** The name of the host's port on the switch. */
   readonly port: string;
   readonly link: Wire;
 }
 
 export class Network {
-  /** Holds the switch's namespace until its input ends. */
+  /** A process that keeps the switch's network namespace alive until its stdin closes. */
   readonly #holder = spawn("unshare", ["--net", "sh", "-c", `${WITHOUT_IPV6}; echo; exec cat`]);
   readonly #ended = once(this.#holder, "close");
   readonly #switch = enterNetworkOf(this.#holder.pid as number);
@@ -63,10 +63,10 @@ export class Network {
       "link set direct up",
       `link set ${FAR_DEVICE} address ${macOf(number)} up`,
       `address add ${address}/32 dev ${FAR_DEVICE}`,
-      // Cubic is the default of most distributions.
+      // Use Cubic for TCP congestion control, because it is the default of most distributions.
       `route add ${this.#addressOf(0)}/24 dev ${FAR_DEVICE} congctl cubic`,
       `route add ${this.#addressOf(CREATOR)} dev direct src ${address}`,
-      // With ARP, a cut would soon become "no route to host". In a cloud it stays silent.
+      // Use static neighbour entries. With ARP, a partition would soon cause "no route to host", whereas in a cloud it is silent.
       ...everyHost.map((other) => `neighbour add ${this.#addressOf(other)} lladdr ${macOf(other)} dev ${FAR_DEVICE}`),
     ]);
     return { address, port, link };
@@ -78,7 +78,7 @@ export class Network {
     await this.#nft(pairs.map((ports) => `add rule bridge network cuts iifname ${ports} oifname ${ports} drop`));
   }
 
-  /** Ends all cuts. */
+  /** Ends all network partitions that `cut` has created. */
   async heal(): Promise<void> {
     await this.#nft(["flush chain bridge network cuts"]);
   }
@@ -105,7 +105,10 @@ export class Network {
     ]);
   }
 
-  /** Creates the creator's device, and returns its name. The name holds the subnet, so no two networks get the same one. */
+  /**
+   * Claims a free subnet by creating the test process's veth device, and returns the device's name.
+   * The name contains the subnet's number, so the kernel refuses a second claim of the same subnet.
+   */
   async #claimSubnet(): Promise<string> {
     for (let subnet = 0; ; subnet++) {
       const device = `pika-cloud${subnet}`;

@@ -1,4 +1,6 @@
-/** The start of each test in test/cloud. With `RELEASE=commit`, the test runs that commit's program instead of today's. */
+/**
+ * The shared setup of the tests in test/cloud. With `RELEASE=commit`, they run that commit's program and not the working tree's.
+ */
 
 import { readdirSync } from "node:fs";
 import { expect, onTestFinished } from "vitest";
@@ -11,11 +13,11 @@ import { Cloud, type CloudOptions } from "./cloud.ts";
 import { runTool } from "./tools.ts";
 
 export interface ScenarioOptions extends CloudOptions {
-  /** The default is 3. They are named `node-0` and so on. */
+  /** The number of nodes, which are named `node-0`, `node-1` and so on. Defaults to 3. */
   readonly nodeCount?: number;
-  /** For each start of each node. */
+  /** Extra command-line flags for every start of every node. */
   readonly nodeFlags?: readonly string[];
-  /** The commit whose program runs. The default is `RELEASE`, or else today's program. */
+  /** The commit whose program runs. Defaults to the variable `RELEASE`, and without that to the working tree. */
   readonly release?: string | undefined;
   /** A directory with the data of a stopped cluster: `metadata`, and a folder for each node. The members start on a copy. */
   readonly copyOf?: string | undefined;
@@ -26,14 +28,14 @@ export interface Scenario {
   readonly cloud: Cloud;
 }
 
-/** For `create` and `putCluster`, whose own detection time is far longer than the product's default. */
+/** The product's default failover settings. Without them, `create` and `putCluster` set a far longer detection time. */
 export const DEFAULT_FAILOVER = {
   failover: { mode: "Automatic", detectionSeconds: DEFAULT_DETECTION_MS / 1000 },
 } as const;
 
 /**
- * Starts a manager and the nodes, and declares nothing yet. Call it inside a test: everything is removed when that test ends.
- * The test reaches a member at its `host`, without limits or cuts.
+ * Starts a manager and the nodes, but creates no table. Call it inside a test, because it cleans up when that test ends.
+ * The test reaches each member at its `host`, unaffected by link limits and partitions.
  */
 export async function startInCloud(options: ScenarioOptions = {}): Promise<Scenario> {
   const { nodeCount = 3, nodeFlags = [], release = process.env.RELEASE, copyOf, ...limits } = options;
@@ -47,12 +49,12 @@ export async function startInCloud(options: ScenarioOptions = {}): Promise<Scena
   return { cluster, cloud };
 }
 
-/** Multiplies a count of keys or seconds by the variable `SCALE`. A small one only shows that a scenario runs. */
+/** Multiplies a number of keys or seconds by the environment variable `SCALE`. A small scale is good only for a smoke test. */
 export function scaled(count: number): number {
   return Math.ceil(count * parsePositive("scale", process.env.SCALE || "1"));
 }
 
-/** Prints what the running test has measured. Call it before the assertions, so that a failed run shows its figures too. */
+/** Prints the running test's measurements. Call it before the assertions, so that a failed run prints them too. */
 export function printFigures(figures: object): void {
   process.stdout.write(`${expect.getState().currentTestName}: ${JSON.stringify(figures)}\n`);
 }

@@ -1,5 +1,5 @@
 /**
- * Holds the disk calls of one process with strace, as a stalled volume would. Only that process waits.
+ * Simulates a stalled volume by delaying the disk syscalls of one process with strace. No other process is affected.
  * Never freeze a file system instead: every `sync` on the machine would wait for it.
  */
 
@@ -11,11 +11,11 @@ import { waitFor } from "../wait-for.ts";
 export interface StallOptions {
   /** The stall ends by itself after this time. The default is 60. */
   readonly maxSeconds?: number;
-  /** Also holds reads, including those that the page cache would serve. By default only syncs wait. */
+  /** Whether reads stall too, even those that the page cache would serve. By default, only fsync and fdatasync stall. */
   readonly holdsReads?: boolean;
 }
 
-/** Resolves when the stall has begun, with the function that ends it. */
+/** Stalls the disk syscalls of process `pid`. Once the stall is in effect, resolves to a function that ends it. */
 export async function stallDiskCalls(
   pid: number,
   { maxSeconds = 60, holdsReads = false }: StallOptions = {},

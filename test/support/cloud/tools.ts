@@ -1,4 +1,4 @@
-/** The programs behind limited volumes and links: those of the system, and the two C programs of this folder. */
+/** Checks for, builds and runs the programs that limited volumes and links need: system tools, volume.c and wire.c. */
 
 import { execFile, spawnSync } from "node:child_process";
 import { hash } from "node:crypto";
@@ -9,7 +9,7 @@ import { ROOT } from "../processes/program.ts";
 
 export type CommandLine = readonly [string, ...string[]];
 
-/** A volume or a link must keep its pace while the processes that use it fill the cores. */
+/** The command prefix for volume.c and wire.c, which must keep their timing while the processes under test use all cores. */
 export const AT_HIGH_PRIORITY = ["nice", "-n", "-15"] as const;
 
 const BUILT = join(ROOT, "node_modules/.cache/cloud");
@@ -17,7 +17,7 @@ const PROGRAMS = ["gcc", "ip", "nft", "nsenter", "setpriv", "losetup", "mkfs.ext
 const FILES = ["/dev/fuse", "/dev/net/tun", "/dev/loop-control", "/usr/include/fuse3"];
 const execute = promisify(execFile);
 
-/** @throws Error that names all that this machine lacks. */
+/** Checks the prerequisites of limited volumes and links. @throws Error that lists everything this machine lacks. */
 export function requireCloudTools(): void {
   const lacks = [
     ...(process.getuid?.() === 0 ? [] : ["root"]),
@@ -28,20 +28,20 @@ export function requireCloudTools(): void {
   throw new Error(`limited volumes and links need ${lacks.join(", ")}: run make test-tools as root on Linux`);
 }
 
-/** Returns the standard output. @throws Error with the standard error, unless the exit code is 0. */
+/** Runs a program and returns its stdout. @throws Error with its stderr if the exit code is not 0. */
 export async function runTool([program, ...args]: CommandLine, input = ""): Promise<string> {
   const running = execute(program, args);
-  // The exit code reports a program that ended before it read its input.
+  // Ignore EPIPE on stdin. If the program failed before reading its input, its exit code reports that.
   running.child.stdin?.on("error", () => undefined).end(input);
   return (await running).stdout;
 }
 
-/** Runs commands of `ip` in a namespace. */
+/** Runs `ip` commands in a network namespace. `namespace` is the command prefix that enters it. */
 export async function configure(namespace: CommandLine, commands: readonly string[]): Promise<void> {
   await runTool([...namespace, "ip", "-batch", "-"], `${commands.join("\n")}\n`);
 }
 
-/** Compiles a program of this folder, once for each version of its source, and returns its path. */
+/** Compiles volume.c or wire.c, and returns the path of the binary. Binaries are cached by the hash of their source. */
 export async function buildTool(name: "volume" | "wire"): Promise<string> {
   const source = join(import.meta.dirname, `${name}.c`);
   const program = join(BUILT, `${name}-${hash("sha256", readFileSync(source)).slice(0, 16)}`);

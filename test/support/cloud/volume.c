@@ -1,8 +1,11 @@
-// `volume DIR` serves the file DIR/image as DIR/device through FUSE, as slowly as DIR/limits says. That file holds
-// "IOPS MB/s MILLISECONDS", and is read ten times a second. The program ends when the device is unmounted and unused.
+// `volume DIR` serves the file DIR/image as DIR/device through FUSE, throttled to the limits in DIR/limits.
+// That file holds "IOPS MB/s MILLISECONDS", and is read ten times a second.
+// The program exits when the device is unmounted and unused.
 //
-// As on a cloud's block storage, reads and writes share one queue and both budgets, and 0.1 s of unused budget may be saved up.
-// The device never stalls, because every `sync` on the machine would wait for it. Limits below 50 IOPS or 2 MB/s are ignored.
+// As in cloud block storage, reads and writes share one queue, one IOPS budget and one throughput budget.
+// Up to 0.1 s of unused budget can be spent in a burst.
+// The device must never stall, because every `sync` on the machine would wait for it.
+// Limits below 50 IOPS or 2 MB/s are therefore ignored.
 #define _GNU_SOURCE
 #define FUSE_USE_VERSION 34
 #include <errno.h>
@@ -26,7 +29,7 @@ static struct pending {
 static unsigned first, end;
 static int image;
 static double iops = 1e9, megabytes = 1e9, latency_ms;
-// The times up to which each budget has been spent.
+// The monotonic times, in seconds, until which the accepted requests have used up the IOPS budget and the throughput budget.
 static double operations_clock, bytes_clock;
 
 static double now(void) {

@@ -1,9 +1,9 @@
 /**
- * An ext4 volume with the limits of a cloud's block storage: a loop device over a file that volume.c serves. Needs root.
+ * An ext4 volume with the limits of cloud block storage: a loop device over a file that volume.c serves with FUSE. Needs root.
  *
- * Its server is never killed or paused, because every `sync` on the machine would wait for it. The server ends by itself after
- * the unmount. For the same reason, create a volume outside `runSealed`, which kills all that it has started.
- * The creating process holds a file lock, and each creation first removes the volumes whose lock is free.
+ * Never kill or pause the FUSE server, because every `sync` on the machine would wait for it. It exits by itself after the
+ * unmount. For the same reason, do not create a volume inside `runSealed`, which kills every process that it has started.
+ * The process that creates a volume holds a file lock on it. `Volume.create` first removes all volumes that are not locked.
  */
 
 import { spawn } from "node:child_process";
@@ -30,27 +30,27 @@ import { dropPageCache } from "./page-cache.ts";
 import { AT_HIGH_PRIORITY, buildTool, requireCloudTools, runTool } from "./tools.ts";
 
 export interface VolumeLimits {
-  /** Reads and writes together. At least 50. */
+  /** The limit on reads and writes per second, counted together. Must be at least 50. */
   readonly iops: number;
-  /** At least 2. */
+  /** The throughput limit for reads and writes together. Must be at least 2. */
   readonly megabytesPerSecond: number;
-  /** Added to each operation. */
+  /** The latency that is added to each read and write. */
   readonly latencyMs: number;
 }
 
 export const VOLUMES = {
-  /** AWS's gp3. Google's balanced disks are similar. */
+  /** AWS's gp3. Google Cloud's balanced disks are similar. */
   gp3: { iops: 3000, megabytesPerSecond: 125, latencyMs: 0.7 },
   /** Azure's Standard SSD. */
   small: { iops: 500, megabytesPerSecond: 100, latencyMs: 2 },
-  /** A failing volume. Nothing slower is allowed. */
+  /** A failing volume. `Volume.limit` rejects anything slower. */
   degraded: { iops: 50, megabytesPerSecond: 2, latencyMs: 50 },
   unlimited: { iops: 1e9, megabytesPerSecond: 1e9, latencyMs: 0 },
 } as const satisfies Record<string, VolumeLimits>;
 
 export type VolumeKind = keyof typeof VOLUMES | VolumeLimits;
 
-/** Since the volume was created, as the block device saw them. */
+/** The block device's I/O counters since the volume was created. */
 export interface VolumeCounts {
   readonly reads: number;
   readonly readBytes: number;
@@ -59,16 +59,16 @@ export interface VolumeCounts {
 }
 
 const PREFIX = join(tmpdir(), "pika-volume-");
-/** The image is sparse. */
+/** The image is a sparse file, so only the written blocks take disk space. */
 const DEFAULT_SIZE_BYTES = 20 * 2 ** 30;
 const SECTOR_BYTES = 512;
-/** Twice the interval at which the server reads its limits. */
+/** The time after which new limits are certainly in effect: twice the interval at which volume.c reads them. */
 const LIMITS_APPLY_MS = 200;
-/** A cloud's volume counts a larger request as several operations, and merges adjacent small ones. */
+/** Block queue settings that imitate a cloud volume, which splits requests above 256 KiB and merges adjacent small ones. */
 const QUEUE_SETTINGS = { max_sectors_kb: 256, read_ahead_kb: 128, nomerges: 0 };
 const clock = new SystemClock({ keepsAlive: true });
 
-/** The volume that the variable `VOLUME` names, if it is set. @throws Error for an unknown name. */
+/** Returns the kind of volume that the environment variable `VOLUME` names, if set. @throws Error for an unknown name. */
 export function readVolumeVariable(): keyof typeof VOLUMES | undefined {
   const name = process.env.VOLUME;
   if (!name) return undefined;
@@ -77,7 +77,7 @@ export function readVolumeVariable(): keyof typeof VOLUMES | undefined {
 }
 
 export class Volume {
-  /** Holds the image, the limits and the mount point. */
+  /** The directory that holds the image file, the limits file and the mount point. */
   readonly home: string;
   #lock: number | undefined;
 
@@ -90,7 +90,7 @@ export class Volume {
     requireCloudTools();
     await Volume.removeAbandoned();
     const volume = new Volume(mkdtempSync(PREFIX));
-    // Other runs must not see the lock file before it is locked.
+    // Lock the file before it gets its final name, or another run could remove this volume as abandoned.
     writeFileSync(volume.#file("new-lock"), "");
     volume.#lock = tryLock(volume.#file("new-lock"));
     renameSync(volume.#file("new-lock"), volume.#file("lock"));
@@ -118,7 +118,7 @@ export class Volume {
     return this.#file("files");
   }
 
-  /** Resolves when new operations have these limits. @throws RangeError for limits below those of `degraded`. */
+  /** Sets the limits, and resolves once they apply to new operations. @throws RangeError if they are slower than `degraded`. */
   async limit(kind: VolumeKind): Promise<void> {
     const { iops, megabytesPerSecond, latencyMs } = typeof kind === "string" ? VOLUMES[kind] : kind;
     const least = VOLUMES.degraded;
@@ -137,13 +137,13 @@ export class Volume {
     return {
       reads: field(0),
       readBytes: field(2) * SECTOR_BYTES,
-      // The kernel counts each flush as a write too.
+      // The kernel counts each cache flush as a write too, so subtract the flushes.
       writes: field(4) - field(15),
       writtenBytes: field(6) * SECTOR_BYTES,
     };
   }
 
-  /** Makes `path` a link to a new directory on the volume, for a node's data. */
+  /** Creates a directory for a node's data on the volume, and makes `path` a symbolic link to it. */
   linkFrom(path: string): void {
     mkdirSync(join(this.path, "data"));
     symlinkSync(join(this.path, "data"), path);
@@ -157,7 +157,7 @@ export class Volume {
   async remove(): Promise<void> {
     if (existsSync(this.home)) await this.limit("unlimited");
     for (const path of [this.path, this.#file("device")]) {
-      // Fails for a path that is not mounted. If a mount stays for another reason, the removal below fails.
+      // umount fails if the path is not mounted, which is fine. If it fails for another reason, `rmSync` below throws.
       await runTool(["umount", "--lazy", path]).catch(() => undefined);
     }
     rmSync(this.home, { recursive: true, force: true });
@@ -170,11 +170,11 @@ export class Volume {
     for (const file of [image, device]) writeFileSync(file, "");
     truncateSync(image, sizeBytes);
     mkdirSync(this.path);
-    // Lazy initialization would write in the background, and spoil the counts.
+    // Lazy initialization of ext4 would write in the background, and distort the I/O counters.
     const eager = ["-E", "lazy_itable_init=0,lazy_journal_init=0"];
     await runTool(["mkfs.ext4", "-q", "-T", "default", "-m", "0", ...eager, image]);
     const [nice, ...priority] = AT_HIGH_PRIORITY;
-    // In a session of its own, the server does not get the terminal's signals.
+    // `detached` starts the FUSE server in its own session, so that Ctrl-C in the terminal does not kill it.
     spawn(nice, [...priority, await buildTool("volume"), this.home], { detached: true, stdio: "ignore" }).unref();
     await waitFor(() => statSync(device).size > 0, { what: `FUSE to mount ${device}` });
     await createLoopNodes();
@@ -185,10 +185,10 @@ export class Volume {
         writeFileSync(this.#file(`block/queue/${name}`), `${value}`);
       }
       await runTool(["mount", loop, this.path]);
-      // A loop device keeps the counts of its earlier users.
+      // A reused loop device keeps its old I/O counters, so save them as a baseline.
       writeFileSync(this.#file("first-stat"), readFileSync(this.#file("block/stat")));
     } finally {
-      // The kernel detaches a mounted loop device at its unmount.
+      // If the loop device is mounted, the kernel defers the detach until the unmount.
       await runTool(["losetup", "--detach", loop]);
     }
   }
@@ -198,9 +198,9 @@ export class Volume {
   }
 }
 
-/** A container's /dev has only the loop devices that existed at its start. */
+/** Creates the missing /dev/loop* files. A container's /dev has only the loop devices that existed when it started. */
 async function createLoopNodes(): Promise<void> {
-  // This makes the kernel add a device if none is free. Some versions then fail, because it has no node.
+  // `losetup --find` makes the kernel add a loop device if none is free. Some versions then fail, since /dev has no file for it.
   await runTool(["losetup", "--find"]).catch(() => undefined);
   for (const folder of globSync("/sys/block/loop*")) {
     const [node, numbers] = [`/dev/${basename(folder)}`, readFileSync(`${folder}/dev`, "utf8").trim().split(":")];

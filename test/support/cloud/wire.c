@@ -1,10 +1,10 @@
-// `wire NEAR FAR [local]` creates the tap device NEAR in its network namespace and FAR in a new one, and carries packets between
-// them. With `local`, both devices are in its namespace.
-// Each line of its input sets the limits: "MILLISECONDS MBIT/S LOSS% MTU", where 0 is no limit. It prints a line when the devices
-// exist, and after each line of input. It ends with its input.
+// `wire NEAR FAR [local]` creates the tap device NEAR in the current network namespace and FAR in a new one, and forwards packets
+// between them. With `local`, both devices are in the current namespace.
+// Each line on stdin sets the limits: "MILLISECONDS MBIT/S LOSS% MTU", where 0 means no limit.
+// The program prints one line when the devices exist, and one after each line of input. It exits when stdin closes.
 //
-// Each direction takes half of the milliseconds. As in a router, packets queue for the bandwidth, and are dropped once 50 ms
-// of them wait. The program stands in for netem, which the kernels of many virtual machines lack.
+// MILLISECONDS is the round-trip delay, and each direction adds half of it. As in a router, packets queue for bandwidth, and are
+// dropped once the queue is 50 ms long. The program replaces netem, which the kernels of many virtual machines lack.
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <linux/if_tun.h>
@@ -19,7 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
-// Each packet begins with virtio's header and Ethernet's.
+// HEADERS is the size of the virtio-net header and the Ethernet header, with which each packet begins.
 enum { QUEUE = 16384, HEADERS = 10 + 14 };
 
 static struct direction {
@@ -70,7 +70,7 @@ static void receive(int tap, struct direction *way) {
   }
 }
 
-// Delivers the packets that are due, and returns the seconds until the next one is.
+// Delivers the packets that are due, and returns the number of seconds until the next packet is due.
 static double deliver(struct direction *way, int tap) {
   for (; way->first != way->end; way->first++) {
     struct packet *packet = &way->queue[way->first % QUEUE];
@@ -88,7 +88,7 @@ int main(int count, char **arguments) {
   int near = create_tap(arguments[1]);
   if (count == 3 && unshare(CLONE_NEWNET)) fail("unshare");
   struct pollfd inputs[3] = {{near, POLLIN}, {create_tap(arguments[2]), POLLIN}, {STDIN_FILENO, POLLIN}};
-  // A buffered line would not wake ppoll.
+  // Turn off stdin's buffering, because ppoll would not report a line that is already in the buffer.
   setvbuf(stdin, NULL, _IONBF, 0);
   srand48(getpid());
   dprintf(STDOUT_FILENO, "ready\n");

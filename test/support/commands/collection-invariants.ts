@@ -1,6 +1,6 @@
 /**
- * Checks what is stored of hashes, sets and sorted sets against docs/formats/keys.md, straight from the bytes:
- * sizes and order of inline forms, both trees of a sorted set, and that no pages are left without a record.
+ * Checks the stored bytes of hashes, sets and sorted sets against docs/formats/keys.md. Inline values must have a valid size and
+ * order, the two trees of a sorted set must agree, and every tree page must belong to a record.
  */
 
 import assert from "node:assert/strict";
@@ -25,7 +25,7 @@ import { checkTree } from "../storage/tree-invariants.ts";
 const SCORE_BYTES = 8;
 const HASH_BYTES = 4;
 
-/** Checks all records in the committed state of `tx`, a transaction where nothing misses. */
+/** Checks all committed records of `tx`. The transaction must not simulate cache misses. */
 export function checkCollections(tx: MapTransaction): void {
   const trees = new Set<number>();
   for (const value of tx.records.values()) {
@@ -69,7 +69,7 @@ function checkInlineForm(tx: MapTransaction, type: number, payload: Buffer): voi
   if (type !== RECORD_HASH) assert.deepEqual(keys, keys.toSorted(Buffer.compare));
 }
 
-/** Answers the ids of the trees. */
+/** Checks a value that is stored as B+trees, and returns the ids of those trees. */
 function checkTreeForm(tx: MapTransaction, type: number, payload: Buffer): number[] {
   if (type === RECORD_HASH || type === RECORD_SET) {
     const { id, entries } = readTree(tx, payload, 0);

@@ -1,4 +1,4 @@
-/** Runs data commands over the real engine: the same calls as CommandRunner's, but each may wait for what it misses. */
+/** Runs data commands on the real engine. Like `CommandRunner`, but asynchronous, because a call may wait for a cache miss. */
 
 import { Argv } from "../../../node/base/argv.ts";
 import { assert, present } from "../../../node/base/assert.ts";
@@ -19,7 +19,7 @@ export class EngineCommands {
     this.#commands = new Map(commands.map((command) => [command.name, command]));
   }
 
-  /** Runs a command with latin1 arguments and answers its reply. */
+  /** Runs a command with latin1 arguments, and returns its decoded reply. */
   async call(name: string, ...args: readonly (string | number)[]): Promise<Decoded> {
     const command = present(this.#commands.get(name.toLowerCase()), `command ${name}`);
     const argv = Argv.of(...[name, ...args].map((part) => Buffer.from(String(part), "latin1")));

@@ -1,10 +1,10 @@
-/** What hashes with expiring fields must answer, as plain maps. A field is removed the moment that its time has come. */
+/** A reference model of hashes with expiring fields, built on plain maps. A field disappears exactly at its expiry time. */
 
 import type { Decoded } from "../clients/reply-decoder.ts";
 
 export interface ModelField {
   value: string;
-  /** 0 for never. */
+  /** The expiry time, or 0 if the field never expires. */
   atMs: number;
 }
 
@@ -14,12 +14,12 @@ export class HashModel {
   nowMs = 0;
   readonly #hashes = new Map<string, { fields: Fields; atMs: number }>();
 
-  /** The live fields of a key, which the caller may change. */
+  /** Returns the unexpired fields of a key. The caller may modify the map. */
   fieldsOf(key: string): Fields {
     return this.#open(key).fields;
   }
 
-  /** When the key itself expires, as PEXPIRETIME says it. */
+  /** Returns the expiry of the key itself, like PEXPIRETIME: -2 if the key does not exist, and -1 if it never expires. */
   expiryOf(key: string): number {
     const { fields, atMs } = this.#open(key);
     return fields.size === 0 ? -2 : atMs || -1;
@@ -31,7 +31,7 @@ export class HashModel {
     return Number(hash.fields.size > 0);
   }
 
-  /** False where the source is absent. */
+  /** Copies a hash with its expiries. Returns false if `source` does not exist. */
   copy(source: string, target: string): boolean {
     const hash = this.#open(source);
     if (hash.fields.size > 0) this.#hashes.set(target, structuredClone(hash));
@@ -48,7 +48,10 @@ export class HashModel {
     return fields.size - sizeBefore;
   }
 
-  /** The reply of each name: `absent`, or what `visit` returns. A field that it makes expire now is gone for the next. */
+  /**
+   * Returns one reply for each field name: `absent` if the field does not exist, and otherwise the result of `visit`.
+   * If `visit` sets an expiry that has already passed, the field is deleted before the next name is looked up.
+   */
   each(key: string, names: readonly string[], { absent, visit }: Visit): Decoded[] {
     const fields = this.fieldsOf(key);
     return names.map((name) => {

@@ -1,13 +1,13 @@
 /**
- * A keyspace of strings with expiry, as plainly as it can be written: what the string and key families are compared
- * with. Each method is a command with well-formed arguments and gives the decoded reply.
+ * A minimal reference model of string keys with expiry. Tests compare the string and key commands with it.
+ * Each method implements one command, assumes valid arguments, and returns the decoded reply.
  */
 
 import type { Decoded } from "../clients/reply-decoder.ts";
 
 interface Entry {
   value: string;
-  /** 0 for never. */
+  /** The expiry time, or 0 if the key never expires. */
   expireAtMs: number;
 }
 
@@ -26,7 +26,7 @@ export class KeyModel {
     return undefined;
   }
 
-  /** The keys that are live, in no order. */
+  /** Returns the unexpired keys, in no particular order. */
   liveKeys(): string[] {
     return [...this.#entries.keys()].filter((key) => this.#find(key) !== undefined);
   }

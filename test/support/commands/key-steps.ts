@@ -1,4 +1,4 @@
-/** Random steps of the string and key families: what is called, and what KeyModel answers to it. */
+/** fast-check generators of string and key commands. Each step pairs a command with the reply that `KeyModel` expects. */
 
 import fc from "fast-check";
 import type { Decoded } from "../clients/reply-decoder.ts";
@@ -26,7 +26,7 @@ function step<T extends readonly unknown[]>(
   return fc.tuple(...(inputs as unknown as fc.Arbitrary<unknown>[])).map((args) => make(...(args as unknown as T)));
 }
 
-/** A command with good arguments over a few keys. */
+/** Generates a random command with valid arguments, on four possible keys. */
 export const keyStep: fc.Arbitrary<Step> = fc.oneof(
   step<[string]>([key], (k) => ({ call: ["GET", k], expected: (m) => m.get(k) })),
   step<[string, string]>([key, value], (k, v) => ({ call: ["SET", k, v], expected: (m) => m.set(k, v) })),

@@ -1,4 +1,4 @@
-/** A simple model of Redis's lists: arrays by key. What holds no element does not exist. */
+/** A reference model of Redis lists, with one array for each key. As in Redis, an empty list does not exist. */
 
 import type { Decoded } from "../clients/reply-decoder.ts";
 
@@ -7,7 +7,7 @@ type End = "LEFT" | "RIGHT";
 export class ListModel {
   readonly #lists = new Map<string, string[]>();
 
-  /** The elements of a list, none for an absent key. */
+  /** Returns the elements of a list, or an empty array if the key does not exist. */
   elements(key: string): readonly string[] {
     return this.#lists.get(key) ?? [];
   }
@@ -79,7 +79,7 @@ export class ListModel {
     return removed;
   }
 
-  /** LPOS with all options: the positions, as COUNT answers them; count 0 is all. */
+  /** Models LPOS with RANK, COUNT and MAXLEN. Always returns an array of positions. A `count` of 0 returns all matches. */
   positions(key: string, element: string, options: { rank: number; count: number; maxLength: number }): number[] {
     const list = this.elements(key);
     const order = list.map((_, position) => position);
@@ -96,7 +96,7 @@ export class ListModel {
     return moved;
   }
 
-  /** LMPOP: key and elements, or null. */
+  /** Models LMPOP. Returns the key and the popped elements, or null if all lists are empty. */
   popSeveral(keys: readonly string[], end: End, count: number): Decoded {
     const key = keys.find((name) => this.elements(name).length > 0);
     return key === undefined ? null : [key, this.pop(key, end, count)];

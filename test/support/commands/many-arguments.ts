@@ -1,9 +1,9 @@
 /**
- * Sends every command that takes any number of arguments with very many of them, through a node that does not lead.
+ * Sends every variadic command with a very large number of arguments, through a node that must forward it to the leader.
  * Usage: node many-arguments.ts COUNT together|multi|spread [PATTERN]
  *
- * It prints a line for each command: its CPU time on all three nodes, and `FAILED` with the reason where something went wrong.
- * Under `node --stack-size=72`, 10,000 arguments overflow the stack as some hundred thousand do otherwise.
+ * Prints one line for each command: its CPU time summed over the three nodes, and `FAILED` with a reason if it went wrong.
+ * With `node --stack-size=72`, 10,000 arguments cause the stack overflows that otherwise take several hundred thousand.
  */
 
 import { inspect } from "node:util";
@@ -14,8 +14,8 @@ import { RespClient } from "../clients/resp-client.ts";
 import { LinkedNodes } from "../nodes/linked-nodes.ts";
 
 /**
- * What is in brackets is repeated, with `#` counting from 1. `N` is the number of repetitions, and `@` is the hash tag that
- * a Spread table needs. Later lines use the data of earlier ones.
+ * Templates of the data commands. The text in brackets is repeated COUNT times, with `#` counting from 1.
+ * `N` stands for COUNT, and `@` for the hash tag that a Spread table needs. Later commands use the data that earlier ones wrote.
  */
 const DATA_LINES = `
   mset [k# v] ; msetnx [@n# v] ; msetex N [@x# v] EX 1000 ; mget [k#] ; exists [k#] ; touch [k#] ; mget [@x#] ; keys *
@@ -47,7 +47,7 @@ const DATA_LINES = `
   json.numincrby doc $.* 1 ; json.resp doc ; json.del doc $.*
   bf.madd bloom [#] ; bf.insert bloom2 ITEMS [#] ; bf.mexists bloom [#]
   eval RETURN_ALL N [@k#] [#] ; eval_ro RETURN_ALL N [@k#] ; function load LIBRARY ; fcall f N [@k#] ; fcall_ro f 0 [#]`;
-/** These run outside a transaction only. */
+/** Templates of session commands, which are skipped in the mode `multi`. */
 const SESSION_LINES = `
   watch [@k#] ; watch [@l#] ; unwatch ; script exists [#] ; command getkeys del [k#] ; command getkeysandflags del [k#]
   config get [x#] ; info [x#] ; latency histogram [get] ; latency reset [x#]
@@ -61,7 +61,7 @@ const WORDS: Readonly<Record<string, string>> = {
   EMPTY_ARRAY: "[]",
 };
 const SUBSCRIBING = ["subscribe", "psubscribe", "ssubscribe"].map((name) => [name, name.replace("sub", "unsub")]);
-/** What a fault of the node looks like to a client. */
+/** Matches the error replies that indicate a bug in the node, as opposed to a rejected command. */
 const FAULT = /internal|call stack|outcome unknown|closed the connection/i;
 
 const [countText = "200000", mode = "together", pattern = ""] = process.argv.slice(2);
@@ -99,7 +99,7 @@ async function check(name: string, findFault: () => Promise<string | undefined>)
   );
 }
 
-/** The command's error, if it gets one. */
+/** Sends one command, wrapped in MULTI and EXEC in the mode `multi`. Returns its error message, or undefined on success. */
 async function send(words: string[]): Promise<string | undefined> {
   const commands = mode === "multi" ? [["multi"], words, ["exec"]] : [words];
   const replies = await socket.pipeline(...commands);
@@ -119,7 +119,7 @@ if (mode === "together") {
       return undefined;
     });
   }
-  // The other commands have a fixed list of options, and may refuse so many.
+  // The remaining variadic commands take a fixed set of options. They may reject the arguments, but must not hit a node bug.
   const isCovered = (name: string) => lines.some((line) => line.startsWith(`${name.replace("|", " ")} `));
   const filler = expand("[1]");
   for (const { name, arity } of [...dataCommands, ...sessionCommands]) {

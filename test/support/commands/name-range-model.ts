@@ -1,12 +1,12 @@
-/** Random arguments of Pika's range scans, and their replies by the plainest means: sort all names. */
+/** Generates random arguments for Pika's range scan commands, and computes the expected replies by sorting all names. */
 
 import type { RandomSource } from "../random-commands/family.ts";
 
 export interface RangeCase {
   readonly form: "from" | "forward" | "reverse";
-  /** What follows the key or the type. */
+  /** The command's arguments after the key or the type: the bounds, and optionally a limit and a pattern. */
   readonly words: readonly string[];
-  /** The reply for these names. With `showsValues`, each name is followed by its value. */
+  /** Returns the expected reply for a collection with these entries. With `showsValues`, each name is followed by its value. */
   readonly replyFor: (entries: ReadonlyMap<string, string>, showsValues: boolean) => [string, string[]];
 }
 

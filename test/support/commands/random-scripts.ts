@@ -1,4 +1,4 @@
-/** Random Lua scripts that use Redis's libraries and call commands. Each returns the same in any correct server. */
+/** Generates random Lua scripts that use Redis's libraries and call commands. Every correct server must give the same result. */
 
 import type { RandomSource } from "../random-commands/family.ts";
 
@@ -144,7 +144,7 @@ function library(random: RandomSource): string {
   ]);
 }
 
-/** It takes two keys and one argument. */
+/** Returns the source of a random script that takes two keys and one argument. */
 export function randomScript(random: RandomSource): string {
   const protocol = random.chance(0.3) ? "redis.setresp(3)\n" : "";
   const calls = () => Array.from({ length: random.integer(1, 4) }, () => call(random)).join(",\n");

@@ -1,4 +1,4 @@
-/** Random values of all types as the commands that make them, and what reads a value back for comparing. Texts are latin1. */
+/** Generates commands that create random values of every type, and reads values back for comparison. Strings are latin1. */
 
 import type { Prng } from "../../../node/base/prng.ts";
 import type { Decoded } from "../clients/reply-decoder.ts";
@@ -12,7 +12,7 @@ const EDGES = [7, 12, 15, 23, 31, 63].flatMap((bits) =>
 );
 const NEAR_NUMBERS = ["", "0", "-0", "007", "+1", "-", "1.0", " 1"];
 const SCORES = ["inf", "-inf", "0", "0.1", "-1.5e300", "4.9406564584124654e-324", "9007199254740993", "-70000"];
-/** Around the sizes at which a length takes more bytes. */
+/** String sizes around the boundaries at which an encoded length needs more bytes. */
 const SIZES = [62, 63, 64, 125, 126, 253, 254, 4095, 4096, 16_377, 16_378, 16_379, 16_384, 16_385];
 
 function pick<Item>(random: Prng, items: readonly Item[]): Item {
@@ -30,7 +30,7 @@ function drawText(random: Prng, kinds: number): string {
   return "".padEnd(pick(random, SIZES), bytes(pick(random, [1, 3, 100, 300])));
 }
 
-/** @param counts of elements, one of which is drawn. */
+/** Returns the commands that create a random value at `key`. @param counts the possible numbers of elements. */
 export function drawValue(random: Prng, key: string, counts: readonly number[] = [1, 2, 5, 20, 140, 600]): string[][] {
   const type = pick(random, VALUE_TYPES);
   const count = pick(random, counts);
@@ -44,7 +44,7 @@ export function drawValue(random: Prng, key: string, counts: readonly number[] =
   return [[type === "list" ? "RPUSH" : "SADD", key, ...many(() => [text()])]];
 }
 
-/** With gaps, groups and pending entries. It may be empty. */
+/** Returns the commands that create a random stream, which may have deleted entries, groups and pending entries, or be empty. */
 function drawStream(random: Prng, key: string, { count, text }: { count: number; text: () => string }): string[][] {
   const names = [text(), text()];
   let id = pick(random, [0n, 1_700_000_000_000n << 64n, 1n << 127n]);
@@ -86,7 +86,7 @@ export async function readStream(ask: Ask, key: string, isExact: boolean): Promi
   return strip(await ask("XINFO", "STREAM", key, "FULL", "COUNT", "0"));
 }
 
-/** The type and the elements, in an order that does not depend on the server. */
+/** Returns a key's type and contents. Sets and hashes are sorted, so that results from different servers can be compared. */
 export async function readValue(ask: Ask, key: string): Promise<readonly [type: Decoded, contents: Decoded]> {
   const type = await ask("TYPE", key);
   if (type === "string") return [type, [await ask("GET", key)]];

@@ -1,8 +1,13 @@
-/** Payloads in Redis's format, written by hand: one for each encoding, and damaged ones whose checksum is right. */
+/**
+ * DUMP payloads in Redis's RDB format, given as hex: one for each encoding, and damaged ones that still have a valid checksum.
+ */
 
 import { RdbWriter } from "../../../node/base/bytes/rdb-payload.ts";
 
-/** A payload, as latin1, of a type and a value. Spaces in the hex digits are for the reader. */
+/**
+ * Appends the RDB version and the checksum to `body` (a type byte and a value), and returns the DUMP payload as latin1.
+ * A string `body` is hex, in which spaces are ignored.
+ */
 export function seal(body: string | Buffer, version = 10): string {
   const bytes = typeof body === "string" ? Buffer.from(body.replaceAll(" ", ""), "hex") : body;
   const writer = new RdbWriter(bytes[0] ?? 0);
@@ -10,7 +15,7 @@ export function seal(body: string | Buffer, version = 10): string {
   return writer.finish(version).toString("latin1");
 }
 
-/** A string that holds `a` 1 + 264 × `runs` times in 2 + 3 × `runs` bytes. */
+/** Returns an LZF-compressed RDB string whose 2 + 3 × `runs` bytes expand to 1 + 264 × `runs` copies of `a`. */
 export function packedRun(runs: number): Buffer {
   const head = Buffer.from("c3800000000080000000000061", "hex");
   head.writeUInt32BE(2 + 3 * runs, 2);
@@ -18,23 +23,26 @@ export function packedRun(runs: number): Buffer {
   return Buffer.concat([head, Buffer.alloc(3 * runs, "e0ff00", "hex")]);
 }
 
-/** `a`, 1. */
+/** A ziplist and a listpack that each hold the two elements `a` and 1. */
 const ZIPLIST = "10 10000000 0d000000 0200 000161 03f2 ff";
 const LISTPACK = "0c 0c000000 0200 816102 0101 ff";
 const NO_TIME = "0000000000000000";
 
 const rawId = (ms: number) => `${ms.toString(16).padStart(16, "0")} 0000000000000000`;
-/** One node: 5-0 has `a`, 1; 6-0 is marked as deleted. */
+/** A stream with one listpack node: entry 5-0 has the field `a` with the value 1, and entry 6-0 is marked as deleted. */
 const NODE = `01 10 ${rawId(5)} 26 26000000 0f00 0101 0101 0101 816102 0001 0201 0001 0001 0101 0401 0301 0101 0001 0201 0401 ff`;
-/** Length 1, last id 6-0; from version 2 on also the first id, the highest deleted one, and 2 entries ever added. */
+/**
+ * `NODE` followed by the stream's length (1) and last id (6-0). `STREAM_2` adds the fields of stream encoding 2: the first id,
+ * the highest deleted id, and the number of entries ever added (2).
+ */
 const STREAM = `${NODE} 01 0600`;
 const STREAM_2 = `${STREAM} 0500 0600 02`;
 const TIME = "0100000000000000";
-/** 5-0, delivered twice; and the beginning of the consumer `c`. */
+/** A consumer group's pending entries list with one entry: 5-0, delivered twice. */
 const PENDING = `01 ${rawId(5)} ${TIME} 02`;
 const GROUP_3 = `01 0167 0500 01 ${PENDING} 01 0163 ${TIME} ${TIME} 01 ${rawId(5)}`;
 
-/** By the RDB version that brought each encoding. All but the first are the same stream. */
+/** Each stream encoding, with the RDB version that introduced it. All but the first encode the same stream. */
 export const STREAMS: readonly (readonly [version: number, body: string])[] = [
   [9, `0f ${STREAM} 01 0167 0500 ${PENDING} 01 0163 ${TIME} 01 ${rawId(5)}`],
   [10, `13 ${STREAM_2} 01 0167 0500 01 ${PENDING} 01 0163 ${TIME} 01 ${rawId(5)}`],
@@ -99,7 +107,7 @@ export const EXAMPLES: readonly Example[] = [
   ["the same of Valkey 9", 80, "16 01 0161 0162 ffffffffffffffff", "hash", ["a", "b"]],
 ];
 
-/** What RESTORE answers `ERR Bad data format` to, and Redis too if it looks closely. */
+/** Payloads that RESTORE rejects with `ERR Bad data format`. Redis rejects them too if it validates payloads in depth. */
 export const DAMAGED: readonly (readonly [name: string, body: string])[] = [
   ["no such type", "08 00"],
   ["a type of a later version", `14 ${LISTPACK}`],

@@ -1,9 +1,9 @@
 /**
- * CommandRunner: runs data commands over a MapTransaction and gives their replies as plain values.
- *   const runner = new CommandRunner(stringCommands);
- *   runner.call("SET", "a", "b")  →  "OK"
- * Each call runs twice: on a transaction where nothing misses, and on one where everything misses at first; replies
- * and changes must be the same, which shows that the command is restartable. It also holds commands to their flags.
+ * Runs data commands on a `MapTransaction`, and returns their replies as plain values.
+ * For example, `new CommandRunner(stringCommands).call("SET", "a", "b")` returns "OK".
+ * Each call runs twice: on a transaction where no read misses, and on one where every first read misses.
+ * The replies and changes must be equal, which shows that the command can be restarted after a cache miss.
+ * The runner also asserts that a command writes, blocks or uses randomness only if its flags say so.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -17,13 +17,13 @@ import { testMemory } from "../limits/test-memory.ts";
 import { MapTransaction } from "../storage/map-transaction.ts";
 
 export interface CommandRunnerOptions {
-  /** Runs each call on a transaction that misses everything too, and compares. On unless set to false. */
+  /** Whether each call runs again on a transaction where every first read misses, to compare the results. Defaults to true. */
   readonly compareMisses?: boolean;
-  /** Called after each call with the warm transaction: for invariants of the stored form. */
+  /** Called after each call with `CommandRunner.tx`, to check invariants of the stored data. */
   readonly check?: (tx: MapTransaction) => void;
 }
 
-/** What a call answers: a reply, or BLOCK where a blocking command found nothing. */
+/** The result of a call: the decoded reply, or BLOCK if a blocking command would have to wait. */
 export type CallReply = Decoded | typeof BLOCK;
 
 interface Run {
@@ -32,16 +32,16 @@ interface Run {
 }
 
 export class CommandRunner {
-  /** The clock of the calls to come: milliseconds since 1970. */
+  /** The current time that commands see, in Unix milliseconds. */
   nowMs = 1_700_000_000_000;
-  /** The seed of the next call; each call takes the next one. */
+  /** The random seed of the next call. Each call increments it. */
   seed = 1;
   protocol: Protocol = 2;
   /** Whether the table has `redisVersion: "7.4"`. */
   isRedis74 = false;
-  /** The feature level of the calls to come. */
+  /** The feature level at which commands run. */
   level = MAX_FEATURE_LEVEL;
-  /** The state, for looking into it. */
+  /** The transaction that holds the data, for tests to inspect. Its reads never miss. */
   readonly tx = new MapTransaction();
   readonly #missing: MapTransaction | undefined;
   readonly #commands = new Map<string, DataCommand>();
@@ -57,7 +57,7 @@ export class CommandRunner {
     this.#check = options.check;
   }
 
-  /** Runs a command; strings are latin1 (one byte a character), as in replies. Wrong arity answers Redis's error. */
+  /** Runs a command and returns its decoded reply. Strings are latin1. A wrong number of arguments returns Redis's error. */
   call(name: string, ...args: readonly (string | number | Buffer)[]): CallReply {
     const { outcome, bytes } = this.#callBoth(name, args);
     if (outcome === BLOCK) return BLOCK;
@@ -66,7 +66,7 @@ export class CommandRunner {
     return replies[0] as Decoded;
   }
 
-  /** The same, with the reply as its bytes in latin1: for exact forms. What would block replies as at its time-out. */
+  /** Like `call`, but returns the raw RESP reply as latin1. A command that would block returns its timeout reply. */
   callRaw(name: string, ...args: readonly (string | number | Buffer)[]): string {
     const { outcome, bytes } = this.#callBoth(name, args);
     if (outcome !== BLOCK) return bytes.toString("latin1");
@@ -75,7 +75,7 @@ export class CommandRunner {
     return this.#reply.buf.toString("latin1", 0, this.#reply.length);
   }
 
-  /** The command's record, for its `timeoutMs`, `replyTimeout` and `keys`. */
+  /** Returns a command's definition, so that a test can check its `timeoutMs`, `replyTimeout` or `keys`. */
   command(name: string): DataCommand {
     return present(this.#commands.get(name.toLowerCase()), `command ${name}`);
   }
@@ -88,7 +88,7 @@ export class CommandRunner {
       const text = `-ERR wrong number of arguments for '${command.name}' command\r\n`;
       return { outcome: undefined, bytes: Buffer.from(text) };
     }
-    // The arguments lie somewhere within a larger buffer, as they do in a socket's.
+    // Place the arguments in the middle of a larger buffer, as they are in a socket's read buffer.
     const argv = Argv.of("\r\n$3\r\n", ...parts, "\r\n");
     argv.offsets.copyWithin(0, 2);
     argv.count = parts.length;

@@ -1,4 +1,4 @@
-/** A CommandRunner for streams that checks what is stored after each command, straight from the bytes of docs/formats/keys.md. */
+/** A `CommandRunner` for stream commands. After each command, it checks the stored bytes against docs/formats/keys.md. */
 
 import assert from "node:assert/strict";
 import { readVarint, varintSize } from "../../../node/base/bytes/varint.ts";
@@ -18,7 +18,7 @@ export class StreamRunner extends CommandRunner {
     super(dataCommands, options);
   }
 
-  /** A command whose words have a space between them. */
+  /** Runs a command that is given as one string of space-separated words. */
   run(line: string): CallReply {
     const parts = line.split(" ");
     return this.call(fullNameOf(parts), ...parts.slice(1));
@@ -33,7 +33,7 @@ function fullNameOf([name = "", subcommand]: readonly string[]): string {
   return CONTAINERS.includes(name.toLowerCase()) ? `${name}|${subcommand}` : name;
 }
 
-/** Checks all streams, and that no page is left without one. No other value may have a tree. */
+/** Checks all stored streams, and that every tree page belongs to one. Values of other types must therefore be stored inline. */
 export function checkStreams(tx: MapTransaction): void {
   const trees = new Set<number>();
   for (const value of tx.records.values()) {
@@ -50,7 +50,7 @@ export function checkStreams(tx: MapTransaction): void {
   for (const name of tx.pages.keys()) assert.ok(trees.has(Number(name.split(":")[0])), `page ${name} has no stream`);
 }
 
-/** What follows from groups, consumers and pending entries is there, and nothing else. */
+/** Checks that the index entries in a stream's groups tree match its groups, consumers and pending entries exactly. */
 function checkGroups(elements: readonly (readonly [Buffer, Buffer])[]): void {
   const hex = (...parts: Buffer[]) => Buffer.concat(parts).toString("hex");
   const numberIn = (bytes: Buffer) => bytes.subarray(0, varintSize(readVarint(bytes, 0)));

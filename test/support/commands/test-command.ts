@@ -1,4 +1,4 @@
-/** Makes the record of a command that only a test has. */
+/** Builds the definition of a data command that exists only in a test. */
 
 import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { createRecord, type Row } from "../../../node/commands/table/command-rows.ts";

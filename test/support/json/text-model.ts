@@ -1,4 +1,4 @@
-/** A slow, recursive model of `compactJson` that rests on JSON.parse and JSON.stringify, and random texts for it. */
+/** A slow, recursive reference model of `compactJson`, built on JSON.parse and JSON.stringify, and a generator of random JSON. */
 
 import { isUtf8 } from "node:buffer";
 import type { Prng } from "../../../node/base/prng.ts";
@@ -13,7 +13,7 @@ export interface Compacted {
 
 const TOKEN = /"(?:[^"\\]|\\.)*"|[[\]{}]|[^\s"[\]{},:]+/g;
 
-/** Undefined for a text that must be refused. */
+/** Returns the result that `compactJson` should produce, or undefined if it should reject the text. */
 export function compactByModel(bytes: Buffer): Compacted | undefined {
   if (!isUtf8(bytes)) return undefined;
   const source = bytes.toString();
@@ -34,7 +34,7 @@ export function compactByModel(bytes: Buffer): Compacted | undefined {
     }
     isValid &&= level < 128;
     const closer = token === "[" ? "]" : "}";
-    // A Map keeps the first place of a key and its last value.
+    // For a duplicate name, a Map keeps the position of the first occurrence and the value of the last.
     const children = new Map<string | number, Compacted>();
     while (tokens.at(-1) !== closer) children.set(token === "[" ? children.size : read(0).text, read(level + 1));
     tokens.pop();
@@ -46,7 +46,10 @@ export function compactByModel(bytes: Buffer): Compacted | undefined {
   return isValid ? result : undefined;
 }
 
-/** The product's result in the model's form. The input lies between bytes that would continue a token. */
+/**
+ * Runs the real `compactJson`, and returns its result in the same form as `compactByModel`.
+ * The input is surrounded by bytes that would extend a token, to detect reads outside its bounds.
+ */
 export function compactByProduct(bytes: Buffer, behind = "1"): Compacted | undefined {
   const buf = Buffer.concat([Buffer.from("1"), bytes, Buffer.from(behind, "latin1")]);
   const result = finishSteps(compactJson(buf, 1, 1 + bytes.length));
@@ -56,7 +59,9 @@ export function compactByProduct(bytes: Buffer, behind = "1"): Compacted | undef
 const SCALARS = ["true", "false", "null", "0", "-0", "1.0", "-12.50", "1E+2", "4e-400", "1.7e308", "9".repeat(20)];
 const CHARACTERS = [...'aab1 /"\\\n\t\b\0\x1f\x7fé€\uffff😀{],:'];
 
-/** A valid text with many duplicate names. Unless it `isTidy`, it has white space and all kinds of escapes. */
+/**
+ * Returns valid JSON with many duplicate member names. If `isTidy` is false, it also has white space and all kinds of escapes.
+ */
 export function randomJsonText(random: Prng, { isTidy, levels }: { isTidy: boolean; levels: number }): string {
   const pick = <T>(items: readonly T[]): T => items[random.nextBelow(items.length)] as T;
   const several = (most: number, make: () => string) => Array.from({ length: random.nextBelow(most + 1) }, make);

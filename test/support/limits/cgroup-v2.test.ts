@@ -1,4 +1,4 @@
-/** Groups are created in a fake tree that enforces the kernel's rules for cgroup v2. */
+/** Tests `createV2Group` against a fake cgroup tree that enforces the kernel's rules for cgroup v2. */
 
 import { basename, dirname } from "node:path";
 import { expect, test } from "vitest";

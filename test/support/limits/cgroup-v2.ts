@@ -1,7 +1,8 @@
 /**
- * Creates groups under cgroup v2, on a machine or in a container. Needs root.
- * A group has a controller only if its parent hands it down, and a group with processes may hand down none. Only the machine's
- * root group is exempt. So a container's processes are first moved from its top group to the child `init`, where they stay.
+ * Creates cgroups under cgroup v2, on a machine or in a container. Needs root.
+ * A cgroup has a controller only if its parent enables it in `cgroup.subtree_control`. The kernel refuses that while the parent
+ * contains processes, unless the parent is the machine's root cgroup. In a container, this module therefore first moves all
+ * processes from the top cgroup to its child `init`, where they stay.
  */
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -9,7 +10,7 @@ import { codeOf } from "../../../node/base/errors.ts";
 
 export const CGROUP_MOUNT = "/sys/fs/cgroup";
 
-/** Failures have the kernel's error code. */
+/** Access to the cgroup file system. The methods throw errors with the kernel's error code, such as EBUSY. */
 export interface CgroupFiles {
   exists(path: string): boolean;
   read(path: string): string;
@@ -20,7 +21,7 @@ export interface CgroupFiles {
 
 export interface Controllers {
   readonly required: readonly string[];
-  /** Handed down if the top group has them. */
+  /** Controllers that are enabled only if the top cgroup has them. */
   readonly optional?: readonly string[];
 }
 
@@ -31,7 +32,7 @@ const KERNEL: CgroupFiles = {
   makeGroup: (path) => mkdirSync(path, { recursive: true }),
 };
 
-/** A process that has not been moved yet may start another one in the top group. */
+/** How often to try to empty the top cgroup. A process that has not been moved yet may fork a new process there. */
 const MAX_ATTEMPTS = 100;
 
 export function isCgroupV2(): boolean {
@@ -39,9 +40,9 @@ export function isCgroupV2(): boolean {
 }
 
 /**
- * Creates a group and its parents, and returns its folder. Several processes may do so at once.
- * @param path below the top group, such as `cluster/n1`.
- * @throws if a required controller is missing, or if the top group cannot be emptied.
+ * Creates a cgroup and its parents, and returns its directory. Several processes may call this concurrently.
+ * @param path relative to the top cgroup, such as `cluster/n1`.
+ * @throws if a required controller is missing, or if the top cgroup cannot be emptied.
  */
 export function createV2Group(path: string, { required, optional = [] }: Controllers, files = KERNEL): string {
   const available = readWords(files, `${CGROUP_MOUNT}/cgroup.controllers`);
@@ -58,7 +59,7 @@ export function createV2Group(path: string, { required, optional = [] }: Control
 }
 
 function handDown(files: CgroupFiles, folder: string, controllers: readonly string[]): void {
-  // The machine's root group is the only one without a type.
+  // Only the machine's root cgroup has no `cgroup.type` file.
   const isContainerTop = folder === CGROUP_MOUNT && files.exists(`${folder}/cgroup.type`);
   for (let attempt = 1; ; attempt++) {
     if (isContainerTop) moveProcesses(files, folder, `${folder}/init`);
@@ -75,7 +76,7 @@ function handDown(files: CgroupFiles, folder: string, controllers: readonly stri
 
 function moveProcesses(files: CgroupFiles, from: string, to: string): void {
   files.makeGroup(to);
-  // A process of another PID namespace is listed as 0, and writing 0 would move the writer.
+  // Skip pid 0, which stands for a process of another PID namespace. Writing 0 would move our own process instead.
   for (const pid of readWords(files, `${from}/cgroup.procs`).filter((pid) => pid !== "0")) {
     try {
       files.write(`${to}/cgroup.procs`, pid);

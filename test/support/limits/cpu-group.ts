@@ -5,7 +5,7 @@ import { isCgroupV2 } from "./cgroup-v2.ts";
 import type { MemoryGroup } from "./memory-group.ts";
 import { createTestGroup } from "./test-group.ts";
 
-/** The kernel's default, which Kubernetes keeps. */
+/** The kernel's default CFS period, which Kubernetes also uses. */
 const PERIOD_MICROSECONDS = 100_000;
 
 export class CpuGroup {
@@ -18,7 +18,11 @@ export class CpuGroup {
     this.#isShared = isShared;
   }
 
-  /** @param memory the group that its processes are in. Under cgroup v2 a process has only one group, so both limits share it. */
+  /**
+   * Creates a cgroup for a CPU limit.
+   * @param memory the memory cgroup of the same processes.
+   * Under cgroup v2 it is reused, since a process can be in only one cgroup.
+   */
   static create(memory?: MemoryGroup): CpuGroup {
     return memory && isCgroupV2() ? new CpuGroup(memory.path, true) : new CpuGroup(createTestGroup("cpu"));
   }
@@ -35,7 +39,7 @@ export class CpuGroup {
     writeFileSync(`${this.path}/cgroup.procs`, `${pid}`);
   }
 
-  /** A shell command by which the shell, and what it becomes, enters the group. */
+  /** A shell command that moves the shell into the cgroup. A program that the shell then executes stays in the cgroup. */
   get entrance(): string {
     return `echo $$ > ${this.path}/cgroup.procs`;
   }

@@ -21,12 +21,12 @@ export class MemoryGroup {
     writeFileSync(`${this.path}/${this.#isV1 ? "memory.limit_in_bytes" : "memory.max"}`, String(limitBytes));
   }
 
-  /** A shell command by which the shell, and what it becomes, enters the group. */
+  /** A shell command that moves the shell into the cgroup. A program that the shell then executes stays in the cgroup. */
   get entrance(): string {
     return `echo $$ > ${this.path}/cgroup.procs`;
   }
 
-  /** Like a container, the group then cannot swap. A kernel that does not account for swap has no such file. */
+  /** Disables swap for the cgroup, as in a container. Does nothing on a kernel without swap accounting. */
   forbidSwap(): void {
     const file = `${this.path}/${this.#isV1 ? "memory.swappiness" : "memory.swap.max"}`;
     if (existsSync(file)) writeFileSync(file, "0");
@@ -36,7 +36,7 @@ export class MemoryGroup {
     return readFileSync(`${this.path}/cgroup.procs`, "utf8").split("\n").includes(`${pid}`);
   }
 
-  /** How many of its processes the kernel has killed for lack of memory. */
+  /** The number of processes in the cgroup that the kernel's OOM killer has killed. */
   get oomKillCount(): number {
     const events = readFileSync(`${this.path}/${this.#isV1 ? "memory.oom_control" : "memory.events"}`, "utf8");
     return Number(/^oom_kill (\d+)$/m.exec(events)?.[1]);
@@ -47,7 +47,7 @@ export class MemoryGroup {
   }
 }
 
-/** Whether this machine lets tests make one. Throws under CI=true where it does not. */
+/** Returns whether tests can create a memory cgroup on this machine. With CI=true, throws instead of returning false. */
 export function canLimitMemory(): boolean {
   const what = "tests in a container's limit of memory";
   try {

@@ -1,6 +1,6 @@
 /**
- * A real small file system for tests: a tmpfs of its own, which only root may mount. Where that cannot be, tests that
- * want one say so and do not run; under CI=true that is a failure.
+ * A small, real file system for tests: a separate tmpfs, which only root can mount.
+ * If mounting is not possible, the tests that need it are skipped with a notice. With CI=true, they fail instead.
  */
 
 import { spawnSync } from "node:child_process";
@@ -14,8 +14,8 @@ export class SmallDisk {
   readonly path: string;
 
   /**
-   * @param path an empty directory, made where it is not there.
-   * @param source the MiB of a new tmpfs, or the mount point of a small file system that exists.
+   * @param path the mount point: an empty directory, which is created if it is missing.
+   * @param source the size of a new tmpfs in MiB, or the mount point of an existing small file system to bind-mount.
    */
   constructor(path: string, source: number | string) {
     this.path = path;
@@ -34,12 +34,12 @@ export class SmallDisk {
     return (blocks - bfree) * frsize;
   }
 
-  /** What `fillTo` has written. */
+  /** The size of the filler file that `fillTo` writes. */
   get ballastBytes(): number {
     return statSync(join(this.path, "ballast"), { throwIfNoEntry: false })?.size ?? 0;
   }
 
-  /** Writes to a file until only so many bytes are left, or none where others write meanwhile. */
+  /** Grows a filler file until only `leftBytes` are free. Ignores ENOSPC, because other processes may be writing too. */
   fillTo(leftBytes: number): void {
     const sizeBytes = Math.max(0, this.availableBytes - leftBytes);
     try {
@@ -53,14 +53,14 @@ export class SmallDisk {
     rmSync(join(this.path, "ballast"), { force: true });
   }
 
-  /** Unmounts it; whoever had files open there has ended. */
+  /** Unmounts the file system. Every process with open files on it must have exited. */
   remove(): void {
     const { status, stderr } = spawnSync("umount", [this.path], { encoding: "utf8" });
     if (status !== 0) throw new OperatingError("NoUnmount", `cannot unmount ${this.path}: ${stderr}`);
   }
 }
 
-/** Whether this machine lets tests mount one. Throws under CI=true where it does not. */
+/** Returns whether tests can mount a tmpfs on this machine. With CI=true, throws instead of returning false. */
 export function canMount(): boolean {
   const probe = mkdtempSync(join(tmpdir(), "pika-mount-"));
   const isMounted = mount(probe, 1).status === 0;

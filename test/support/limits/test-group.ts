@@ -6,7 +6,7 @@ import { CGROUP_MOUNT, createV2Group, isCgroupV2 } from "./cgroup-v2.ts";
 
 let groupCount = 0;
 
-/** Returns the new group's folder. It first removes the empty groups of runs that were killed. */
+/** Creates a cgroup and returns its directory. First removes the empty cgroups that killed test runs have left behind. */
 export function createTestGroup(controller: "cpu" | "memory"): string {
   const top = isCgroupV2() ? CGROUP_MOUNT : `${CGROUP_MOUNT}/${controller}`;
   removeAbandoned(top);

@@ -1,4 +1,7 @@
-/** The working memory of the nodes that tests build from parts. A test that changes it to cause a shortage must restore it. */
+/**
+ * The `WorkingMemory` shared by all nodes that tests assemble from parts.
+ * A test that changes it to simulate a memory shortage must restore it afterwards.
+ */
 
 import { UNMEASURED_MEMORY } from "../../../node/resp/working-memory.ts";
 

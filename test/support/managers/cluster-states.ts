@@ -38,7 +38,7 @@ export function tableSpec(over: Partial<TableSpec> = {}): TableSpec {
   };
 }
 
-/** A cluster that expects as many nodes as `zones` has entries, all of them registered. */
+/** Returns a cluster state with one registered node for each entry of `zones`, and a spec that asks for that many nodes. */
 export function clusterWith(zones: readonly string[]): ClusterState {
   let state = emptyState(CLUSTER);
   const put = putCluster(state, {
@@ -63,7 +63,10 @@ export function withTable(state: ClusterState, name: string, over: Partial<Table
   return put.state;
 }
 
-/** All nodes alive, all replicas in sync where `positions` says nothing else. */
+/**
+ * Returns a planning context in which every node is alive except those in `dead`.
+ * Every replica reports `position`, which is in sync by default.
+ */
 export function planContext(
   over: Partial<PlanContext> & { readonly dead?: readonly NodeId[]; readonly position?: ObservedPosition } = {},
 ): PlanContext {

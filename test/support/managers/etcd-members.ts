@@ -1,6 +1,6 @@
 /**
- * A real etcd of several members on loopback, each with a volume of its own that can be lost. Each is started as in a
- * pod: `prepareMember` first, then etcd with the configuration that it left. Ended by their own processes.
+ * A real etcd cluster on loopback. Each member has its own directory, which a test can delete to simulate a lost volume.
+ * Members start as they do in a pod: `prepareMember` writes a configuration file, and etcd starts with that file.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -29,7 +29,7 @@ interface Member {
 export class EtcdMembersGround {
   readonly members: readonly Member[];
   readonly #root: string;
-  /** More of etcd's flags. */
+  /** Extra etcd flags for every member. */
   readonly #extra: EtcdFlags;
   isBootstrapped = false;
 
@@ -60,7 +60,10 @@ export class EtcdMembersGround {
     return found;
   }
 
-  /** What runs before the member; resolves when etcd may start. Its notes last for one pod. */
+  /**
+   * Runs `prepareMember`, as a pod does before etcd starts, and resolves when etcd may start.
+   * The report and note files that it writes persist until `lose`, like those of one pod.
+   */
   async prepare(
     name: string,
     connect: PrepareMemberDeps["connect"] = refuse,
@@ -102,7 +105,7 @@ export class EtcdMembersGround {
     return existsSync(file) ? decodeReport(readFileSync(file, "utf8")) : undefined;
   }
 
-  /** @param gid the group that it runs as; by default ours. */
+  /** Starts the member's etcd process. @param gid the group id to run as. Defaults to that of the test process. */
   start(name: string, gid?: number): void {
     const member = this.#member(name);
     member.child = spawn(etcdProgram(), ["--config-file", this.configFile(name)], { stdio: "ignore", gid });
@@ -124,19 +127,19 @@ export class EtcdMembersGround {
     }
   }
 
-  /** The first start of all. */
+  /** Starts all members for the first time, and waits until they are healthy. */
   async bootstrap(): Promise<void> {
     for (const { name } of this.members) await this.prepare(name);
     for (const { name } of this.members) this.start(name);
     await this.allHealthy();
   }
 
-  /** A paused member stands still, and has to catch up afterwards. */
+  /** Freezes or resumes the member's process. After it resumes, the member must catch up with the others. */
   setPaused(name: string, isPaused: boolean): void {
     this.#member(name).child?.kill(isPaused ? "SIGSTOP" : "SIGCONT");
   }
 
-  /** As a power failure ends it. */
+  /** Kills the member with SIGKILL, and waits until it has exited. */
   async kill(name: string): Promise<void> {
     const { child } = this.#member(name);
     if (child === undefined || !this.isRunning(name)) return;
@@ -145,7 +148,7 @@ export class EtcdMembersGround {
     await ended;
   }
 
-  /** Kills it and deletes what was on its volume, and the pod's notes. */
+  /** Simulates the loss of a pod and its volume: kills the member, and deletes its data and its report and note files. */
   async lose(name: string): Promise<void> {
     await this.kill(name);
     await rm(this.#member(name).folder, { recursive: true, force: true });

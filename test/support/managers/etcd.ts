@@ -1,7 +1,7 @@
 /**
- * A real etcd for tests: one member in a temporary directory on ephemeral loopback ports, stopped by its own process.
- * It is the one that `make test-tools` built, else an etcd 3.6 on the PATH. Where there is neither, tests that want one say
- * so and do not run; under CI=true that is a failure.
+ * A real single-member etcd for tests, in a temporary directory and on ephemeral loopback ports.
+ * The binary is the one that `make test-tools` built, or else an etcd 3.6 on the PATH.
+ * If there is neither, the tests that need etcd are skipped with a notice. With CI=true, they fail instead.
  */
 
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
@@ -21,9 +21,9 @@ import { waitFor } from "../wait-for.ts";
 
 export interface Etcd {
   readonly url: string;
-  /** One with TLS shows this certificate from the next connection on. */
+  /** Replaces the server certificate of an etcd that uses TLS. New connections get the new certificate. */
   show(server: TestCertificate): Promise<void>;
-  /** Freezes the process: once resolved it neither answers nor refuses, until `resume`. */
+  /** Freezes the process until `resume`. Once the promise resolves, requests hang instead of being answered or refused. */
   pause(): Promise<void>;
   resume(): void;
   /** Stops the process, lets `change` read or replace its data directory, and starts it again at the same address. */
@@ -31,26 +31,26 @@ export interface Etcd {
   stop(): Promise<void>;
 }
 
-/** The program to run. */
+/** Returns the path of the etcd binary. */
 export function etcdProgram(): string {
   return programPath("etcd");
 }
 
-/** Whether this machine has an etcd. Throws under CI=true where it has not. */
+/** Returns whether this machine has an etcd binary. With CI=true, throws instead of returning false. */
 export function hasEtcd(): boolean {
   const isThere = spawnSync(etcdProgram(), ["--version"], { stdio: "ignore" }).status === 0;
   const advice = "no etcd 3.6: run make test-tools (needs Go), or have one on the PATH";
   return canRun("tests on a real etcd", isThere ? "" : advice);
 }
 
-/** Makes an etcd that speaks TLS and wants a client certificate. All PEM. */
+/** The PEM files for an etcd that serves TLS and requires a client certificate. */
 export interface EtcdTls {
   readonly ca: string;
   readonly server: TestCertificate;
   readonly client: TestCertificate;
 }
 
-/** Starts an empty etcd and waits until it answers. @param host by which it is called where it speaks TLS. */
+/** Starts an empty etcd and waits until it is healthy. @param host the host name in etcd's URL, used only with TLS. */
 export async function startEtcd(tls?: EtcdTls, host: "localhost" | "127.0.0.1" = "localhost"): Promise<Etcd> {
   const directory = await mkdtemp(join(tmpdir(), "pika-etcd-"));
   const secure = tls ? await writeTlsFiles(directory, tls) : [];
@@ -58,7 +58,7 @@ export async function startEtcd(tls?: EtcdTls, host: "localhost" | "127.0.0.1" =
     const [client, peer] = [await freePort(), await freePort()];
     const url = tls ? `https://${host}:${client}` : `http://127.0.0.1:${client}`;
     const own = ["--data-dir", join(directory, String(attempt)), ...secure];
-    // etcd listens on addresses only.
+    // etcd's listen URLs must contain an IP address, not a host name.
     const listen = url.replace("localhost", "127.0.0.1");
     let child = spawnEtcd(own, listen, `http://127.0.0.1:${peer}`);
     const isSettled = async () => child.exitCode !== null || (await isHealthy(url, tls));
@@ -115,7 +115,7 @@ function spawnEtcd(own: readonly string[], client: string, peer: string): ChildP
   return spawn(etcdProgram(), args.flat(), { stdio: "ignore" });
 }
 
-/** Writes what etcd is to use; its arguments. */
+/** Writes the CA, the server certificate and its key to `directory`, and returns the etcd flags that name these files. */
 async function writeTlsFiles(directory: string, tls: EtcdTls): Promise<string[]> {
   const [ca, cert, key] = ["ca.crt", "server.crt", "server.key"].map((name) => join(directory, name)) as [
     string,
@@ -127,7 +127,7 @@ async function writeTlsFiles(directory: string, tls: EtcdTls): Promise<string[]>
   return ["--client-cert-auth", "--trusted-ca-file", ca, "--cert-file", cert, "--key-file", key];
 }
 
-/** etcd reads them at each handshake. */
+/** Writes the server's certificate and key. etcd reads both files again for each TLS handshake. */
 async function writeServerFiles(directory: string, { cert, key }: TestCertificate): Promise<void> {
   await writeFile(join(directory, "server.key"), key);
   await writeFile(join(directory, "server.crt"), cert);
@@ -141,7 +141,7 @@ async function isHealthy(url: string, tls: EtcdTls | undefined): Promise<boolean
   }
 }
 
-/** Asks etcd over HTTP: a GET, or with `body` a POST of JSON. */
+/** Sends etcd a GET, or a POST of `body` as JSON, and returns the body of the response. */
 export function askEtcd(
   url: string,
   options: { readonly tls?: EtcdTls | undefined; readonly body?: unknown } = {},
@@ -165,7 +165,7 @@ export function askEtcd(
   return promise;
 }
 
-/** Whether all threads are: the signal is sent to the process, and its threads stop one by one. */
+/** Returns whether all threads of the process have stopped. After SIGSTOP, the threads stop one at a time. */
 function isStopped(pid: number): boolean {
   const tasks = `/proc/${pid}/task`;
   if (!existsSync(tasks))

@@ -17,20 +17,26 @@ interface Recorded {
 }
 
 export class History {
-  /** By epoch: the topology without its managers and slots. */
+  /** For each epoch, the topology as JSON, without its managers and slot assignments. */
   readonly #documents = new Map<number, string>();
-  /** By table, in the order of epochs. */
+  /** For each table, its slot assignments in each recorded epoch, sorted by epoch. */
   readonly #tables = new Map<number, Recorded[]>();
   readonly #replicas = new Map<number, string>();
   readonly #leaders = new Map<string, number>();
   readonly #claims = new Map<string, string>();
 
-  /** A process start leads in a term of a slot. No other start may, not even one of the same node. */
+  /**
+   * Records that the node process `startId` leads a slot in a term.
+   * Throws if another process has led that slot in that term, even another run of the same node.
+   */
   claim(slotTerm: string, startId: string): void {
     expectSame(this.#claims, [slotTerm, startId], "one start leads in a term");
   }
 
-  /** @param checked a topology that has passed this check. Slots that it shares with `topology` are cheaper to compare. */
+  /**
+   * Records a topology, and throws if it breaks an invariant.
+   * @param checked a topology that has already passed this check. Slots that it shares with `topology` are cheaper to compare.
+   */
   check(topology: Topology, checked?: Topology): void {
     const { epoch, assignments } = topology;
     const { managers: _, ...document } = encodeTopology({ ...topology, assignments: new Map() });
@@ -66,7 +72,7 @@ export class History {
         expectSame(this.#replicas, [id, `${place} ${node}`], "a replica has one place");
       const led = replicas[leader];
       if (led) expectSame(this.#leaders, [`${place} ${term}`, led.id], "a term has one leader");
-      // The recorded terms ascend, so the neighbours stand for all.
+      // The recorded terms never decrease, so it is enough to compare with the previous and the next recorded epoch.
       if (before !== undefined && before.term > term)
         throw new Error(`terms of ${place} go back: ${before.term} at ${earlier?.epoch}, ${term} at ${epoch}`);
       if (after !== undefined && after.term < term)

@@ -1,4 +1,7 @@
-/** The two spreads of leaders on a model of one table, whose nodes report a given load and whose hand-overs succeed at once. */
+/**
+ * Runs the manager's two leader balancers, by slot count and by load, on a model cluster with one table.
+ * The nodes report a load that the test chooses, and hand-overs succeed immediately.
+ */
 
 import { REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -19,9 +22,9 @@ export interface ModelSize {
 
 export class LoadedCluster {
   readonly handOvers: { readonly slot: number; readonly atMs: number; readonly isByLoad: boolean }[] = [];
-  /** How often the spread by load has asked for a replica's position. */
+  /** How often the load-based balancer (`LoadSpread`) has looked up a replica's position. */
   positionLookUps = 0;
-  /** The work of a node's thread that no leader causes. */
+  /** Returns the percentage of a node's command thread that is used by work other than leading slots. */
   otherPercentOf = (_node: number): number => 0;
   readonly #loadOf: (slot: number, nowMs: number) => number;
   readonly #nodes: readonly NodeId[];
@@ -30,7 +33,10 @@ export class LoadedCluster {
   #nowMs = 0;
   #electedMs = 0;
 
-  /** At first, node `slot % nodeCount` leads a slot, and the next nodes follow. @param loadOf gives percent of a thread. */
+  /**
+   * Initially, node `slot % nodeCount` leads each slot, and the nodes after it are the followers.
+   * @param loadOf returns the percentage of its leader's command thread that a slot uses at a given time.
+   */
   constructor({ nodeCount, slotCount, replicas }: ModelSize, loadOf: (slot: number, nowMs: number) => number) {
     const placed = withLevel(placedCluster(new Array(nodeCount).fill(""), [{ slots: slotCount, replicas }]), 4);
     const nodes = [...placed.nodes.keys()];
@@ -44,7 +50,7 @@ export class LoadedCluster {
     this.#loadOf = loadOf;
   }
 
-  /** The load of the leaders on the busiest node. */
+  /** The highest load that any node has from the slots that it leads, in percent of its command thread. */
   get peakPercent(): number {
     return Math.max(...[...this.#report().values()].map(({ led }) => led?.percent ?? 0));
   }
@@ -53,7 +59,7 @@ export class LoadedCluster {
     return findSlots(this.#state, (slot) => leaderNodeOf(slot) === this.#nodes[node]).map(({ index }) => index);
   }
 
-  /** A new manager leads, and knows only what is stored. */
+  /** Simulates the election of a new manager, which has the stored cluster state but no load history. */
   elect(): this {
     this.#spread = new LoadSpread();
     this.#electedMs = this.#nowMs;

@@ -1,4 +1,4 @@
-/** The session of a manager that leads without an election. */
+/** Creates a manager's `LeaderSession` directly, so that a test needs no election. */
 
 import { silentLogger } from "../../../node/base/log.ts";
 import { LeaderSession, type SessionDeps, type SessionOptions } from "../../../operator/manager/leader-session.ts";
@@ -9,7 +9,7 @@ export const KEYS = new MetadataKeys("/p");
 export const HEARTBEAT_MS = 500;
 const URL = "http://127.0.0.1:9230";
 
-/** It takes the leader's key, and has loaded nothing yet. */
+/** Takes over the leader key in `store`, and returns a session for it. The caller must still call `load` on the session. */
 export async function createLoneSession(
   store: MetadataStore,
   deps: Pick<SessionDeps, "clock" | "managerLevels" | "probeLiveness"> & Partial<SessionDeps>,

@@ -1,4 +1,4 @@
-/** Managers and nodes' agents in the test's process, on loopback and temporary directories. */
+/** Runs real managers and the manager agents of nodes in the test's process, on loopback and in temporary directories. */
 
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -28,7 +28,7 @@ import type { MetadataStore } from "../../../operator/manager/store/metadata-sto
 import { waitFor } from "../wait-for.ts";
 import { tableSpec } from "./cluster-states.ts";
 
-/** A node that says nothing for so long is not alive. */
+/** The duration of a lease vote. A node that is silent for this long no longer counts as alive. */
 const GRANT_MS = 1000;
 export const SECRET = "the cluster's secret";
 const clock = new SystemClock();
@@ -49,7 +49,7 @@ export interface RunningNode {
   clusterId: ClusterId | undefined;
 }
 
-/** Everything that a test starts; `stop` ends it and removes its files. */
+/** Starts the stores, managers, clients and node agents of one test. `stop` stops them all and removes their files. */
 export class Playground {
   #directory = "";
   #count = 0;
@@ -66,7 +66,7 @@ export class Playground {
     this.#directory = "";
   }
 
-  /** Calls `stop` at the end of the test. */
+  /** Registers a cleanup function. `Playground.stop` calls these in reverse order. */
   defer(stop: () => Promise<void>): void {
     this.#stops.push(stop);
   }
@@ -83,7 +83,10 @@ export class Playground {
     return store;
   }
 
-  /** Its lease outlives the pauses of a busy machine: a test that waits until it runs out gives `leaseTtlMs`. */
+  /**
+   * Starts a manager. Its lease in the store lasts 10 s, to survive pauses on a busy machine.
+   * A test that waits for the lease to expire should pass a shorter `leaseTtlMs`.
+   */
   async manager(
     store: MetadataStore,
     over: Partial<ManagerOptions> &
@@ -130,7 +133,7 @@ export class Playground {
     return client;
   }
 
-  /** @param over `directory`, `nodeId` and `clusterId` of an earlier start make it the same node. */
+  /** Starts a node's manager agent. To restart a node, pass the `directory`, `nodeId` and `clusterId` of its earlier start. */
   async node(
     managers: readonly string[],
     over: {
@@ -142,7 +145,7 @@ export class Playground {
       readonly nodeId?: NodeId;
       readonly clusterId?: ClusterId | undefined;
       readonly positions?: () => readonly ReplicaPosition[];
-      /** While it is true, learners are still copying. */
+      /** While this returns true, the node reports that its learners are still copying. */
       readonly holdsCopies?: () => boolean;
       readonly load?: () => Partial<NodeLoad>;
       readonly logger?: Logger;
@@ -196,7 +199,7 @@ export class Playground {
   }
 }
 
-/** A node that has all replicas that the topology gives it, in sync. */
+/** Reports every replica that the topology assigns to `node` as in sync. With `holdsCopies`, learners are still copying. */
 function positionsOf(topology: Topology | undefined, node: NodeId, holdsCopies = false): ReplicaPosition[] {
   const positions: ReplicaPosition[] = [];
   for (const slots of topology?.assignments.values() ?? []) {

@@ -1,6 +1,7 @@
 /**
- * MetadataStore in memory, for simulations: a shared MemoryMetadata, and a view of it for each client. Passes the
- * contract suite. A view asks `weather` before and after each call, which may wait or throw.
+ * An in-memory `MetadataStore` for simulations. It passes the same contract suite as the real stores.
+ * All clients share one `MemoryMetadata`, and each has its own `MemoryMetadataStore`.
+ * A client's `Weather` hooks run before and after each call, and can delay or fail it.
  */
 
 import { assert } from "../../../node/base/assert.ts";
@@ -32,7 +33,7 @@ interface LeaseEntry {
   timer: Timer | undefined;
 }
 
-/** The data, and the time by which leases run out: the store's own. */
+/** The server side of the store: the keys, leases and watchers that all clients share. Leases expire by this object's clock. */
 export class MemoryMetadata {
   readonly clock: Clock;
   readonly entries = new Map<string, Stored>();
@@ -93,7 +94,10 @@ export class MemoryMetadata {
   }
 }
 
-/** What happens on the way to the store and back; both may wait, and throw what the caller gets. */
+/**
+ * Fault injection for one client. `before` runs before a call takes effect, and `after` runs before its result is returned.
+ * Either hook can delay the call, or throw an error that the caller receives.
+ */
 export interface Weather {
   before(): Promise<void>;
   after(): Promise<void>;

@@ -1,4 +1,4 @@
-/** A clock and a metadata store that stand still on demand, as for a process that the system does not run. */
+/** A clock and a metadata store that can be paused, to simulate a frozen process. */
 
 import { type Clock, SystemClock, type Timer } from "../../../node/base/clock.ts";
 import type {
@@ -12,7 +12,10 @@ import type {
   MetadataWatchListener,
 } from "../../../operator/manager/store/metadata-store.ts";
 
-/** While it is paused time does not pass and no timer fires; at `resume` it jumps to the real time. */
+/**
+ * While this clock is paused, its monotonic time stands still and no timer fires. The wall time keeps running.
+ * `resume` jumps to the underlying clock's time, and fires the overdue timers.
+ */
 export class PausableClock implements Clock {
   readonly #real: Clock;
   #frozenAtMs: number | undefined;
@@ -60,7 +63,7 @@ export class PausableClock implements Clock {
 export class PausableStore implements MetadataStore {
   readonly #inner: MetadataStore;
   #gate: { readonly promise: Promise<void>; readonly resolve: () => void } | undefined;
-  /** Calls that wait. */
+  /** The number of calls that are waiting for `resume`. */
   waiting = 0;
 
   constructor(inner: MetadataStore) {
@@ -91,7 +94,7 @@ export class PausableStore implements MetadataStore {
   async grantLease(ttlMs: number): Promise<MetadataLease> {
     const lease = await this.#pass(() => this.#inner.grantLease(ttlMs));
     const keepAlive = lease.keepAlive.bind(lease);
-    // The same object: the store behind knows its own leases.
+    // Patch the lease instead of wrapping it, because the inner store recognizes its leases by object identity.
     lease.keepAlive = () => this.#pass(keepAlive);
     return lease;
   }

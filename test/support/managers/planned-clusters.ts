@@ -1,4 +1,4 @@
-/** Clusters for the planner of moves, and its moves done at once. */
+/** Builds cluster states for tests of the move planner, and applies planned moves instantly. */
 
 import type { TableSpec } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterState } from "../../../operator/manager/core/cluster-state.ts";

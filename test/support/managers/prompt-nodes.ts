@@ -1,6 +1,6 @@
 /**
- * A leading manager with one table of 16,384 slots, and stand-ins for nodes that do at once what each epoch asks of them.
- * Unlike `ScriptedNodes` they report only what has changed, which makes thousands of moves affordable.
+ * A leading manager with one table of 16,384 slots, and fake nodes that immediately carry out each new topology.
+ * Unlike `ScriptedNodes`, these nodes report only the slots that changed, so a test can afford thousands of moves.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -16,15 +16,18 @@ import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
 import { registerRequest, tableSpec } from "./cluster-states.ts";
 import { createLoneSession, HEARTBEAT_MS, KEYS } from "./lone-session.ts";
 
-/** A slot of this size counts as a whole move, so `maxConcurrentMoves` limits how many moves share an epoch. */
+/** The size that each slot reports. Such a slot counts as one full move, so `maxConcurrentMoves` limits the moves per epoch. */
 const SLOT_BYTES = 64 * 2 ** 20;
 const LOAD = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] };
 
 export class PromptNodes {
-  /** Keys and values that the manager has written since the nodes began to scale. */
+  /**
+   * The manager's writes to the store since the last `scale`.
+   * `wholes` counts the transactions that rewrote a table's whole assignment.
+   */
   readonly written = { bytes: 0, transactions: 0, wholes: 0 };
   readonly keys = KEYS;
-  /** It counts what is written. */
+  /** The manager's store, wrapped so that it counts writes in `written`. */
   readonly store: MetadataStore;
   readonly #clock = new VirtualClock();
   readonly #nodes: NodeId[] = [];
@@ -41,7 +44,7 @@ export class PromptNodes {
     return present(this.#session, "a session");
   }
 
-  /** Three nodes with two replicas of each slot. */
+  /** Starts the manager, registers three nodes, and creates the table with two replicas of each slot. */
   async start(): Promise<void> {
     this.#session = await createLoneSession(this.store, {
       clock: this.#clock,
@@ -66,7 +69,7 @@ export class PromptNodes {
     Object.assign(this.written, { bytes: 0, transactions: 0, wholes: 0 });
   }
 
-  /** Each node reports, the manager plans, and leaders step down where they were asked to. */
+  /** Runs one heartbeat period: each node reports, the manager plans, and leaders step down where the manager asks them to. */
   async beat(): Promise<void> {
     const changed = this.#findChanged();
     const isFull = changed.length === this.#reported.length;
@@ -92,7 +95,8 @@ export class PromptNodes {
       });
     }
     this.#clock.advance(HEARTBEAT_MS);
-    // A step waits in line behind the manager's plans, so all is written once it is answered. One that is refused begins no plan.
+    // Wait until the manager has stored its plans, by queueing a step behind them.
+    // The step fails so that it triggers no new plan.
     await this.session.step(() => ({ ok: false, fault: { code: "NotFound", message: "" } }));
     for (const nodeId of this.#nodes) {
       const marked = changed.filter(({ slot }) => slot.successor !== undefined && leaderNodeOf(slot) === nodeId);

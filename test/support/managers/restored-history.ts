@@ -1,7 +1,8 @@
 /**
- * Managers one after another and nodes with what they hold, over metadata that are copied and put back, in virtual time and
- * from one seed. Sessions, routes and metadata are the real ones; of a slot's data only is known which table's they are.
- * What must never be is checked when it happens: a node that leads a slot by data of another table.
+ * Simulates backing up and restoring the managers' metadata while nodes keep their data, in virtual time and from one seed.
+ * The manager sessions, API routes and metadata are real.
+ * For a replica's data, the model tracks only which table it belongs to and whether it is complete.
+ * The simulation throws as soon as a node leads a slot with data that belongs to another table.
  */
 
 import type { Prng } from "../../../node/base/prng.ts";
@@ -24,10 +25,10 @@ const CLUSTER = "c".repeat(32) as ClusterId;
 /** A replica that a node holds. */
 interface Held {
   readonly replica: ReplicaId;
-  /** Of the table whose data these are. */
+  /** The hash seed of the table that this replica's data belongs to. It identifies the table even if table ids are reused. */
   readonly hashSeed: string;
   term: number;
-  /** All that was written to the slot is here. */
+  /** Whether the replica has all writes of its slot. */
   isWhole: boolean;
 }
 
@@ -35,7 +36,7 @@ export class RestoredHistory {
   readonly clock = new VirtualClock(Date.UTC(2026, 11, 1));
   readonly random: Prng;
   readonly nodes: HistoryNode[];
-  /** Slots that had a first replica, by the table's hashSeed: what is made later has to be copied. */
+  /** The slots that have ever had a replica, as `hashSeed/index`. A later replica of such a slot starts incomplete. */
   readonly made = new Set<string>();
   #data = new MemoryMetadata(this.clock);
   #copy: ReadonlyMap<string, Buffer> = new Map();
@@ -60,7 +61,7 @@ export class RestoredHistory {
     this.#copy = new Map([...this.#data.entries].map(([key, { value }]) => [key, value]));
   }
 
-  /** Another manager leads from now on. */
+  /** Replaces the leading manager with a new one, which loads its state from the store. */
   async elect(): Promise<void> {
     this.#session?.close();
     const session = await createLoneSession(
@@ -77,7 +78,7 @@ export class RestoredHistory {
     this.#session = session;
   }
 
-  /** The managers are stopped, the copy is put back, and one is started. */
+  /** Stops the manager, replaces the metadata with the backup that `copy` took, and starts a new manager. */
   async restore(): Promise<void> {
     this.#session?.close();
     this.#data = new MemoryMetadata(this.clock);
@@ -87,7 +88,7 @@ export class RestoredHistory {
     await this.elect();
   }
 
-  /** Nodes talk to the manager while time passes. */
+  /** Advances time in steps of 200 ms. In each step, the nodes that are up contact the manager and replicate. */
   async pass(durationMs: number, nodes: readonly HistoryNode[] = this.nodes): Promise<void> {
     for (let at = 0; at < durationMs; at += 200) {
       const there = nodes.filter(({ isDown }) => !isDown);
@@ -97,7 +98,7 @@ export class RestoredHistory {
     }
   }
 
-  /** A leader asks the others, and followers take what it has. */
+  /** Models replication in the slots that `leader` leads: if any reachable replica is complete, all of them become complete. */
   #replicate(leader: HistoryNode): void {
     for (const { key, slot, held } of leader.led()) {
       const group = slot.replicas.flatMap(({ id, node }) => {
@@ -119,9 +120,9 @@ export class HistoryNode {
   #received: Topology | undefined;
   topology: Topology | undefined;
   held = new Map<string, Held>();
-  /** Not of 0.1.0. */
+  /** Whether the node reports its newer topology to a manager with restored metadata. Nodes of release 0.1.0 cannot. */
   canReport = true;
-  /** Stopped, or cut off. */
+  /** Whether the node is stopped or partitioned from the others. */
   isDown = false;
 
   constructor(world: RestoredHistory, name: string) {
@@ -136,7 +137,7 @@ export class HistoryNode {
     this.#confirmedEpoch = undefined;
   }
 
-  /** Its disk is lost: it comes back as a new node of the same name. */
+  /** Simulates a lost disk: the node returns empty, with a new node id and the same name. */
   wipe(): void {
     this.id = this.#world.hex(16) as NodeId;
     this.held = new Map();
@@ -145,7 +146,7 @@ export class HistoryNode {
     this.restart();
   }
 
-  /** One round of what a node's agent does. */
+  /** Does one round of the manager agent's work: registers if needed, sends a heartbeat, and fetches the topology. */
   async talk(session: LeaderSession): Promise<void> {
     if (this.#confirmedEpoch === undefined) await this.#register(session);
     if (this.#confirmedEpoch === undefined) return;
@@ -164,7 +165,7 @@ export class HistoryNode {
     await this.#follow(session);
   }
 
-  /** What it leads and holds: by data of that very table, or something is wrong for good. */
+  /** Yields the slots that this node leads, with their replicas. Throws if a replica's data belongs to another table. */
   *led(): Iterable<{ key: string; slot: SlotAssignment; held: Held }> {
     const { topology } = this;
     if (topology === undefined || topology.epoch < (this.#confirmedEpoch ?? Number.POSITIVE_INFINITY)) return;
@@ -222,7 +223,7 @@ export class HistoryNode {
     const { state } = session;
     if (found.kind !== "found" || state === undefined) throw new Error("there is such a call, and a state");
     const times = { nowMs: this.#world.clock.monotonicMs(), wallMs: this.#world.clock.wallMs() };
-    // Who has gone is not waited for: no time passes during a call.
+    // Pass an aborted signal so that the route does not wait for anything, because virtual time stands still during this call.
     return await found.route.run({ session, state, ...times, params: {}, signal: AbortSignal.abort() }, input);
   }
 

@@ -1,4 +1,4 @@
-/** A scripted cluster at feature level 3, with the calls and reports of backup and restore. */
+/** Wraps `ScriptedNodes` at feature level 3 with the manager API calls and the archiver reports for backup and restore. */
 
 import { present } from "../../../node/base/assert.ts";
 import {
@@ -24,7 +24,7 @@ export class ScriptedBackup {
     this.play = play;
   }
 
-  /** Two nodes and the table `t`. */
+  /** Starts a cluster with two nodes and the table `t`, and sets its backup spec. */
   static async start(backup?: BackupSpec, table: Partial<TableSpec> = {}): Promise<ScriptedBackup> {
     const scripted = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, ...table }));
     await scripted.configure(backup);
@@ -52,7 +52,7 @@ export class ScriptedBackup {
     return tableReplySchema.parse(answerTable(this.question, name).body);
   }
 
-  /** The table as nodes are sent it. */
+  /** Returns the table as it appears in the topology that the manager sends to nodes. */
   sent(name = "t") {
     const { id } = present(findTable(this.play.state, name), "the table").table;
     return present(this.play.session.feed.current?.tables.get(id), "the table");
@@ -68,7 +68,7 @@ export class ScriptedBackup {
     return (await this.play.session.putTable(name, request)).body;
   }
 
-  /** A table with one window from a minute ago until now. */
+  /** Returns an archiver's report for a table that can be restored to any time in the last minute. */
   archived(name = "t", over: Partial<TableBackup> = {}): TableBackup {
     const fromMs = this.nowMs - 60_000;
     return {
@@ -92,7 +92,7 @@ export class ScriptedBackup {
     return backupReportReplySchema.parse(await this.play.post("/v1/backup/report", { ...body, ...over }));
   }
 
-  /** Lets a long time pass, in which the nodes stay alive. */
+  /** Advances time quickly, with one heartbeat per second so that the nodes still count as alive. */
   async skip(durationMs: number): Promise<void> {
     for (let ms = 0; ms < durationMs; ms += 1000) {
       this.play.clock.advance(950);

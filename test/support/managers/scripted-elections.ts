@@ -1,4 +1,6 @@
-/** The elections of scripted nodes in the slots of consistent tables: instant, and only among a majority that is up. */
+/**
+ * Models the leader elections of consistent tables for `ScriptedNodes`. An election is instant, and needs a majority of voters.
+ */
 
 import { REPLICA_ELECTED, REPLICA_SETTLED } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
@@ -11,14 +13,14 @@ export interface Elector {
   readonly pulse: string;
   readonly stepsDown: boolean;
   readonly kept: ClusterState | undefined;
-  /** The replicas in which it abstains. */
+  /** The node's suspect replicas, which do not vote. */
   readonly restored: Set<ReplicaId>;
 }
 
 export interface Leadership {
   readonly term: number;
   readonly leader?: Replica | undefined;
-  /** REPLICA_ELECTED or REPLICA_SETTLED. */
+  /** The status that the leader reports: REPLICA_ELECTED or REPLICA_SETTLED. */
   readonly elected?: number;
 }
 
@@ -32,9 +34,9 @@ export function nameVoters(slot: SlotAssignment | undefined): string {
 }
 
 export class ScriptedElections {
-  /** While false, nobody is elected. */
+  /** While false, no slot elects a new leader, except through `depose`. */
   isElecting = true;
-  /** By `table/index`: the voters that a leader has established last. */
+  /** For each slot (`table/index`), the latest set of voters on which its leader and a majority have agreed. */
   readonly established = new Map<string, string>();
   readonly #groups = new Map<string, Leadership>();
   readonly #nodeOf: (node: NodeId) => Elector;
@@ -49,7 +51,7 @@ export class ScriptedElections {
     return known !== undefined && known.term >= slot.term ? known : { term: slot.term };
   }
 
-  /** At the next step, another voter wins each slot that this node leads, although the node is up. */
+  /** Makes another voter win each slot that `node` leads at the next `step`, although `node` is up. */
   depose(node: NodeId): void {
     this.#deposed = node;
   }

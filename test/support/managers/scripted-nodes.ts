@@ -1,4 +1,4 @@
-/** A leading manager on a virtual clock, and nodes that report what a test says of them. */
+/** A real leading manager on a virtual clock, with fake nodes. A test sets a node's fields to control what it reports. */
 
 import { present } from "../../../node/base/assert.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
@@ -37,39 +37,41 @@ const STEP_MS = 50;
 class ScriptedNode {
   readonly nodeId: NodeId;
   startId = "5".repeat(32);
-  /** It says nothing unless this is `running`. */
+  /** The answer to the manager's liveness probe. The node sends heartbeats only while this is `running`. */
   pulse: Liveness = "running";
-  /** What the probe answers while `pulse` is `busy`. */
+  /** The details of the stall that the liveness probe reports while `pulse` is `busy`. */
   stall: Stall = { busyMs: 1000 };
   reachesManager = true;
   writesTopology = true;
   stepsDown = true;
-  /** It has registered, and has given no replica a role. */
+  /** Whether the node has registered but not yet started its replicas. It then reports itself as not ready. */
   isStarting = false;
-  /** Of all its logs. */
+  /** The log index that the node reports for each of its replicas. */
   index = 10;
-  /** What its followers report; absent: that they keep up. */
+  /**
+   * The state that the node reports for its follower replicas. If undefined, they are in sync while their leader is reachable.
+   */
   followerState: number | undefined;
-  /** The replay time of the backlog that each of its followers reports. */
+  /** If set, each follower replica on this node reports a replay backlog that takes this long to apply. */
   replayMs: number | undefined;
-  /** The same for each of its leaders. */
+  /** If set, each leader replica on this node reports a replay backlog that takes this long to apply. */
   leaderReplayMs: number | undefined;
-  /** The age of those backlogs. The default is 20 s. */
+  /** The age that the node reports for its replay backlogs. Defaults to 20 s. */
   backlogAgeMs?: number;
-  /** Its learners stay in the middle of their copies, and may report that these fail. */
+  /** If set, the node's learners never finish copying, and each sends this report, which may describe a failure. */
   copying: Omit<CopyReport, "replica"> | undefined;
   roomBytes: number | undefined;
   copyRoomBytes?: number;
   diskBytes?: number;
-  /** What it reports of its disk and its clock. */
+  /** The node's reports on the health of its disk and its clock. */
   health: FitnessReports = {};
-  /** What it reports on each of its warming orders. Absent: it knows no warming. */
+  /** Returns the node's report on a cache warming order. If undefined, the node does not support warming. */
   warming: ((order: WarmingOrder) => Omit<WarmingReport, "id">) | undefined;
-  /** The warming orders in the last reply to its heartbeat. */
+  /** The cache warming orders in the manager's reply to the node's latest heartbeat. */
   orders: readonly WarmingOrder[] = [];
   machine: string | undefined;
   kept: ClusterState | undefined;
-  /** The replicas that it lists as suspect. */
+  /** The replicas that the node reports as suspect, meaning that they may have lost acknowledged writes. */
   readonly restored = new Set<ReplicaId>();
   readonly cutFrom = new Set<ScriptedNode>();
   readonly heardMs = new Map<NodeId | undefined, number>();
@@ -90,13 +92,13 @@ export class ScriptedNodes {
     ),
   );
   slotBytes = 0;
-  /** What nodes report of a slot, by its number in its table. */
+  /** Returns the size and the command rate that nodes report for the slot with this index. */
   loadOf = (_slot: number): [bytes: number, opsPerSecond: number] => [this.slotBytes, 0];
-  /** The percent of its leader's thread that a slot takes. Absent: nodes report no load of their threads. */
+  /** Returns the percentage of its leader's command thread that a slot uses. If undefined, nodes report no thread load. */
   percentOf: ((slot: number, table: string) => number) | undefined;
-  /** Between two heartbeats of a node. */
+  /** The virtual time between two heartbeats of a node. */
   stepMs = STEP_MS;
-  /** Runs after each step of time. */
+  /** A hook for invariant checks. `pass` calls it after each round of heartbeats. */
   check = (): void => {};
   readonly #store = new MemoryMetadataStore(new MemoryMetadata(this.clock));
   readonly #nodes: ScriptedNode[] = [];
@@ -104,12 +106,12 @@ export class ScriptedNodes {
   #machines: readonly string[] = [];
   #machinesLevel = 3;
 
-  /** With one table `t` of 16 slots, all in sync. */
+  /** Starts a cluster with `count` nodes and one table `t`, of 16 slots by default. All replicas are in sync. */
   static start(count: number, table: Partial<TableSpec> = {}, cluster: Partial<ClusterSpec> = {}) {
     return ScriptedNodes.#start(new ScriptedNodes(), { count, table, cluster });
   }
 
-  /** The same at feature level 3 or above, with one node on each of the machines. */
+  /** Like `start`, but with one node on each of the named machines, and at feature level 3 or above. */
   static onMachines(machines: readonly string[], table: Partial<TableSpec> = {}, level = 3) {
     const play = new ScriptedNodes();
     play.#machinesLevel = level;
@@ -117,7 +119,7 @@ export class ScriptedNodes {
     return ScriptedNodes.#start(play, { count: machines.length, table, cluster: {} });
   }
 
-  /** A manager that knows feature level 3 and the cluster's spec, and nothing else. */
+  /** Starts a manager at feature level 3 that has the cluster's spec, but no nodes and no tables. */
   static async withoutNodes(cluster: Pick<ClusterSpec, "nodes"> & Partial<ClusterSpec>) {
     const play = new ScriptedNodes();
     play.#machines = ["a"];
@@ -180,7 +182,7 @@ export class ScriptedNodes {
     this.node(b).cutFrom.add(this.node(a));
   }
 
-  /** The next manager leads, and knows the store alone. */
+  /** Replaces the leading manager with a new one, which knows only what is in the metadata store. */
   async elect(): Promise<void> {
     this.#session?.close();
     this.#session = await createLoneSession(this.#store, {
@@ -219,7 +221,7 @@ export class ScriptedNodes {
     };
   }
 
-  /** A new node. Under a name that is known it stands for a node that lost its disk. */
+  /** Registers a new node. Reusing an existing node's name simulates that node returning with an empty disk. */
   async join(name = `demo-nodes-${this.#nodes.length}`): Promise<void> {
     const number = this.#nodes.length;
     const machine = this.#machines[number];
@@ -248,12 +250,12 @@ export class ScriptedNodes {
     }
   }
 
-  /** The body of the reply. Time passes until it is there. */
+  /** Calls a POST route of the manager's API, advances virtual time until it replies, and returns the reply's body. */
   post(path: string, body: object = {}): Promise<object> {
     return this.#call("POST", path, { query: {}, body: { expectedEpoch: this.state.epoch, ...body } });
   }
 
-  /** As `post`. */
+  /** Like `post`, for a GET route. */
   get(path: string, query: object = {}): Promise<object> {
     return this.#call("GET", path, { query, body: undefined });
   }

@@ -32,13 +32,13 @@ export interface World {
   readonly clock: VirtualClock;
   readonly data: MemoryMetadata;
   readonly random: Prng;
-  /** Share of calls to the store that are lost; 0 once the storm is over. */
+  /** The probability that a request to the store is lost, and likewise its reply. A test sets it to 0 to end the faults. */
   lossShare: number;
-  /** No call to the store is late. */
+  /** If true, calls to the store never get long delays. */
   isCalm?: boolean;
 }
 
-/** How a manager differs from one that only has scripted nodes. */
+/** Overrides for a `SimulatedManager`. The defaults suit a simulation whose nodes are all `SimulatedNode`s. */
 interface ManagerSetup {
   readonly url?: string;
   readonly clock?: Clock;
@@ -104,13 +104,13 @@ export class SimulatedManager {
     this.#resumed = undefined;
   }
 
-  /** As by SIGTERM: it gives its lease back. */
+  /** Stops the manager gracefully, as SIGTERM does. The manager releases its lease. */
   async stop(): Promise<void> {
     await this.#election.stop();
     this.#endSession();
   }
 
-  /** As by kill -9: nothing of it runs any more, its lease runs out. */
+  /** Stops the manager abruptly, as SIGKILL does. The manager's lease stays in the store until it expires. */
   kill(): void {
     this.#isDead = true;
     this.pause();
@@ -188,20 +188,20 @@ export class SimulatedNode {
     this.#startId = randomHexOf(world.random, 16);
   }
 
-  /** Starts again with its disk. */
+  /** Restarts the node, keeping its data. */
   restart(): void {
     this.#startId = randomHexOf(this.#world.random, 16);
     this.confirmedEpoch = undefined;
   }
 
-  /** Starts again with an empty disk. */
+  /** Restarts the node with an empty disk, and so with a new node id. */
   wipe(): void {
     this.id = randomHexOf(this.#world.random, 16) as NodeId;
     this.topology = undefined;
     this.restart();
   }
 
-  /** One round of what the agent does, with a manager that believes that it leads. */
+  /** Registers or sends a heartbeat, and then fetches the topology. Does nothing unless `manager` believes that it leads. */
   async talk(manager: SimulatedManager, history: History): Promise<void> {
     const { session } = manager;
     if (this.#isBusy || session === undefined || !manager.isLeading || manager.isPaused) return;
@@ -209,7 +209,7 @@ export class SimulatedNode {
     const start = this.#startId;
     try {
       if (this.confirmedEpoch === undefined) {
-        // A manager that dies answers nothing: the call has a deadline, as the agent's has.
+        // A manager that is killed never answers, so the call has a timeout, as in the real manager agent.
         const deadline = Promise.withResolvers<undefined>();
         this.#world.clock.after(CALL_TIMEOUT_MS, () => deadline.resolve(undefined));
         const reply = await Promise.race([session.register(this.#registration()), deadline.promise]);
@@ -266,7 +266,10 @@ export class SimulatedNode {
     history.check(decoded.value);
   }
 
-  /** As replication does: once the topology has this start's terms, it leads what is its own. */
+  /**
+   * Records in `history` each slot that this node leads.
+   * Like a real node, it leads nothing until its topology has reached the epoch at which this run registered.
+   */
   #lead(history: History): void {
     if (this.confirmedEpoch === undefined || (this.topology?.epoch ?? -1) < this.confirmedEpoch) return;
     for (const [table, slots] of this.topology?.assignments ?? []) {

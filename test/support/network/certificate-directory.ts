@@ -1,4 +1,4 @@
-/** A directory of certificates as Kubernetes mounts a Secret: files are links into a directory that is swapped as a whole. */
+/** A certificate directory laid out like a mounted Kubernetes Secret: each file is a symlink into `..data`, which is swapped. */
 
 import { mkdirSync, mkdtempSync, readlinkSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,7 +16,7 @@ export class CertificateDirectory {
     for (const file of Object.values(FILES)) symlinkSync(join("..data", file), join(this.path, file));
   }
 
-  /** What a renewed Secret does, at once; texts that are left out are not there. */
+  /** Replaces all files atomically, as the kubelet does when a Secret changes. A file that `material` omits is then missing. */
   swap(material: Partial<TlsMaterial>): void {
     const folder = `..${++this.#count}`;
     mkdirSync(join(this.path, folder));
@@ -30,7 +30,7 @@ export class CertificateDirectory {
     if (before !== undefined) rmSync(join(this.path, before), { recursive: true });
   }
 
-  /** Changes one file where it is, as somebody does who copies one after the other. */
+  /** Overwrites one file in place, like an administrator who copies the files one at a time. */
   write(name: keyof typeof FILES, text: string): void {
     writeFileSync(join(this.path, FILES[name]), text);
   }

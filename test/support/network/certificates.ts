@@ -12,7 +12,7 @@ import {
 } from "@peculiar/x509";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
-/** What WebCrypto makes; Node's types do not name it. */
+/** The result of WebCrypto's `generateKey`. Node's type definitions have no global name for it. */
 interface KeyPair {
   readonly publicKey: CryptoKey;
   readonly privateKey: CryptoKey;
@@ -21,18 +21,18 @@ interface KeyPair {
 const DAY_MS = 86_400_000;
 
 export interface TestCertificate {
-  /** PEM. */
+  /** The certificate, as PEM. */
   readonly cert: string;
-  /** PEM, PKCS #8. */
+  /** The private key, as PKCS #8 PEM. */
   readonly key: string;
 }
 
 export interface TestLeaf {
-  /** Names of hosts that it is good for, instead of localhost and 127.0.0.1. */
+  /** The DNS names that the certificate is valid for, instead of localhost and 127.0.0.1. */
   readonly names?: readonly string[];
-  /** Addresses that it is good for, and no names, as kubeadm makes etcd's. */
+  /** The IP addresses that the certificate is valid for. It then has no DNS names, like the etcd certificates of kubeadm. */
   readonly addresses?: readonly string[];
-  /** Days from now, a day before and after by default. */
+  /** The start and the end of the validity period, in days from now. The defaults are -1 and 1. */
   readonly fromDays?: number;
   readonly untilDays?: number;
 }
@@ -60,17 +60,17 @@ export class TestCa {
     return new TestCa(certificate, keys);
   }
 
-  /** What a process of the cluster has: this authority's certificate, a leaf and its key. */
+  /** Issues the TLS files that a cluster process needs: the CA's certificate, a new leaf certificate and its private key. */
   async identity(name: string, leaf: TestLeaf = {}): Promise<TestCertificate & { readonly ca: string }> {
     return { ca: this.ca, ...(await this.issue(name, leaf)) };
   }
 
-  /** PEM of the authority's own certificate. */
+  /** The CA's own certificate, as PEM. */
   get ca(): string {
     return this.#certificate.toString("pem");
   }
 
-  /** PEM, PKCS #8, of its own key. */
+  /** Returns the CA's private key as PKCS #8 PEM. */
   async key(): Promise<string> {
     return PemConverter.encode(await crypto.subtle.exportKey("pkcs8", this.#keys.privateKey), "PRIVATE KEY");
   }

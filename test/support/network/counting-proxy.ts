@@ -1,4 +1,7 @@
-/** An HTTP proxy on the loopback that says what it was asked for, and leads all of it to one port. */
+/**
+ * An HTTP proxy on loopback that records each request's target.
+ * It sends all CONNECT tunnels to one port, and answers the rest with 502.
+ */
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -11,7 +14,7 @@ export interface CountingProxy {
   close(): void;
 }
 
-/** @param port on the loopback, where whoever is asked for is found. */
+/** @param port the loopback port that every tunnel connects to, whichever host and port the client asked for. */
 export async function startCountingProxy(port: number): Promise<CountingProxy> {
   const asked: string[] = [];
   const server = createServer((request, response) => {

@@ -1,4 +1,4 @@
-/** An HTTP proxy on loopback, with tunnels and a login. It leads every host name to 127.0.0.1, and keeps the port. */
+/** An HTTP proxy on loopback, with CONNECT and Basic authentication. It resolves every host to 127.0.0.1, and keeps the port. */
 
 import { once } from "node:events";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
@@ -7,17 +7,17 @@ import { type AddressInfo, connect, type Socket } from "node:net";
 
 export interface ForwardProxy {
   readonly url: string;
-  /** The `host:port` that each tunnel or plain request was for, in order. */
+  /** The target `host:port` of each tunnel and each plain request, in order. */
   readonly asked: string[];
-  /** Set it to answer everything with that status, or not at all. */
+  /** If set, the proxy answers every request with this HTTP status. With "silent", it never answers. */
   refusal: number | "silent" | undefined;
   close(): void;
 }
 
 interface ProxyOptions {
-  /** `user:password`, which every request must then have. */
+  /** The `user:password` that every request must send in `Proxy-Authorization`. */
   readonly login?: string;
-  /** Makes it an https:// proxy. */
+  /** If set, the proxy listens on HTTPS with this certificate. */
   readonly tls?: { readonly cert: string; readonly key: string };
   readonly port?: number;
 }

@@ -1,4 +1,7 @@
-/** The sealed script of name-resolver.test.ts: what resolves and connects while the look-ups of other names get no answer. */
+/**
+ * A script that name-resolver.test.ts runs in its own namespaces with `runSealed`.
+ * It reports whether names still resolve, and clients still connect, while the DNS lookups of other names hang.
+ */
 
 import { execFileSync } from "node:child_process";
 import dns from "node:dns";
@@ -63,7 +66,7 @@ await new HttpClient(clock).send({ method: "GET", url: "http://peer/", timeoutMs
 const channel = new Channel("peer:81", credentials.createInsecure(), {});
 await waitFor(() => channel.getConnectivityState(true) === connectivityState.READY || undefined);
 const hasFirstFailed = failed.includes("dead0");
-// A process cannot exit while getaddrinfo runs.
+// Let the hanging lookups finish, because a process cannot exit while getaddrinfo runs.
 silence.resolve(undefined);
 await waitFor(() => failed.length === 3 || undefined);
 endSealed(JSON.stringify({ bySystem, meanwhile, hasFirstFailed }), 0);

@@ -1,4 +1,7 @@
-/** For scripts of `runSealed`: a DNS server on loopback, and a resolv.conf and hosts file that only the script's processes see. */
+/**
+ * A DNS server on loopback for scripts that `runSealed` runs in their own namespaces.
+ * It also mounts a resolv.conf and a hosts file that only the script's processes see.
+ */
 
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
@@ -10,7 +13,7 @@ const [TYPE_A, TYPE_AAAA] = [1, 28];
 const HEADER_BYTES = 12;
 
 export interface Zone {
-  /** The bytes of each address of a name, or undefined if the name does not exist. The answer waits for the promise. */
+  /** Resolves to the addresses of `name` as byte arrays, or to undefined for NXDOMAIN. The DNS reply waits for this promise. */
   readonly find: (name: string) => Promise<readonly (readonly number[])[] | undefined>;
   /** The lines of resolv.conf after `nameserver`. */
   readonly resolvConf: string;

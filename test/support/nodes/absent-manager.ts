@@ -1,4 +1,4 @@
-/** The managers of a node that reaches none. */
+/** A `ManagerPort` stub for a node that cannot reach any manager. */
 
 import type { ManagerPort } from "../../../node/replication/manager-port.ts";
 

@@ -1,4 +1,4 @@
-/** A whole node without managers, with a connection to it. */
+/** Starts a standalone node on a real data directory, and connects a client to it. */
 
 import { onTestFinished } from "vitest";
 import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
@@ -9,7 +9,7 @@ export interface DiskNode extends TestEnd {
   readonly stop: () => Promise<void>;
 }
 
-/** It is stopped when the test ends. Rejects as the node's start does. */
+/** Starts a node that is stopped when the test ends. Rejects with the node's own error if it fails to start. */
 export async function startDiskNode(dataDir: string, engine: StorageEngine): Promise<DiskNode> {
   const node = createWholeNode({ dataDir, engine: engine.toLowerCase(), standaloneSlots: "4", dataCheckSeconds: "0" });
   const stop = () => node.stop();

@@ -1,4 +1,4 @@
-/** Real links over loopback between the nodes of a Harness, and what a test does to them. */
+/** Real peer links over loopback between the nodes of a `Harness`, with methods to observe, delay and break them. */
 
 import type { TlsSource } from "../../../node/base/tls/credentials.ts";
 import type { Calls } from "../../../node/calls/calls.ts";
@@ -8,18 +8,18 @@ import type { ForwardRun } from "../../../node/wire/forwarding/forward-run.ts";
 import { PeerNode } from "../replication/peer-node.ts";
 
 export interface HarnessLinkOptions {
-  /** The protocol that the nodes speak to each other; the newest by default. */
+  /** The version of the peer protocol that the nodes use. Defaults to the newest. */
   readonly version?: number;
   readonly limits?: Partial<PeerLinkLimits>;
   readonly tls?: TlsSource | undefined;
 }
 
 export class HarnessLinks {
-  /** The names of the commands that have arrived at peers. */
+  /** The names of the forwarded commands that the nodes have received. */
   arrived: string[] = [];
   /** How many LaneWatch messages have arrived at peers. */
   watchCount = 0;
-  /** Sees each request before its node does, and may give that another one. */
+  /** Intercepts each forwarded request before the receiving node handles it. The node gets the message that this returns. */
   onRequest: (<M extends Forward | ForwardRun>(message: M) => M) | undefined;
   readonly peers: PeerNode[] = [];
 
@@ -57,18 +57,18 @@ export class HarnessLinks {
     for (const peer of this.peers) for (const other of this.peers) if (other !== peer) await peer.linked(other);
   }
 
-  /** Breaks all links, and none is made until `connect`. */
+  /** Breaks all links, and prevents reconnection until `connect` is called. */
   disconnect(): void {
     for (const peer of this.peers) peer.knows([]);
     this.cut();
   }
 
-  /** Breaks all links. They are made again by themselves. */
+  /** Breaks all links. The nodes reconnect by themselves. */
   cut(): void {
     for (const link of this.#links()) link.close("cut by the test");
   }
 
-  /** Nothing of the kind arrives until the function that this returns is called. */
+  /** Holds back all requests, or all replies, on the open links. Returns a function that lets them through. */
   hold(what: "requests" | "answers"): () => void {
     const held = this.#links().filter(({ role }) => role === (what === "requests" ? "acceptor" : "dialer"));
     for (const link of held) link.hold();

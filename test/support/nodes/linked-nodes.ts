@@ -32,15 +32,15 @@ export interface LinkedOptions {
   readonly slots?: number;
   readonly cacheBytes?: number;
   readonly clock?: Clock;
-  /** The three nodes lead the slots in turn, and the next node follows. */
+  /** Whether the nodes lead the slots round-robin. Each slot's follower is then the node after its leader. */
   readonly isSpread?: boolean;
-  /** All three nodes vote in the table, and node 0 also leads the asynchronous table `other`. */
+  /** Whether the table is consistent, with all three nodes as voters. Node 0 then also leads an asynchronous table `other`. */
   readonly isConsistent?: boolean;
-  /** Makes it a Range table: each slot's first key, by slot number. */
+  /** If set, the table is a Range table, and these are the first keys of its slots, by slot number. */
   readonly firstKeys?: readonly string[];
   /** Settings that the table has in every topology. */
   readonly table?: Partial<TopologyTable>;
-  /** Called for each read of a store on the main thread. */
+  /** Called whenever a node reads its store synchronously, on the main thread. */
   readonly onReadSync?: () => void;
 }
 
@@ -55,12 +55,12 @@ class SkippingClock extends SystemClock {
 
 export class LinkedNodes {
   readonly topology = new ScriptedTopology();
-  /** What the nodes have logged as errors, or would have ended for. */
+  /** The errors that the nodes have logged, and the fatal errors that would have ended a real process. */
   readonly complaints: Complaint[] = [];
   readonly quotas: Quotas[] = [];
-  /** Of new entries, and of the next topology. */
+  /** The feature level of new log entries, and of the next topology that `publish` creates. */
   featureLevel = MAX_FEATURE_LEVEL;
-  /** From the next topology on. */
+  /** The cluster's admin password. A change takes effect at the next `publish`. */
   adminPassword: string | undefined;
   readonly #options: LinkedOptions;
   readonly #slots: readonly number[];
@@ -73,7 +73,7 @@ export class LinkedNodes {
     this.#slots = Array.from({ length: options.slots ?? options.firstKeys?.length ?? 4 }, (_, slot) => slot);
   }
 
-  /** The slots of the table where they are led. */
+  /** The leader replicas of the table `default` on all running nodes. */
   get leaders(): readonly SlotShard[] {
     return [...this.#running].flatMap(({ plane }) => [...plane.executors.leading(TABLE)]);
   }
@@ -109,7 +109,7 @@ export class LinkedNodes {
     await node.stop();
   }
 
-  /** A new epoch, in which the table has other settings. */
+  /** Publishes the next epoch of the topology, with `settings` applied to the table. */
   publish(settings: Partial<TopologyTable>): void {
     const nodes = this.#nodes.map(({ peering, port }, index) =>
       topologyNode(index + 1, { peerPort: peering.port, announcePort: port }),
@@ -126,18 +126,18 @@ export class LinkedNodes {
     this.publish({ quota, ...settings });
   }
 
-  /** Lets time pass for the quotas alone. */
+  /** Advances only the clock of the quotas, and runs their periodic tick on each node. */
   skip(durationMs: number): void {
     this.#quotaClock.skippedMs += durationMs;
     for (const index of INDEXES) this.table(index).tick(this.#quotaClock.monotonicMs(), SKETCH_BYTES);
   }
 
-  /** The table `default` on a node, once it has a quota. */
+  /** Returns a node's quota state for the table `default`. The table must have a quota. */
   table(index: number): LimitedTable {
     return this.quotas[index]?.tables[0] as LimitedTable;
   }
 
-  /** A hash tag of the slot. */
+  /** Returns a hash tag, such as `{3}`, that maps keys to `slot`. */
   tagOf(slot: number): string {
     for (let i = 0; ; i++) {
       const tag = Buffer.from(`{${i}}`);
@@ -149,7 +149,7 @@ export class LinkedNodes {
     await Promise.all(this.#nodes.map(({ plane }) => plane.save()));
   }
 
-  /** The node that serves the consistent table, once all others that run follow it. */
+  /** Waits until the consistent table has a leader with which all other running nodes are in sync, and returns that leader. */
   elected(): Promise<LiveNode> {
     const isStopped = (id: string) => ![...this.#running].some(({ calls }) => calls.routes.self === id);
     const isServed = ({ plane, peering }: LiveNode) =>
@@ -158,7 +158,7 @@ export class LinkedNodes {
     return waitFor(() => this.#nodes.find(isServed), { what: "an elected leader" });
   }
 
-  /** Resolves when each slot's follower has executed all that its leader has, and answers reads. */
+  /** Resolves when each slot's follower has applied all of its leader's entries, and can serve reads. */
   async caughtUp(): Promise<void> {
     const hasAll = (slot: number) => {
       const [leader, follower] = this.#holdersOf(slot).map((index) => this.node(index));
@@ -169,7 +169,7 @@ export class LinkedNodes {
     await waitFor(() => this.#slots.every(hasAll), { what: "the followers to catch up" });
   }
 
-  /** The nodes that have a replica of the slot, its first leader first. */
+  /** Returns the indexes of the nodes that hold a replica of the slot, starting with its initial leader. */
   #holdersOf(slot: number): number[] {
     if (this.#options.isConsistent) return INDEXES;
     return this.#options.isSpread ? [slot % 3, (slot + 1) % 3] : [0, 1];

@@ -1,6 +1,6 @@
 /**
- * A whole node in this process, over a disk in memory: its data plane, its client port and, in a cluster, its peer port.
- * A node that runs alone keeps its whole log, so that `digests` can make a second data plane from the log alone.
+ * A node in the test's process, on an in-memory disk: its data plane, its client port and, in a cluster, its peer port.
+ * A standalone node never truncates its log, so that `digests` can rebuild the data from the log alone.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -34,37 +34,42 @@ const HOST = "127.0.0.1";
 const MIB = 1024 * 1024;
 const WHOLE_LOG = { followerLogBytes: 4096 * MIB, pinnedLogBytes: 4096 * MIB };
 
-/** Something that should not have happened: a warning, an error, or what would have ended the process. */
+/** An event that a test does not expect: a logged warning or error, or a fatal error that would have ended the process. */
 export interface Complaint {
   readonly level: string;
   readonly message: string;
   readonly fields: unknown;
 }
 
-/** `slots`, `table` and `splitKeys` are for a node that runs alone. */
+/** The options of a `LiveNode`. `slots`, `table` and `splitKeys` apply only to a standalone node. */
 export interface LiveNodeOptions {
   readonly slots?: number;
   readonly cacheBytes?: number;
   readonly poolThreads?: number;
   readonly clock?: Clock;
   readonly disk?: TestDisk;
-  /** As a node with the only copy does. Otherwise damage is a complaint. */
+  /**
+   * Whether the node keeps running on damaged data, as a node with the only copy does. Otherwise, damage is a fatal complaint.
+   */
   readonly toleratesDamage?: boolean;
-  /** The feature level that log entries are made at; the highest where this is absent. */
+  /** Returns the feature level of new log entries. Defaults to the highest level. */
   readonly level?: () => number;
   readonly server?: Partial<ClientServerOptions>;
-  /** As the flags of `pika node`. */
+  /** The table's settings, as the flags of a standalone `pika node` give them. */
   readonly table?: Omit<DefaultTableOptions, "standaloneSlots">;
-  /** Make it a Range table with `leaders: Spread`, so that a command over two ranges gets CROSSSLOT. `slots` is then ignored. */
+  /**
+   * If set, the table is a Range table with `leaders: Spread`, and `slots` is ignored.
+   * A command on keys in two ranges then gets CROSSSLOT.
+   */
   readonly splitKeys?: readonly string[] | undefined;
 }
 
-/** What makes a node one of a cluster. */
+/** The extra dependencies of a node that belongs to a cluster. */
 interface Membership {
   readonly identity: DataPlaneOptions["identity"];
   readonly source: TopologySource;
   readonly manager: ManagerPort;
-  /** Shared by the cluster. Warnings are no complaints there, because nodes warn of each lost link. */
+  /** One list for all nodes of the cluster. It omits warnings, because nodes log a warning for every lost link. */
   readonly complaints: Complaint[];
 }
 
@@ -154,7 +159,7 @@ export class LiveNode {
     this.#log = log;
   }
 
-  /** A node that runs alone. */
+  /** Starts a standalone node. */
   static async start(options: LiveNodeOptions = {}): Promise<LiveNode> {
     const source = topologyOf(options);
     const started = await startPlane(options);
@@ -174,7 +179,7 @@ export class LiveNode {
     return node;
   }
 
-  /** A client that is closed when the node stops. */
+  /** Returns a new client, which is closed when the node stops. */
   client(): RespClient {
     const client = new RespClient(this.port, { keepsHistory: true });
     this.#clients.push(client);
@@ -189,12 +194,14 @@ export class LiveNode {
     return this.server.port;
   }
 
-  /** Log entries of all slots. */
+  /** The total number of log entries in all slots. */
   get entryCount(): number {
     return [...this.plane.replicas.all()].reduce((sum, { last }) => sum + last.index, 0);
   }
 
-  /** Digests of all slots, and those of a data plane that has executed their log from the first entry on. */
+  /**
+   * Returns a digest of each slot's data (`live`), and the same from a new data plane that replays the whole log (`replayed`).
+   */
   async digests(): Promise<{ readonly live: readonly string[]; readonly replayed: readonly string[] }> {
     const copy = createDataPlane(
       new TestDisk(),
@@ -271,7 +278,10 @@ function topologyOf({ slots = 4, table, splitKeys }: LiveNodeOptions): ScriptedT
   return new ScriptedTopology(topology);
 }
 
-/** The server logs closed clients and refused logins when a test is hostile: they are no complaints. */
+/**
+ * Returns a logger that adds errors, and optionally warnings, to `complaints`.
+ * It ignores the messages about closed clients and refused logins, which tests cause on purpose.
+ */
 function keepingLogger(complaints: Complaint[], keepsWarnings: boolean): Logger {
   const keep = (level: string) => (fields: unknown, message: string) => {
     if (!/^(closed client$|refused a login)/.test(message)) complaints.push({ level, message, fields });

@@ -1,7 +1,8 @@
 /**
- * MapExecutors: the product's shards, engine and log over a disk in memory, for tests of the server. Slots are added at
- * once, and nothing runs in the background.
- * Faults are inputs: `missNext` lets the next executions miss, `refusal` refuses all, `appendError` fails the turn.
+ * The real shards, engine and log on an in-memory disk, for tests of the client server.
+ * Slots are added synchronously, and no background work runs.
+ * Tests inject faults through fields: `missNext` causes cache misses, `refusal` makes a slot refuse all commands, and
+ * `appendError` fails the log append at the end of the turn.
  */
 
 import type { Argv } from "../../../node/base/argv.ts";
@@ -31,10 +32,12 @@ const HASH_KEY = { k0: 0x01234567, k1: 0x89abcdef | 0 };
 
 /** A SlotShard with faults that a test switches on. */
 class MapExecutor extends SlotShard {
-  /** The next so many executions miss; each is loaded a turn later. */
+  /** The number of upcoming executions that report a cache miss. Each simulated load takes one event-loop iteration. */
   missNext = 0;
   executedCount = 0;
-  /** The last refusal that the shard made itself. Any other value of `refusal` was set by a test, and lasts. */
+  /**
+   * The last refusal that the shard set by itself. If `refusal` differs from this, a test set it, and all commands are refused.
+   */
   #ownRefusal: Refusal | undefined;
 
   override get isServing(): boolean {
@@ -89,7 +92,7 @@ class MapExecutor extends SlotShard {
 }
 
 export class MapExecutors implements Executors {
-  /** What the next end of a turn answers. Unlike a real failure of the log it undoes nothing. */
+  /** An error for the next `endTurn` to return. Unlike a real failure to append to the log, it rolls back no writes. */
   appendError: string | undefined;
   turnCount = 0;
   readonly memory = testMemory;
@@ -126,7 +129,7 @@ export class MapExecutors implements Executors {
     });
     this.#shards = new Shards(this.#node);
     Object.assign(gate, { log, shards: this.#shards });
-    // An empty store in memory is open before the next turn of the event loop.
+    // No need to await this: an empty in-memory store opens before the next iteration of the event loop.
     void this.#engine.open();
   }
 
@@ -150,7 +153,7 @@ export class MapExecutors implements Executors {
     return this.#shards.onServing(listener);
   }
 
-  /** Lets this node lead a slot. A slot that was added before keeps its data. */
+  /** Makes this node the leader of a slot. If the slot was added before, it keeps its data. */
   add(table: TableId, slot: number): MapExecutor {
     const executor = this.find(table, slot) ?? this.#open(table, slot);
     executor.isServing = true;

@@ -1,6 +1,6 @@
 /**
- * Three nodes of a Harness whose four slots change their leaders step by step. All replicas of a slot share its data, as if each
- * had the whole log. What the followers have acknowledged is an input.
+ * A `Harness` with three nodes and four slots, in which a test moves leadership one step at a time. All replicas of a slot share
+ * the same data, as if each had the whole log. The test sets how far the followers have acknowledged.
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -19,17 +19,17 @@ import type { HarnessNode } from "./server-harness.ts";
 import { Harness } from "./server-harness.ts";
 
 const TABLE = tableId(1);
-/** Keys of the slots 0 to 3, which the nodes 0, 1, 2 and 0 lead at first. */
+/** One key in each of the slots 0 to 3. Initially, the nodes 0, 1, 2 and 0 lead these slots. */
 export const SLOT_KEYS = ["b", "c", "d", "a"] as const;
 
 export class MovingSlots {
-  /** It stands still unless a test moves it, so nothing is woken by a timer. */
+  /** A virtual clock, so no timer fires unless the test advances it. */
   readonly clock = new VirtualClock();
   readonly harness: Harness;
   readonly #data = new MapExecutors();
   readonly #servedBy: (number | undefined)[] = [0, 1, 2, 0];
   readonly #fenced = new Set<number>();
-  /** The nodes that have executed something in their present turn. */
+  /** The nodes that have executed a command in their current turn (event-loop iteration). */
   readonly #executing = new Set<number>();
   readonly #idleReplicas: { becomeReady(): void }[] = [];
   readonly #listeners = new Set<() => void>();
@@ -68,7 +68,7 @@ export class MovingSlots {
     return this;
   }
 
-  /** Stops the nodes. It moves the clock, because a stopping node gives its connections some time to drain. */
+  /** Stops the nodes. Also advances the clock, because a stopping node waits for its connections to drain. */
   async stop(): Promise<void> {
     const stopped = this.harness.stop();
     await this.clock.advanceAsync(2000);
@@ -79,17 +79,17 @@ export class MovingSlots {
     return this.harness.node(index);
   }
 
-  /** How many wait for the progress of followers. */
+  /** The number of listeners that are waiting for followers to acknowledge writes. */
   get listenerCount(): number {
     return this.#listeners.size;
   }
 
-  /** The slot's leader has restarted and leads in a term that no topology has. */
+  /** Simulates a restart of the slot's leader, which then leads in a higher term than the topology shows. */
   raiseTerm(slot: number): void {
     this.#data.add(TABLE, slot).log.leadTerm++;
   }
 
-  /** Changes the slot's data, whether or not a node serves it. */
+  /** Runs a command directly on the slot's data, whether or not any node serves the slot. */
   executeInData(slot: number, name: string, ...words: string[]): void {
     const command = commandNamed(name.toLowerCase());
     render(testMemory, 2, (reply) => this.#data.add(TABLE, slot).execute(command, Argv.of(name, ...words), reply));
@@ -99,28 +99,30 @@ export class MovingSlots {
     return this.#data.find(TABLE, slot)?.state.index ?? 0;
   }
 
-  /** The one follower of each slot has its log up to `index`. With -1 it is down. */
+  /** Sets the log index up to which each slot's only follower has acknowledged. -1 simulates a follower that is down. */
   acknowledge(index: number): void {
     this.#acknowledged = index;
     for (const listener of [...this.#listeners]) listener();
   }
 
-  /** Resolves when the turn of the slot's last write has ended. */
+  /** Stops the slot's leader from serving. Resolves after the current turn, so that the slot's last write has been logged. */
   async fence(slot: number): Promise<void> {
     this.#fenced.add(slot);
     await nextTurn();
   }
 
-  /** Lets the slot's replica on a node serve, or none. */
+  /** Makes `node` serve the slot, and lifts any fence. With undefined, no node serves it. */
   serve(slot: number, node: number | undefined): void {
     this.#servedBy[slot] = node;
     this.#fenced.delete(slot);
-    // A real replica of that node becomes ready, which is the event that wakes its calls.
+    // A node retries its waiting calls whenever one of its replicas becomes ready. Trigger that event with an idle replica.
     if (node !== undefined) this.#idleReplicas[node]?.becomeReady();
     this.acknowledge(this.#acknowledged);
   }
 
-  /** The slot's leader steps down, and a new epoch names another, which does not serve yet. */
+  /**
+   * Makes the slot's leader step down, and publishes a topology in which node `to` leads. That node does not serve until `serve`.
+   */
   assign(slot: number, to: number): void {
     const { topology } = this.harness;
     const node = this.node(to).id;
@@ -132,7 +134,10 @@ export class MovingSlots {
     topology.replace({ assignments: new Map([[TABLE, slots]]) });
   }
 
-  /** A hand-over, or a failover if the leader is barred. */
+  /**
+   * Moves the slot's leadership to node `to`.
+   * This acts as a hand-over, or as a failover if `bar` has revoked the old leader's lease.
+   */
   move(slot: number, to: number): void {
     this.assign(slot, to);
     this.serve(slot, to);
@@ -144,7 +149,7 @@ export class MovingSlots {
     topology.replace({ leases: this.#leases });
   }
 
-  /** The lease of node 0 runs out during its next turn that executes something. Resolves after that turn. */
+  /** Makes the lease of node 0 expire at the end of the next turn in which it executes a command. Resolves at that point. */
   lapse(): Promise<void> {
     return new Promise((resolve) => {
       this.#afterExecution = () => {
@@ -160,7 +165,7 @@ export class MovingSlots {
     this.node(0).executors.lease.set(Number.POSITIVE_INFINITY);
   }
 
-  /** Resolves when all that the nodes have sent so far has arrived, and was passed on. */
+  /** Gives the messages in flight between the nodes time to arrive and be forwarded, by pinging each node twice. */
   async settle(): Promise<void> {
     for (const node of [0, 1, 2, 0, 1, 2]) {
       const client = await this.harness.client(node);

@@ -1,4 +1,4 @@
-/** Nodes that are stopped when the test ends. */
+/** Functions that start test nodes, and stop them automatically when the test ends. */
 
 import { onTestFinished } from "vitest";
 import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";

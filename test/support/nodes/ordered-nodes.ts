@@ -1,4 +1,4 @@
-/** Three linked nodes whose table has ordered keys, and what tests of its scans need. */
+/** Three `LinkedNodes` whose table has ordered keys, and helpers for tests of scans on that table. */
 
 import assert from "node:assert/strict";
 import { expect, onTestFinished, vi } from "vitest";
@@ -14,11 +14,11 @@ const TABLE = tableId(1);
 
 export interface OrderedNodes {
   readonly nodes: LinkedNodes;
-  /** One at each node. */
+  /** One client for each node. */
   readonly clients: readonly [RespClient, RespClient, RespClient];
-  /** How often a slot was asked for keys since the last call, outside of transactions. */
+  /** Returns how many times a scan has fetched keys from a slot since the last call. Fetches in transactions do not count. */
   takeSeekCount(): number;
-  /** Completes the index of all replicas, or removes it from the replicas of one slot. */
+  /** Builds the ordered index on all replicas, or removes it from the replicas of the slot `missingIn`. */
   setIndex(state: "complete" | { readonly missingIn: number }): Promise<void>;
 }
 
@@ -45,7 +45,7 @@ export async function openOrdered(options: LinkedOptions): Promise<OrderedNodes>
   };
   await setIndex("complete");
   const takeSeekCount = () => {
-    // A seek that has missed the cache is made again.
+    // Count only the calls that returned. A call that misses the cache throws, and is repeated.
     const count = seeks.mock.results.filter(({ type }) => type === "return").length;
     seeks.mockClear();
     return count;
@@ -63,7 +63,7 @@ export async function setKeys(client: RespClient, keys: readonly string[]): Prom
 
 export type ScanPage = [cursor: string, keys: string[]];
 
-/** The pages of a walk from `cursor` to its end. */
+/** Follows a scan from `cursor` until the cursor is 0 again, and returns the reply to each call. */
 export async function scanPages(
   call: (cursor: string, index: number) => Promise<unknown>,
   cursor = "0",

@@ -1,15 +1,15 @@
-/** Makes the counts of an approximate table too high with real blind writes, and keeps them so for as long as a test needs. */
+/** Inflates the key count of a table with `keyCount: Approximate` through real blind writes, and delays its correction. */
 
 import { expect, vi } from "vitest";
 import { RespClient } from "../clients/resp-client.ts";
 import type { LiveNode, LiveNodeOptions } from "./live-node.ts";
 
-/** An approximate table whose cache is smaller than the keys of `addPhantomKeys`. */
+/** Options for a node with approximate key counts, and a cache too small for the keys that `addPhantomKeys` writes. */
 export const APPROXIMATE = { cacheBytes: 256 * 1024, table: { keyCount: "Approximate" } } satisfies LiveNodeOptions;
 
 const KEYS = Array.from({ length: 800 }, (_, index) => `phantom:${index}`);
 
-/** Suspends the node's sweeps, and returns the function that resumes them. */
+/** Suspends the node's background sweeps, which would correct the key counts. Returns a function that resumes them. */
 export function holdSweeps({ plane }: LiveNode): () => Promise<void> {
   const sweeper = plane.engine.sweeper as unknown as { turn(): Promise<boolean> };
   const spy = vi.spyOn(sweeper, "turn").mockResolvedValue(false);
@@ -19,7 +19,7 @@ export function holdSweeps({ plane }: LiveNode): () => Promise<void> {
   };
 }
 
-/** Leaves the database's keys as they are, and its count at least 300 too high. Call `holdSweeps` first. */
+/** Makes DBSIZE at least 300 too high, without changing the database's keys. Call `holdSweeps` first. */
 export async function addPhantomKeys({ plane, port }: LiveNode, database = 0): Promise<void> {
   const client = new RespClient(port);
   const [, before] = await client.askAll([["SELECT", database], ["DBSIZE"]]);

@@ -1,4 +1,4 @@
-/** Counts the round trips of forwarded calls without a clock, for nodes that run in the test's process. */
+/** Counts the sequential round trips of forwarded calls, without measuring time. The nodes must run in the test's process. */
 
 import { vi } from "vitest";
 import { AskedPeer } from "../../../node/calls/forwarding/asked-peer.ts";
@@ -7,7 +7,7 @@ import type { SlotCall } from "../../../node/calls/slot-call.ts";
 
 export interface RoundTrips<Result> {
   readonly result: Result;
-  /** The length of the longest chain of calls in which each was sent after the answer to the one before. */
+  /** The number of sequential round trips: the longest chain of calls in which each was sent after the previous one's reply. */
   readonly tripCount: number;
   readonly calls: readonly SlotCall[];
 }

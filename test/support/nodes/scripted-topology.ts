@@ -1,11 +1,11 @@
-/** A topology that a test writes in place of the managers. */
+/** A `TopologySource` that a test controls, replacing the managers. */
 
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { TopologySource } from "../../../node/meta/topology/source.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { CLUSTER } from "../topology-arbitrary.ts";
 
-/** By default it is empty, and at the highest feature level. */
+/** Returns a topology with the given fields. By default, it has no nodes or tables, and the highest feature level. */
 export function topologyWith(parts: Partial<Topology>): Topology {
   return {
     clusterId: CLUSTER,
@@ -26,7 +26,7 @@ export class ScriptedTopology implements TopologySource {
   /** The current topology. Assigning it does not notify the listeners, unlike `publish`. */
   value: Topology;
   readonly #listeners = new Set<() => void>();
-  /** What the nodes that lag still go by. */
+  /** For each node that `lag` has held back, the old topology that it still sees. */
   readonly #stale = new Map<number, Topology>();
 
   /** Without `value`, the nodes know no topology until the first `replace`. */
@@ -48,12 +48,12 @@ export class ScriptedTopology implements TopologySource {
     this.#notify();
   }
 
-  /** Publishes the next epoch. */
+  /** Publishes the current topology with `change` applied, as the next epoch. */
   replace(change: Partial<Topology>): void {
     this.publish({ ...this.value, ...change, epoch: this.value.epoch + 1 });
   }
 
-  /** The topology as one node sees it. */
+  /** Returns the `TopologySource` for one node. Unlike the shared source, it respects `lag`. */
   sourceOf(node: number): TopologySource {
     const current = () => this.#stale.get(node) ?? this.current();
     const onChange = (changed: () => void) => {
@@ -67,7 +67,7 @@ export class ScriptedTopology implements TopologySource {
     return { isConfirmed: true, current, onChange };
   }
 
-  /** The node sees no new epoch until `catchUp`. */
+  /** Keeps the node on the current topology until `catchUp` is called. */
   lag(node: number): void {
     if (!this.#stale.has(node)) this.#stale.set(node, this.value);
   }

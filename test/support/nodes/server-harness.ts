@@ -1,6 +1,6 @@
 /**
- * The client ports of one or more nodes over MapExecutors, with a topology that the test writes: for tests with real sockets
- * and no data plane. Changes of users are applied as the managers apply them, and reach all nodes at once.
+ * Runs the client servers of one or more nodes on `MapExecutors`, for tests that need real sockets but no data plane.
+ * The test controls the topology. ACL user changes go through the same code as in a manager, and reach all nodes immediately.
  */
 
 import { createHash } from "node:crypto";
@@ -27,16 +27,16 @@ export interface HarnessTable {
   readonly name: string;
   readonly slots: number;
   readonly password?: string;
-  /** All its slots lead on the first node. */
+  /** If set, the first node leads all slots of the table. */
   readonly leaders?: "Together";
 }
 
 export interface HarnessOptions {
   readonly tables?: readonly HarnessTable[];
   readonly adminPassword?: string;
-  /** Nodes in the cluster; slot i is led by node i mod count. */
+  /** The number of nodes. Node `i % nodeCount` leads slot i. Defaults to 1. */
   readonly nodeCount?: number;
-  /** Without it, the nodes refuse to change users. */
+  /** Whether the nodes can store ACL users. If not, they refuse commands that change users. */
   readonly hasUserStore?: boolean;
   readonly server?: Partial<ClientServerOptions>;
   readonly links?: HarnessLinkOptions;
@@ -44,7 +44,7 @@ export interface HarnessOptions {
   readonly log?: Logger;
   readonly writeDelayMs?: () => number;
   readonly zone?: () => string;
-  /** Followers of what a node leads, by the node's number. */
+  /** Returns a node's implementation of waiting for followers, as WAIT does. By default, no follower acknowledges. */
   readonly waitFollowers?: (index: number) => WaitFollowers;
 }
 
@@ -60,12 +60,12 @@ export interface HarnessNode {
 }
 
 export class Harness {
-  /** The I/O threads of each node, unless the options name a number. */
+  /** The number of I/O threads of each node, unless `options.server` overrides it. */
   static ioThreads = 0;
   readonly topology: ScriptedTopology;
   readonly links = new HarnessLinks();
   readonly nodes: HarnessNode[] = [];
-  /** All that the nodes have sent to the store of users. */
+  /** All ACL user changes that the nodes have sent to the user store. */
   readonly changes: UserChange[] = [];
   readonly #options: HarnessOptions;
   readonly #sockets: Socket[] = [];
@@ -100,13 +100,13 @@ export class Harness {
     await this.links.stop();
   }
 
-  /** The CLIENT ID of a node's n-th connection, from 1. In a cluster ids begin behind a random multiple of a million. */
+  /** Returns the CLIENT ID of a node's n-th connection, counting from 1. Each node's ids start after a multiple of a million. */
   clientId(node: number, number: number): number {
     const [any] = this.node(node).server.clients.all();
     return Math.floor((any?.session.id ?? 0) / 1_000_000) * 1_000_000 + number;
   }
 
-  /** A client of a node that has sent these commands, none of which was refused. */
+  /** Connects a client to a node, and runs the commands in `lines` on it. @throws ReplyError if one of them fails. */
   async client(node = 0, ...lines: readonly string[]): Promise<RespClient> {
     const client = await RespClient.connect(this.node(node).port, { keepsHistory: true });
     this.#sockets.push(client.socket);
@@ -114,7 +114,10 @@ export class Harness {
     return client;
   }
 
-  /** The next leader has what it had when it last led the slot, as after a failover that lost writes. */
+  /**
+   * Makes node `to` the leader of a slot, with only the data that it had when it last led, as after a failover that loses writes.
+   * With `hangs`, the old leader does not step down.
+   */
   move(slot: number, to: number, how: "stepsDown" | "hangs" = "stepsDown"): void {
     const { topology, nodes } = this;
     const table = tableId(1);
@@ -136,7 +139,7 @@ export class Harness {
     topology.replace({ tables: new Map(topology.value.tables).set(table.id, { ...table, ...change }) });
   }
 
-  /** Adds a user as a table's spec does. Its password is `pw`. */
+  /** Adds a declared user, as if it were listed in the table's `spec.users`. The user's password is `pw`. */
   declare(table: string, name: string, rules: string): void {
     const user = { name, rules: declaredRules(rules), passwordHashes: [sha256("pw")], isDeclared: true } as const;
     this.changeTable(table, { users: [...(this.#tableNamed(table).users ?? []), user] });
@@ -151,13 +154,13 @@ export class Harness {
     });
   }
 
-  /** A client of node 0 that is logged in as `orders_app`, a user with these rules. */
+  /** Returns a client of node 0 that is logged in as `orders_app`, after giving that user these ACL rules. */
   user(rules: string, ...lines: readonly string[]): Promise<RespClient> {
     this.setRules("app", rules);
     return this.client(0, "AUTH orders_app pw", ...lines);
   }
 
-  /** A client that is logged in with the password of the table `orders`. */
+  /** Returns a client that is logged in with the password of the table `orders`. */
   owner(node = 0, ...lines: readonly string[]): Promise<RespClient> {
     return this.client(node, "AUTH orders pw", ...lines);
   }
@@ -237,7 +240,9 @@ export class Harness {
   }
 }
 
-/** Of the table `default`, the nodes 0, 1, 2 and 0 lead the keys `b`, `c`, `d` and `a`. */
+/**
+ * Starts three nodes with three tables. In the table `default`, node 0 leads the keys `a` and `b`, node 1 `c`, and node 2 `d`.
+ */
 export function startThreeNodes(options: HarnessOptions = {}): Promise<Harness> {
   const tables = [
     { name: "default", slots: 4 },

@@ -1,4 +1,7 @@
-/** Linked nodes whose table is a standby with one slot, a source in memory, and the links of a replicator to the nodes. */
+/**
+ * `LinkedNodes` whose table is a standby with one slot.
+ * The test acts as the replicator: it has an in-memory source table, and a replicator's peer links to the nodes.
+ */
 
 import { onTestFinished } from "vitest";
 import { StandbyLinks } from "../../../backup/standby/links/standby-links.ts";
@@ -50,7 +53,10 @@ export class StandbyNodes extends LinkedNodes {
     this.source = new TestDataPlane(new TestDisk(), options, Date.now() + sourceAheadMs);
   }
 
-  /** The slot is claimed and has no data. The source's clock stands still, by default a minute ago. All stops with the test. */
+  /**
+   * Starts the nodes, and claims the empty slot as its replicator. Everything stops when the test ends.
+   * @param sourceAheadMs the offset of the source's clock from the current time. That clock does not advance.
+   */
   static async open(sourceAheadMs = -60_000): Promise<StandbyNodes> {
     const nodes = new StandbyNodes(sourceAheadMs);
     onTestFinished(() => nodes.stop());
@@ -81,7 +87,7 @@ export class StandbyNodes extends LinkedNodes {
     await waitFor(() => this.pool.link(nodeIdOf(1)) && this.pool.link(nodeIdOf(2)), { what: "the replicator's links" });
   }
 
-  /** Executes commands at the source. Words are parted by spaces. */
+  /** Executes commands on the source table. A command that is given as a string is split at spaces. */
   async write(...lines: readonly (string | readonly string[])[]): Promise<void> {
     for (const line of lines) await this.source.run(0, ...(typeof line === "string" ? line.split(" ") : line));
     await this.source.endTurn();
@@ -97,7 +103,7 @@ export class StandbyNodes extends LinkedNodes {
     await this.slot.apply(CLAIM, this.#cutCount);
   }
 
-  /** Stages the source's new entries, and gives the number of their cut. */
+  /** Sends the source's new log entries to the standby as a new cut, without applying them. Returns the number of that cut. */
   async stage(): Promise<number> {
     const log = this.source.replica(0);
     const after = (await this.slot.status()).applied ?? log.last;

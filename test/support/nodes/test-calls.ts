@@ -1,4 +1,4 @@
-/** The calls of a node with what a test does not care about filled in, and calls for tests of the asking side alone. */
+/** Creates a node's `Calls` with stub dependencies, and single calls for testing the forwarding client on its own. */
 
 import type { Argv } from "../../../node/base/argv.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
@@ -14,7 +14,7 @@ import { KeyChanges } from "../../../node/shard/changes/key-changes.ts";
 import { testMemory } from "../limits/test-memory.ts";
 import { nodeIdOf } from "../topology-arbitrary.ts";
 
-/** Without `deps` it has no slots and knows no topology, so it refuses all that peers ask. */
+/** Creates a `Calls`. With the default dependencies, it has no slots and no topology, so it refuses every call from a peer. */
 export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
   return new Calls({
     self: nodeIdOf(1),
@@ -46,7 +46,7 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
 const TARGET: CallTarget = { table: new TableView(tableId(1), "default", hashLayout(1)), slot: 0, protocol: 2 };
 let lastLane = 0;
 
-/** A call in a lane of its own, whose result is the reply's text, "refused" or "lost". */
+/** Returns a call to forward, in its own lane. `onResult` receives the raw reply, "refused" or "lost". */
 export function askedCall(argv: Argv, onResult: (result: string) => void, target: Partial<CallTarget> = {}): AskedCall {
   return {
     call: commandCall({ ...TARGET, ...target }, commandNamed(argv.text(0).toLowerCase()), argv),

@@ -1,11 +1,14 @@
-/** What `pika node` assembles, in this process and on a real data directory. */
+/** Creates the same node as `pika node` does, but in the test's process. The node uses a real data directory. */
 
 import { silentLogger } from "../../../node/base/log.ts";
 import { readOptions } from "../../../node/base/options.ts";
 import { createNode, type RunningNode } from "../../../node/node.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 
-/** It is not started. @param values its options, as in flags. By default it has free ports on loopback. */
+/**
+ * Creates a node without starting it. By default, it listens on ephemeral loopback ports.
+ * @param values the node's options by name, as the strings that its flags would take.
+ */
 export function createWholeNode(
   values: Readonly<Record<string, string | undefined>>,
   deps: Partial<Parameters<typeof createNode>[1]> = {},
