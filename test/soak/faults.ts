@@ -1,5 +1,5 @@
 /**
- * The faults of a soak. Each has ended when its promise resolves.
+ * The faults of a soak test. Each fault is over when its function resolves.
  * A restart would hide a leak, so only node-2 is ever restarted. All other processes live through the whole run.
  */
 
@@ -10,7 +10,7 @@ import { waitFor } from "../support/wait-for.ts";
 import { PROCESSES, type Setup } from "./setup.ts";
 
 const RESTARTED = "node-2";
-/** Long enough for a failover. */
+/** How long a process is frozen or the object store fails. This is long enough to trigger a failover. */
 const OUTAGE_MS = 12_000;
 const clock = new SystemClock({ keepsAlive: true });
 
@@ -54,7 +54,7 @@ const OUTAGES: readonly NamedFault[] = [
   ["the store answers 503", breakStore("unavailable")],
 ];
 
-/** All of them in a random order, again and again. */
+/** Yields all faults in a random order, and then repeats forever with new orders. */
 function* shuffle(faults: readonly NamedFault[], random: Prng): Generator<NamedFault, never> {
   for (;;) {
     const left = [...faults];
@@ -62,7 +62,10 @@ function* shuffle(faults: readonly NamedFault[], random: Prng): Generator<NamedF
   }
 }
 
-/** Every third fault is a restart. At irregular times, the restarted node's series would rise between the rare ones. */
+/**
+ * Yields the faults of a run, of which every third is a restart. With irregular restarts, the restarted node's metrics would grow
+ * during the longer gaps, which would look like a leak.
+ */
 export function* drawFaults(random: Prng): Generator<NamedFault, never> {
   const [outages, restarts] = [shuffle(OUTAGES, random), shuffle(RESTARTS, random)];
   for (;;) for (const faults of [outages, outages, restarts]) yield faults.next().value;

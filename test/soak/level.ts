@@ -1,19 +1,19 @@
 /**
- * Judges whether a series of samples is level. Pure.
+ * Decides whether a series of samples is level, meaning that it does not grow over time. Pure.
  *
- * It compares the medians of the first and the last third, so outliers do not count. The rise between them may be the series'
- * tolerance plus the interquartile range of the first third, which covers noise and a sawtooth that fits into a third.
- * Tolerances do not depend on the length of the series, so a longer run finds slower leaks. A fall is level.
- * A series with too few samples is never level.
+ * The check compares the medians of the first and the last third, so outliers do not count. The allowed rise is the series'
+ * tolerance plus the interquartile range of the first third. That range covers noise, and a sawtooth with a period of up to a
+ * third of the series. Tolerances do not depend on the length of the series, so a longer run finds slower leaks.
+ * A falling series counts as level. A series with too few samples never does.
  */
 
 const LEAST_SAMPLES_PER_THIRD = 5;
 
-/** The larger of the two applies. */
+/** How much a series may rise. The larger of the absolute and the relative tolerance applies. */
 export interface Tolerance {
-  /** In the unit of the series. */
+  /** The allowed rise, in the unit of the series. */
   readonly absolute: number;
-  /** Of the first third's median. */
+  /** The allowed rise, as a fraction of the median of the first third. */
   readonly share: number;
 }
 
@@ -25,7 +25,7 @@ export type Judgement =
       readonly allowedRise: number;
     };
 
-/** By nearest rank. NaN without values. */
+/** Returns a quantile by the nearest-rank method, or NaN if there are no values. */
 export function quantile(values: readonly number[], share: number): number {
   return values.toSorted((a, b) => a - b)[Math.max(0, Math.ceil(share * values.length) - 1)] ?? Number.NaN;
 }
@@ -42,10 +42,13 @@ export function judgeLevel(samples: readonly number[], { absolute, share }: Tole
   return { verdict: medians[2] - medians[0] > allowedRise ? "grows" : "level", medians, allowedRise };
 }
 
-/** Delays of about this size are the scheduler's. Without it, a ratio would rise whenever the machine got quieter. */
+/**
+ * The size of ordinary scheduler delays. It is added to both sides of the p99 ratio, which would otherwise rise whenever the
+ * machine gets quieter and the reference's latency approaches zero.
+ */
 const LATENCY_FLOOR_MS = 10;
 
-/** The p99 of a process against that of a reference that was asked at the same moments. */
+/** Returns the ratio of a process's p99 latency to that of an idle reference server that was probed at the same moments. */
 export function p99Ratio(latenciesMs: readonly number[], referenceMs: readonly number[]): number {
   return (quantile(latenciesMs, 0.99) + LATENCY_FLOOR_MS) / (quantile(referenceMs, 0.99) + LATENCY_FLOOR_MS);
 }

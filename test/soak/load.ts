@@ -1,6 +1,6 @@
 /**
- * The clients of a soak. Their rate is fixed and their data set is bounded, so whatever grows is the product's doing.
- * Names of expiring keys, fields, channels and clients are never used twice, which shows what is kept for each name.
+ * The clients of a soak test. Their rate is fixed and their data set is bounded, so any growth is caused by the product.
+ * Names of expiring keys, fields, channels and clients are never reused, which exposes any state that leaks for each name.
  * Errors are expected during faults. They are counted, and every activity must succeed again afterwards.
  */
 
@@ -12,17 +12,17 @@ import { waitFor } from "../support/wait-for.ts";
 
 /** Below the size from which RocksDB uses blob files, whose garbage would take hours to level off at this rate. */
 const VALUE_BYTES = 1800;
-/** So many consecutive keys share a slot, and are filled by one MSET. */
+/** This many consecutive keys share a hash tag, so that one MSET can fill them. */
 const KEYS_PER_TAG = 64;
 const TICK_MS = 200;
-/** An activity makes up for a delay of this length, so that its rate does not depend on the machine's load. */
+/** After a delay, an activity catches up on at most this much time, so that its rate does not depend on the machine's load. */
 const CATCH_UP_MS = 2000;
 const LIFETIME_MS = 20_000;
 const clock = new SystemClock();
 
 const keyOf = (index: number) => `{${Math.floor(index / KEYS_PER_TAG)}}:${index}`;
 
-/** It begins with its key, and does not compress. */
+/** Creates an incompressible value that begins with its own key, so that a read can verify it. */
 function createValue(index: number): Buffer {
   const value = randomBytes(VALUE_BYTES);
   value.write(`${keyOf(index)} `);
@@ -41,11 +41,11 @@ export class Load {
   readonly #byTable = new Map<string, Redis>();
   #isStopped = false;
   #nameCount = 0;
-  /** By activity. */
+  /** The number of successful runs of each activity, by its name. */
   readonly #successCounts = new Map<string, number>();
-  /** By the text of the error. */
+  /** The number of errors, by their message. */
   readonly errorCounts = new Map<string, number>();
-  /** Keys of the bulk that a read found missing, or with another key's value. */
+  /** The keys of the table `default` that a read found missing, or holding another key's value. */
   readonly wrongKeys = new Set<string>();
 
   constructor(ports: readonly number[], bulkBytes: number, random: Prng) {
@@ -54,14 +54,14 @@ export class Load {
     this.#random = random;
   }
 
-  /** A client that lasts until `stop`, and connects again after a fault. */
+  /** Opens a client that reconnects after a fault, and stays open until `stop`. */
   connect(node: number, table = "default"): Redis {
     const redis = this.#open(this.#ports[node] as number, table);
     this.#clients.push(redis);
     return redis;
   }
 
-  /** One client for each table, for checks. */
+  /** Returns a shared client for the table, for use in checks. */
   clientOf(table: string): Redis {
     return this.#byTable.getOrInsertComputed(table, () => this.connect(0, table));
   }
@@ -79,7 +79,7 @@ export class Load {
     await Promise.all(this.#ports.map((_, node) => fillThrough(this.connect(node))));
   }
 
-  /** Reads a random key of the bulk, which is seldom cached. */
+  /** Reads and verifies a random key of the table `default`. That table is so large that the key is rarely cached. */
   async read(redis: Redis): Promise<void> {
     const key = keyOf(this.#random.nextBelow(this.#keyCount));
     const value = await redis.getBuffer(key);
@@ -162,7 +162,7 @@ export class Load {
     if (pending.length > 0) await redis.xack(stream, "readers", ...pending.map(([id]) => id));
   }
 
-  /** A client that leaves by QUIT, or vanishes while it is subscribed, watching or blocked. */
+  /** Opens a short connection, which either sends QUIT or disconnects abruptly while it is subscribed, watching or blocked. */
   async #visit(port: number): Promise<void> {
     const [redis, name] = [this.#open(port, "app"), this.#newName()];
     try {

@@ -1,4 +1,4 @@
-/** How the soak's program differs from the released one, and the leaks that can be planted in it. */
+/** The source patches that turn the released program into the soak test's build, and optional patches that plant leaks. */
 
 import { type Patch, patchSources } from "../support/runner/source-patches.ts";
 
@@ -10,14 +10,14 @@ function append(file: string, anchor: string, code: string): Patch {
   return edit(file, anchor, `${anchor} ${code}`);
 }
 
-/** Nodes enter their control groups, and every process reports its live heap on SIGUSR2. */
+/** Makes each node join its cgroup, and makes every process report its live heap on SIGUSR2. */
 const PROBES = append(
   "bin/pika-start.ts",
   'import { constants } from "node:os";',
   'import "../test/programs/enter-group.ts"; import "../test/support/processes/memory-probe.ts";',
 );
 
-/** The retention's day lasts 30 s, so the archive reaches its steady size within three minutes. */
+/** Shortens a day of backup retention to 30 s, so that the archive reaches its steady size within three minutes. */
 const SHORT_RETENTION = [
   edit("backup/archiver/archiver-process.ts", "options.retentionDays * DAY_MS", "options.retentionDays * 30_000"),
   edit("backup/archiver/core/retention-time.ts", "GRACE_MS = 86_400_000", "GRACE_MS = 30_000"),

@@ -33,7 +33,7 @@ import { awaitHealth, checkProcesses, LIMIT_BYTES, NODES, PROCESSES, type Setup,
 
 const WARM_UP_SHARE = 1 / 3;
 const FAULT_PERIOD_MS = 120_000;
-/** Shorter runs sample more often than this, so that they have enough samples. */
+/** The longest interval between samples. Short runs sample more often, to reach LEAST_SAMPLE_COUNT. */
 const SAMPLE_PERIOD_MS = 15_000;
 const LEAST_SAMPLE_COUNT = 60;
 const HEAP_SAMPLE_COUNT = 36;
@@ -55,7 +55,7 @@ const output = join(ROOT, "out/soak", `${new Date().toISOString().replace(/\D/g,
 const clock = new SystemClock({ keepsAlive: true });
 const interrupted = new AbortController();
 const { signal } = interrupted;
-/** Those after the warm-up. */
+/** The samples that were taken after the warm-up. */
 const samples: Sample[] = [];
 
 function print(text: string): void {
@@ -67,7 +67,7 @@ function note(text: string): void {
   print(`${new Date().toISOString().slice(11, 19)} ${text}`);
 }
 
-/** Records samples until a time after its start. */
+/** Returns a function that records samples until `untilMs`, measured from the creation of the recorder. */
 function createRecorder(setup: Setup, sampler: Sampler): (untilMs: number) => Promise<void> {
   const startMs = clock.monotonicMs();
   const elapsedMs = () => clock.monotonicMs() - startMs;
@@ -90,8 +90,8 @@ function createRecorder(setup: Setup, sampler: Sampler): (untilMs: number) => Pr
 }
 
 /**
- * Appends to new lists while `during` runs, checks them, and deletes them, so that they do not grow.
- * The consistent table may lose nothing. The asynchronous one may lack what a node has saved as lost writes.
+ * Appends to new lists while `during` runs. Then checks the lists and deletes them, so that the data set does not grow.
+ * The consistent table must lose no write. The asynchronous table may lack only writes that are in a lost-writes file.
  * @returns the number of acknowledged appends.
  */
 async function checkWrites(setup: Setup, load: Load, during: () => Promise<void>): Promise<number> {
@@ -161,7 +161,7 @@ async function soak(): Promise<void> {
   if (setup.link) print(`between the nodes: ${inspect(setup.link.wire.counts)}`);
 }
 
-/** Replaces this process by the same script in a new network namespace, from which no tool can be downloaded. */
+/** Re-executes this script in a new network namespace. Installs the S3 server first, because downloads are impossible there. */
 function enterOwnNetwork(): void {
   installS3Server();
   const script = 'ip link set lo up && exec "$0" "$@"';
@@ -169,7 +169,7 @@ function enterOwnNetwork(): void {
   process.execve?.("/usr/bin/env", command);
 }
 
-/** Prints the table of all series, and returns those that are not level. */
+/** Prints a table of all series. Returns a message for each judged series that grows or has too few samples. */
 function judgeSeries(): string[] {
   const row = (name: string, cells: readonly string[], verdict: string) =>
     print(`${name.padEnd(34)}${cells.map((cell) => cell.padStart(11)).join("")}  ${verdict}`);

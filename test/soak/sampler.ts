@@ -1,8 +1,8 @@
 /**
- * Measures the series of a soak. A series is named by its subject and its kind, such as `node-0/descriptors`.
+ * Samples the metrics of a soak test. Each series is named by its subject and its kind, such as `node-0/descriptors`.
  *
- * Latency is probed all the time: a node by a GET of the bulk, and any other process by /healthz. The reference is an HTTP
- * server that does nothing else, and is asked at the same moments, so a busy machine slows it too.
+ * Latency is probed continuously: nodes with a GET on the table `default`, and other processes with /healthz. An idle HTTP server
+ * is probed at the same moments as a reference, because a busy machine slows that server down too.
  */
 
 import { once } from "node:events";
@@ -29,38 +29,41 @@ const clock = new SystemClock();
 
 /** The kinds of series, with how far each may rise. Those without a tolerance are recorded and not judged. */
 const TOLERANCES = {
-  /** Without mapped files and the young generation. */
+  /** The process's anonymous resident memory, which excludes mapped files, minus V8's young generation. */
   "resident MiB": { absolute: 8, share: 0.08 },
-  /** V8 doubles it at any time, up to the bound that bin/pika sets. */
+  /** Not judged, because V8 can double the young generation at any time, up to the limit that bin/pika sets. */
   "young generation MiB": undefined,
-  /** JavaScript objects and buffers after a full collection. It shows far smaller leaks than the resident size. */
+  /** JavaScript objects and buffers after a full garbage collection. This reveals far smaller leaks than the resident size. */
   "live heap MiB": { absolute: 2, share: 0 },
-  /** It is left out of the live heap, because V8 goes on compiling for tens of minutes at this load. */
+  /** Compiled code is subtracted from the live heap, because V8 keeps compiling for tens of minutes at this load. */
   "compiled code MiB": undefined,
-  /** It is left out too: it takes the memory that a node has to spare, and gives it back. The resident size includes it. */
+  /**
+   * A node's cache is subtracted from the live heap, because it grows and shrinks with spare memory. The
+   * resident size includes it.
+   */
   "cache MiB": undefined,
   descriptors: { absolute: 4, share: 0 },
-  /** The absolute part is the log of the manager's LevelDB, which takes days to fill and be compacted. */
+  /** The absolute tolerance covers the log of the manager's LevelDB, which takes days to fill up and be compacted. */
   "disk MiB": { absolute: 4, share: 0.1 },
-  /** Steady growth from the start can at most double a series between the thirds, so a share must be far below 1. */
+  /** Even linear growth from zero at most doubles a series between the compared thirds, so the tolerance must be far below 1. */
   "p99 ratio": { absolute: 0, share: 0.3 },
   "p99 ms": undefined,
   "requests/min": { absolute: 10, share: 0.2 },
   objects: { absolute: 10, share: 0.15 },
   "stored MiB": { absolute: 0.25, share: 0.15 },
-  /** Without the pages of the timeline, which has room for the events of hundreds of faults. */
+  /** The size of the manager's metadata. It excludes the event timeline, which keeps growing for hundreds of faults. */
   "stored KiB": { absolute: 4, share: 0 },
   keys: { absolute: 8, share: 0.1 },
   "writes/min": { absolute: 10, share: 0.2 },
 } as const satisfies Record<string, Tolerance | undefined>;
 
 type Kind = keyof typeof TOLERANCES;
-/** NaN for a series that could not be measured this time. */
+/** One value for each series. NaN means that the series could not be measured this time. */
 export type Sample = Record<`${string}/${Kind}`, number>;
 
-/** Undefined for a series that is not judged. */
+/** Returns how much a series may rise, or undefined if the series is only recorded and not judged. */
 export function toleranceOf(series: keyof Sample): Tolerance | undefined {
-  // The archiver keeps the buffers of base copies, and adds one of over 4 MiB when more copies overlap than ever before.
+  // The archiver pools the buffers of base copies. The pool grows by over 4 MiB at each new peak of concurrent copies.
   if (series === "archiver/live heap MiB") return { absolute: 7, share: 0 };
   return TOLERANCES[series.slice(series.indexOf("/") + 1) as Kind];
 }
@@ -85,7 +88,7 @@ export class Sampler {
   readonly #setup: Setup;
   readonly #httpPorts: ReadonlyMap<string, number>;
   readonly #latenciesMs = new Map<string, number[]>();
-  /** By process, from the last sample of the heaps. */
+  /** The size of each process's young generation, from the last `sampleHeaps`. */
   readonly #youngBytes = new Map<string, number>();
   readonly #counters = new Map<string, { readonly count: number; readonly atMs: number }>();
 
@@ -106,7 +109,7 @@ export class Sampler {
     const [referencePort] = await once(reference, "message");
     const probes = new Map([["reference", () => askHealth(referencePort)]]);
     for (const [name, port] of this.#httpPorts) probes.set(name, () => askHealth(port));
-    // A node's /healthz is answered by another thread, so a GET replaces it.
+    // Probe nodes with GET instead, because their /healthz is not answered by the thread that runs commands.
     for (const [index, name] of NODES.entries()) {
       const redis = load.connect(index);
       probes.set(name, () => load.read(redis));
@@ -120,7 +123,7 @@ export class Sampler {
     cleanup.defer(() => timer.cancel());
   }
 
-  /** Latencies and rates are those since the last call. */
+  /** Takes one sample of the series. Latencies and rates cover the time since the previous call. */
   async sample(): Promise<Sample> {
     const { cluster, pids, proxies } = this.#setup;
     const referenceMs = this.#latenciesMs.get("reference") ?? [];
@@ -148,7 +151,10 @@ export class Sampler {
     return sample;
   }
 
-  /** Forces a collection in every process. Done often, that would hide a process that collects too late by itself. */
+  /**
+   * Forces a garbage collection in every process, and samples the heaps. Call it rarely, because frequent forced collections
+   * would hide a process that collects too late by itself.
+   */
   async sampleHeaps(): Promise<Sample> {
     const { cluster, pids } = this.#setup;
     const sample: Sample = {};
@@ -201,7 +207,7 @@ export class Sampler {
     return { "archive/objects": sizes.length, "archive/stored MiB": sum(sizes) / MIB };
   }
 
-  /** Reads a copy of the manager's store, which the manager keeps locked. */
+  /** Measures the manager's metadata store. It reads a copy, because the manager keeps the original locked. */
   async #sampleMetadata(): Promise<Sample> {
     const { cluster } = this.#setup;
     const copy = join(cluster.dataDir, "metadata-copy");

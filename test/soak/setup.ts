@@ -1,10 +1,10 @@
 /**
- * Starts what a soak runs on: `pika up` with three nodes in control groups, an archiver, a replicator, and an S3 server.
- *
- *   default   the bulk of the data, on every node; not archived, since its base copies would take all the CPU
- *   app       asynchronous and archived: expiring keys, queues and streams
- *   ledger    consistent and archived
- *   standby   follows the archive of app
+ * Starts the soak test's environment: `pika up` with three nodes in cgroups, an archiver, a replicator and an S3 server. The
+ * cluster has four tables:
+ * - `default` holds most of the data, on every node. It is not archived, because its base copies would take all the CPU.
+ * - `app` is asynchronous and archived. It holds expiring keys, queues and streams.
+ * - `ledger` is consistent and archived.
+ * - `standby` follows the archive of `app`.
  */
 
 import assert from "node:assert/strict";
@@ -22,7 +22,7 @@ import { buildPackage } from "../support/runner/built-program.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { patchProgram } from "./patches.ts";
 
-/** The smallest limit that the manual names. It makes data of several times the memory cheap. */
+/** Each node's memory limit, which is the smallest that the manual names. Data of several times this size is quick to write. */
 export const LIMIT_BYTES = 256 * 2 ** 20;
 const TIMEOUT_MS = 180_000;
 export const NODES = ["node-0", "node-1", "node-2"] as const;
@@ -31,24 +31,24 @@ export const PROCESSES = [...NODES, "manager-0", "archiver", REPLICATOR] as cons
 
 export interface SetupOptions {
   readonly leakNames: readonly string[];
-  /** Each node gets one. Without it, they share the local disk. */
+  /** The kind of throttled volume that each node gets. If undefined, the nodes share the local disk. */
   readonly volume: VolumeKind | undefined;
-  /** The round trip between two nodes. Above 0, this process must have a network namespace of its own. */
+  /** The round-trip time between two nodes. A value above 0 requires this process to have its own network namespace. */
   readonly delayMs: number;
 }
 
 export interface Setup {
   readonly cluster: LocalClusterProcess;
-  /** By the nodes' numbers. */
+  /** Each node's memory cgroup, indexed by node number. */
   readonly groups: readonly MemoryGroup[];
-  /** By the nodes' numbers; empty on the local disk. */
+  /** Each node's volume, indexed by node number. Empty if the nodes use the local disk. */
   readonly volumes: readonly Volume[];
-  /** It carries all traffic between the nodes. */
+  /** The simulated link that delays all traffic between the nodes. Undefined if `delayMs` is 0. */
   readonly link: LoopbackLink | undefined;
   readonly store: S3Server;
-  /** Each of the two has its own way to the store, which counts its requests. */
+  /** The archiver and the replicator each reach the S3 server through their own proxy, which counts their requests. */
   readonly proxies: Readonly<Record<"archiver" | typeof REPLICATOR, S3Proxy>>;
-  /** The process that must be running under each name. Only a fault may change an entry. */
+  /** The expected pid of each process, by name. Only a fault that restarts a process may change an entry. */
   readonly pids: Map<string, number | undefined>;
 }
 
@@ -56,7 +56,7 @@ function writeManifest({ cluster, store, proxies }: Setup): string {
   const { url, region } = store.location();
   const archive = ({ endpoint }: S3Proxy) => ({ url, region, endpoint });
   const spec = {
-    // Small segments keep the binlog's sawtooth shorter than a run.
+    // The binlog's size rises and falls with each segment. Small segments keep that cycle shorter than a run.
     nodes: { replicas: NODES.length, config: { memoryBytes: LIMIT_BYTES, segmentBytes: "8Mi" } },
     backup: { ...archive(proxies.archiver), schedule: "* * * * *", retentionDays: 1, tables: ["app", "ledger"] },
   };
@@ -74,7 +74,7 @@ async function delayPeers(cluster: LocalClusterProcess, link: LoopbackLink, dela
   await link.carry({ outbound: [`tcp dport ${ports}`], inbound: [`tcp sport ${ports}`] }, { delayMs });
 }
 
-/** Everything that it starts is stopped and removed by `cleanup`, also if it throws. */
+/** Starts the environment. `cleanup` stops and removes everything that was started, even if this function throws. */
 export async function startSetup(options: SetupOptions, cleanup: AsyncDisposableStack): Promise<Setup> {
   const { leakNames, volume, delayMs } = options;
   const folder = join(ROOT, `node_modules/.cache/soak-${process.pid}`);
@@ -107,7 +107,7 @@ export async function startSetup(options: SetupOptions, cleanup: AsyncDisposable
   return setup;
 }
 
-/** Resolves when all replicas are in sync, and both the archive and the standby have reached this moment. */
+/** Resolves when all replicas are in sync, and both the archive and the standby have caught up to the time of this call. */
 export async function awaitHealth({ cluster }: Setup): Promise<void> {
   const nowMs = Date.now();
   await cluster.ready(TIMEOUT_MS);

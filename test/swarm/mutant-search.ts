@@ -1,19 +1,19 @@
 /**
- * Finds out which planted bugs some seeds find. A seed is dear, so all bugs that are not found yet are planted together. A bug
- * counts as found only if the seed fails with its kind of violation, and does so again with that bug alone.
- * That second run has only the stages in which the violation appeared.
+ * Finds out which planted bugs (mutants) the given seeds detect. Running a seed is expensive, so each run plants all bugs that
+ * have not been found yet. A bug counts as found only if the seed fails with the violation expected for that bug, and fails again
+ * with that bug alone. The second run includes only the stages in which the violation appeared.
  */
 
 import { MUTANTS } from "./mutants.ts";
 import type { Stages } from "./plan/plan.ts";
 
-/** Runs a seed with these bugs, and returns its violations; "" if it passes. */
+/** Runs a seed with the named bugs planted. Returns the violations, or "" if the seed passes. */
 export type Trial = (seed: number, names: readonly string[], stages?: Stages) => Promise<string>;
 
 export interface SearchResult {
-  /** The first seed that finds each. */
+  /** Maps the name of each detected bug to the first seed that found it. */
   readonly found: ReadonlyMap<string, number>;
-  /** The seeds that failed, although no single bug explains that. The other bugs may have been hidden in them. */
+  /** The seeds whose failure no single planted bug explains. Such a failure may have masked planted bugs. */
   readonly unexplained: readonly number[];
 }
 
@@ -44,7 +44,7 @@ export async function searchMutants(
     for (const name of left.filter((one) => MUTANTS[one]?.foundBy.test(violations)))
       if (left.length === 1 || MUTANTS[name]?.foundBy.test(await trial(seed, [name], findStages(name, violations))))
         found.set(name, seed);
-    // A bug may have hidden others, so its seed runs again without it, after the other seeds.
+    // A bug that was just found may have masked others, so queue the seed again to run without that bug.
     (listLeft().length < left.length ? queue : unexplained).push(seed);
   }
   return { found, unexplained };

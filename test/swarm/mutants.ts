@@ -1,7 +1,7 @@
 /**
- * Ten faults that the product once had, as bugs to plant. `make swarm MUTANT=all` measures how many the swarm finds.
- * No check refers to them, but the draws were widened with them in view. The result therefore overstates the share of unknown
- * faults that the swarm would find.
+ * Ten real bugs from the product's history, as patches that plant them again. `make swarm MUTANT=all` measures how many of them
+ * the swarm finds. No check refers to these bugs, but the random plans were extended with them in mind. The result therefore
+ * overstates the share of unknown bugs that the swarm would find.
  */
 
 import { present } from "../../node/base/assert.ts";
@@ -9,10 +9,10 @@ import { type Patch, patchSources } from "../support/runner/source-patches.ts";
 
 interface Mutant {
   readonly what: string;
-  /** The commit that fixed it. */
+  /** The commit that fixed the bug. */
   readonly fix: string;
   readonly patches: readonly Patch[];
-  /** The violations that count as finding it. */
+  /** Matches the violations that count as detecting this bug. */
   readonly foundBy: RegExp;
 }
 
@@ -150,7 +150,10 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
 };
 
-/** The product's sources with all these bugs, by URL. @throws Error for an unknown name, and for a patch that no longer applies. */
+/**
+ * Returns the patched source files, by URL, with all the named bugs planted.
+ * @throws Error for an unknown name, or for a patch that no longer applies.
+ */
 export function mutate(names: readonly string[]): ReadonlyMap<string, string> {
   const unknown = names.find((name) => !Object.hasOwn(MUTANTS, name));
   if (unknown !== undefined)

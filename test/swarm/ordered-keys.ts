@@ -1,6 +1,6 @@
 /**
- * `node test/swarm/ordered-keys.ts [--minutes 5]`. The model test of ordered keys on four real nodes with
- * RocksDB, while nodes are killed, fail over and are drained, and indexes are switched on and off.
+ * Usage: `node test/swarm/ordered-keys.ts [--minutes 5]`. Compares tables with ordered keys against a model, on four real nodes
+ * with RocksDB. Meanwhile the test kills and drains nodes, forces failovers, and switches ordered indexes on and off.
  * TEST_SEED repeats the tables and the faults of an earlier run, but not their timing.
  */
 
@@ -38,7 +38,7 @@ function createWorld(seed: number): World {
   };
 }
 
-/** Sends a pipeline on a connection of its own. Gives its last reply, or undefined if the connection breaks. */
+/** Sends a pipeline on a new connection. Returns the last reply, or undefined if the connection breaks. */
 async function exchange(port: number, commands: Commands): Promise<Decoded | undefined> {
   const client = new RespClient(port, { protocol: 2 });
   const replies = await client.pipeline(...commands).catch((error: unknown) => {
@@ -58,7 +58,10 @@ class Table implements Testbed {
   isOrdered: boolean;
   readonly #isConsistent: boolean;
 
-  /** The four numbers give both distributions with both kinds of leaders, and with both consistencies. */
+  /**
+   * @param number 0 to 3. Bit 0 chooses Hash or Range, and bit 1 chooses Spread or Together. Each distribution gets one
+   * consistent and one asynchronous table.
+   */
   constructor(number: number, seed: number) {
     this.name = `t${number}`;
     this.world = createWorld(seed + number);
@@ -99,7 +102,7 @@ class Table implements Testbed {
   async request(commands: Commands): ReturnType<Testbed["request"]> {
     for (;;) {
       const node = this.world.pick(NODES);
-      // A write to a node that is down would only end the episode early.
+      // Skip the node that is down, because a failed write to it would only end the episode early.
       if (node === downNode) continue;
       return { node: `node ${node}, table ${this.name}`, reply: await this.#send(node, commands) };
     }
@@ -120,7 +123,9 @@ function writeManifest(): string {
   return cluster.write("cluster.yaml", cluster.manifestOf({ nodes }, specs));
 }
 
-/** The managers refuse some orders while they are busy with the last one. */
+/**
+ * Runs a `pika` command and retries until it succeeds. The managers refuse some requests while the previous one is in progress.
+ */
 async function order(...args: string[]): Promise<void> {
   const run = async () => {
     const { code, stderr } = await cluster.pika(...args);
@@ -192,7 +197,7 @@ const cluster = await LocalClusterProcess.create("c", NODES.length);
 let fault = Promise.resolve();
 let downNode: number | undefined;
 
-/** The exit also ends the clients that are still at work. */
+/** Stops the cluster, prints the reason and exits. Exiting also ends the clients that are still running. */
 async function fail(reason: string): Promise<never> {
   await cluster.down();
   process.stderr.write(`${reason}\nthe data and logs are kept in ${cluster.dataDir}\n`);
@@ -202,7 +207,7 @@ async function fail(reason: string): Promise<never> {
 say(`TEST_SEED=${seed}`);
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => fail(`stopped by ${signal}`));
 const untilMs = world.nowMs + 60_000 * Number(values.minutes);
-// It also keeps this process alive while all clients wait.
+// This deadline timer also keeps the process alive while all clients are waiting.
 const limit = clock.after(untilMs + 5 * PATIENCE_MS, () => fail("late: the last episode does not end"));
 try {
   const { code, stderr } = await cluster.up(writeManifest());

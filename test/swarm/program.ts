@@ -1,4 +1,6 @@
-/** The program that a swarm tests. It is bundled, because the sources take several times as long to start. */
+/**
+ * Prepares the build of Pika that the swarm tests. The build is bundled, because the sources take several times as long to start.
+ */
 
 import { randomUUID } from "node:crypto";
 import { readFileSync, realpathSync, rmSync } from "node:fs";
@@ -15,14 +17,19 @@ export function describeProgram(path: string, remove: () => void = () => undefin
   return { path, version, remove };
 }
 
-/** This checkout's program, in a folder of its own, so that other tests can run meanwhile. @param sources as for `buildPackage`. */
+/**
+ * Builds this checkout's program in a separate folder, so that other tests can run at the same time.
+ * @param sources patched source files, as for `buildPackage`.
+ */
 export async function buildProgram(sources?: ReadonlyMap<string, string>): Promise<PreparedProgram> {
   const folder = join(ROOT, `node_modules/.cache/swarm-${randomUUID()}`);
   const path = await buildPackage(join(folder, "pika"), sources);
   return describeProgram(path, () => rmSync(folder, { recursive: true }));
 }
 
-/** The launcher that is given, or else the program of the commit, or else that of this checkout. */
+/**
+ * Returns the program at `path` if that is set, otherwise a build of `commit` if that is set, otherwise a build of this checkout.
+ */
 export async function prepareProgram({
   path,
   commit,

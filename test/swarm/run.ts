@@ -37,7 +37,7 @@ function readNumber(name: string, fallback: number): number {
   return text === "" ? fallback : Number(text);
 }
 
-/** @returns the violations; "" if the seed passes. */
+/** Runs one seed. Returns its violations, or "" if the seed passes. */
 async function runSeed(
   seed: number,
   rest: Pick<SwarmOptions, "program" | "stopsEarly">,
@@ -77,7 +77,10 @@ async function runSeeds(seeds: readonly number[]): Promise<number> {
   return Math.min(failures.length, 1);
 }
 
-/** Each line of the journal is a JSON array of a run's description and its violations. */
+/**
+ * Runs a seed with planted bugs, unless the JOURNAL file already has the result of that run. Each line of the journal is a JSON
+ * array of a run's description and its violations.
+ */
 const trial: Trial = async (seed, names, stages) => {
   const run = `seed ${seed} with ${[...names, WITH].join(" ").trim()}${stages ? `, stages ${stages.join(" to ")}` : ""}`;
   const lines = JOURNAL !== "" && existsSync(JOURNAL) ? readFileSync(JOURNAL, "utf8").split("\n") : [];
@@ -90,7 +93,9 @@ const trial: Trial = async (seed, names, stages) => {
   return violations;
 };
 
-/** Fails only if a seed fails and no planted bug explains it. */
+/**
+ * Reports which planted bugs the seeds find. Returns the exit code, which is 1 only if no planted bug explains a seed's failure.
+ */
 async function measure(seeds: readonly number[]): Promise<number> {
   if (COMMIT !== "" || PROGRAM !== "")
     throw new Error("MUTANT patches this checkout, so it excludes COMMIT and PROGRAM");

@@ -1,4 +1,7 @@
-/** The sealed script of one seed. It prints the violations, and keeps the logs and the disks if there are any. */
+/**
+ * Runs one seed, inside the isolated namespaces that `runSealed` creates. If the seed has violations, this script prints them and
+ * keeps the logs and the disks.
+ */
 
 import { endSealed, readSealedInput } from "../support/processes/sealed.ts";
 import { type SwarmOptions, SwarmRun } from "./swarm-run.ts";

@@ -1,13 +1,15 @@
 /**
- * Carries out a plan. Each step begins and ends with a cluster that is ready and at rest, and with clients that wait. The tables
- * are then read and checked, so every violation belongs to one step.
+ * Executes the plan of one seed. Between two steps, the cluster is ready and stable, and the clients are paused. The tables are
+ * read and checked at that point, so every violation belongs to one step.
  *
  * Limits
- * - If a process waits 400 ms for a core, the step also allows what a paused node allows, and says so. On a busy machine the check
- *   for errors is therefore weaker. Consistent tables and tables with `minInSyncReplicas` may still lose nothing.
- * - A power cut drops the unsynced bytes of the binlog. Other files keep theirs.
+ * - If a process waits 400 ms for a CPU core, the step prints that and tolerates the same effects as for a paused node.
+ *   The check for errors is therefore weaker on a busy machine. Consistent tables and tables with `minInSyncReplicas`
+ *   must still lose nothing.
+ * - A simulated power cut drops only the unsynced bytes of the binlog. Other files are unaffected.
  * - `pika up` has no internal TLS. Fields that only Kubernetes reads are in the manifests, but have no effect.
- * - No seed hands over a leader by load, which needs five calm minutes. test/operator/manager/leader-load covers that.
+ * - No seed triggers the balancing of leaders by load, which needs five minutes without a fault. The tests
+ *   in test/operator/manager/leader-load cover that.
  */
 
 import { present } from "../../node/base/assert.ts";
@@ -54,23 +56,23 @@ import { applyEdit, clusterSettings, tableSettings } from "./plan/setup.ts";
 const clock = new SystemClock({ keepsAlive: true });
 /** The clients run this long before each fault. */
 const LEAD_MS = 500;
-/** An errand is sent up to this long before its fault. */
+/** A step's errand (a heavy write) is sent up to this long before the fault begins. */
 const ERRAND_LEAD_MS = 200;
 const PHASE_POLL_MS = 2;
-/** Of each check, because they are passed as arguments. */
+/** The most problems that one check can report. They are spread into function arguments, whose number is limited. */
 const MAX_PROBLEMS = 1000;
-/** A step in which nothing happens. */
+/** A step with no fault and no edit, in which only the clients run. */
 const WARM_UP: Step = { fault: "edit", delayMs: 0, lengthMs: 0, table: "one", role: "leader", seed: 0 };
 
 export interface SwarmOptions {
   readonly plan: Plan;
   readonly program: Program;
   readonly equipment?: Equipment;
-  /** The program that `buildChecker` has built. */
+  /** The path of the linearizability checker that `buildChecker` has built. */
   readonly checker: string;
-  /** No step begins after a violation. */
+  /** Whether to skip the remaining steps after the first violation. */
   readonly stopsEarly?: boolean;
-  /** After this time, a wait for the cluster has failed. */
+  /** The timeout of each wait for the cluster. */
   readonly patienceMs: number;
 }
 
@@ -85,7 +87,7 @@ export class SwarmRun {
   readonly #forecasts = new ForecastWatch();
   readonly #warming = new WarmingWatch();
   readonly #writtenMs = new Map<number, number>();
-  /** Each sequence after the last step, by its key. */
+  /** The numbers that each sequence held at the end of the previous step, by the sequence's key. */
   #contents = new Map<string, readonly number[]>();
   #standby: Standby | undefined;
   #cache: Cache | undefined;
@@ -168,7 +170,7 @@ export class SwarmRun {
     this.#load.start();
   }
 
-  /** Releases before 0.4.0 cannot follow. */
+  /** Starts `pika import --follow` from a Redis, if the plan has a suitable table. Releases before 0.4.0 lack `--follow`. */
   async #followRedis(ground: Ground): Promise<FollowedRedis | undefined> {
     const { path } = this.#options.program;
     const table = chooseFollowingTable(this.#plan);
@@ -176,7 +178,7 @@ export class SwarmRun {
     return await followRedis(ground, table, path);
   }
 
-  /** Releases before 0.4.0 have no standbys. */
+  /** Creates the plan's standby table, if it has one. Releases before 0.4.0 have no standbys. */
   async #startStandby(ground: Ground): Promise<void> {
     const { path } = this.#options.program;
     if (this.#plan.standby === undefined || !this.#isAtLeast("0.4.0")) return;
@@ -184,7 +186,7 @@ export class SwarmRun {
     await this.#standby.start();
   }
 
-  /** The clients run without a fault while the leaders are watched. */
+  /** Runs an extra step without a fault, which checks that the leaders stop changing while the clients run. */
   async #runLastStep(): Promise<void> {
     this.verdict.stage = "rest";
     await this.#runStep(WARM_UP, { promise: () => UNDISTURBED, begin: checkLeadersAtRest });
@@ -262,7 +264,10 @@ export class SwarmRun {
       );
   }
 
-  /** Waits for the moment of an edit at which the fault begins. A phase can last only milliseconds, so a delay would miss it. */
+  /**
+   * Waits for the point during an edit at which the fault should begin. With `afterChanges`, this polls the table's assignment,
+   * because a phase of a reconfiguration can last only milliseconds and a fixed delay would miss it.
+   */
   async #awaitPhase({ table, delayMs, afterChanges }: Step, applying: Promise<unknown>): Promise<void> {
     if (afterChanges === undefined) return await delay(clock, delayMs);
     const { name } = tableSettings(this.cluster.setup, table);
@@ -315,7 +320,10 @@ export class SwarmRun {
     };
   }
 
-  /** `pika apply` and `pika up` report a blocker, or give up, while a node is down. A user then applies the manifests again. */
+  /**
+   * Applies the manifests again if the step's fault made `pika apply` or `pika up` fail, as a user would. Both commands may
+   * report a blocker or give up while a node is down. In a step without a fault, a failed apply is a violation.
+   */
   async #finishApply(
     step: Step,
     result: { readonly code: number; readonly stderr: string } | undefined,

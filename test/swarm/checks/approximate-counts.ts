@@ -1,4 +1,7 @@
-/** The counts of a table with `keyCount: Approximate` may be too high after blind writes, and must then become exact. */
+/**
+ * Checks tables with `keyCount: Approximate`. Their key counts may be too high after blind writes, which replace a key without
+ * reading it, but must eventually become exact again.
+ */
 
 import { askOnce } from "../clients/ask-once.ts";
 import { logIn } from "../clients/connection-kinds.ts";
@@ -8,7 +11,9 @@ import { allTableSettings, type Setup, type TableSettings } from "../plan/setup.
 import type { Ground } from "./final-checks.ts";
 
 const KEY = "b:{blind}";
-/** These values take more than the cache of a cluster with such a table (plan.ts), and compress to nearly nothing. */
+/**
+ * These values exceed the 4 MiB cache that plan.ts gives a cluster with an approximate table. They compress to nearly nothing.
+ */
 const FILL = { keyCount: 6000, valueBytes: 1000 };
 const BATCH_KEYS = 500;
 
@@ -18,7 +23,7 @@ async function hasExactCounts(table: TableSettings): Promise<boolean> {
   return `${await askOnce(table, ["INFO", "stats"])}`.includes("key_counts_exact:1");
 }
 
-/** Names the tables that have had blind writes since their last sweep. */
+/** Lists the tables whose INFO reports inexact key counts, which means that they had blind writes since their last sweep. */
 export async function listInexactTables(setup: Setup): Promise<string[]> {
   const names: string[] = [];
   // The names are only printed, so a starved node that does not answer is no violation.
@@ -27,7 +32,10 @@ export async function listInexactTables(setup: Setup): Promise<string[]> {
   return names;
 }
 
-/** Runs while no client writes. The steps need not have caused blind writes, so this check makes some itself. */
+/**
+ * Checks that key counts become exact again after blind writes. The steps may not have caused any, so this check makes its own.
+ * Call it while no client writes.
+ */
 export async function checkApproximateCounts({ cluster, verdict }: Ground): Promise<void> {
   verdict.stage = "counts";
   const keys = Array.from({ length: FILL.keyCount }, (_, index) => `${KEY}:${index}`);

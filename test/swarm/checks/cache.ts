@@ -15,7 +15,7 @@ const clock = new SystemClock();
 const VALUE_BYTES = 1000;
 const KEYS_PER_WRITE = 20;
 const PAUSE_MS = 200;
-/** Longer than a clock step. The `volatile-` policies evict only keys with an expiry. */
+/** A TTL that is longer than any simulated clock jump. The keys need one, because `volatile-*` policies evict no other keys. */
 const EXPIRY_SECONDS = 24 * 3600;
 
 export const cachedValueOf = (key: string) =>
@@ -23,7 +23,10 @@ export const cachedValueOf = (key: string) =>
     .update(key)
     .digest("hex");
 
-/** @param values all keys of a cache that has just been overfilled. A key that was evicted while it was read is null. */
+/**
+ * Checks the size and the values of a cache table that has just been overfilled.
+ * @param values all keys with their values. The value is null if the key was evicted between SCAN and GET.
+ */
 export function findCacheProblems(values: ReadonlyMap<string, Decoded>): string[] {
   const share = (values.size * VALUE_BYTES) / CACHE.maxBytes;
   const damaged = [...values].filter(([key, value]) => value !== null && value !== cachedValueOf(key));
@@ -44,7 +47,7 @@ export class Cache {
     this.#spec = spec;
   }
 
-  /** Writes until `check`. Errors are ignored, since the step promises this table nothing. */
+  /** Keeps writing until `check` is called. Errors are ignored, because a step guarantees nothing for the cache table. */
   async overfill(): Promise<void> {
     for (this.#isWriting = true; this.#isWriting; await delay(clock, PAUSE_MS))
       await this.#withConnection((connection) => this.#write(connection, KEYS_PER_WRITE)).catch(() => undefined);

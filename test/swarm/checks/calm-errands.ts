@@ -1,4 +1,7 @@
-/** Every errand must complete on a healthy cluster. A step cannot check that, because its fault excuses an error. */
+/**
+ * Checks that every errand (heavy write) completes on a healthy cluster. A step cannot check that, because
+ * its fault excuses errors.
+ */
 
 import { messageOf } from "../../../node/base/errors.ts";
 import { logIn } from "../clients/connection-kinds.ts";
@@ -10,7 +13,9 @@ import type { Ground } from "./final-checks.ts";
 
 const TABLE = "errands";
 
-/** An errand that fails is prepared and sent again, because a starved machine can interrupt it. */
+/**
+ * Runs each errand in a new table. A failed errand is prepared and sent again, because an overloaded machine can interrupt it.
+ */
 export async function checkCalmErrands(
   { cluster, verdict }: Ground,
   { spec, names, place, node }: CalmErrands,

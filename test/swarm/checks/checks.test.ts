@@ -1,4 +1,4 @@
-/** Each check passes a right history and fails the wrong ones that it is for. */
+/** Tests that each check accepts a correct history, and rejects the incorrect histories that it is meant to catch. */
 
 import { expect, test } from "vitest";
 import { CHECKS, compareRestored, findStaleCaches } from "./checks.ts";
@@ -25,7 +25,7 @@ function at(second: number, fields: Partial<SwarmOperation>): SwarmOperation {
 
 const read = (second: number, value: number, fields = {}) => at(second, { kind: "read", value, ...fields });
 const failed = (outcome: SwarmOperation["outcome"], error: string) => at(5, { value: 9, outcome, error });
-/** 1 is a minute old, and 2 was written just before the step. */
+/** The step's own writes. The sequence already holds 1, written a minute earlier, and 2, written just before the step. */
 const WRITES = [at(1, { value: 3, length: 3 }), at(3, { value: 4, length: 4 })];
 
 interface Change extends Partial<Episode> {

@@ -1,11 +1,16 @@
-/** The checks of a step, one row each. Each returns what is wrong, as sentences. Pure. */
+/**
+ * The checks that run after every step, listed in `CHECKS`. Each check returns a message for each problem that it finds. Pure.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import type { CachedRead, Contents, Episode, SwarmOperation } from "./episode.ts";
 import { findAnomalies } from "./history.ts";
 import type { TablePromise } from "./promises.ts";
 
-/** `fsync: everysec` leaves up to two seconds unsynced. The rest is for a busy machine. */
+/**
+ * The maximum age of a write that may be lost as unsynced. `fsync: everysec` leaves up to two seconds unsynced, and the rest is a
+ * margin for a busy machine.
+ */
 const UNSYNCED_MS = 10_000;
 /** The errors that docs/develop/errors.md lists for a slot that is unavailable. */
 const PASSING_ERRORS = ["ERR outcome unknown", "CLUSTERDOWN", "TRYAGAIN", "NOREPLICAS"];
@@ -24,7 +29,10 @@ function describe({ kind, key, node, value, length, error, sentMs, endedMs }: Sw
   return `${kind}${kind === "write" ? ` of ${value}` : ""} on ${key} at node ${node}, ${times}: ${result}`;
 }
 
-/** Every number that was there before the step, or was acknowledged in it, is still there, unless the promise allows its loss. */
+/**
+ * Checks that each number that existed before the step, or was acknowledged in it, still exists, unless the table's
+ * guarantees allow its loss.
+ */
 function findLostWrites(episode: Episode): string[] {
   return episode.sequences.flatMap((sequence) => {
     const { loss, mayExpire } = promiseOf(episode, sequence.table);
@@ -48,7 +56,7 @@ function findLostWrites(episode: Episode): string[] {
   });
 }
 
-/** No write is doubled, misplaced, or executed after a refusal, and no read is stale. */
+/** Checks that no write is duplicated, misplaced, or executed after a refusal, and that no read is stale. */
 function findWrongOrder(episode: Episode): string[] {
   return episode.sequences.flatMap((sequence) => {
     const own = operationsOf(episode, sequence).filter(({ kind, mayReadStale }) => kind === "write" || !mayReadStale);
@@ -75,7 +83,10 @@ function findWrongOrder(episode: Episode): string[] {
   });
 }
 
-/** A sequence holds, and a read returns, only what was written to it. Where nothing may be lost, nothing that was read vanishes. */
+/**
+ * Checks that a sequence and its reads contain only numbers that were written to it. If the table guarantees `readsLast`, every
+ * number that a client has read must also still exist after the step.
+ */
 function findPhantoms(episode: Episode): string[] {
   return episode.sequences.flatMap((sequence) => {
     const own = operationsOf(episode, sequence);
@@ -99,7 +110,7 @@ function findPhantoms(episode: Episode): string[] {
   });
 }
 
-/** Identical writes are neither merged nor doubled. */
+/** Checks each counter against the number of its increments, to find identical writes that were merged or executed twice. */
 function findWrongCounts(episode: Episode): string[] {
   return episode.counters.flatMap(({ table, key, count }) => {
     const possible = operationsOf(episode, { key }).filter(({ outcome }) => outcome !== "refused");
@@ -114,7 +125,10 @@ function findWrongReplies({ operations }: Episode): string[] {
   return operations.filter(({ isWrong }) => isWrong).map(describe);
 }
 
-/** Tables that the step does not disturb see no error and no closed connection. The others see only documented errors. */
+/**
+ * Checks the clients' errors. A table that the step does not disturb must see no error and no closed connection. Other tables may
+ * see only documented errors.
+ */
 function findErrors(episode: Episode): string[] {
   const allowed = [...PASSING_ERRORS, ...episode.extraErrors];
   const failed = episode.operations.filter(({ error, isWrong }) => error !== undefined && !isWrong);
@@ -132,7 +146,7 @@ function findErrors(episode: Episode): string[] {
   });
 }
 
-/** No process ends by itself, as it does when an assertion fails. */
+/** Finds processes whose exit the fault does not explain, for example after a failed assertion. */
 function findCrashes({ exits, hit, damaged }: Episode): string[] {
   const isExplained = ({ name, how }: Episode["exits"][number]) =>
     (hit.includes(name) && /^SIGKILL|^SIGTERM|^exit code (0|143)$/.test(how)) ||
@@ -140,14 +154,14 @@ function findCrashes({ exits, hit, damaged }: Episode): string[] {
   return exits.filter((exit) => !isExplained(exit)).map(({ name, how }) => `${name} ended by itself: ${how}`);
 }
 
-/** In a container, the kernel would have killed the node. */
+/** Finds nodes that exceeded their memory limit. In a container, the kernel would have killed them. */
 function findMemoryExcess({ memoryShares }: Episode): string[] {
   return [...memoryShares].flatMap(([node, share]) =>
     share > 1 ? `${node} has used ${Math.ceil(100 * share)} % of its memory limit` : [],
   );
 }
 
-/** Every record that a node accepts before a hand-over equals the one in its database. */
+/** Checks that each record with which a leader warms its successor's cache equals the record in the successor's database. */
 function findWarmingMismatches({ warmingMismatches }: Episode): string[] {
   return [...warmingMismatches].flatMap(([node, count]) =>
     count > 0 ? `${node} has accepted records that differ from its database, in ${count} warmings` : [],
@@ -166,13 +180,15 @@ export const CHECKS = {
   warming: findWarmingMismatches,
 } as const satisfies Record<string, (episode: Episode) => string[]>;
 
-/** The tracking clients that would use an outdated value. An invalidation may still be in flight. */
+/**
+ * Lists the tracking clients that cache an outdated value. The caller retries, because an invalidation may still be in flight.
+ */
 export function findStaleCaches(cached: readonly CachedRead[], contents: Contents): string[] {
   const stale = cached.filter(({ key, value }) => value !== (contents.get(key)?.at(-1) ?? 0));
   return stale.map(({ client, value }) => `${client} still caches ${value}`);
 }
 
-/** How a restored sequence differs from its source at the moment; nothing if it does not. */
+/** Compares a restored sequence with its source at the restore point. Returns the difference, or an empty list. */
 export function compareRestored(key: string, source: readonly number[], restored: readonly number[]): string[] {
   if (`${source}` === `${restored}`) return [];
   const ends = `ending in ${restored.at(-1)}, instead of ${source.length}, ending in ${source.at(-1)}`;

@@ -1,4 +1,4 @@
-/** Keys that are destroyed right after the request for a named backup. A restore of that backup must have them all. */
+/** Deletes and overwrites keys right after a named backup is requested. A restore of that backup must have their old values. */
 
 import { randomUUID } from "node:crypto";
 import type { Decoded } from "../../support/clients/reply-decoder.ts";
@@ -30,7 +30,10 @@ function callEach(table: TableSettings, commandOf: (key: string) => Words): Prom
   return Array.fromAsync(KEYS, (key) => call(commandOf(key), clientPortOf(0), true));
 }
 
-/** Resolves when the backup is ready. The keys are destroyed as soon as the manager says that its moment is fixed. */
+/**
+ * Writes the keys and requests a named backup. Deletes or overwrites the keys as soon as the manager has recorded the backup's
+ * restore point. Resolves when the backup is ready.
+ */
 export async function backUpAndDestroy(
   cluster: SwarmCluster,
   table: TableSettings,

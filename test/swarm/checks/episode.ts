@@ -1,9 +1,9 @@
-/** What the checks get to see of one step. */
+/** The data that is recorded during one step, and passed to the checks. */
 
 import type { Operation } from "./history.ts";
 import type { TablePromise } from "./promises.ts";
 
-/** `node` is the number of the node that the client was connected to. */
+/** One recorded read or write. The inherited field `node` is the number of the node that the client was connected to. */
 export interface SwarmOperation extends Operation {
   /** The name of the PikaTable. */
   readonly table: string;
@@ -25,7 +25,7 @@ export interface SequenceState {
   readonly table: string;
   readonly key: string;
   readonly expires: boolean;
-  /** What it held before and after the step, while no client wrote. */
+  /** The sequence's numbers before and after the step. Both are read while no client writes. */
   readonly before: readonly number[];
   readonly after: readonly number[];
 }
@@ -37,9 +37,9 @@ export interface CounterState {
   readonly count: number;
 }
 
-/** A time in which a node restarts. */
+/** A period during which a node is down for a restart. */
 export interface Outage {
-  /** Such as `node-1`. */
+  /** The node's process name, such as `node-1`. */
   readonly node: string;
   readonly sinceMs: number;
   untilMs: number;
@@ -47,30 +47,30 @@ export interface Outage {
 
 export interface Episode {
   readonly startMs: number;
-  /** When the machine first kept a process from running; Infinity if it did not. From then on, any table may see errors. */
+  /** When a process was first starved of CPU in this step, or Infinity. From that time on, any table may see errors. */
   readonly starvedMs: number;
-  /** The operations of this step. Those of each key are in the order of their ends. */
+  /** The operations of this step. The operations on each key are in the order in which they ended. */
   readonly operations: readonly SwarmOperation[];
   /** When the write of each number ended, in this step or an earlier one. */
   readonly writtenMs: ReadonlyMap<number, number>;
   readonly sequences: readonly SequenceState[];
   readonly counters: readonly CounterState[];
-  /** By the name of the PikaTable. */
+  /** Each table's guarantees in this step, by the name of its PikaTable. */
   readonly promises: ReadonlyMap<string, TablePromise>;
-  /** The processes that the step ended, paused or cut off. Their own clients cannot expect anything. */
+  /** The processes that the step killed, stopped, paused or cut off. Clients that are connected to them may see errors. */
   readonly hit: readonly string[];
   readonly outages: readonly Outage[];
-  /** The beginnings of the error replies that only this step may cause. */
+  /** Prefixes of the additional error replies that this step's fault or edit may cause. */
   readonly extraErrors: readonly string[];
-  /** The numbers that are known to have reached the followers. No promise allows their loss. */
+  /** The numbers that are known to have reached the followers. Losing one of them is always a violation. */
   readonly replicated: ReadonlySet<number>;
   /** The numbers in lost-writes files. */
   readonly saved: ReadonlySet<number>;
-  /** The processes that ended, other than by an order of `pika up`. */
+  /** The processes that exited during the step without being stopped by `pika up`. */
   readonly exits: readonly { readonly name: string; readonly how: string }[];
-  /** The most memory that each node has had, as a share of its limit. Empty without a limit. */
+  /** Each node's peak memory use, as a fraction of its limit. Empty if the nodes have no limit. */
   readonly memoryShares: ReadonlyMap<string, number>;
-  /** How often each node has found that a record from another node's cache differs from its own. */
+  /** How often each node found that a record sent to warm its cache differs from the record in its own database. */
   readonly warmingMismatches: ReadonlyMap<string, number>;
   /** The nodes whose files were damaged, which may exit with an error. */
   readonly damaged: readonly string[];

@@ -1,4 +1,6 @@
-/** Carries out a step's errand, and judges what it left behind. */
+/**
+ * Runs a step's errand, which is a heavy write that the fault may interrupt, and checks the data that the errand leaves behind.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import type { RespClient } from "../../support/clients/resp-client.ts";
@@ -11,7 +13,7 @@ import { clusterSettings, tableSettings } from "../plan/setup.ts";
 import type { SwarmOperation } from "./episode.ts";
 import type { Loss, TablePromise } from "./promises.ts";
 
-/** Neither a sequence nor the followed Redis is in it. */
+/** The database number for errands. Neither the sequences nor the import in followed-redis.ts use it. */
 const DATABASE = 7;
 const WAIT_MS = 30_000;
 
@@ -24,7 +26,7 @@ export interface ErrandFacts extends Pick<SwarmOperation, "outcome" | "error"> {
 
 export function findErrandProblems({ outcome, error, state, loss, mayFail }: ErrandFacts): string[] {
   const errors = error === undefined || mayFail ? [] : [`it should see no error: ${error}`];
-  // What was prepared may be lost too.
+  // If the table may lose more than that, the errand's initial data may be lost too, so any state is acceptable.
   if (loss !== "none" && loss !== "saved") return errors;
   const allowed = [
     ...(outcome === "done" && loss === "none" ? [] : ["before", "partial"]),
@@ -36,11 +38,11 @@ export function findErrandProblems({ outcome, error, state, loss, mayFail }: Err
 export interface ErrandRun {
   /** Sends the command, and does not wait for its reply. */
   send(): void;
-  /** Call it when the cluster has healed. */
+  /** Checks the errand's reply and data. Call it after the cluster has healed. */
   check(promise: TablePromise, facts: { readonly hit: readonly string[]; readonly isStarved: boolean }): Promise<void>;
 }
 
-/** @returns undefined if the preparation failed, which is a violation. */
+/** Writes and replicates the errand's initial data. If that fails, records a violation and returns undefined. */
 export async function prepareErrand({
   cluster,
   step,

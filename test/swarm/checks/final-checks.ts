@@ -28,7 +28,10 @@ export async function compareReplicas({ cluster, verdict }: Ground): Promise<voi
   }
 }
 
-/** Crashes, failovers and the retention damage no archive. A periodic check, which starts at once, must finish. */
+/**
+ * Checks that crashes, failovers and the retention have not damaged the archive. If periodic verification is enabled, its first
+ * run starts immediately and must finish.
+ */
 async function checkArchive({ plan, cluster, verdict }: Ground): Promise<void> {
   if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
   const { backup } = await cluster.manager.status();
@@ -42,8 +45,8 @@ async function checkArchive({ plan, cluster, verdict }: Ground): Promise<void> {
 }
 
 /**
- * Notes the present moment, at which no client writes, and waits until the archive has it.
- * @returns the function that restores that moment and compares it with `contents`.
+ * Takes the current time as a restore point, and waits until the archive covers it. Call it while no client writes.
+ * @returns a function that restores this point and compares the result with `contents`.
  */
 export async function markMoment(
   ground: Ground,
@@ -60,7 +63,7 @@ export async function markMoment(
     Object.assign(values, { time: new Date().toISOString(), clusterID: clusterId });
     return [];
   });
-  // A named backup also makes the archive reach the present, which that of an idle table does only every 30 s.
+  // A named backup also advances the archive to the current time. For an idle table, that otherwise happens only every 30 s.
   await backUpAndDestroy(cluster, tableSettings(cluster.setup, source), verdict);
   const filled = Object.entries(values).reduce<Spec>(
     (all, [field, value]) => (valueAt(all, `restore.${field}`) ? withField(all, `restore.${field}`, value) : all),

@@ -1,6 +1,6 @@
 /**
- * A Redis under writes is followed into a spare database of a table during all steps. Whatever the faults have cost that table,
- * `pika import finish` must succeed afterwards, and the two must be equal.
+ * During all steps, `pika import --follow` copies a Redis that is being written into a spare database of a table. Even if the
+ * faults made that table lose writes, `pika import finish` must succeed at the end, and the copy must equal the Redis.
  */
 
 import { join } from "node:path";
@@ -19,11 +19,14 @@ import type { Ground } from "./final-checks.ts";
 const REDIS_PORT = 6379;
 const SOURCE_URL = `redis://127.0.0.1:${REDIS_PORT}/0`;
 const SOURCE: Place = { urls: [SOURCE_URL], databases: [0] };
-/** No sequence is in this database. */
+/** The database number that receives the import. No sequence uses it. */
 const DATABASE = 9;
-/** Wrong clocks change the target's expiries, and `grow` measures what its own writer adds. */
+/**
+ * A seed with one of these faults runs no import. Skewed clocks change the target's expiries, and the import's writes would
+ * distort the growth that `grow` measures.
+ */
 const EXCLUDING_FAULTS: readonly FaultName[] = ["clock", "all-clocks", "grow"];
-/** An import into the table of such a step fails, as the manual says. */
+/** A table that one of these faults targets cannot be the import's target. The manual says that the import then fails. */
 const REFUSING_FAULTS: readonly FaultName[] = [
   "recreate",
   "flush-all",
@@ -32,12 +35,15 @@ const REFUSING_FAULTS: readonly FaultName[] = [
   "read-only-restart",
 ];
 
-/** Two of three seeds follow a Redis, if a table can take it. The table that most steps aim at is preferred. */
+/**
+ * Chooses the table that receives the import, or undefined for no import. Two out of three seeds run an import if they have a
+ * suitable table. The table that the most steps target is preferred.
+ */
 export function chooseFollowingTable(plan: Plan): string | undefined {
   const { seed, setup, steps, sequences } = plan;
   if (seed % 3 === 1 || steps.some(({ fault }) => EXCLUDING_FAULTS.includes(fault))) return undefined;
   const stepsAt = (table: string) => steps.filter((step) => step.table === table);
-  // A library belongs to the whole table, so `pika compare` would report it as extra.
+  // Exclude tables with a function library. A library belongs to the whole table, so `pika compare` would report it as extra.
   const hasLibrary = (table: string) => sequences.some((one) => one.table === table && one.workload === "function");
   return Object.keys(setup.tables)
     .filter((table) => !hasLibrary(table))
@@ -47,13 +53,16 @@ export function chooseFollowingTable(plan: Plan): string | undefined {
 }
 
 export interface FollowedRedis {
-  /** Call it after each step. A user restarts the import when the table's password has changed. */
+  /** Checks that the import still runs, and restarts it if the table's password has changed. Call it after each step. */
   watch(): Promise<void>;
   /** Stops the writes, finishes the import, and compares. */
   finish(): Promise<void>;
 }
 
-/** The processes end with the sealed script at the latest. @param program the launcher. */
+/**
+ * Starts a Redis, a writer and the import. Their processes end at the latest when the seed ends.
+ * @param program the path of `bin/pika`.
+ */
 export async function followRedis(
   { cluster, verdict }: Ground,
   table: string,

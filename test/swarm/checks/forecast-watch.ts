@@ -1,4 +1,7 @@
-/** Reads the disk forecasts during all steps. It measures the disks too, without the file that fills one as a fault. */
+/**
+ * Polls the manager's disk forecasts during all steps, and checks them against its own measurements of the disks. The
+ * measurements exclude the ballast file with which a fault fills a disk.
+ */
 
 import { delay, SystemClock } from "../../../node/base/clock.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
@@ -9,17 +12,17 @@ const clock = new SystemClock();
 const POLL_MS = 2000;
 
 export class ForecastWatch {
-  /** The first ones of each node. */
+  /** The first problems that were found for each node since the last `take`. */
   readonly #problems = new Map<string, string[]>();
-  /** By the name of the member. */
+  /** The latest measurement of each disk, by the node's name in the cluster. */
   readonly #disks = new Map<string, { readonly ownBytes: number; readonly gainedBytes: number }>();
 
-  /** Reads until the process ends. */
+  /** Starts polling, which continues until the test process exits. */
   start(cluster: SwarmCluster): void {
     void this.#run(cluster);
   }
 
-  /** What was wrong since the last call. */
+  /** Returns the problems that were found since the last call. */
   take(): string[] {
     const problems = [...this.#problems.values()].flat();
     this.#problems.clear();
@@ -30,7 +33,7 @@ export class ForecastWatch {
     for (const node of cluster.nodes) {
       const { usedBytes, ballastBytes } = cluster.disk(node);
       const ownBytes = usedBytes - ballastBytes;
-      // A disk begins empty, and the manager has seen it fill before the first measurement here.
+      // Count from an empty disk, because the manager has also seen the growth before our first measurement.
       const last = this.#disks.get(memberOf(node)) ?? { ownBytes: 0, gainedBytes: 0 };
       const gainedBytes = last.gainedBytes + Math.max(0, ownBytes - last.ownBytes);
       this.#disks.set(memberOf(node), { ownBytes, gainedBytes });

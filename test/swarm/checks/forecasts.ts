@@ -2,20 +2,23 @@
 
 import { DAY_SECONDS, type DiskForecast } from "../../../node/meta/reports/disk-forecast.ts";
 
-/** The test and the node measure a disk at different moments. */
+/** A forecast may claim this many times the measured growth, because the test and the node measure at different moments. */
 const GAIN_TOLERANCE = 2;
 const REACH = 30;
-/** The manager uses reports for 10 s, and samples them every 2 s. The rest is for a busy machine. */
+/**
+ * The longest that a silent node may keep its forecast. The manager uses a node's report for 10 s and samples every 2 s. The rest
+ * is a margin for a busy machine.
+ */
 const STALE_MS = 20_000;
 
 export interface ForecastFacts {
   readonly name: string;
   readonly forecast: DiskForecast;
-  /** Since the manager heard the node. */
+  /** The time since the manager last heard from the node. */
   readonly silentMs: number;
-  /** Since the manager's process started. */
+  /** The time since the manager's process started. */
   readonly observedMs: number;
-  /** The sum of all rises of the node's own files in this run, as the test measured them. */
+  /** The sum of all increases in the size of the node's files during this run, as the test measured them. */
   readonly gainedBytes: number;
 }
 

@@ -1,34 +1,36 @@
 /**
- * Judges what clients saw of a list by what it holds in the end. Pure. A write appends a number that is used once and is
- * answered with the list's length, and a read asks for the last number, so each reply names a place in the list.
+ * Checks the history of operations on a list against the list's final contents. Pure. A write appends a unique number and returns
+ * the list's length, and a read returns the last number. Each reply therefore identifies a position in the list.
  */
 
 export interface Operation {
   readonly kind: "write" | "read";
-  /** The node that was asked. */
+  /** The node that the client sent the operation to. */
   readonly node: string;
   readonly key: string;
   readonly sentMs: number;
   readonly endedMs: number;
-  /** `refused` and `unknown` are error replies. `broken`: the connection ended without a reply. */
+  /** `refused` and `unknown` stand for error replies. `broken` means that the connection ended without a reply. */
   readonly outcome: "done" | "refused" | "unknown" | "broken";
-  /** What was appended or read; 0 for an empty list. */
+  /** The number that was appended or read. A read of an empty list has 0. */
   readonly value: number;
-  /** The reply to a write that was done. */
+  /** The list's length, as returned by a successful write. */
   readonly length?: number;
   readonly error?: string;
 }
 
 export interface Anomaly {
   /**
-   * `stale`: it did not see a lasting write that was acknowledged before it was sent; for a write that means two leaders.
-   * `misplaced`: a write is not where its reply said. `undead`: a refused write took effect.
+   * - `stale`: the operation missed a write that was acknowledged before it was sent and is in the final list. A stale write
+   *   means that there were two leaders.
+   * - `misplaced`: a write is not at the position that its reply gave.
+   * - `undead`: a refused write took effect.
    */
   readonly kind: "lost" | "doubled" | "stale" | "misplaced" | "undead";
   readonly operation: Operation;
 }
 
-/** @param operations all of one list. */
+/** @param operations all operations on one list. @param list the list's final contents. */
 export function findAnomalies(operations: readonly Operation[], list: readonly number[]): Anomaly[] {
   const places = new Map(list.map((value, index) => [value, index + 1]));
   const doubled = new Set(list.filter((value, index) => places.get(value) !== index + 1));
@@ -49,7 +51,8 @@ function findStale(operations: readonly Operation[], places: ReadonlyMap<number,
   const done = operations.filter(({ outcome }) => outcome === "done").toSorted((a, b) => a.sentMs - b.sentMs);
   const writes = done.filter(({ kind }) => kind === "write").toSorted((a, b) => a.endedMs - b.endedMs);
   const lengths = new Map(writes.map(({ value, length }) => [value, length]));
-  // At most so many lasting writes were seen. Of a value that was neither acknowledged nor kept nothing is known.
+  // Returns an upper bound on how many elements of the final list the operation saw. The bound is infinite for a read of a value
+  // that was neither acknowledged nor kept, because its position is unknown.
   const countSeen = ({ kind, value }: Operation) => {
     const before = (lengths.get(value) ?? Number.POSITIVE_INFINITY) - 1;
     if (kind === "write") return before;
@@ -63,7 +66,7 @@ function findStale(operations: readonly Operation[], places: ReadonlyMap<number,
   });
 }
 
-/** The longest time between two acknowledged writes of one list. @param operations in the order of their ends. */
+/** Returns the longest gap between two acknowledged writes to the same list. The operations must be sorted by `endedMs`. */
 export function findLongestPauseMs(operations: readonly Operation[]): number {
   const lastMs = new Map<string, number>();
   let longestMs = 0;

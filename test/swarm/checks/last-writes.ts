@@ -1,4 +1,7 @@
-/** The last check: everything gets SIGTERM under writers, and the latest moment of the archive has every acknowledged write. */
+/**
+ * The last check of a seed. It stops the cluster gracefully while clients write, and then restores the latest point in the
+ * archive. The restored table must contain every acknowledged write.
+ */
 
 import { SystemClock } from "../../../node/base/clock.ts";
 import { ARCHIVER } from "../../../operator/cli/backup/backup-processes.ts";
@@ -35,7 +38,7 @@ export async function checkLastWrites(
   await cluster.down();
   load.pause(Object.keys(plan.setup.tables));
 
-  // The moment is taken now, because the archiver catches up from the nodes once they are back.
+  // Read the archive's latest restore point before the restart, because afterwards the archiver catches up from the nodes.
   const { stdout, stderr } = await cluster.pika("restore", "--table", name, "--dry-run");
   const time = /^moment: (\S+)/m.exec(stdout)?.[1];
   if (time === undefined) return verdict.fail("restore", `pika restore --dry-run says: ${stderr}`);

@@ -1,11 +1,14 @@
-/** The rules for what a node reports of the load of its leaders, which is the input of the spread by load. Pure. */
+/** Checks a node's report of the load on the slots that it leads. The manager uses these reports to balance leaders. Pure. */
 
 import type { ThreadReport } from "../../../node/meta/reports/thread-report.ts";
 
-/** Each share is rounded to 0.1. */
+/** A node rounds each slot's percentage to this precision. */
 const ROUNDING_PERCENT = 0.1;
 
-/** @param ledUnits `table id/slot` of all that the node has led for a whole period. A `Together` table has only slot 0. */
+/**
+ * @param ledUnits the slots that the node has led for a whole reporting period, each as `<table id>/<slot>`. A `Together` table
+ * is represented by slot 0 alone.
+ */
 export function findLoadProblems(name: string, led: ThreadReport["led"], ledUnits: ReadonlySet<string>): string[] {
   if (led === undefined) return [`${name} reports no load of its leaders`];
   const sum = led.slots.reduce((total, [, , percent]) => total + percent, 0);

@@ -1,6 +1,7 @@
 /**
- * Without a fault, leaders stop changing while the clients run, and each node reports the load of exactly what it leads.
- * A step by load needs five calm minutes and a busy thread, which no seed has. So a `LoadSpread` event is a violation.
+ * Checks that, without a fault, the leaders stop changing while the clients run, and that each node reports load only for the
+ * slots that it leads. A `LoadSpread` event is a violation, because balancing by load needs a busy thread and five minutes
+ * without a fault, which no seed has.
  */
 
 import { SystemClock } from "../../../node/base/clock.ts";
@@ -10,7 +11,7 @@ import { allTableSettings } from "../plan/setup.ts";
 import { findLoadProblems } from "./leader-loads.ts";
 
 const clock = new SystemClock();
-/** A node that has returned gets leaders after 10 s, and a report of loads is up to 10 s old. */
+/** How long the leaders must stay unchanged. A restarted node gets leaders back after 10 s, and a load report can be 10 s old. */
 const REST_MS = 12_000;
 
 function listLeaders({ tables, assignments }: Topology) {
@@ -35,7 +36,7 @@ export async function checkLeadersAtRest({ cluster, expect, fail, wait }: Scene)
   });
   if (!isAtRest || cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
   const together = allTableSettings(cluster.setup).flatMap(({ name, isTogether }) => (isTogether ? name : []));
-  // A standby has the value of its source at the start.
+  // Ask the manager about the extra tables, because a standby inherits `leaders` from its source when it is created.
   for (const name of Object.keys(cluster.otherTables))
     if ((await manager.table(name)).spec.leaders === "Together") together.push(name);
   await expect("load of the leaders", async () => {

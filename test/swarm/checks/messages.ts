@@ -1,4 +1,4 @@
-/** What subscribers must and must not receive in a step: docs/reference/pubsub.md. Pure. */
+/** Checks the Pub/Sub messages that subscribers receive in a step against the guarantees in docs/reference/pubsub.md. Pure. */
 
 import type { Episode } from "./episode.ts";
 
@@ -11,13 +11,16 @@ export interface Subscription {
   /** When SUBSCRIBE was answered. */
   readonly sinceMs: number;
   readonly isOpen: boolean;
-  /** All messages, also those of earlier steps. */
+  /** The numbers in all messages received so far, including those of earlier steps. */
   readonly values: readonly number[];
 }
 
 type Facts = Pick<Episode, "operations" | "writtenMs" | "promises" | "hit" | "outages" | "starvedMs">;
 
-/** No message arrives twice or without its write. While all nodes run, none is lost. A message may still be in flight. */
+/**
+ * Checks that no message arrives twice or without its write, and that none is lost while all nodes run. The caller retries,
+ * because a message may still be in flight.
+ */
 export function findMessageProblems(subscriptions: readonly Subscription[], facts: Facts): string[] {
   const areNodesUp =
     !facts.hit.some((name) => name.startsWith("node-")) &&

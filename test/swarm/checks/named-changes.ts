@@ -10,12 +10,12 @@ interface Line {
   readonly keys?: readonly unknown[];
 }
 
-/** All keys of a sequence have its hash tag. */
+/** Returns the key's hash tag, which identifies the sequence that the key belongs to. */
 function tagOf(key: unknown): string {
   return /\{.*?\}/.exec(String(key))?.[0] ?? String(key);
 }
 
-/** @param keys those of the sequences that were written before a backup that is ready. */
+/** @param keys the keys of the sequences that had data before a completed backup. */
 export async function checkNamedChanges(
   cluster: SwarmCluster,
   {
@@ -30,7 +30,7 @@ export async function checkNamedChanges(
   if (code !== 0 && code !== INCOMPLETE) return [`pika changes exits with ${code}: ${stderr}`];
   const lines = stdout.split("\n").flatMap((text) => (text === "" ? [] : (JSON.parse(text) as Line)));
   const named = new Set(lines.flatMap((line) => line.keys ?? []).map(tagOf));
-  // A gap before the first change only says that the table is older than its archive.
+  // Unless `mayBeginLate` is set, ignore a gap before the first change. It only means that the table is older than its archive.
   const firstAt = mayBeginLate ? 0 : lines.findIndex(({ type }) => type === "change");
   const hasGap = firstAt >= 0 && lines.slice(firstAt).some(({ type }) => type === "gap");
   return hasGap ? [] : keys.flatMap((key) => (named.has(tagOf(key)) ? [] : `pika changes does not name ${key}`));

@@ -1,4 +1,4 @@
-/** Every node tells its clients the zone that `nodes.zones` gives it, and none without that field. */
+/** Checks that each node's INFO reports the zone that `nodes.zones` assigns to it, and no zone if that field is unset. */
 
 import { logIn } from "../clients/connection-kinds.ts";
 import { clientPortOf } from "../cluster/ports.ts";

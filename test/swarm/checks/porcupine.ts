@@ -1,4 +1,4 @@
-/** Has histories checked by porcupine, a linearizability checker in Go. linearizable/main.go gives it the model of a list. */
+/** Checks histories with Porcupine, a linearizability checker written in Go. linearizable/main.go defines the model of a list. */
 
 import { execFile, execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
@@ -10,11 +10,11 @@ import type { Operation } from "./history.ts";
 
 interface ListHistory {
   readonly operations: readonly Operation[];
-  /** What the list held after all of them. */
+  /** The list's contents after all operations. */
   readonly list: readonly number[];
 }
 
-/** Go fetches porcupine the first time. Returns the program's path. */
+/** Builds the checker with Go, which downloads Porcupine the first time. Returns the path of the executable. */
 export function buildChecker(): string {
   const program = join(cacheFolder(), "linearizable");
   mkdirSync(cacheFolder(), { recursive: true });
@@ -27,8 +27,9 @@ export function buildChecker(): string {
 }
 
 /**
- * A write without a known outcome may take effect at any later time, or never. The last read shows which, and where in the
- * list. Passing that on allows no history that is not linearizable, and spares the checker an exponential search.
+ * Encodes a history as JSON for the checker. A write with an unknown outcome may take effect at any later time, or never. The
+ * final list shows whether it did, and at which position, so the encoding drops the write or fills in that position. This avoids
+ * an exponential search, and cannot make a non-linearizable history pass.
  */
 function encode({ operations, list }: ListHistory): string {
   const places = new Map(list.map((value, index) => [value, index + 1]));
@@ -45,14 +46,15 @@ function encode({ operations, list }: ListHistory): string {
   return JSON.stringify([...effective, { kind: "list", values: list, ...during(lastMs + 1, lastMs + 2) }]);
 }
 
-/** The step's history of each sequence that must be linearizable, as if the sequence had been empty before. */
+/** Returns the step's history for each sequence that must be linearizable, rebased as if the sequence had started empty. */
 function listHistories({ sequences, operations, promises }: Facts): (ListHistory & { readonly key: string })[] {
   return sequences.flatMap(({ table, key, expires, before, after }) => {
     const { readsLast, mayExpire } = promises.get(table) ?? {};
     if (!readsLast || (expires && mayExpire)) return [];
     const shift = (one: Operation): Operation => {
       if (one.kind === "write") return { ...one, length: (one.length ?? 0) - before.length };
-      // A read of nothing is wrong if there was something, and no list has -1.
+      // A read of the last number from before the step becomes 0, which means empty. A read that wrongly found the list empty
+      // becomes -1, which no list contains.
       if (one.value === (before.at(-1) ?? 0)) return { ...one, value: 0 };
       return one.value === 0 ? { ...one, value: -1 } : one;
     };
@@ -63,7 +65,7 @@ function listHistories({ sequences, operations, promises }: Facts): (ListHistory
 
 type Facts = Pick<Episode, "sequences" | "operations" | "promises">;
 
-/** Checks the sequences of the consistent tables. A search that takes too long is a problem too. */
+/** Checks that the sequences of consistent tables are linearizable. A timeout of the checker also counts as a problem. */
 export async function checkLinearizability(
   program: string,
   facts: Facts,

@@ -1,11 +1,11 @@
-/** A key with an expiry that is written just before a restore's moment. It checks `spec.restore.expiries` and `pika backup history`. */
+/** Writes a key with an expiry just before the restore point, to check `spec.restore.expiries` and `pika backup history`. */
 
 import { askOnce } from "../clients/ask-once.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import { tableSettings } from "../plan/setup.ts";
 
 const KEY = "probe";
-/** No wrong clock of a step reaches it. */
+/** An expiry time so far in the future that no skewed clock reaches it. */
 const EXPIRES_AT_MS = Date.UTC(2100, 0);
 
 export async function writeProbe(cluster: SwarmCluster, table: string): Promise<void> {

@@ -1,15 +1,18 @@
-/** What the manual promises a table during each class of fault: docs/concepts/durability.md and docs/operations/failover.md. Pure. */
+/**
+ * The guarantees (promises) that the manual gives a table during each class of fault. They come from
+ * docs/concepts/durability.md and docs/operations/failover.md. Pure.
+ */
 
 import type { ClusterSettings, TableSettings } from "../plan/setup.ts";
 
-/** Which acknowledged writes a table may lose. Each value allows all that the ones before it allow. */
+/** The levels of acknowledged writes that a table may lose. Each level also allows the losses of the levels before it. */
 const LOSSES = [
   "none",
-  /** Writes of this step, if they end up in a lost-writes file. */
+  /** Writes of the current step may be lost, but must then be in a lost-writes file. */
   "saved",
-  /** Writes of this step. */
+  /** Any write of the current step may be lost. */
   "recent",
-  /** Also those of the seconds before it, which `fsync: everysec` may not have synced. */
+  /** Writes from the seconds before the step may also be lost, because `fsync: everysec` may not have synced them. */
   "unsynced",
   "any",
 ] as const;
@@ -17,22 +20,22 @@ export type Loss = (typeof LOSSES)[number];
 
 export interface TablePromise {
   readonly loss: Loss;
-  /** Its clients at the nodes that the fault spares may get errors, or be disconnected. */
+  /** Whether the table's clients may get errors or be disconnected, even on nodes that the fault does not hit. */
   readonly mayFail: boolean;
-  /** These clients must be served again while the fault lasts. */
+  /** Whether the table's clients on unaffected nodes must be served again while the fault still lasts. */
   readonly mustServe: boolean;
   /** Keys may expire early, because a leader's clock is ahead. */
   readonly mayExpire?: boolean;
-  /** What a client has read is never lost. */
+  /** Whether a value that a client has read must never be lost afterwards. */
   readonly readsLast?: boolean;
 }
 
 export interface Situation {
   readonly cluster: ClusterSettings;
   readonly table: TableSettings;
-  /** The table has a replica on a victim. */
+  /** Whether the table has a replica on a node that the fault hits. */
   readonly isOnVictim: boolean;
-  /** The step names this table. */
+  /** Whether this is the table that the step targets. */
   readonly isTarget: boolean;
 }
 
@@ -49,7 +52,7 @@ export function weakest(...promises: readonly TablePromise[]): TablePromise {
   };
 }
 
-/** Whether a slot takes writes with one replica less. */
+/** Whether a slot still accepts writes after it loses one replica. */
 export function hasSpareReplica({ isConsistent, replicas, minInSyncReplicas }: TableSettings): boolean {
   return isConsistent ? replicas >= 3 : replicas - 1 > minInSyncReplicas;
 }
@@ -69,7 +72,7 @@ function unsyncedLoss({ cluster, table }: Situation): Loss {
   return cluster.fsync === "everysec" ? "unsynced" : "any";
 }
 
-/** A node is killed, paused or cut off. */
+/** Returns a table's guarantees when a node is killed, paused or cut off. */
 export function whenNodeFails({ cluster, table, isOnVictim }: Situation): TablePromise {
   if (!isOnVictim) return UNDISTURBED;
   const failsOver = table.isConsistent || !cluster.isManual;
@@ -77,12 +80,15 @@ export function whenNodeFails({ cluster, table, isOnVictim }: Situation): TableP
   return { loss: mayLose ? "saved" : "none", mayFail: true, mustServe: failsOver && hasSpareReplica(table) };
 }
 
-/** A node runs, but its link, disk or CPU is too slow. It may be replaced as a leader, or keep its slots and serve them badly. */
+/**
+ * Returns a table's guarantees when a node's link, disk or CPU is too slow. The node's slots may fail over, or the node may keep
+ * them and serve them badly.
+ */
 export function whenNodeStruggles(situation: Situation): TablePromise {
   return { ...whenNodeFails(situation), mustServe: !situation.isOnVictim };
 }
 
-/** A node hands over its slots and stops. */
+/** Returns a table's guarantees when a node hands over its slots and stops gracefully. */
 export function whenNodeStops({ table, isOnVictim }: Situation): TablePromise {
   return !isOnVictim || hasSpareReplica(table) ? UNDISTURBED : INTERRUPTED;
 }
@@ -92,7 +98,7 @@ export function whenNodeLosesPower(situation: Situation): TablePromise {
   const failed = whenNodeFails(situation);
   if (!isOnVictim || isGuarded(table)) return failed;
   if (table.replicas === 1) return { ...failed, loss: unsyncedLoss(situation) };
-  // Followers had all writes when the step began.
+  // Only this step's writes are at risk, because the followers had all earlier writes when the step began.
   return unsyncedLoss(situation) === "none" ? failed : { ...failed, loss: "recent" };
 }
 
@@ -100,7 +106,7 @@ export function whenAllLosePower(situation: Situation): TablePromise {
   return { ...INTERRUPTED, loss: unsyncedLoss(situation) };
 }
 
-/** A node's data are discarded. The table has another replica. */
+/** Returns a table's guarantees when a node loses all its data. Assumes that the table has another replica. */
 export function whenDiskIsLost({ table, isOnVictim }: Situation): TablePromise {
   return isOnVictim ? { ...INTERRUPTED, loss: isGuarded(table) ? "none" : "recent" } : UNDISTURBED;
 }

@@ -3,16 +3,18 @@
 export interface BatchLayout {
   readonly nodes: readonly string[];
   readonly maxUnavailable: number;
-  /** The nodes of each slot, or of a whole `Together` table, by a name for people. */
+  /** The nodes that hold each slot, or each whole `Together` table. The map's keys are labels for error messages. */
   readonly groups: ReadonlyMap<string, readonly string[]>;
 }
 
-/** @param isFirst no node has restarted for this change yet. */
+/**
+ * Returns the rules that this batch of restarting nodes breaks. @param isFirst whether it is the rolling restart's first batch.
+ */
 export function findBatchProblems(batch: readonly string[], layout: BatchLayout, isFirst = false): string[] {
   if (batch.length < 2) return [];
   const { nodes, maxUnavailable, groups } = layout;
   const shared = [...groups].filter(([, holders]) => holders.filter((node) => batch.includes(node)).length > 1);
-  // After one more node has failed, half of all nodes must be left to revoke its lease.
+  // Even if one more node fails, at least half of all nodes must remain, so that they can revoke the failed node's lease.
   const isMajorityLeft = nodes.length - batch.length - 1 >= nodes.length / 2;
   return [
     ...(isFirst ? ["the first node must go alone"] : []),

@@ -1,18 +1,21 @@
-/** A restore to a time after a wrong clock: it may be refused, and must then be exact by the store's clock. */
+/**
+ * Handles a restore to a time after a node's clock was skewed. The product may refuse that restore. A restore by the object
+ * store's clock (`clock: Store`) must then be exact.
+ */
 
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import { type Spec, valueAt, withField } from "../plan/setup.ts";
 import type { SeedVerdict } from "./verdict.ts";
 
 /**
- * Call it while no client writes and the store has every write.
- * @returns the function that gives the spec with which the restore is to run.
+ * Takes a restore point by the object store's clock. Call it while no client writes and the archive has every write.
+ * @returns a function that returns the spec for the restore, with `clock: Store` if the original spec is refused.
  */
 export async function markStoredMoment(
   { cluster, verdict }: { readonly cluster: SwarmCluster; readonly verdict: SeedVerdict },
   { spec, mayBeRefused }: { readonly spec: Spec; readonly mayBeRefused: boolean },
 ): Promise<() => Promise<Spec>> {
-  // The store's times may be whole seconds.
+  // Add a second, because the object store's timestamps may be rounded to whole seconds.
   const storedMs = Date.now() + 1000;
   await verdict.demand("archive", () => (Date.now() > storedMs ? [] : ["the second has not ended"]));
   const isRefused = async (): Promise<boolean> => {

@@ -1,12 +1,15 @@
-/** What a partial restore must leave in a live table. Pure. */
+/** Checks the keys that a partial restore leaves in a table that is in use. Pure. */
 
-/** The values that a key may end with: `live` existed before the restore, `client` was written after it, and null is deleted. */
+/**
+ * The acceptable final values of a key. `archived` is the restored value, `live` existed before the restore, `client` was written
+ * after the key was restored, and null means deleted.
+ */
 export type KeyFate = readonly ("archived" | "live" | "client" | null)[];
 
 export interface RestoredKeys {
   readonly fates: ReadonlyMap<string, KeyFate>;
   readonly values: ReadonlyMap<string, string | null>;
-  /** One more key is large. */
+  /** Whether the large list, which is restored in addition to the keys in `fates`, has all its elements. */
   readonly isLargeWhole: boolean;
   readonly workKeyTtls: readonly number[];
   /** What `pika restore` has printed. */

@@ -1,6 +1,6 @@
 /**
- * A restore that sends whole slots, during which a process is killed. The clients' tables are too small for that path, so this
- * check fills a table of its own before the archiver makes its base copy.
+ * Kills a process during a restore that copies whole slots instead of single keys. The clients' tables are too small for that
+ * code path, so this check fills a separate table before the archiver takes its base copy.
  */
 
 import type { Words } from "../../support/clients/resp-client.ts";
@@ -15,7 +15,7 @@ import type { Ground } from "./final-checks.ts";
 const SOURCE = "bulk";
 const COPY = "bulk-copy";
 const RESTORE = `restore-${COPY}`;
-/** About 20 MB, which compress to nearly nothing on the small disks. */
+/** This many keys make about 20 MB of data, which compresses well enough to fit on the small disks. */
 const KEY_COUNT = 2000;
 const TEXT = "x".repeat(1000);
 
@@ -28,7 +28,7 @@ const WRITES: readonly ((key: string, texts: readonly string[]) => Words)[] = [
   (key, texts) => ["ZADD", key, ...texts.flatMap((text, at) => [at, text])],
 ];
 
-/** @param program the launcher. */
+/** @param program the path of `bin/pika`. */
 export async function checkSlotCopies({ plan, cluster, verdict }: Ground, program: string): Promise<void> {
   verdict.stage = "whole slots";
   if (cluster.setup.cluster.featureLevel || cluster.version.localeCompare("0.5.0", "en", { numeric: true }) < 0)

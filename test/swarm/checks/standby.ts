@@ -30,7 +30,7 @@ export class Standby {
   readonly #dice: Dice;
   #spec: Spec;
 
-  /** @param program the launcher. */
+  /** @param program the path of `bin/pika`. */
   constructor(ground: Ground, plan: StandbyPlan, program: string) {
     this.#ground = ground;
     this.#plan = plan;
@@ -39,7 +39,7 @@ export class Standby {
     this.#spec = plan.spec;
   }
 
-  /** Creates it, and waits until it is filled. */
+  /** Creates the standby table, and waits until it is filled from the archive. */
   async start(): Promise<void> {
     const { cluster, verdict } = this.#ground;
     verdict.stage = "standby";
@@ -49,12 +49,12 @@ export class Standby {
     await this.#apply();
   }
 
-  /** Call it when a step's fault has begun. */
+  /** Kills the replicator in half of the steps. Call it after a step's fault has begun. */
   async disturb(scene: Scene): Promise<void> {
     if (this.#dice.chance(0.5)) await kill(scene, REPLICATOR);
   }
 
-  /** Call it after each step. */
+  /** Checks that the standby follows its source again and refuses writes. Call it after each step. */
   async watch(): Promise<void> {
     const { cluster, verdict } = this.#ground;
     await verdict.demand("following standby", async () => {
@@ -67,7 +67,10 @@ export class Standby {
     });
   }
 
-  /** @param wanted the sequences now. No client writes. */
+  /**
+   * Promotes the standby and compares it with its source. Call it while no client writes.
+   * @param wanted the current contents of the sequences.
+   */
   async finish(wanted: Contents): Promise<void> {
     const { plan, cluster, verdict } = this.#ground;
     const { source } = this.#plan;
@@ -79,7 +82,7 @@ export class Standby {
     for (const [key, numbers] of await readSequences(sequences, this.#setup, verdict))
       verdict.fail("standby", ...compareRestored(key, wanted.get(key) ?? [], numbers));
     const urls = [source, STANDBY_TABLE].map((table) => urlOf(tableSettings(this.#setup, table), clientPortOf(0)));
-    // Keys that expire in the source live on after `Shift` and `Drop`.
+    // Skip `pika compare` after `Shift` or `Drop`, because keys that have expired in the source then still exist in the standby.
     const isRetimed = this.#plan.promote.expiries === "Shift" || this.#plan.promote.expiries === "Drop";
     if (!isRetimed) verdict.fail("standby", ...listFailure("compare", await run(this.#program, ["compare", ...urls])));
     await verdict.expect("write to the promoted table", () => this.#write().then(() => []));
@@ -92,7 +95,7 @@ export class Standby {
     const { cluster, verdict } = this.#ground;
     const { source, promote, isByVerb } = this.#plan;
     const time = promote.time && new Date().toISOString();
-    // A named backup makes the archive reach the present.
+    // Create a named backup, which advances the archive to the current time.
     const { name } = tableSettings(cluster.setup, source);
     this.#demand("backup create", await cluster.pika("backup", "create", STANDBY_BACKUP, "--table", name, "--wait"));
     verdict.print(`promoting the standby by ${isByVerb ? "pika promote" : "its manifest"}`);
@@ -105,7 +108,7 @@ export class Standby {
       ];
       this.#demand("promote", await cluster.pika("promote", STANDBY_TABLE, ...flags));
     } else this.#spec = withField(this.#spec, "replicaOf.promote", withField(promote, "time", time));
-    // After the verb, this manifest lacks the promotion and must not undo it.
+    // If `pika promote` was used, this manifest has no `promote` field. Applying it must not undo the promotion.
     await this.#apply();
     const { standby } = await cluster.manager.table(STANDBY_TABLE);
     if (standby?.state !== "Promoted" || standby.shortfall) verdict.fail("promotion", JSON.stringify(standby));

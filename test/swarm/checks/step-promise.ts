@@ -1,4 +1,4 @@
-/** Combines the promises of everything that happens in a step: its fault, its edit, and pauses that the machine adds. Pure. */
+/** Computes a table's guarantees in a step, as the weakest of those for the fault, the edit, and any CPU starvation. Pure. */
 
 import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
@@ -6,11 +6,11 @@ import type { Step } from "../plan/plan.ts";
 import { applyEdit, clusterSettings, type Edit, type Setup, tableSettings } from "../plan/setup.ts";
 import { type Situation, type TablePromise, UNDISTURBED, weakest, whenNodeFails, whenNodeStops } from "./promises.ts";
 
-/** What the edit of a field may do to clients. Every other edit must go unnoticed. */
+/** The effects that editing a field may have on clients. Edits of fields without an `EditEffect` must not affect clients. */
 interface EditEffect {
-  /** Nodes that restart or leave. */
+  /** Returns the nodes that the edit restarts or removes. */
   hit?(before: Setup, after: Setup): string[];
-  /** For all tables if the field is the cluster's, and else for the edited table. */
+  /** Returns the guarantees during the edit. They apply to all tables for a cluster field, and otherwise to the edited table. */
   promise(situation: Situation): TablePromise;
   readonly errors?: readonly string[];
 }
@@ -31,11 +31,11 @@ const EDIT_EFFECTS: Readonly<Record<string, EditEffect>> = {
 
 export interface StepFacts {
   readonly step: Step;
-  /** Before the step's edit. */
+  /** The setup before the step's edit. */
   readonly setup: Setup;
   /** The tables that had a replica on the victim when the step began. */
   readonly onVictim: readonly string[];
-  /** The machine kept a process from running. */
+  /** Whether the overloaded test machine starved a process of CPU during the step. */
   readonly isStarved: boolean;
 }
 
@@ -51,7 +51,9 @@ export function listStepErrors({ fault, edit }: Step): string[] {
   return [...((FAULTS[fault] as Fault).errors ?? []), ...(effectOf(edit)?.errors ?? [])];
 }
 
-/** While an edit is in progress, a table has only what both its old and its new settings promise. */
+/**
+ * Returns the table's guarantees in the step. During an edit, only guarantees that both the old and the new settings give apply.
+ */
 export function promiseInStep(table: string, { step, setup, onVictim, isStarved }: StepFacts): TablePromise {
   const { edit } = step;
   const isEdited = edit !== undefined && (edit.table ?? table) === table;

@@ -1,4 +1,7 @@
-/** On a healthy cluster, a job that is pushed just after its blocked worker has closed stays in its queue. */
+/**
+ * Checks that a worker that disconnects during a blocking pop takes no job with it. On a healthy cluster, a job that is pushed
+ * just after the disconnect must stay in its queue.
+ */
 
 import type { RespClient } from "../../support/clients/resp-client.ts";
 import { keepsJob, QUEUE_KINDS } from "../../support/clients/stopping-workers.ts";
@@ -7,15 +10,18 @@ import { clientPortOf } from "../cluster/ports.ts";
 import type { Scene } from "../faults/fault.ts";
 import { clusterSettings, tableSettings } from "../plan/setup.ts";
 
-/** The key sorts after all split keys, as does the target of BLMOVE, which begins with a brace. So both are in one range. */
+/**
+ * The queue's key. Like the target key of BLMOVE, which begins with `{`, it sorts after all split keys, so both keys are
+ * in the same range.
+ */
 const QUEUE = "worker-queue";
 
-/** Stops a worker at each node, in a random pop of the step's table. Returns the losses. */
+/** Disconnects a worker at each node while it waits in a randomly chosen blocking pop. Returns a message for each lost job. */
 export async function stopWorkers({ cluster, step, dice, expect }: Scene): Promise<string[]> {
   const table = tableSettings(cluster.setup, step.table);
   const { nodeCount } = clusterSettings(cluster.setup);
   const losses: string[] = [];
-  // Such a table forwards no pops.
+  // Skip a table that redirects, because its nodes never forward a pop to another node.
   if (table.isRedirecting) return losses;
   for (let node = 0; node < nodeCount; node++) {
     const [kind, producerNode] = [dice.pick(QUEUE_KINDS), dice.nextBelow(nodeCount)];

@@ -1,4 +1,4 @@
-/** Collects the violations of a seed, and turns a wait that does not end into one. */
+/** Collects the violations of a seed. A wait that times out also counts as a violation. */
 
 import { delay, SystemClock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
@@ -7,14 +7,14 @@ import { waitFor } from "../../support/wait-for.ts";
 const clock = new SystemClock({ keepsAlive: true });
 const SHOWN_PER_CHECK = 3;
 
-/** Says what is still missing. An error that it throws counts as a problem. */
+/** Returns the reasons why a condition is not met yet, or an empty list. A thrown error also counts as a reason. */
 export type ListProblems = () => Promise<readonly string[]> | readonly string[];
 
-/** The later steps cannot run. The violation is recorded already. */
+/** Aborts a seed whose later steps cannot run. The violation has already been recorded when this is thrown. */
 export class Stuck extends Error {}
 
 export class SeedVerdict {
-  /** Each has the stage, the check and what is wrong. */
+  /** The violations so far, each as `<stage>: <check>: <problem>`. */
   readonly violations: string[] = [];
   stage = "start";
   readonly #patienceMs: number;
@@ -25,7 +25,7 @@ export class SeedVerdict {
     this.#write = write;
   }
 
-  /** Waits until there is no problem, and records a violation if that does not happen. @returns whether it happened. */
+  /** Polls until `listProblems` returns an empty list. On a timeout, records a violation and returns false. */
   async expect(what: string, listProblems: ListProblems): Promise<boolean> {
     const timeoutMs = this.#patienceMs;
     let problems: readonly string[] = [];
@@ -34,7 +34,7 @@ export class SeedVerdict {
       return problems.length === 0;
     };
     const timer = new AbortController();
-    // The second limit is for a question that is never answered.
+    // `waitFor` cannot time out while a call of `listProblems` hangs, so a second, longer timeout covers that case.
     const limit = delay(clock, 2 * timeoutMs, timer.signal).then(() => {
       problems = ["no answer"];
       return false;
@@ -45,12 +45,12 @@ export class SeedVerdict {
     return isMet;
   }
 
-  /** As `expect`, for what the later steps need. @throws Stuck */
+  /** Like `expect`, but for a condition that the later steps depend on. @throws Stuck on a timeout. */
   async demand(what: string, listProblems: ListProblems): Promise<void> {
     if (!(await this.expect(what, listProblems))) throw new Stuck();
   }
 
-  /** Does nothing without problems. */
+  /** Records the first few problems as violations of `check`. Does nothing if there are no problems. */
   fail(check: string, ...problems: readonly string[]): void {
     const more = problems.length > SHOWN_PER_CHECK ? [`and ${problems.length - SHOWN_PER_CHECK} more`] : [];
     for (const problem of [...problems.slice(0, SHOWN_PER_CHECK), ...more]) {
@@ -59,7 +59,9 @@ export class SeedVerdict {
     }
   }
 
-  /** Each line has the time of the processes' logs, and that of the operations. */
+  /**
+   * Prints a line with two timestamps: the wall time, as in the processes' logs, and the monotonic time, as in the operations.
+   */
   print(text: string): void {
     const seconds = (clock.monotonicMs() / 1000).toFixed(1).padStart(5);
     this.#write(`${new Date().toISOString().slice(11, 23)} ${seconds} s ${text}\n`);

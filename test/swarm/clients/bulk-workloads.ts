@@ -1,6 +1,6 @@
 /**
- * The workloads that keep their sequence in a list, and do something large before some of their appends.
- * They do it rarely, because the swarm's disks are small.
+ * Workloads that store their sequence in a list, and run a large operation before some of their appends. The large operations are
+ * rare, because the swarm's disks are small.
  */
 
 import { createHash } from "node:crypto";
@@ -9,9 +9,9 @@ import type { Decoded } from "../../support/clients/reply-decoder.ts";
 import type { RespClient, Words } from "../../support/clients/resp-client.ts";
 import { demand, list, type Place, scan, transact, twinOf, unless, type Workload } from "./workload.ts";
 
-/** Each large step precedes one in this many appends. */
+/** One in this many appends is preceded by a large operation. */
 const PERIOD = 40;
-/** Fields of 1,000 bytes, enough for two pieces. */
+/** The number of 1,000-byte fields that makes a hash larger than `PIECE_BYTES`, so that it moves between slots in two pieces. */
 export const FIELD_COUNT = Math.ceil((1.2 * PIECE_BYTES) / 1000);
 
 const CREATE_SCRIPT = `if redis.call('EXISTS', KEYS[1]) == 0 then
@@ -19,7 +19,7 @@ const CREATE_SCRIPT = `if redis.call('EXISTS', KEYS[1]) == 0 then
 end
 return redis.call('RPUSH', KEYS[1], ARGV[1])`;
 
-/** The two names of the hash, which are in different slots where the table allows that. */
+/** Returns the two keys between which the hash is renamed. They are in different slots if `place.spansSlots` is set. */
 const namesOf = (place: Place) => [`${place.key}:hash`, twinOf(place)] as const;
 
 /** Returns false if the source does not exist. */
@@ -27,7 +27,7 @@ async function rename(connection: RespClient, source: string, target: string): P
   return (await unless("no such key", connection.ask("RENAME", source, target))) !== undefined;
 }
 
-/** Returns whether the hash exists. @throws WrongReply if it is not whole. */
+/** Returns whether the hash exists. @throws WrongReply if any of its fields is missing or wrong. */
 async function checkHash(connection: RespClient, name: string): Promise<boolean> {
   const fields = Array.from({ length: FIELD_COUNT }, (_, index) => `${index + 1}`);
   const [length, values] = (await connection.askAll([
@@ -45,7 +45,10 @@ async function checkHash(connection: RespClient, name: string): Promise<boolean>
   return true;
 }
 
-/** The first append creates a large hash. Later ones rename it back and forth, and copy it. It is always whole under one name. */
+/**
+ * The first append creates a large hash. Some later appends rename it back and forth between two keys, or copy it. The hash must
+ * always be complete, and exist under exactly one of the two keys.
+ */
 const renamed: Workload = {
   async append(connection, place, value) {
     const [one, other] = namesOf(place);
@@ -80,10 +83,10 @@ const renamed: Workload = {
 };
 
 const PAGE = "p".repeat(60_000);
-/** 12 MB in each direction, which is more than the sockets hold. */
+/** This many copies of PAGE make 12 MB in each direction, which is more than the socket buffers hold. */
 const PAGE_COUNT = 200;
 
-/** A pipeline asks for large replies, goes on with large requests, and reads nothing until it has sent everything. */
+/** Sends a pipeline of commands with large replies, followed by large requests, and reads no reply until all of it is sent. */
 const unread: Workload = {
   async append(connection, place, value) {
     if (value % PERIOD === 0) {
@@ -95,7 +98,7 @@ const unread: Workload = {
       const reading = connection.askAll([...repeat("GET", page), ...repeat("LPOS", place.key, PAGE)]);
       socket.write("", () => socket.resume());
       const replies = await reading;
-      // A failover may have lost the page, and a follower may not have it yet.
+      // GET may return nil, because a failover can lose the key `page`, and a follower may not have it yet.
       const wrongAt = replies.findIndex((reply, at) => reply !== null && (at >= PAGE_COUNT || reply !== PAGE));
       demand(wrongAt < 0, `reply ${wrongAt} of an unread pipeline is wrong`);
     }
@@ -107,10 +110,10 @@ const unread: Workload = {
   since: "0.5.0",
 };
 
-/** The first appends take a hash beyond the size from which it gets write buffers. */
+/** The first 10 appends add 1,500 fields each, which makes the hash large enough to be stored with write buffers. */
 const FILL = { appends: 10, fields: 1500 };
 const ADDED_FIELDS = 4;
-/** Each append adds fields. Some also overwrite a recent one, or delete a recent and an old one. */
+/** Each append adds fields to the hash. Some appends also overwrite a recent field, or delete a recent and an old field. */
 const BUFFERED_SCRIPT = `local n = redis.call('RPUSH', KEYS[1], ARGV[1])
 local function lastOf(n) return ${FILL.fields} * math.min(n, ${FILL.appends}) + ${ADDED_FIELDS} * n end
 local last = lastOf(n)
@@ -131,7 +134,7 @@ function bufferedFieldsAfter(appendCount: number): Map<string, string> {
   return fields;
 }
 
-/** The list's length determines the whole content of a large hash. */
+/** Changes a large hash with each append. The expected content of the hash is computed from the length of the list. */
 const buffered: Workload = {
   async append(connection, { key }, value) {
     return Number(await connection.ask("EVAL", BUFFERED_SCRIPT, 2, key, `${key}:hash`, value));

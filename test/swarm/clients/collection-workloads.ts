@@ -4,7 +4,7 @@ import type { RespClient, Words } from "../../support/clients/resp-client.ts";
 import { findWrongSwings, swingCommand } from "../../support/clients/swinging-values.ts";
 import { demand, list, numbers, type Place, scan, transact, type Workload } from "./workload.ts";
 
-/** No wrong clock of a step reaches it. */
+/** An expiry time so far in the future that no skewed clock reaches it. */
 const FAR_MS = Date.UTC(2100, 0);
 const MAX_SHIFT_MS = 24 * 3600 * 1000;
 
@@ -17,10 +17,10 @@ function demandEqual(command: string, found: readonly string[], wanted: readonly
 }
 
 interface Collection {
-  /** The command that returns its size. */
+  /** The command that returns the collection's size, such as HLEN. */
   readonly count: string;
   add(name: string, value: number): Words;
-  /** @throws WrongReply unless it has exactly these numbers. */
+  /** @throws WrongReply unless the collection holds exactly the numbers in `all`. */
   check(connection: RespClient, name: string, all: readonly number[]): Promise<void>;
 }
 
@@ -41,7 +41,7 @@ function besideList({ count, add, check }: Collection): Workload {
   };
 }
 
-/** Long enough for the hash to outgrow its record. */
+/** Field values are long, so that the hash grows too large to be stored in a single record. */
 const fieldValueOf = (value: number) => `${value}`.repeat(150);
 const pairsOf = (flat: readonly string[]) =>
   flat.flatMap((field, at) => (at % 2 === 0 ? `${field}=${flat[at + 1]}` : []));
@@ -65,7 +65,7 @@ const set = besideList({
   },
 });
 
-/** Each write adds a field that expires at a far time of its own, and one that expires at once. */
+/** Each write adds two hash fields: one with a distinct expiry in the far future, and one that expires after 50 ms. */
 const expiringFields: Workload = {
   ...list,
   async append(connection, place, value) {
@@ -83,7 +83,7 @@ const expiringFields: Workload = {
     const name = collectionOf(place);
     const all = await list.readAll(connection, place);
     const fields = (await connection.ask("HKEYS", name)) as string[];
-    // This is no WrongReply, so the caller tries again.
+    // Throw a plain Error and not a WrongReply, so that the caller retries while the field may still expire.
     if (fields.some((field) => field.startsWith("brief-"))) throw new Error(`a field of ${name} does not expire`);
     demandEqual("HKEYS", fields, all);
     if (all.length === 0 || place.isRestored) return all;
@@ -94,13 +94,16 @@ const expiringFields: Workload = {
   },
 };
 
-/** A shift is the time since the promotion's moment, which a wrong clock may lengthen. */
+/**
+ * Whether a field has the right expiry under the promotion's `expiries` mode. `Shift` adds the time since the promotion's restore
+ * point. A skewed clock can lengthen that time, so any shift below MAX_SHIFT_MS is accepted.
+ */
 function isRightExpiry(foundMs: number, writtenMs: number, { expiries }: { readonly expiries?: unknown }): boolean {
   if (expiries === "Shift") return foundMs >= writtenMs && foundMs < writtenMs + MAX_SHIFT_MS;
   return foundMs === (expiries === "Drop" ? -1 : writtenMs);
 }
 
-/** Values of all types change their stored forms with every few writes. */
+/** Grows and shrinks values of all data types, so that their storage encoding changes every few writes. */
 const swinging: Workload = {
   ...list,
   async append(connection, { key }, value) {

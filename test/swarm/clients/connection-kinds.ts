@@ -1,16 +1,19 @@
-/** What a connection can be, one row each. A client has any subset of them. WATCH and blocking commands are workloads. */
+/**
+ * The options that a client's connection can have, such as RESP3, TLS or tracking. A client can have any subset of them. WATCH
+ * and blocking commands are covered by workloads instead.
+ */
 
 import { RespClient, type Words } from "../../support/clients/resp-client.ts";
 import { type ClusterSettings, LOCAL_USER, type TableSettings, USER } from "../plan/setup.ts";
 
 export interface ConnectionKind {
-  /** What is sent after the logins. */
+  /** Returns the commands to send after logging in. */
   commands(table: TableSettings): readonly Words[];
-  /** The manual allows its reads to be stale. */
+  /** Whether the manual allows stale reads on such a connection. */
   readonly mayReadStale?: true;
-  /** The client repeats a read only after an invalidation. */
+  /** Whether the client caches the result of a read, and reads again only after an invalidation message. */
   readonly caches?: true;
-  /** The first release that supports it. */
+  /** The first release that supports this kind of connection. */
   readonly since?: string;
 }
 
@@ -24,9 +27,9 @@ export const CONNECTION_KINDS = {
     ],
     caches: true,
   },
-  /** Where TLS is required, every connection has it. */
+  /** Uses TLS if `tls.mode` is Preferred. If it is Required, all connections use TLS regardless of this kind. */
   tls: { commands: () => [] },
-  // The remaining kinds choose the logins, in `listLogins`.
+  // The remaining kinds only change how the client logs in. See `listLogins`.
   user: { commands: () => [] },
   "local-reads": { commands: () => [], mayReadStale: true, since: "0.6.0" },
   "combined-password": { commands: () => [], since: "0.6.0" },
@@ -50,12 +53,15 @@ export function connect(
   return RespClient.connect(port, hasTls ? { tls: {} } : {});
 }
 
-/** How the verbs of `pika` reach the table at a node. */
+/** Returns the URL with which `pika` commands such as `import` and `compare` reach the table on the given port. */
 export function urlOf({ name, password = "any", tlsMode }: TableSettings, port: number): string {
   return `${tlsMode === "Required" ? "rediss" : "redis"}://${name}:${password}@127.0.0.1:${port}`;
 }
 
-/** A connection logs in as the table, and then as each user that its kinds name and the table has. The last login counts. */
+/**
+ * Returns the login commands of a connection. It first logs in as the table, and then as each user that its kinds ask for and
+ * that the table has. The last login is the one that stays in effect.
+ */
 export function listLogins({ table, kinds }: Pick<Login, "table" | "kinds">): Words[] {
   const { name, password = "any", userPassword, localUserPassword } = table;
   const logins: [login: string, password: string][] = [[name, password]];

@@ -1,6 +1,6 @@
 /**
- * One heavy write that is in flight when a step's fault begins, one row each. Afterwards it must have happened once or not at all.
- * Errands have a database of their own.
+ * Defines the errands. An errand is one heavy write that is in flight when a step's fault begins. Afterwards the write must have
+ * been applied exactly once or not at all. Errands use a separate numbered database.
  */
 
 import { createHash } from "node:crypto";
@@ -10,19 +10,22 @@ import { KEY_LETTERS } from "../plan/fields.ts";
 import { type Place, transact, twinOf } from "./workload.ts";
 
 export interface ErrandPlace extends Place {
-  /** The size of a large value. */
+  /** The size of the large value that the errand writes. */
   readonly sizeBytes: number;
-  /** The table's DBSIZE may be too high. */
+  /** Whether the table has approximate key counts, so that DBSIZE may be too high. */
   readonly isApproximate?: true;
 }
 
 export interface Errand {
-  /** What is written and replicated before the fault. */
+  /** Returns the commands that create the initial data. They are executed and replicated before the fault. */
   prepare(place: ErrandPlace): Words[];
   command(place: ErrandPlace): Words;
-  /** `before`, `after`, `partial` for a command that runs slot by slot, or else what is wrong. */
+  /**
+   * Reads the data and returns `before` or `after`, depending on whether the command was applied. Returns `partial` if a command
+   * that runs slot by slot was applied to only some slots. Any other string describes corrupt data.
+   */
   inspect(connection: RespClient, place: ErrandPlace): Promise<string>;
-  /** The first release that can run it. Such an errand does not run while the feature level is held. */
+  /** The first release that can run the errand. An errand with this field is skipped if the feature level is pinned. */
   readonly since?: string;
 }
 
@@ -41,7 +44,7 @@ const largeValue: Errand = {
   },
 };
 
-/** Where the table allows it, the list moves to another slot, in pieces. */
+/** Renames a large list. If `spansSlots` is set, the new key is in another slot, so the list is moved in several pieces. */
 const largeRename: Errand = {
   prepare: (place) => [["RPUSH", place.key, "first", noiseOf(place), "last"]],
   command: (place) => ["RENAME", place.key, twinOf(place)],
@@ -57,7 +60,7 @@ const largeRename: Errand = {
 
 export const MEMBER_COUNT = 10_000;
 
-/** The union is also a source, so each execution adds 1 to every score. */
+/** The destination of ZUNIONSTORE is also one of its sources, so each execution adds 1 to every score. */
 const longUnion: Errand = {
   prepare(place) {
     const members = Array.from({ length: MEMBER_COUNT }, (_, index) => `member-${index}`);
@@ -83,7 +86,7 @@ export const WIDE_KEY_COUNT = 2000;
 
 const wideKeysOf = (place: Place) => Array.from({ length: WIDE_KEY_COUNT }, (_, index) => `${twinOf(place)}:${index}`);
 
-/** The values together are as large as a large value, so a node with a small cache must read the keys from its disk. */
+/** Deletes many keys with one DEL. Their values add up to `sizeBytes`, so a node with a small cache must read them from disk. */
 const wideDelete: Errand = {
   prepare(place) {
     const value = noiseOf({ ...place, sizeBytes: Math.ceil(place.sizeBytes / WIDE_KEY_COUNT) });
@@ -110,10 +113,10 @@ const flush: Errand = {
   },
 };
 
-/** They are fewer than one call deletes, and lie in all ranges. */
+/** The keys that the errand `pattern-sweep` deletes. They cover all key ranges, and are few enough for one call to delete. */
 export const SWEPT_KEYS = KEY_LETTERS.flatMap((letter) => [1, 2, 3].map((index) => `${letter}:old:${index}`));
 
-/** The set has another type and the last string another name, so both must stay. */
+/** PKPATTERNMATCHDEL must keep two keys: `b:old:set` is not a string, and `b:new` does not match the pattern. */
 const patternSweep: Errand = {
   prepare: () => [...SWEPT_KEYS.map((key) => ["SET", key, 1]), ["SADD", "b:old:set", 1], ["SET", "b:new", 1]],
   command: () => ["PKPATTERNMATCHDEL", "?:old:*", "string"],

@@ -15,10 +15,13 @@ import { logIn } from "./connection-kinds.ts";
 import { explain } from "./load.ts";
 
 const clock = new SystemClock();
-/** A node treats a close after 2 s as a timeout. A failover of a silent leader takes a little longer. */
+/**
+ * The clients' timeouts. A node treats a connection that closes after waiting 2 s as a client timeout. The failover of an
+ * unresponsive leader takes a little longer than that.
+ */
 const TIMEOUTS_MS = [1000, 2100, 2100, 3000];
 const PAUSE_MS = 250;
-/** Every cluster has these nodes. */
+/** The nodes that the clients connect to. Every cluster has at least these three. */
 const NODES = [0, 1, 2];
 
 interface Counter {
@@ -44,7 +47,7 @@ const COUNTERS: readonly ((key: string) => Counter)[] = [
   }),
 ];
 
-/** The clients of one step. They write to the step's table. */
+/** The counter clients of one step. They write to the table that the step targets. */
 export class ImpatientClients {
   readonly #scene: Scene;
   readonly #counters: readonly Counter[];

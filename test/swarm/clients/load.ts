@@ -1,6 +1,6 @@
 /**
- * The clients of a plan. Each has one connection and one sequence, and records every operation. Like an application's client, it
- * follows MOVED and reconnects when its connection is closed, but not after an error reply.
+ * Runs the clients of a plan. Each client has one connection and one sequence, and records every operation. Like a real Redis
+ * client, it follows MOVED and reconnects when its connection closes, but keeps the connection after an error reply.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -20,31 +20,34 @@ const RECONNECT_MS = 250;
 /** A client sends its operations in bursts, with up to this pause between two bursts. */
 const LONGEST_PAUSE_MS = 1000;
 const BURST_SHARE = 0.5;
-/** A client that pauses checks this often whether it is awaited. */
+/** A sleeping client checks at this interval whether the test is waiting for it (`isAwaited`). */
 const NAP_MS = 100;
-/** A busy client shortens a pipeline that takes longer. On a starved machine, a deep one could outlast the test's patience. */
+/**
+ * A busy client halves its pipeline depth if a pipeline takes longer than this. On an overloaded machine, a deep pipeline could
+ * otherwise exceed the test's timeout.
+ */
 const SLOW_PIPELINE_MS = 150;
 
 interface Client extends ClientPlan {
   readonly place: Sequence;
   readonly mayReadStale: boolean;
   readonly caches: boolean;
-  /** Where it connects next, and where it is connected. */
+  /** The number of the node that the client is connected to, or will connect to next. */
   at: number;
   connection: RespClient | undefined;
-  /** What it has read, and the connection's count of invalidations before that read. */
+  /** The value that a tracking client has cached, and how many invalidations its connection had received before that read. */
   cached: { readonly value: number; readonly invalidationCount: number } | undefined;
   isBusy: boolean;
   isAwaited: boolean;
-  /** When it sent the last operation that succeeded. A client that writes counts only writes. */
+  /** When the client sent its last successful operation. For a client that writes, only writes count. */
   servedMs: number;
   problem: string;
 }
 
 export class Load {
-  /** In the order of their ends. */
+  /** The recorded operations, in the order in which they ended. */
   operations: SwarmOperation[] = [];
-  /** The busy clients are as slow as the others. */
+  /** While this is true, the busy clients stop pipelining and run at the pace of the others. */
   isCalm = false;
   readonly #clients: readonly Client[];
   readonly #setup: () => Setup;
@@ -53,7 +56,7 @@ export class Load {
   #isStopped = false;
   #lastValue = 10 ** (DIGITS - 1);
 
-  /** @param setup the present one, which has the passwords. */
+  /** @param setup returns the current setup, from which the clients take their passwords. */
   constructor(plan: Pick<Plan, "seed" | "sequences" | "clients">, setup: () => Setup) {
     this.#setup = setup;
     this.#dice = new Dice(plan.seed);
@@ -87,7 +90,7 @@ export class Load {
     for (const { connection } of this.#clients) connection?.close();
   }
 
-  /** The clients of these tables finish their operations and keep their connections. */
+  /** Pauses the clients of these tables. They finish their current operations, and keep their connections open. */
   pause(tables: readonly string[]): void {
     for (const client of this.#clients) if (tables.includes(client.place.table)) this.#paused.add(client);
   }
@@ -98,8 +101,9 @@ export class Load {
   }
 
   /**
-   * Connects one more writer to the node for each sequence whose clients run. The connections last until the node ends.
-   * @returns the function that makes each of these writers append one number.
+   * Connects an extra writer to `node` for each sequence whose clients are not paused. These connections stay open until
+   * the node's process ends.
+   * @returns a function that makes each of the extra writers append one number.
    */
   async addWritersAt(node: number): Promise<() => void> {
     const running = this.#clients.filter((client) => !this.#paused.has(client));
@@ -126,8 +130,8 @@ export class Load {
   }
 
   /**
-   * The clients that have had no success since that time. They cut their pauses short.
-   * @param isWanted selects them by table and node.
+   * Lists the clients with no successful operation sent since `sinceMs`, and wakes them from their sleep.
+   * @param isWanted filters the clients by table and node.
    */
   listUnserved(sinceMs: number, isWanted: (table: string, node: number) => boolean = () => true): string[] {
     const unserved = this.#clients.filter(({ servedMs, place, at }) => servedMs < sinceMs && isWanted(place.table, at));
@@ -135,7 +139,7 @@ export class Load {
     return unserved.map((client) => `${describe(client)}: ${client.problem || "no reply"}`);
   }
 
-  /** The values that tracking clients would use now without asking. */
+  /** Lists the values that tracking clients would currently serve from their client-side caches. */
   listCached(): CachedRead[] {
     return this.#clients.flatMap((client) =>
       hasValidCache(client)
@@ -164,7 +168,10 @@ export class Load {
     }
   }
 
-  /** A pipeline has one read, because many concurrent reads make the search for a linearization exponential. */
+  /**
+   * Chooses the reads and writes of the next pipeline. A client that does both sends only one read in a pipeline, because many
+   * concurrent reads make the linearizability check take exponential time.
+   */
   #chooseKinds({ role, isAwaited }: Client, depth: number): Kind[] {
     if (role !== "both") return Array.from({ length: depth }, () => (role === "writer" ? "write" : "read"));
     if (depth === 1) return [isAwaited || this.#dice.chance(0.6) ? "write" : "read"];
@@ -180,13 +187,13 @@ export class Load {
       return await logIn(clientPortOf(client.at), login);
     } catch (error) {
       client.problem = (error as Error).message;
-      // A cluster client asks another node when the one that it was sent to is down.
+      // Like a Redis Cluster client, try the next node if the node that MOVED pointed to is down.
       if (login.table.isRedirecting) client.at++;
       return undefined;
     }
   }
 
-  /** Sends the operations at once. @returns whether all succeeded. */
+  /** Sends the operations as one pipeline. Returns whether all of them succeeded. */
   async #operate(client: Client, kinds: readonly Kind[]): Promise<boolean> {
     client.connection ??= await this.#connect(client);
     const { connection, place, at, mayReadStale } = client;
@@ -201,7 +208,8 @@ export class Load {
       const result = await this.#ask(client, connection, value).catch(explain);
       if (result.outcome === "done" && (kind === "write" || client.role === "reader")) client.servedMs = sentMs;
       const isConflict = result.outcome === "refused" && result.error === undefined && result.movedTo === undefined;
-      // A compare-and-set can lose every race to a client at the leader. It counts as served if such a rival is.
+      // A compare-and-set can lose every race against a client that is connected directly to the leader. After a conflict, the
+      // client therefore counts as served if another writer of the sequence is served.
       if (isConflict) client.servedMs = Math.min(sentMs, this.#findLastWriteMs(place));
       client.problem = result.error ?? (isConflict ? "its write was not executed" : "");
       this.operations.push({
@@ -223,7 +231,8 @@ export class Load {
     const results = await Promise.all(recording);
     const movedTo = results.findLast((result) => result.movedTo !== undefined)?.movedTo;
     const isDone = results.every(({ outcome }) => outcome === "done");
-    // A connection that the node has closed while it was idle must show in the next operation.
+    // Do not replace a closed connection after a success. If the node closes an idle connection, the next operation must fail on
+    // it, so that the checks see the close.
     if (movedTo !== undefined || connection.socket.writableEnded || (!isDone && !connection.isOpen)) {
       connection.close();
       Object.assign(client, { connection: undefined, cached: undefined, at: movedTo ?? at });
@@ -236,7 +245,7 @@ export class Load {
     return Math.max(...writers.map(({ servedMs }) => servedMs));
   }
 
-  /** @param value what to append; 0 for a read. */
+  /** Runs one operation of the client's workload. @param value the number to append, or 0 for a read. */
   async #ask(client: Client, connection: RespClient, value: number): Promise<Result> {
     const workload = WORKLOADS[client.place.workload];
     if (value !== 0) {
@@ -254,7 +263,7 @@ type Kind = SwarmOperation["kind"];
 type Result = Pick<SwarmOperation, "outcome"> &
   Partial<Pick<SwarmOperation, "length" | "value" | "error" | "isWrong">> & { readonly movedTo?: number };
 
-/** What the failure of an operation says about its outcome. */
+/** Classifies the error of a failed operation: the operation was refused, its outcome is unknown, or the connection broke. */
 export function explain(error: Error): Result {
   if (error instanceof WrongReply) return { outcome: "unknown", error: error.message, isWrong: true };
   if (!(error instanceof ReplyError)) return { outcome: "broken", error: error.message };

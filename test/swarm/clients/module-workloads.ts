@@ -5,7 +5,7 @@ import type { Decoded } from "../../support/clients/reply-decoder.ts";
 import { type RespClient, WrongReply } from "../../support/clients/resp-client.ts";
 import { demand, numbers, transact, unless, type Workload } from "./workload.ts";
 
-/** Text behind the numbers, which every append moves. It spans many pages. */
+/** 80 kB of text that follows the array in the JSON document, so every append shifts it. It spans many storage pages. */
 const LARGE_TAIL = createHash("shake128", { outputLength: 40_000 }).update("tail").digest("hex");
 
 interface Document {
@@ -30,7 +30,7 @@ function parseMatches<Match>(reply: Decoded): Match[] {
 const readLast: Workload["readLast"] = async (connection, { key }) =>
   parseMatches<number>(await connection.ask("JSON.GET", key, "$.numbers[-1]"))[0] ?? 0;
 
-/** A transaction creates a small document, appends to its array and counts in another member. */
+/** Each write is a transaction that creates a small document if needed, appends to its array, and increments its `count`. */
 const json: Workload = {
   async append(connection, { key }, value) {
     const [, lengths] = await transact(
@@ -51,7 +51,10 @@ const json: Workload = {
   needsLevel4: true,
 };
 
-/** Single commands edit a large document, so they can run in steps. An append that finds no document only creates it. */
+/**
+ * Edits a large document outside a transaction, so that the node can execute each command in several steps. If the document does
+ * not exist, an append only creates it and adds no number.
+ */
 const largeJson: Workload = {
   async append(connection, { key }, value) {
     const lengths = await unless("key that doesn't exist", connection.ask("JSON.ARRAPPEND", key, "$.numbers", value));
@@ -69,14 +72,19 @@ const largeJson: Workload = {
   needsLevel4: true,
 };
 
-/** The filter starts tiny and grows by two layers within a seed. A false positive adds nothing, so both counts stay equal. */
+/**
+ * Adds a number to a Bloom filter and to a list. The filter starts tiny, so that it grows by two layers within a seed. After a
+ * false positive the script adds to neither, so the filter's count always equals the list's length.
+ */
 const INSERT_SCRIPT = `local added = redis.call('BF.INSERT', KEYS[1], 'CAPACITY', 4, 'ERROR', '0.000001', 'EXPANSION', 32, 'ITEMS', ARGV[1])[1]
 if added == 0 then return 0 end
 return redis.call('RPUSH', KEYS[2], ARGV[1])`;
 
 const itemsOf = (key: string) => `${key}:items`;
 
-/** A filter cannot list its items, so a script also appends each one to a list. The filter must have exactly those. */
+/**
+ * A Bloom filter cannot list its items, so each item is also appended to a list. The filter must hold exactly the list's items.
+ */
 const bloom: Workload = {
   append: async (connection, { key }, value) =>
     Number(await connection.ask("EVAL", INSERT_SCRIPT, 2, key, itemsOf(key), value)) || undefined,

@@ -1,4 +1,4 @@
-/** Reads whole sequences, each on a connection of its own. */
+/** Reads the full contents of sequences, using a new connection for each sequence. */
 
 import { WrongReply } from "../../support/clients/resp-client.ts";
 import type { Contents } from "../checks/episode.ts";
@@ -9,7 +9,7 @@ import { type Setup, type TableSettings, tableSettings } from "../plan/setup.ts"
 import { logIn } from "./connection-kinds.ts";
 import { WORKLOADS } from "./workloads.ts";
 
-/** @throws Stuck if one cannot be read, or its parts contradict each other. */
+/** @throws Stuck if a sequence cannot be read, or if its keys contradict each other. */
 export async function readSequences(
   sequences: readonly Sequence[],
   setup: Setup,
@@ -28,7 +28,10 @@ export async function readSequences(
   return contents;
 }
 
-/** @returns the numbers, or how the replies contradict each other. @throws Error for a failure that may pass. */
+/**
+ * Returns the sequence's numbers, or a message if the replies contradict each other.
+ * @throws Error for a failure that may be temporary.
+ */
 async function readSequence(
   sequence: Sequence,
   table: TableSettings,

@@ -11,7 +11,9 @@ import { WORKLOADS } from "./workloads.ts";
 const clock = new SystemClock();
 const RECONNECT_MS = 250;
 
-/** They reconnect until the process ends. @returns a list that gets an entry for each of their connections. */
+/**
+ * Starts the subscribers, which reconnect until the test process exits. The returned list grows by an entry for each connection.
+ */
 export function startSubscribers(sequences: readonly Sequence[], setup: () => Setup): readonly Subscription[] {
   const subscriptions: Subscription[] = [];
   const listen = async ({ table, key }: Sequence, node: number) => {

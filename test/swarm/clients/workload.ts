@@ -1,4 +1,4 @@
-/** What a workload provides, and what workloads share to send commands and check replies. */
+/** The `Workload` interface, and the functions that workloads share for sending commands and checking replies. */
 
 import { type Decoded, isErrorReply } from "../../support/clients/reply-decoder.ts";
 import { ReplyError, type RespClient, type Words, WrongReply } from "../../support/clients/resp-client.ts";
@@ -7,33 +7,37 @@ import { ReplyError, type RespClient, type Words, WrongReply } from "../../suppo
 export interface Place {
   readonly key: string;
   readonly spansSlots: boolean;
-  /** It is read in a restored table, whose expiries may be shifted or dropped. */
+  /** Set when the sequence is read from a restored table, in which expiries may have been shifted or dropped. */
   readonly isRestored?: true;
-  /** The `promote.expiries` of a promoted standby. */
+  /** Set when the sequence is read from a promoted standby, to the value of its `promote.expiries`. */
   readonly expiries?: unknown;
 }
 
-/** Each function throws what the connection throws, and `WrongReply` for a reply that contradicts itself. */
+/**
+ * A way to store a sequence of numbers. Each method passes on connection errors, and throws `WrongReply` for inconsistent data.
+ */
 export interface Workload {
-  /** @returns the new length, or undefined if the write was not executed although there was no error. */
+  /**
+   * Appends `value`. Returns the new length, or undefined if the write was skipped without an error, as after a WATCH conflict.
+   */
   append(connection: RespClient, place: Place, value: number): Promise<number | undefined>;
-  /** @returns 0 for an empty sequence. */
+  /** Returns the last number, or 0 for an empty sequence. */
   readLast(connection: RespClient, place: Place): Promise<number>;
-  /** Runs while nobody writes. */
+  /** Returns all numbers. It is called only while no client writes. */
   readAll(connection: RespClient, place: Place): Promise<number[]>;
-  /** Every write invalidates what `readLast` has read, so a tracking client can cache it. */
+  /** Whether a tracking client can cache the result of `readLast`. This requires that every write invalidates it. */
   readonly isCacheable?: true;
-  /** Each operation is one small request, so a busy client can pipeline many. */
+  /** Whether each operation is one small request, so that a busy client can pipeline many. */
   readonly isLight?: true;
-  /** A write publishes its number, on the channel that is named like the key. */
+  /** Whether each write also publishes its number, on a channel with the same name as the key. */
   readonly publishes?: true;
-  /** A node with a memory limit may refuse it. */
+  /** Whether the workload needs so much memory that a node with a memory limit may refuse its commands. */
   readonly needsMemory?: true;
-  /** Its data expire `EXPIRY_MS` after the last write. */
+  /** Whether the workload's keys expire `EXPIRY_MS` after the last write. */
   readonly expires?: true;
-  /** Its commands need feature level 4 or higher, so it cannot run while the level is held. */
+  /** Whether the workload needs feature level 4 or higher, so that it cannot run if the feature level is pinned. */
   readonly needsLevel4?: true;
-  /** The first release that can run it, if that is later than its feature level says. */
+  /** The first release that can run the workload. Default: 0.4.0 with `needsLevel4`, and otherwise any release. */
   readonly since?: string;
 }
 
@@ -43,7 +47,10 @@ export function demand(isRight: boolean, what: string): void {
   if (!isRight) throw new WrongReply(what);
 }
 
-/** The replies of the commands, run in MULTI and EXEC; null if a watched key has changed. @throws ReplyError for any error. */
+/**
+ * Runs the commands in MULTI and EXEC. Returns their replies, or null if a watched key has changed.
+ * @throws ReplyError for any error reply, including one inside the reply of EXEC.
+ */
 export async function tryTransaction(connection: RespClient, ...commands: Words[]): Promise<Decoded[] | null> {
   const results = (await connection.askAll([["MULTI"], ...commands, ["EXEC"]])).at(-1) as Decoded[] | null;
   const failed = results?.find(isErrorReply);
@@ -57,7 +64,7 @@ export async function transact(connection: RespClient, ...commands: Words[]): Pr
   return results ?? [];
 }
 
-/** Undefined in place of an error reply that contains `text`. */
+/** Returns the reply, or undefined if the reply is an error that contains `text`. Other errors are thrown. */
 export async function unless<T>(text: string, reply: Promise<T>): Promise<T | undefined> {
   try {
     return await reply;
@@ -67,7 +74,7 @@ export async function unless<T>(text: string, reply: Promise<T>): Promise<T | un
   }
 }
 
-/** All pages of SCAN, HSCAN or SSCAN. */
+/** Iterates SCAN, HSCAN or SSCAN to the end, and returns the elements of all pages. */
 export async function scan(connection: RespClient, command: Words, ...options: Words): Promise<string[]> {
   const pages: string[][] = [];
   let cursor = "0";
@@ -79,7 +86,7 @@ export async function scan(connection: RespClient, command: Words, ...options: W
   return pages.flat();
 }
 
-/** A second key, in another slot or range where the table allows that. */
+/** Returns a second key for the sequence. If `spansSlots` is set, the key has no hash tag and lies in another slot or range. */
 export const twinOf = ({ key, spansSlots }: Place) => (spansSlots ? `z:${key.replace(/[{}]/g, "")}` : `${key}:twin`);
 
 export const list: Workload = {

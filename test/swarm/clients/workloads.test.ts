@@ -13,7 +13,7 @@ import { WORKLOADS, type WorkloadName } from "./workloads.ts";
 const PLACE = { key: "k", spansSlots: false };
 const QUEUED = "+QUEUED\r\n";
 
-/** Each batch of commands gets the next of the answers. */
+/** Connects to a fake server that replies to each batch of commands with the next string of `answers`. */
 async function connectTo(...answers: string[]): Promise<RespClient> {
   const server = createServer((socket) => socket.on("data", () => socket.write(answers.shift() ?? "")));
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -13,9 +13,9 @@ import { demand, list, numbers, scan, transact, tryTransaction, twinOf, unless, 
 
 /** All numbers have this many digits. */
 export const DIGITS = 7;
-/** Longer than any seed, and shorter than a clock step. */
+/** A TTL that is longer than any seed runs, but shorter than the jump that the fault `clock` gives a node's clock. */
 export const EXPIRY_MS = 30 * 60_000;
-/** RocksDB keeps such a value in a blob file. */
+/** A value size at which RocksDB stores the value in a blob file. */
 const LARGE_BYTES = 3000;
 
 const string: Workload = {
@@ -27,7 +27,7 @@ const string: Workload = {
   isCacheable: true,
 };
 
-/** A compare-and-set. Its read must still be true at EXEC. */
+/** A compare-and-set with WATCH. If EXEC succeeds, the list must still have had the length that was read after WATCH. */
 const watch: Workload = {
   ...list,
   async append(connection, { key }, value) {
@@ -90,7 +90,7 @@ const valuesOf = (entries: Decoded | undefined) =>
 const entriesOf = (key: string, reply: Decoded | undefined) =>
   ((reply instanceof Map ? reply.get(key) : (reply as Decoded[][] | null)?.[0]?.[1]) ?? []) as StreamEntry[];
 
-/** Its read blocks, so a nil says that the stream is empty. */
+/** Reads with XREAD BLOCK from id 0, so a nil reply means that the stream is empty. */
 const stream: Workload = {
   append: async (connection, { key }, value) =>
     Number((await transact(connection, ["XADD", key, "*", "n", value], ["XLEN", key]))[1]),
@@ -106,7 +106,10 @@ redis.call('XADD', KEYS[1], '*', 'n', ARGV[1])
 return redis.call('XLEN', KEYS[1])`;
 const ACK_SCRIPT = "return redis.call('INCRBY', KEYS[2], redis.call('XACK', KEYS[1], 'g', ARGV[1]))";
 
-/** Readers consume the stream in a group, and acknowledge and count the even numbers. No entry is skipped or delivered twice. */
+/**
+ * Readers consume the stream in a consumer group, and acknowledge and count the even numbers. No entry may be
+ * skipped or delivered twice.
+ */
 const group: Workload = {
   append: async (connection, { key }, value) => Number(await connection.ask("EVAL", GROUP_SCRIPT, 1, key, value)),
   async readLast(connection, { key }) {
@@ -142,7 +145,10 @@ const LIBRARY = `#!lua name=swarm
 redis.register_function('append', function(keys, args) return redis.call('RPUSH', keys[1], args[1]) end)
 redis.register_function{function_name='all', flags={'no-writes'}, callback=function(keys) return redis.call('LRANGE', keys[1], 0, -1) end}`;
 
-/** A writer that misses the library loads it. Nobody loads it into a restored table or a standby, which must have it too. */
+/**
+ * Appends with FCALL. A writer loads the function library if it is missing. Nothing loads the library into a restored table or a
+ * standby, so reading there checks that it was copied with the data.
+ */
 const functionCall: Workload = {
   ...list,
   async append(connection, { key }, value) {
@@ -162,7 +168,10 @@ const published: Workload = {
   publishes: true,
 };
 
-/** A writer half-closes behind its commands, as `nc` does. One of them is a blocking pop that finds data. All must be answered. */
+/**
+ * The writer sends three commands and then half-closes its connection, as `nc` does. The second command is a BLPOP that finds
+ * data. All three must be answered.
+ */
 const halfClosed: Workload = {
   ...list,
   async append(connection, { key }, value) {
@@ -176,7 +185,10 @@ const halfClosed: Workload = {
   since: "0.5.0",
 };
 
-/** Readers block until they can move an element to a second list. The sequence is that list, followed by the queue. */
+/**
+ * Writers push to a queue, and readers move its elements to a second list with BLMOVE. The whole sequence is the second list
+ * followed by the queue.
+ */
 const queue: Workload = {
   async append(connection, { key }, value) {
     const [waiting, done] = await transact(connection, ["RPUSH", key, value], ["LLEN", `${key}:done`]);
@@ -205,7 +217,7 @@ function decodeLarge(reply: Decoded): number {
   return value;
 }
 
-/** A large value under a new key for each number, and a counter. SCAN and KEYS must find exactly these keys. */
+/** Stores each number in a large value under a new key, and counts the keys. SCAN and KEYS must find exactly these keys. */
 const keys: Workload = {
   append: async (connection, { key }, value) =>
     Number(await connection.ask("EVAL", NEW_KEY_SCRIPT, 1, key, largeValue(value))),
@@ -230,8 +242,9 @@ const keys: Workload = {
 };
 
 /**
- * Some writers first create strings and delete them by a pattern. The list matches too, and only its type saves it.
- * Other writers and failovers change how many strings there are, so the errand `pattern-sweep` checks that none is left.
+ * Some appends first create strings and delete them with PKPATTERNMATCHDEL. The pattern also matches the sequence's list, which
+ * must survive because it is not a string. Other writers and failovers change the number of strings, so this workload cannot
+ * check that all are deleted. The errand `pattern-sweep` checks that.
  */
 const patternDelete: Workload = {
   ...list,
@@ -240,7 +253,7 @@ const patternDelete: Workload = {
     if (value % 4 === 0) {
       const max = value % 8 === 0 ? 2 : 100;
       await connection.ask("MSET", ...["a", "b", "c"].flatMap((name) => [`${key}:${name}`, value]));
-      // Some of the swarm's users may not write all keys.
+      // Ignore NOPERM, because some of the swarm's users lack access to all keys.
       const count = await unless("NOPERM", connection.ask("PKPATTERNMATCHDEL", `${key}*`, "string", max));
       demand(Number(count ?? 0) <= max, `PKPATTERNMATCHDEL deleted ${count} keys, and its max was ${max}`);
     }
@@ -251,7 +264,10 @@ const patternDelete: Workload = {
 };
 
 const SHADOW_COUNT = 200;
-/** Every fifth overwrite is deleted at once, which must also delete the value that it has replaced without reading it. */
+/**
+ * Appends a number and overwrites a string. Every fifth overwrite is followed by DEL. The old value must not reappear then, even
+ * if SET replaced it without reading it.
+ */
 const OVERWRITE_SCRIPT = `local length = redis.call('RPUSH', KEYS[1], ARGV[1])
 local shadow = KEYS[1] .. ':' .. length % ${SHADOW_COUNT}
 redis.call('SET', shadow, ARGV[2])
@@ -259,7 +275,10 @@ if ARGV[1] % 5 == 0 then redis.call('DEL', shadow) end
 return length`;
 const shadowValue = (value: number) => (value % 3 === 0 ? largeValue(value) : `${value}`);
 
-/** Each number also replaces one of many strings, in turn. In a table with `keyCount: Approximate`, that can be a blind write. */
+/**
+ * Each append also overwrites one of SHADOW_COUNT strings, in rotation. In a table with `keyCount: Approximate`, the node may do
+ * that without reading the old value (a blind write).
+ */
 const overwritten: Workload = {
   ...list,
   append: async (connection, { key }, value) =>

@@ -16,7 +16,7 @@ export class SwarmEtcd {
     this.#down = new Set(this.names);
   }
 
-  /** `heal` starts the members. */
+  /** Prepares the members without starting them. Call `heal` to start them. */
   static async create(): Promise<SwarmEtcd> {
     const ground = await EtcdMembersGround.make(3);
     for (const { name } of ground.members) await ground.prepare(name);
@@ -39,7 +39,7 @@ export class SwarmEtcd {
     ]);
   }
 
-  /** Names of other processes are ignored. */
+  /** Kills the etcd members among `processes`, and ignores all other names. */
   async kill(processes: readonly string[]): Promise<void> {
     const own = processes.filter((name) => this.#members.has(name));
     for (const name of own) this.#down.add(name);
@@ -56,7 +56,7 @@ export class SwarmEtcd {
     return this.names.flatMap((name, at) => (isHealthy[at] ? [] : `${name} is not healthy`));
   }
 
-  /** Undefined during an election. @throws Error if a member is down. */
+  /** Returns the name of etcd's leader, or undefined during an election. @throws Error if a member is down. */
   async findLeader(): Promise<string | undefined> {
     const asked = this.endpoints.map((url) => askEtcd(`${url}/v3/maintenance/status`, { body: {} }));
     const states = (await Promise.all(asked)).map((text) => JSON.parse(text));

@@ -1,6 +1,7 @@
 /**
- * Cuts between the nodes, managers and etcd members, which all use the loopback address. A connection is marked with the group of the
- * process that opened it. A cut drops packets silently. Clients and the archiver reach every process all the time.
+ * Simulates network partitions between nodes, managers and etcd members with nftables. All of them use the loopback address, so
+ * each connection is marked with the group id of the process that opened it. A partition (a cut) drops packets silently. Clients
+ * and the archiver can always reach every process.
  */
 
 import { execFileSync } from "node:child_process";
@@ -12,10 +13,10 @@ function nft(lines: readonly string[]): void {
 }
 
 export class Firewall {
-  /** As a set of nft, by process. */
+  /** The ports of each process, formatted as an nftables set. */
   readonly #ports = new Map<string, string>();
 
-  /** @param ports by process, those at which the other processes reach it. */
+  /** Installs the chains and the marking rules. @param ports the ports on which each process listens for the other processes. */
   start(ports: ReadonlyMap<string, readonly number[]>): void {
     for (const [process, own] of ports) this.#ports.set(process, `{ ${own.join(", ")} }`);
     nft([
@@ -29,12 +30,12 @@ export class Firewall {
     ]);
   }
 
-  /** Drops what some send to others, on the connections that either side has opened. */
+  /** Drops the packets from `senders` to `receivers`, whichever side opened the connection. */
   cutOneWay(senders: readonly string[], receivers: readonly string[]): void {
     nft(this.#match(senders, receivers).map((match) => `add rule ip swarm cuts ${match} drop`));
   }
 
-  /** All that a process exchanges with these others. */
+  /** Returns nftables matches for all traffic between `process` and `others`, in each direction. */
   peerTrafficOf(process: string, others: readonly string[]): LinkTraffic {
     return { outbound: this.#match([process], others), inbound: this.#match(others, [process]) };
   }

@@ -1,7 +1,7 @@
 /**
- * Node loads this file before the program under test. It gives each node and manager of `pika up` a machine of its own: a name,
- * a power switch, a boot id, a wall clock, a memory limit, a disk that can fail, and a record of what was synced.
- * The program itself is unchanged, and may be any commit's.
+ * Node.js preloads this file before the program under test. It simulates a separate machine for each node and manager of `pika
+ * up`, with a name, a power switch, a boot id, a wall clock, a memory limit, a disk that can fail, and a log of syncs.
+ * The program itself is unchanged, so it can be the build of any commit.
  */
 
 import fs from "node:fs";
@@ -12,7 +12,7 @@ import { groupOf, MACHINES_VARIABLE, type MachineState } from "./machine-state.t
 import { MANAGER_PORT } from "./ports.ts";
 
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
-/** A file system searches for space before it reports the error. */
+/** How long a failing write blocks. A real file system also searches for free space before it reports ENOSPC. */
 const FAILED_WRITE_MS = 30;
 const { readFileSync, writeSync, fdatasync, fdatasyncSync, ftruncateSync } = fs;
 
@@ -20,7 +20,7 @@ function blockThread(lengthMs: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lengthMs);
 }
 
-/** Appends a line whenever more or less of a file has become durable. */
+/** Patches `fs` to append a line with the file's inode and size to `ledger` after each fdatasync and each truncation. */
 function recordSyncs(ledger: string): void {
   const out = fs.openSync(ledger, "a");
   const measure = (fd: number) => {

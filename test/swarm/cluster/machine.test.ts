@@ -24,7 +24,7 @@ test("a process gets its machine's clock and boot id, and a power cut drops what
     const fd = openSync("${binlog}/1.log", "a");
     writeSync(fd, "synced"), fdatasyncSync(fd), writeSync(fd, " and not");
     process.stdout.write(Date.now() + " " + readFileSync("/proc/sys/kernel/random/boot_id", "utf8"));`;
-  // Only root may change its group.
+  // Disable `process.setgid`, which the preload script calls, because it needs root.
   const flags = [
     "--import",
     "data:text/javascript,process.setgid=undefined",

@@ -1,4 +1,4 @@
-/** The test's side of machine-preload.ts: the switches of one process's machine. */
+/** Lets the test control the simulated machine of one process. machine-preload.ts is the other half, inside that process. */
 
 import { readdirSync, readFileSync, renameSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ export class Machine {
   readonly #path: string;
   #state: MachineState = { isOff: false, bootCount: 0, clockOffsetMs: 0, block: { id: 0, lengthMs: 0 } };
 
-  /** @param name of the process, such as `node-0`. */
+  /** @param name the name of the process, such as `node-0`. */
   constructor(directory: string, name: string) {
     this.#path = join(directory, name);
     writeFileSync(`${this.#path}.synced`, "");
@@ -37,7 +37,8 @@ export class Machine {
   }
 
   /**
-   * Drops all or some of the unsynced bytes of each binlog segment, and changes the boot id. The process has ended.
+   * Simulates a power cut: drops all or some of the unsynced bytes of each binlog segment, and changes the boot id. Call it only
+   * after the process has ended.
    * @returns how many bytes were dropped.
    */
   losePower(binlog: string, dice: Dice): number {

@@ -1,6 +1,7 @@
 /**
- * Samples the memory of the nodes that the kernel cannot reclaim. A real control group would also be charged for a node's disk,
- * which is a tmpfs. So machine-preload.ts only shows the node its limit, and the test compares.
+ * Samples each node's anonymous memory, which the kernel cannot reclaim, and compares it with the node's limit. The limit is not
+ * enforced by a real cgroup, because that would also be charged for the node's disk, which is a tmpfs. machine-preload.ts only
+ * makes the node see the limit.
  */
 
 import { readFileSync } from "node:fs";
@@ -19,7 +20,7 @@ function readAnonymousBytes(pid: number): number {
 export class MemoryWatch {
   #shares = new Map<string, number>();
 
-  /** Samples until the process ends. */
+  /** Starts sampling, which continues until the test process exits. */
   start(limitBytes: number, listProcesses: () => readonly { readonly name: string; readonly pid: number }[]): void {
     every(new SystemClock(), SAMPLE_MS, () => {
       for (const { name, pid } of listProcesses().filter((one) => one.name.startsWith("node-")))

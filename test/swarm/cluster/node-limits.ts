@@ -1,6 +1,6 @@
 /**
- * The limited volumes, links and CPU of a seed's nodes, and their stalled disk calls.
- * Volumes and cgroups would not end cleanly with the sealed script, so its parent creates and removes them.
+ * Throttles the volumes, network links and CPU of a seed's nodes, and stalls their disk calls.
+ * The parent of sealed-seed.ts creates and removes the volumes and cgroups, because they would outlive the seed's namespaces.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -11,18 +11,20 @@ import type { LinkLimits } from "../../support/cloud/wire.ts";
 import { CpuGroup } from "../../support/limits/cpu-group.ts";
 import { ALL_NODES } from "./ports.ts";
 
-/** Paths by node. A seed has only those that one of its faults needs. */
+/** The paths of each node's volume and CPU cgroup. A seed gets them only if one of its faults needs them. */
 export interface Equipment {
   readonly volumes?: Readonly<Record<string, string>>;
   readonly cpuGroups?: Readonly<Record<string, string>>;
 }
 
-/** Between the faults. */
+/** The kind of volume that the nodes have while no fault throttles it. */
 const USUAL_VOLUME = "gp3";
-/** After ext4's journal and inodes, it has about as much room as a node's tmpfs. */
+/**
+ * The size of a node's volume. After ext4's journal and inodes, it has about as much room as the tmpfs that nodes otherwise use.
+ */
 const VOLUME_BYTES = 220 * 2 ** 20;
 
-/** Outside the sealed script. `cleanup` must run after that script has ended. */
+/** Creates volumes and cgroups for a seed. Call it in the parent of sealed-seed.ts, and run `cleanup` after that script ends. */
 export async function createEquipment(
   needs: readonly (keyof Equipment)[],
   cleanup: AsyncDisposableStack,
@@ -57,7 +59,7 @@ export class NodeLimits {
     await volume.limit(kind);
   }
 
-  /** @returns a function that counts the bytes which have crossed the link since. */
+  /** Throttles the given traffic. Returns a function that counts the bytes that have crossed the link since this call. */
   async limitLink(traffic: LinkTraffic, limits: LinkLimits): Promise<() => number> {
     this.#link ??= await LoopbackLink.create();
     const link = this.#link;

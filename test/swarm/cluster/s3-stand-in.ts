@@ -1,6 +1,6 @@
 /**
- * As much of S3 as an archiver and a restore use, over TLS and in memory. It checks no signature. The tests with a real S3 server
- * are elsewhere, because that server takes longer to start than a step of the swarm.
+ * A fake S3 server with TLS that keeps its objects in memory. It implements only the requests of the archiver and of restores,
+ * and does not check signatures. A real S3 server takes longer to start than a whole step, so only other tests use one.
  */
 
 import { once } from "node:events";
@@ -13,7 +13,7 @@ import { type Spec, secret, valueAt } from "../plan/setup.ts";
 
 type Objects = Map<string, { readonly bytes: Buffer; readonly time: string }>;
 
-/** The bucket. A fault may delete from it. */
+/** The objects in the bucket. The fault `lose-archive` deletes some of them. */
 export const s3Objects: Objects = new Map();
 
 function list(objects: Objects, query: URLSearchParams): string {
@@ -42,7 +42,7 @@ function followsSpec(request: IncomingMessage, cluster: Spec): boolean {
   );
 }
 
-/** A locked one refuses to overwrite an object, as R2 does. It allows every delete. */
+/** A locked bucket refuses to overwrite an object, as Cloudflare R2 does, but still allows deletes. */
 type Bucket = { readonly objects: Objects; readonly isLocked: boolean };
 
 async function serve({ objects, isLocked }: Bucket, request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -75,7 +75,7 @@ export function s3Secret(identity: { readonly ca: string; readonly cert: string;
   });
 }
 
-/** Serves until the process ends, and so does a proxy that leads to it. @returns its Secret. */
+/** Starts the fake S3 server and an HTTP proxy for it. Both run until the process exits. Returns the server's Secret. */
 export async function startS3StandIn(clusterSpec: () => Spec, isLocked: boolean): Promise<object> {
   const identity = await (await TestCa.create("swarm")).identity("s3", { names: S3_HOSTS });
   const server = createServer({ cert: identity.cert, key: identity.key }, (request, response) => {

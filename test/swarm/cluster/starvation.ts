@@ -1,6 +1,7 @@
 /**
- * Notices when the machine keeps a process from running. To its peers that is a pause which the plan does not have, so the
- * checks must allow what a pause allows. Only time spent waiting for a core counts, so a process that blocks itself has no excuse.
+ * Detects when an overloaded test machine starves a process of CPU. To the process's peers that looks like an unplanned pause, so
+ * the checks must tolerate the same effects as for the fault `pause`. Only the time spent waiting for a core counts, so a process
+ * that blocks its own thread is not excused.
  */
 
 import { readFileSync } from "node:fs";
@@ -8,7 +9,7 @@ import { SystemClock } from "../../../node/base/clock.ts";
 
 const clock = new SystemClock();
 const SAMPLE_MS = 250;
-/** A lease lasts 600 ms. */
+/** A process that waits this long for a core counts as starved. For comparison, a node's lease lasts 600 ms. */
 const STARVED_MS = 400;
 
 function readWaitedMs(pid: number): number | undefined {
@@ -21,10 +22,10 @@ function readWaitedMs(pid: number): number | undefined {
 
 export class StarvationWatch {
   readonly #starvedMs = new Map<string, number>();
-  /** The last two samples of each pid. */
+  /** The last two samples of each pid's total time spent waiting for a core. */
   readonly #waitedMs = new Map<number, number[]>();
 
-  /** Samples until the process ends. */
+  /** Starts sampling, which continues until the test process exits. */
   start(listProcesses: () => readonly { readonly name: string; readonly pid: number }[]): void {
     const dueMs = clock.monotonicMs() + SAMPLE_MS;
     clock.after(SAMPLE_MS, () => {

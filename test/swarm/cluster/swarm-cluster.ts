@@ -1,6 +1,7 @@
 /**
- * A cluster under `pika up`, in a sealed script. Each node has a small disk, and each node and manager has a `Machine`. `pika up`
- * restarts what dies, so a process stays down by having its machine off until `heal`.
+ * Runs a cluster with `pika up` inside the seed's namespaces. Each node has a small disk, and each node and manager has a
+ * simulated `Machine`. `pika up` restarts every process that dies. To keep a process down, the test switches its machine off,
+ * which blocks the new process at startup until `heal`.
  */
 
 import { execFileSync } from "node:child_process";
@@ -37,13 +38,13 @@ const MACHINES = "/run/machines";
 const PRELOAD = "/run/machine-preload.mjs";
 
 export interface Program {
-  /** The launcher. */
+  /** The path of the `bin/pika` executable. */
   readonly path: string;
   readonly version: string;
 }
 
 export interface Holders {
-  /** Processes, such as `node-0`. */
+  /** The process names, such as `node-0`, of the nodes that lead at least one slot of the table. */
   readonly leaders: readonly string[];
   readonly all: readonly string[];
   readonly leaderBySlot: readonly (string | undefined)[];
@@ -55,7 +56,7 @@ const urlOfManager = (name: string) => `http://127.0.0.1:${MANAGER_PORT + number
 export interface SwarmClusterOptions {
   readonly setup: Setup;
   readonly seed: number;
-  /** The nodes keep their data on the machine's disk, which no fault can fill or damage. */
+  /** Whether the nodes keep their data on the host's real disk. Faults then cannot fill or damage their disks. */
   readonly hasRealDisks?: true;
   readonly equipment?: Equipment;
 }
@@ -63,12 +64,12 @@ export interface SwarmClusterOptions {
 export class SwarmCluster {
   readonly firewall = new Firewall();
   readonly limits: NodeLimits;
-  /** The processes of the managers. */
+  /** The process names of the managers. */
   readonly managers: readonly string[];
   readonly manager: ManagerClient;
-  /** What was applied last. */
+  /** The setup that was applied last, not counting temporary ones. */
   setup: Setup;
-  /** Tables that all manifests have, and that no step aims at. */
+  /** Extra tables, such as the cache and the standby. They are added to every manifest, and no step targets them. */
   otherTables: Setup["tables"] = {};
   readonly #program: Program;
   readonly #options: SwarmClusterOptions;
@@ -78,7 +79,7 @@ export class SwarmCluster {
   readonly #disks = new Map<string, SmallDisk>();
   readonly #secrets: object[] = [];
   readonly #paused = new Set<string>();
-  /** Every `pika up` so far. */
+  /** Every `pika up` process that was started so far. */
   readonly #supervisors: PikaProcess[] = [];
   #up: PikaProcess | undefined;
   #etcd: SwarmEtcd | undefined;
@@ -90,23 +91,23 @@ export class SwarmCluster {
     this.#local.program = program.path;
     this.setup = options.setup;
     this.managers = clusterSettings(this.setup).hasEtcd ? ["manager-0", "manager-1", "manager-2"] : ["manager-0"];
-    // The client is needed before `pika up` has written its record.
+    // Create the cluster secret now, because the manager client is needed before `pika up` has written its state.
     this.#state.prepare();
     const urls = this.managers.map(urlOfManager);
     this.manager = connectManagers({ urls, secretFile: this.#state.secretFile }, new SystemClock());
   }
 
-  /** Has the manifests and the logs. */
+  /** The directory with the manifests and the logs. */
   get directory(): string {
     return this.#local.dataDir;
   }
 
-  /** The processes of the managers and of etcd. */
+  /** The process names of the control plane: the managers and the etcd members. */
   get control(): string[] {
     return [...this.managers, ...(this.#etcd?.names ?? [])];
   }
 
-  /** The processes of the nodes in the present setup. */
+  /** The process names of the nodes in the current setup. */
   get nodes(): string[] {
     return ALL_NODES.slice(0, clusterSettings(this.setup).nodeCount);
   }
@@ -123,7 +124,7 @@ export class SwarmCluster {
   async start(): Promise<void> {
     const { hasEtcd, memoryBytes } = clusterSettings(this.setup);
     execFileSync("sh", ["-ec", `ip link set lo up; mount -t tmpfs tmpfs /run; mkdir ${MACHINES} ${ARCHIVE.directory}`]);
-    // Stripping its types would cost every process and thread time and memory.
+    // Bundle the preload script once, because stripping its types would cost time and memory in every process and thread.
     await build({
       input: join(import.meta.dirname, "machine-preload.ts"),
       platform: "node",
@@ -144,7 +145,7 @@ export class SwarmCluster {
     writeFileSync("/run/hosts", `${readFileSync("/etc/hosts", "utf8")}\n127.0.0.1 ${S3_HOSTS.join(" ")}\n`);
     execFileSync("mount", ["--bind", "/run/hosts", "/etc/hosts"]);
     for (const name of Object.keys(process.env).filter(isProxyVariable)) delete process.env[name];
-    // Archivers before 0.4.0 cannot restart on a locked bucket.
+    // Odd seeds use a bucket that refuses overwrites. Archivers before 0.4.0 cannot restart on such a bucket.
     const isLocked = this.#options.seed % 2 === 1 && this.version.localeCompare("0.4.0", "en", { numeric: true }) >= 0;
     this.#secrets.push(await startS3StandIn(() => forVersion(this.setup, this.version).cluster, isLocked));
     process.env.AWS_EC2_METADATA_DISABLED = "true";
@@ -174,7 +175,7 @@ export class SwarmCluster {
     this.#up = undefined;
   }
 
-  /** Runs `pika apply --wait`. The setup becomes the present one, unless it is temporary. */
+  /** Runs `pika apply --wait`. Unless `isTemporary` is set, the given setup also replaces `this.setup`. */
   apply(setup: Setup, { isTemporary = false, recreated = "" } = {}): Promise<CommandResult> {
     if (!isTemporary) this.setup = setup;
     return this.#local.apply(this.#write(setup), ["--wait", ...(recreated ? ["--recreate", recreated] : [])]);
@@ -216,7 +217,7 @@ export class SwarmCluster {
     );
   }
 
-  /** The cut comes first, because a lost machine closes no connection and refuses none. */
+  /** Simulates the loss of a machine. The network is cut before the kill, because a dead machine sends no FIN or RST. */
   loseMachine(processes: readonly string[]): Promise<void> {
     this.cutOff(processes);
     return this.end(processes, "SIGKILL");
@@ -264,8 +265,8 @@ export class SwarmCluster {
   }
 
   /**
-   * What keeps the cluster from being ready and at rest; nothing if it is. The managers postpone balancing moves for a minute
-   * after a restart, so this asks for them as `pika rebalance` does.
+   * Returns the reasons why the cluster is not yet ready and stable, or an empty list. It also starts pending moves, as `pika
+   * rebalance` does, because the managers postpone balancing for a minute after a restart.
    */
   async listUnrest(): Promise<string[]> {
     if (this.#up?.hasEnded) return [`pika up has ended: ${this.#up.lastOutput}`];
@@ -293,7 +294,7 @@ export class SwarmCluster {
     ];
   }
 
-  /** The nodes of each table, by its name in the cluster. */
+  /** Returns the nodes that hold and lead each table's slots, by the table's name in the cluster. */
   async findHolders(): Promise<Map<string, Holders>> {
     const { nodes, tables, assignments } = await this.manager.topology();
     return new Map(
@@ -310,7 +311,7 @@ export class SwarmCluster {
     );
   }
 
-  /** Returns a text that changes whenever a slot of the table gets other replicas, another leader or another mode. */
+  /** Returns a string that changes whenever the replicas, the leader or the consistency mode of a slot of the table change. */
   async readAssignment(table: string): Promise<string> {
     const { tables, assignments } = await this.manager.topology();
     return JSON.stringify([...assignments].filter(([id]) => tables.get(id)?.name === table));
@@ -323,7 +324,7 @@ export class SwarmCluster {
     return readLostWrites(paths.flatMap((path) => [path, ...quarantined(path).map((name) => join(path, name))]));
   }
 
-  /** Copies the nodes' disks beside the logs, since they vanish with the script. */
+  /** Kills all processes and copies the nodes' disks next to the logs, because the disks' mounts vanish when the seed ends. */
   async keepDisks(): Promise<void> {
     await this.#killAll();
     writeFileSync(join(this.directory, "up.log"), this.#supervisors.map(({ output }) => output).join(""));
@@ -354,7 +355,7 @@ export class SwarmCluster {
     return children;
   }
 
-  /** Writes the manifests, and gives an empty disk to each node that has no directory. @returns the file. */
+  /** Writes the manifests and returns the file's path. Also gives an empty disk to each node that has no data directory. */
   #write(setup: Setup): string {
     for (const node of this.nodes.filter((name) => this.#disks.has(name) && !existsSync(this.#state.dataOf(name)))) {
       this.wipeDisk(node);

@@ -1,4 +1,7 @@
-/** Finds out what the nodes have accepted from each other's caches before hand-overs. */
+/**
+ * Watches cache warming, in which a leader sends its cached records to its successor before a hand-over. Counts the records that
+ * the nodes accept, and the records that differ from the successor's own data.
+ */
 
 import { parseSamples } from "../../support/metric-samples.ts";
 import { clientPortOf, numberOf } from "./ports.ts";
@@ -6,16 +9,16 @@ import type { SwarmCluster } from "./swarm-cluster.ts";
 
 const ACCEPTED_SERIES = 'pika_node_warming_records_total{result="accepted"}';
 const SCRAPE_TIMEOUT_MS = 5000;
-/** A node logs this whenever `pika_node_warming_mismatches_total` grows. The log outlives the process, and the metric does not. */
+/** A node logs this text whenever `pika_node_warming_mismatches_total` grows. Unlike the metric, the log survives a restart. */
 const MISMATCH_TEXT = "a record from the leader's cache differs from this replica's";
 
 export class WarmingWatch {
-  /** By process id, because each process counts from 0. */
+  /** The count of accepted records by pid, because the metric restarts at 0 in each process. */
   readonly #accepted = new Map<number, number>();
-  /** The mismatches in each node's log that `take` has returned already. */
+  /** How many mismatches in each node's log `take` has already returned. */
   readonly #reported = new Map<string, number>();
 
-  /** A lower bound, because it lacks what a process has accepted between the last `take` and its end. */
+  /** The total of accepted records. This is a lower bound, because a process may accept more between a `take` and its exit. */
   get acceptedCount(): number {
     return this.#accepted.values().reduce((sum, count) => sum + count, 0);
   }

@@ -1,4 +1,7 @@
-/** Objects disappear from the archive. The seed's restore comes after the last of these faults, and must be exact. */
+/**
+ * A fault that deletes objects from the backup archive. The seed's restore point lies after the last such fault, and the restore
+ * must still be exact.
+ */
 
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -4,9 +4,11 @@ import type { LinkLimits } from "../../support/cloud/wire.ts";
 import { UNDISTURBED, whenNodeStruggles } from "../checks/promises.ts";
 import type { Fault, Scene } from "./fault.ts";
 
-/** Longer than the detection time and the loss window. The step's own length follows it. */
+/**
+ * How long a limit is held, in addition to the step's `lengthMs`. This exceeds the failure detection time and the loss window.
+ */
 const HOLD_MS = 7000;
-/** Long enough for a stalled disk to cost its node the slots. */
+/** How long a disk stalls. This is long enough for the node to lose the leadership of its slots. */
 const STALL_MS = 10_000;
 
 const end = ({ cluster }: Scene) => cluster.limits.lift();
@@ -20,7 +22,7 @@ async function limitLink(scene: Scene, limits: LinkLimits): Promise<void> {
 }
 
 export const CLOUD_FAULTS = {
-  /** The node is as far away as another zone, or a nearby region. */
+  /** Adds the network latency of another zone, or of a nearby region, between the victim and its peers. */
   "distant-link": {
     promise: () => UNDISTURBED,
     begin: (scene) => limitLink(scene, { delayMs: scene.dice.pick([2, 2, 10]) }),
@@ -42,7 +44,7 @@ export const CLOUD_FAULTS = {
     },
     end,
   },
-  /** All nodes of such a seed are on gp3. The victim's volume gets slower, and its files leave the page cache. */
+  /** Slows down the victim's volume, and drops its files from the page cache. Otherwise all nodes of such a seed run on gp3. */
   "slow-volume": {
     needs: "volumes",
     promise: whenNodeStruggles,
@@ -55,7 +57,10 @@ export const CLOUD_FAULTS = {
     },
     end,
   },
-  /** A second stall leaves the node unfit for ten minutes, so the later steps must keep their promises beside such a node. */
+  /**
+   * Stalls the victim's disk calls once or twice. After a second stall, the node counts as unfit to lead for ten minutes, so the
+   * later steps also test their guarantees with an unfit node in the cluster.
+   */
   "stalled-disk": {
     promise: whenNodeStruggles,
     async begin({ cluster, victim, dice, hit, note, wait }) {

@@ -8,7 +8,10 @@ import { kill } from "./process-faults.ts";
 
 const hasEtcd = (setup: Setup) => clusterSettings(setup).hasEtcd;
 
-/** An asynchronous slot whose leader has just stepped down waits for a manager. */
+/**
+ * The guarantees when a manager fails together with a node. Any table may see errors, because an asynchronous slot whose leader
+ * has just stepped down must wait for a manager.
+ */
 const whenManagerFailsToo = (situation: Situation) => ({ ...whenNodeFails(situation), mayFail: true });
 
 async function loseMachine({ cluster, victim, hit }: Scene, etcd: "leader" | "follower"): Promise<void> {
@@ -36,12 +39,12 @@ export const CONTROL_FAULTS = {
       await wait(2 * step.delayMs);
     },
   },
-  /** The node does not learn of the hand-overs that the managers make meanwhile. */
+  /** Cuts the victim off from the managers, so it does not learn of the hand-overs that they order in the meantime. */
   "cut-from-managers": {
     promise: () => INTERRUPTED,
     begin: ({ cluster, victim }) => cluster.firewall.cut([victim], cluster.managers),
   },
-  /** A machine falls silent with a node, the leading manager and a member of etcd. */
+  /** Simulates the loss of a machine that hosts a node, the leading manager and an etcd follower. */
   "lose-machine": {
     isPossible: hasEtcd,
     promise: whenManagerFailsToo,
@@ -52,7 +55,7 @@ export const CONTROL_FAULTS = {
     promise: whenManagerFailsToo,
     begin: (scene) => loseMachine(scene, "leader"),
   },
-  /** Two nodes, the leading manager and etcd's leader reach only each other. */
+  /** Partitions the network: two nodes, the leading manager and etcd's leader can reach only each other. */
   split: {
     isPossible: hasEtcd,
     promise: (situation) => ({ ...whenNodeFails({ ...situation, isOnVictim: true }), mustServe: false }),

@@ -20,13 +20,16 @@ import type { Fault, Scene } from "./fault.ts";
 import { kill, memberOf } from "./process-faults.ts";
 
 const DAMAGE_ERRORS = ["ERR the database", "MISCONF"];
-/** The background check reads everything several times within this time. */
+/** How long to wait for a node to detect a flipped bit. Its background data check reads all files several times in this time. */
 const DETECTION_MS = 20_000;
 const SEGMENT_HEADER_BYTES = 80;
 const RECORD_HEADER_BYTES = 8;
 const COMMANDS_ENTRY = 1;
 
-/** The manual promises a repair without a person only if other nodes can take over all data. */
+/**
+ * Whether the cluster can replace a node with a damaged disk automatically. The manual promises that only with automatic
+ * failover, and if every table has a second replica.
+ */
 function canReplaceNode(setup: Setup): boolean {
   return !clusterSettings(setup).isManual && allTableSettings(setup).every(({ replicas }) => replicas > 1);
 }
@@ -38,7 +41,7 @@ function listFiles(folder: string, pattern: RegExp): string[] {
   return paths.filter((path) => statSync(path).size > 0).toSorted();
 }
 
-/** One file of the victim's database. Each of the kinds that exist is equally likely. */
+/** Picks a file of the victim's database. Each pattern in `kinds` that matches some file is equally likely. */
 function pickDatabaseFile({ cluster, victim, dice }: Scene, kinds: readonly RegExp[]): string | undefined {
   const folder = join(cluster.disk(victim).path, "database");
   const groups = kinds.map((kind) => listFiles(folder, kind)).filter((files) => files.length > 0);
@@ -67,7 +70,10 @@ async function findMemberId({ cluster, victim }: Scene): Promise<string | undefi
   return nodes.find(({ name, state }) => name === memberOf(victim) && state !== "retired")?.id;
 }
 
-/** Ends the victim, by a kill or in order. A restart comes first, because it writes the engine's log to SST files. */
+/**
+ * Kills or gracefully stops the victim, and makes sure that it has SST files to damage. If it has none yet, it is restarted
+ * first, because a restart flushes the storage engine's log to SST files.
+ */
 async function endWithFiles(scene: Scene): Promise<void> {
   const { cluster, victim, dice } = scene;
   scene.hit(victim);
@@ -84,15 +90,15 @@ async function endWithFiles(scene: Scene): Promise<void> {
 function removeFile(scene: Scene): void {
   const path = pickDatabaseFile(scene, [/\.(sst|ldb)$/, /\.blob$/, /^MANIFEST/, /^CURRENT$/, /^OPTIONS/]);
   if (path === undefined) return;
-  // Only the newest OPTIONS file is read, so all of them go.
+  // RocksDB reads only the newest OPTIONS file, so remove all of them.
   const paths = basename(path).startsWith("OPTIONS") ? listFiles(join(path, ".."), /^OPTIONS/) : [path];
   scene.note(`${scene.victim} loses ${paths.map((one) => basename(one)).join(", ")}`);
   for (const one of paths) rmSync(one);
 }
 
-/** Asks the victim for all keys of each table. The error for damaged data is an answer too. */
+/** Sends KEYS to the victim for each table, and returns the unexpected errors. The error for damaged data is acceptable. */
 async function listKeysProblems({ cluster, victim }: Scene): Promise<string[]> {
-  // The damage can also be in a record without which the node cannot start. The status must then say so.
+  // The damage may have hit a record that the node needs at startup. The node may then stay down, but the status must say why.
   const [{ notes }, nodes] = await Promise.all([cluster.manager.status(), cluster.manager.nodes()]);
   const isDown = !nodes.some(({ name, isAlive }) => name === memberOf(victim) && isAlive);
   if (isDown && notes.some((note) => note.includes(`${memberOf(victim)} has damaged data`))) return [];
@@ -139,8 +145,8 @@ export const DISK_FAULTS = {
     },
   },
   /**
-   * Some writes to the binlog fail although the disk reports free space, as on a thinly provisioned volume. This happens on one
-   * node after the other. The error is not EIO, after which a node would stay unfit for a minute.
+   * Some binlog writes fail with ENOSPC although the disk reports free space, as on a thinly provisioned volume. This hits three
+   * nodes, one after the other. The fault avoids EIO, which would leave a node unfit to lead for a minute.
    */
   "failing-disk": {
     errors: ["OOM", "MISCONF"],
@@ -196,14 +202,15 @@ export const DISK_FAULTS = {
       scene.note(`a bit flips in ${basename(path)} of ${victim}, at ${offset} of ${statSync(path).size}`);
       flipBit(path, offset);
       cluster.switchOn([victim]);
-      // Some bytes are never read. Such a flip is undone, so that no later step meets it.
+      // Wait for the node to be replaced. The node never reads some bytes of a file, so it may not notice the flip. In that case
+      // undo the flip, so that it cannot affect a later step.
       await waitFor(async () => (await findMemberId(scene)) !== id, { timeoutMs: DETECTION_MS }).catch(() => {
         scene.note("the node has not been replaced");
         if (existsSync(path)) flipBit(path, offset);
       });
     },
   },
-  /** A bit flips in a node that cannot be replaced. Every walk over the keys must end, if only with the error. */
+  /** Flips a bit in an SST file of a node that holds a table's only replica. KEYS must still finish, possibly with an error. */
   "flipped-only-copy": {
     isPossible: (setup, table) => tableSettings(setup, table).replicas === 1,
     errors: DAMAGE_ERRORS,
@@ -212,19 +219,22 @@ export const DISK_FAULTS = {
       const { cluster, victim, dice } = scene;
       await endWithFiles(scene);
       const path = listFiles(join(cluster.disk(victim).path, "database"), /\.(sst|ldb)$/).at(0) ?? "";
-      // The data blocks come first. A node may not start without the file's index.
+      // Flip a bit in the first half, among the data blocks. Damage to the index at the file's end could prevent startup.
       const offset = dice.nextBelow(statSync(path).size / 2);
       scene.note(`a bit flips in ${basename(path)} of ${victim}, at ${offset} of ${statSync(path).size}`);
       flipBit(path, offset);
       cluster.switchOn([victim]);
       await scene.expect("answer to KEYS", () => listKeysProblems(scene));
       await scene.wait(scene.step.lengthMs);
-      // The manual has no repair for this, so the disk is repaired.
+      // The manual offers no repair for a damaged only replica, so the test restores the bit itself.
       await cluster.end([victim], "SIGTERM");
       if (existsSync(path)) flipBit(path, offset);
     },
   },
-  /** One node is down, two others crash, a bit flips in the last write of one of them, and that one starts with the first. */
+  /**
+   * One node is killed, and two more are killed 3 s later. A bit then flips in the last binlog entry of one of those two. The
+   * damaged node restarts together with the first node, which lacks the latest writes.
+   */
   "flipped-log": {
     isPossible: (setup) => canReplaceNode(setup) && allTableSettings(setup).some(({ isConsistent }) => isConsistent),
     errors: DAMAGE_ERRORS,
@@ -244,7 +254,7 @@ export const DISK_FAULTS = {
       await scene.wait(6000);
     },
   },
-  /** `pika down`, a file of one node disappears, and `pika up`. */
+  /** Stops the cluster with `pika down`, deletes a database file of one node, and starts the cluster again with `pika up`. */
   "stop-all-damaged": {
     isPossible: (setup) => canReplaceNode(setup) && !clusterSettings(setup).isLevelHeld,
     errors: DAMAGE_ERRORS,

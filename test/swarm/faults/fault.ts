@@ -1,4 +1,4 @@
-/** What a row of the table of faults consists of. */
+/** The interfaces for defining a fault. faults.ts lists all faults. */
 
 import type { Outage } from "../checks/episode.ts";
 import type { Situation, TablePromise } from "../checks/promises.ts";
@@ -10,56 +10,59 @@ import type { Dice } from "../plan/dice.ts";
 import type { Step } from "../plan/plan.ts";
 import type { Setup, TableSettings } from "../plan/setup.ts";
 
-/** What a fault can use while it runs. */
+/** The context that a fault receives while it runs. */
 export interface Scene {
   readonly cluster: SwarmCluster;
   readonly load: Load;
   readonly step: Step;
   readonly dice: Dice;
-  /** The node that the step chose, such as `node-1`. */
+  /** The node that the step targets, such as `node-1`. */
   readonly victim: string;
   /** The other nodes, in a random order. */
   readonly others: readonly string[];
-  /** Declares processes whose own clients cannot expect anything, and which may be killed. */
+  /** Declares the processes that the fault hits. The checks allow them to be killed, and their own clients to see errors. */
   hit(...processes: readonly string[]): void;
-  /** A fault adds the nodes whose own clients cannot expect anything for only a part of the step. */
+  /** A fault adds an entry here when a node is down for only part of the step. The node's clients may see errors in that time. */
   readonly outages: Outage[];
-  /** A fault adds the numbers that must have reached the followers. */
+  /** A fault adds the written numbers that must have reached the followers. Losing one of them is always a violation. */
   readonly replicated: Set<number>;
-  /** Declares a node whose files are damaged. */
+  /** Declares that the fault damages this node's files, so the node may exit with an error. */
   damage(node: string): void;
   /** Declares that a table was deleted or flushed, so that its sequences are empty. */
   forget(table: string): void;
-  /** Lets the clients run. */
+  /** Sleeps for `lengthMs` while the clients keep running. */
   wait(lengthMs: number): Promise<void>;
-  /** Waits until `listProblems` returns nothing, and records a violation if that does not happen. */
+  /** Polls `listProblems` until it returns an empty list. On a timeout, records a violation and returns false. */
   expect(what: string, listProblems: ListProblems): Promise<boolean>;
   /** Records a violation. */
   fail(what: string, problem: string): void;
-  /** Prints a detail that the plan does not have. */
+  /** Prints a detail that the printed plan does not show, such as a random choice of the fault. */
   note(text: string): void;
 }
 
 export interface Fault {
-  /** Whether the manual promises anything about this fault in that setup, for the step's table. Default: yes. */
+  /** Whether the fault may be drawn for this setup and target table, which requires a guarantee in the manual. Default: true. */
   isPossible?(setup: Setup, table: string): boolean;
   /** Selects the tables for which the fault is hardest. Most steps hit a leader of such a table. */
   readonly prefers?: (table: TableSettings) => boolean;
   /** The fault deletes all keys of the step's table. */
   readonly emptiesTable?: true;
-  /** It may begin while a table is being edited, or while an errand runs. */
+  /** Whether the fault may begin during an edit of a table, or during an errand (a heavy write). */
   readonly overlapsEdits?: true;
-  /** The fault may begin while an errand runs, although it overlaps no edit. */
+  /** Whether the fault may begin during an errand (a heavy write). Only needed without `overlapsEdits`. */
   readonly overlapsErrands?: true;
-  /** The fault needs a low rate of writes, so the busy clients and the cache's writer hold back. */
+  /** Whether the fault needs a low write rate. The busy clients then slow down, and nothing writes to the cache table. */
   readonly needsCalm?: true;
-  /** What the nodes of a seed with this fault must have from their start. */
+  /** The volumes or cgroups that the fault needs. They are created before the seed's nodes start. */
   readonly needs?: keyof Equipment;
-  /** The beginnings of the error replies that it may cause, beside those of an unavailable slot. */
+  /** Prefixes of the error replies that the fault may cause, in addition to the usual errors for an unavailable slot. */
   readonly errors?: readonly string[];
   promise(situation: Situation): TablePromise;
-  /** Afterwards the fault lasts for the step's length and until the promised tables serve. `SwarmCluster.heal` then ends it. */
+  /**
+   * Injects the fault. After this returns, the fault lasts for the step's `lengthMs`, and then until all tables with `mustServe`
+   * serve their clients. `SwarmCluster.heal` then ends it.
+   */
   begin(scene: Scene): Promise<void> | void;
-  /** Undoes what `SwarmCluster.heal` does not. */
+  /** Undoes the parts of the fault that `SwarmCluster.heal` does not undo. */
   end?(scene: Scene): Promise<void> | void;
 }

@@ -1,4 +1,4 @@
-/** All faults that a step can be. */
+/** All faults that a step can inject, by name. */
 
 import { ARCHIVE_FAULTS } from "./archive-faults.ts";
 import { CLOUD_FAULTS } from "./cloud-faults.ts";

@@ -1,4 +1,4 @@
-/** A table that grows fast enough for the manager to predict full disks. */
+/** A fault that grows a table fast enough for the manager to forecast a full disk, and checks that forecast. */
 
 import { randomBytes } from "node:crypto";
 import { SystemClock } from "../../../node/base/clock.ts";
@@ -11,10 +11,13 @@ import type { Fault, Scene } from "./fault.ts";
 import { memberOf } from "./process-faults.ts";
 
 const clock = new SystemClock();
-/** 200 kB a second fill a disk within the forecast's 30 minutes, and stay below the smallest quota for five minutes. */
+/**
+ * Four such values a second make 200 kB/s. That rate would fill a disk within the forecast's horizon of 30 minutes, but stays
+ * below the smallest quota for five minutes.
+ */
 const VALUE_BYTES = 50_000;
 const WRITE_EVERY_MS = 250;
-/** Half of the shortest period of the forecast. */
+/** How long to write before polling for a forecast. This is half of the shortest period that a forecast is based on. */
 const RISE_MS = 30_000;
 
 async function grow(scene: Scene): Promise<void> {
@@ -28,10 +31,10 @@ async function grow(scene: Scene): Promise<void> {
   let isWriting = true;
   const write = async () => {
     for (; isWriting; await scene.wait(WRITE_EVERY_MS)) {
-      // One hash tag, so that one slot's disks get all the data.
+      // All keys share one hash tag, so that all data goes to the replicas of one slot.
       const key = `${letter}:{growth}:${keys.length}`;
       keys.push(key);
-      // The other clients check the errors.
+      // Ignore errors here. The regular clients already check for unexpected ones.
       await askOnce(table, ["SET", key, randomBytes(0.75 * VALUE_BYTES).toString("base64")]).catch(() => undefined);
     }
   };

@@ -23,7 +23,7 @@ import {
 } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 
-/** The name that the managers know a process by. */
+/** Converts a process name such as `node-1` to the node's name in the cluster, such as `swarm-nodes-1`. */
 export function memberOf(node: string): string {
   return nodeName(numberOf(node));
 }
@@ -66,7 +66,10 @@ async function setDraining({ cluster: { manager }, victim, expect }: Scene, isDr
 
 const hasThreeVoters = ({ isConsistent, replicas }: TableSettings) => isConsistent && replicas === 3;
 
-/** Gives up the dead nodes: the tables that have lost their majority get one replica, until the manifests are applied again. */
+/**
+ * Abandons the two dead nodes by setting `replicas: 1` on each consistent table that has lost its majority. The change lasts
+ * until the regular manifests are applied again.
+ */
 async function shrinkToSurvivor({ cluster, expect, note }: Scene): Promise<void> {
   const { setup } = cluster;
   const tables = Object.keys(setup.tables).filter((table) => hasThreeVoters(tableSettings(setup, table)));
@@ -75,7 +78,7 @@ async function shrinkToSurvivor({ cluster, expect, note }: Scene): Promise<void>
     { table, path: "minInSyncReplicas" },
   ]);
   note(`the survivor becomes the only replica of ${tables.join(" and ")}`);
-  // The command cannot succeed while nodes are down, so the topology shows the progress.
+  // `pika apply --wait` cannot succeed while nodes are down, so poll the topology instead of awaiting the command.
   void cluster.apply(edits.reduce(applyEdit, setup), { isTemporary: true });
   await expect("removal of the dead replicas", async () => {
     const holders = await cluster.findHolders();
@@ -126,7 +129,7 @@ export const PROCESS_FAULTS = {
     },
   },
   "hand-over": { overlapsEdits: true, promise: () => UNDISTURBED, begin: evictLeaders, end: allowLeaders },
-  /** Replicas move off the node for a while, as far as there is room for them. */
+  /** Drains the victim for the length of the step. Its replicas move away if other nodes have room for them. */
   drain: {
     overlapsEdits: true,
     promise: () => UNDISTURBED,
@@ -134,8 +137,8 @@ export const PROCESS_FAULTS = {
     end: (scene) => setDraining(scene, false),
   },
   /**
-   * A node is killed while the threads of all others are blocked. A leader sends each write before it replies, and these few
-   * writes fit into the sockets' buffers. So no table may lose one.
+   * Kills a node while the main threads of all other nodes are blocked. A leader sends each write to its followers before it
+   * replies, and the few writes of this fault fit into the socket buffers. No table may therefore lose one of them.
    */
   "stall-and-kill": {
     needsCalm: true,
@@ -171,7 +174,7 @@ export const PROCESS_FAULTS = {
       await kill(scene, ...scene.others.slice(0, 1));
     },
   },
-  /** Both nodes still reach all others, so each may be replaced as a leader. */
+  /** Cuts the link between two nodes. Both still reach all other processes, so either of them may lose its leaderships. */
   "cut-link": {
     promise: (situation) => whenNodeFails({ ...situation, isOnVictim: true }),
     begin({ cluster, victim, others: [other = ""], hit }) {
@@ -185,7 +188,7 @@ export const PROCESS_FAULTS = {
     promise: whenAllLosePower,
     begin: (scene) => cutPower(scene, [...scene.cluster.nodes, ...scene.cluster.control]),
   },
-  /** The node's thread is blocked as by one long command, but for a time that does not depend on the machine's speed. */
+  /** Blocks the victim's main thread, as one long command would, but for a time that is independent of the machine's speed. */
   block: {
     promise: () => UNDISTURBED,
     async begin({ cluster, victim, dice, wait, note }) {
@@ -195,7 +198,10 @@ export const PROCESS_FAULTS = {
       await wait(lengthMs);
     },
   },
-  /** A follower's clock steps. Once the status names it, the node may lead again, and must not be given slots. */
+  /**
+   * Moves the leaders off the victim and then makes its clock jump by an hour. Once `pika status` reports the wrong clock, the
+   * test lifts the leader eviction. The managers must still not make the node a leader.
+   */
   clock: {
     promise: ({ table, isOnVictim }) => ({ ...UNDISTURBED, mayExpire: isOnVictim && table.replicas === 1 }),
     async begin(scene) {
@@ -214,14 +220,17 @@ export const PROCESS_FAULTS = {
       await scene.wait(3000);
     },
   },
-  /** All clocks step ahead together, so no node corrects them. The slots' times stay ahead for a minute after the fault. */
+  /**
+   * All nodes' clocks jump 30 s ahead together, so no node can tell that its clock is wrong. The slots' own time remains ahead
+   * for a minute after the fault.
+   */
   "all-clocks": {
     promise: () => UNDISTURBED,
     begin({ cluster }) {
       for (const node of cluster.nodes) cluster.machine(node).set({ clockOffsetMs: 30_000 });
     },
   },
-  /** `pika down`, and `pika up` while one machine stays off. */
+  /** Stops the cluster with `pika down`, and starts it again with `pika up` while the victim's machine stays off. */
   "stop-all": {
     prefers: (table) => !table.isConsistent && hasSpareReplica(table),
     promise: ({ cluster, table, isOnVictim }) => {
@@ -238,7 +247,10 @@ export const PROCESS_FAULTS = {
       cluster.up();
     },
   },
-  /** Two of three nodes die with writes that the third lacks, a person accepts the loss, and the two return. */
+  /**
+   * Kills two of three nodes while they have writes that the third lacks. The test then runs `pika failover --accept-data-loss`,
+   * and finally lets the two nodes return.
+   */
   "accept-loss": {
     isPossible: (setup) => clusterSettings(setup).nodeCount === 3 && allTableSettings(setup).some(hasThreeVoters),
     prefers: hasThreeVoters,

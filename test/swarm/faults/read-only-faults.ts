@@ -1,4 +1,7 @@
-/** A table becomes read-only under load, and then its nodes fail. It must lose no write, and acknowledge no later one. */
+/**
+ * Faults that make a table read-only under load and then kill its nodes. The table must lose no write, and must acknowledge no
+ * write that is sent after it became read-only.
+ */
 
 import { SystemClock } from "../../../node/base/clock.ts";
 import { INTERRUPTED, whenNodeFails } from "../checks/promises.ts";
@@ -7,7 +10,7 @@ import type { Fault, Scene } from "./fault.ts";
 import { kill } from "./process-faults.ts";
 
 const clock = new SystemClock();
-/** When `pika apply --wait` returned. */
+/** For each step, the time at which `pika apply --wait` confirmed that the table is read-only. */
 const enforcedMs = new WeakMap<Scene, number>();
 
 async function enforce(scene: Scene): Promise<void> {

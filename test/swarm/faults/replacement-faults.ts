@@ -6,14 +6,14 @@ import { allTableSettings, clusterSettings, type Setup, valueAt } from "../plan/
 import type { Fault } from "./fault.ts";
 import { kill, memberOf } from "./process-faults.ts";
 
-/** The node is replaced soon, and other nodes take over all its slots. */
+/** Whether the setup replaces a dead node after 10 s, and every table can keep serving without that node. */
 function isReplacedSoon(setup: Setup): boolean {
   const isSoon = valueAt(setup.cluster, REPLACEMENT_FIELD) === 10;
   return isSoon && !clusterSettings(setup).isManual && allTableSettings(setup).every(hasSpareReplica);
 }
 
 export const REPLACEMENT_FAULTS = {
-  /** The node returns when its replicas are rebuilt, as far as other nodes can take them. */
+  /** Keeps the victim down until the manager has rebuilt its replicas, as far as the other nodes can take them. */
   "stay-down": {
     isPossible: isReplacedSoon,
     promise: whenNodeFails,

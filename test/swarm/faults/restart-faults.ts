@@ -1,4 +1,7 @@
-/** A rolling restart under `update.maxUnavailable`. Each batch is kept down until it is checked, so none can be missed. */
+/**
+ * A rolling restart under `update.maxUnavailable`. The test keeps each batch of nodes down until it has checked that batch, so
+ * it cannot miss one.
+ */
 
 import { SystemClock } from "../../../node/base/clock.ts";
 import type { Outage } from "../checks/episode.ts";
@@ -10,12 +13,15 @@ import { allTableSettings, applyEdit, clusterSettings, type Setup, valueAt } fro
 import type { Fault, Scene } from "./fault.ts";
 
 const clock = new SystemClock();
-/** Long enough for a second batch to start, if `pika up` wrongly does not wait for the first. */
+/** How long each batch is kept down. This gives `pika up` time to wrongly stop a second batch without waiting for the first. */
 const HOLD_MS = 1500;
 
 const maxUnavailableOf = ({ cluster }: Setup) => Number(valueAt(cluster, "update.maxUnavailable") ?? 1);
 
-/** With three zones of two nodes, the nodes of a zone share no slot of up to three replicas. */
+/**
+ * Whether two nodes can restart together. With three zones of two nodes each, the two nodes of a zone share no slot that has
+ * up to three replicas.
+ */
 function allowsBatches(setup: Setup): boolean {
   const { nodeCount, hasZones } = clusterSettings(setup);
   return nodeCount === 6 && hasZones && maxUnavailableOf(setup) > 1 && allTableSettings(setup).every(hasSpareReplica);
@@ -32,13 +38,13 @@ async function readLayout(cluster: SwarmCluster): Promise<BatchLayout> {
   return { nodes: cluster.nodes, maxUnavailable, groups: new Map(groups) };
 }
 
-/** Converts all nodes to the other engine. */
+/** Triggers a rolling restart by switching all nodes to the other storage engine, and checks each batch. */
 async function roll(scene: Scene): Promise<void> {
   const { cluster, load } = scene;
   const pidOf = (node: string) => cluster.record?.children.find(({ name }) => name === node)?.pid;
   const oldPids = new Map(cluster.nodes.map((node) => [node, pidOf(node)]));
   const hasLevelDb = (await cluster.manager.nodes()).some(({ engine, isAlive }) => isAlive && engine === "LevelDB");
-  // A process that runs ignores the switch. Its successor waits for it.
+  // Switching a machine off does not affect its running process. It only blocks the next process at startup.
   for (const node of cluster.nodes) cluster.machine(node).set({ isOff: true });
   const edit = { path: "nodes.storage.engine", value: hasLevelDb ? "RocksDB" : "LevelDB" };
   const applying = cluster.apply(applyEdit(cluster.setup, edit));
@@ -67,7 +73,7 @@ async function roll(scene: Scene): Promise<void> {
   }
   const { code, stderr } = await applying;
   if (code !== 0) scene.fail("apply", `pika apply exits with ${code}: ${stderr}`);
-  // The manager may refuse one batch, for example while a follower is behind.
+  // The manager may refuse a possible batch once, for example while a follower lags, so only repeated refusals fail.
   if (!hasBatch && chanceCount > 1)
     scene.fail("batch", `all nodes restarted alone, although ${chanceCount} times a batch was possible`);
 }

@@ -1,4 +1,7 @@
-/** A partial restore into a table that clients use. A node is killed while it writes, and a client changes the keys that appear. */
+/**
+ * A partial restore into a table that clients are using. While the restore writes, a node is killed, and a client changes some of
+ * the restored keys as they appear.
+ */
 
 import type { RespClient, Words } from "../../support/clients/resp-client.ts";
 import type { CommandResult } from "../../support/processes/program.ts";
@@ -11,7 +14,10 @@ import type { Fault, Scene } from "./fault.ts";
 import { kill } from "./process-faults.ts";
 
 const KEY_COUNT = 2000;
-/** Of every so many keys, one stays in the table with another value, one is deleted again and one is overwritten. */
+/**
+ * In each group of this many keys, one already exists with another value when the restore starts. A client deletes a second key,
+ * and overwrites a third, as soon as they are restored.
+ */
 const PERIOD = 50;
 const LARGE = { key: "back:large", length: 300, element: "x".repeat(4000) };
 const KEYS = Array.from({ length: KEY_COUNT }, (_, index) => `back:${index}`);
@@ -29,7 +35,7 @@ function tableOf({ cluster, step }: Scene): TableSettings {
   return tableSettings(cluster.setup, step.table);
 }
 
-/** At a node that is not killed. */
+/** Runs `work` on a new connection to a node other than the victim. */
 async function withConnection<Result>(
   scene: Scene,
   work: (connection: RespClient) => Promise<Result>,
@@ -39,14 +45,14 @@ async function withConnection<Result>(
   return await work(connection).finally(() => connection.close());
 }
 
-/** The first reply, and whether the death of a node cannot undo the commands. */
+/** Runs the commands and then WAIT. Returns the first reply, and whether the writes are sure to survive the victim's death. */
 async function write(scene: Scene, connection: RespClient, commands: readonly Words[]) {
   const followerCount = Math.min(1, tableOf(scene).replicas - 1);
   const replies = await connection.askAll([...commands, ["WAIT", followerCount, WAIT_MS]]);
   return { reply: replies[0], isSafe: Number(replies.at(-1)) >= followerCount };
 }
 
-/** Changes each chosen key as soon as it is there, until the restore has ended. */
+/** Deletes or overwrites each selected key as soon as the restore has written it. Stops when the restore ends. */
 async function race(scene: Scene, fates: Map<string, KeyFate>, isOver: () => boolean): Promise<void> {
   const open = new Map(
     KEYS.flatMap((key, index) => ([1, 2].includes(index % PERIOD) ? [[key, index % PERIOD === 1]] : [])),

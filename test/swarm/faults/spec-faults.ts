@@ -1,4 +1,4 @@
-/** What a user does to the manifests and the tables while the cluster runs. */
+/** Faults that are user actions on a running cluster: edits of the manifests, and deleting or flushing a table. */
 
 import { CONFIRM_EVICTION } from "../../../operator/api/v1alpha1/table/eviction-guard.ts";
 import { INTERRUPTED, type Situation, type TablePromise, UNDISTURBED } from "../checks/promises.ts";
@@ -6,14 +6,17 @@ import { askOnce } from "../clients/ask-once.ts";
 import { applyEdit, type Edit, tableSettings } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 
-/** A table of up to twice this size gets such a limit without a confirmation. */
+/**
+ * The far too small `quota.maxBytes` of the fault `quota-slip`. The product asks for a confirmation only if the table is more
+ * than twice this size.
+ */
 const SLIPPED_BYTES = 20;
 /** The manual's bound for the age of a read from a follower, with a margin. */
 const FOLLOWER_LAG_MS = 1500;
 
 const onlyTarget = ({ isTarget }: Situation): TablePromise => (isTarget ? INTERRUPTED : UNDISTURBED);
 
-/** Each of these breaks a rule of the manual. */
+/** Returns edits that `pika apply` must reject, because each breaks a documented rule. */
 function listInvalidEdits(table: string): Edit[] {
   return [
     { path: "backup", value: { url: "file:///run/other", schedule: "0 25 * * *" } },
@@ -35,7 +38,7 @@ async function apply({ cluster, fail }: Scene, setup = cluster.setup): Promise<v
 }
 
 export const SPEC_FAULTS = {
-  /** Nothing but the step's edit. */
+  /** No fault. The step only applies its edit of the manifests. */
   edit: { promise: () => UNDISTURBED, begin: () => undefined },
   "invalid-edit": {
     promise: () => UNDISTURBED,
@@ -65,7 +68,7 @@ export const SPEC_FAULTS = {
       load.resume();
     },
   },
-  /** Nothing that the table had may come back, in this step or a later one. */
+  /** Runs FLUSHALL on the step's table. None of the flushed data may reappear, in this step or a later one. */
   "flush-all": {
     emptiesTable: true,
     isPossible: (setup, table) => !tableSettings(setup, table).isRedirecting,
@@ -92,7 +95,10 @@ export const SPEC_FAULTS = {
     },
     end: (scene) => apply(scene),
   },
-  /** A limit loses its unit, beside a policy that would evict the whole table. Nothing confirms it. */
+  /**
+   * Simulates a typo: `quota.maxBytes` lacks its unit, and the eviction policy would then empty the table. `pika apply` must
+   * refuse the edit, because it has no confirmation.
+   */
   "quota-slip": {
     promise: () => UNDISTURBED,
     async begin({ cluster, step: { table }, expect, note, fail }) {

@@ -26,7 +26,7 @@ type operation struct {
 	Values  []int64
 }
 
-// A list is never changed, so states share their beginnings. The empty list has no previous one.
+// An immutable linked list, so that the states of the search share their common prefix. The empty list has no `previous`.
 type list struct {
 	previous *list
 	last     int64

@@ -1,11 +1,17 @@
-/** Which errands a cluster can run, and the draw of those that run without a fault after the last step. Pure. */
+/**
+ * Plans errands, which are single heavy writes (see clients/errands.ts). Decides which errands a cluster supports, and draws the
+ * ones that run without a fault after the last step. Pure.
+ */
 
 import { ERRANDS, type ErrandName, type ErrandPlace } from "../clients/errands.ts";
 import type { Dice } from "./dice.ts";
 import { CLUSTER, clusterSettings, type Setup, type Spec } from "./setup.ts";
 
 export const ERRAND_KEY = "b:{errand}";
-/** The largest is more than a consistent table lets be uncommitted, and more than a node with a memory limit takes. */
+/**
+ * The sizes of large values, in bytes. The largest exceeds both a consistent table's limit on uncommitted data and the size that
+ * a node with a memory limit accepts.
+ */
 const LARGE_SIZES = [1_000_000, 4_000_000, 17_000_000];
 
 export interface CalmErrands {
@@ -25,7 +31,10 @@ export function canRunErrand(name: ErrandName, setup: Setup): boolean {
   return ERRANDS[name].since === undefined || !clusterSettings(setup).isLevelHeld;
 }
 
-/** The errands have their largest size, and span slots. The table loses no write if a starved leader is replaced. */
+/**
+ * Draws the errands that run without a fault. They use the largest value size, and keys in several slots. Their table is
+ * consistent or has `minInSyncReplicas`, so it loses no write if a leader fails over for lack of CPU.
+ */
 export function drawCalmErrands(dice: Dice, setup: Setup): CalmErrands {
   return {
     spec: {

@@ -10,7 +10,7 @@ import type { Dice } from "./dice.ts";
 
 export interface DrawnFault {
   readonly name: FaultName;
-  /** The fault interrupts an edit that changes the replicas, the leaders or the mode of a table. */
+  /** Whether the fault interrupts an edit that changes a table's replicas, leaders or consistency. */
   readonly interrupts?: true;
 }
 
@@ -18,17 +18,18 @@ const DEGRADED_NODE: readonly FaultName[] = ["failing-disk", "block", "full-disk
 const SEVERAL_NODES: readonly FaultName[] = ["stop-all", "kill-two", "accept-loss", "power-cut-all", "stall-and-kill"];
 const FAILED_NODE: readonly FaultName[] = ["kill", "crash", "pause", "cut", "power-cut"];
 const FREE_STEP_COUNT = 2;
-/** The share of free steps that are only an edit. */
+/** The probability that a freely drawn step is only an edit of the manifests, without a fault. */
 const EDIT_SHARE = 0.3;
 
 export function drawFaults(dice: Dice, seed: number): DrawnFault[] {
-  // Consecutive seeds take turns. The turn slips every hundred seeds, because other choices also depend on the seed's remainders.
+  // Consecutive seeds rotate through the faults of each list. The rotation shifts by one every hundred seeds, so that it does not
+  // stay correlated with other choices that depend on the seed modulo a small number.
   const turn = seed + Math.floor(seed / 100);
   const inTurn = [DEGRADED_NODE, SEVERAL_NODES].map((names) => present(names[turn % names.length], "a fault"));
   const others = (Object.keys(FAULTS) as FaultName[]).filter(
     (name) => ![...DEGRADED_NODE, ...SEVERAL_NODES].includes(name),
   );
-  // The plain failures and the maintenance of one node are the common faults.
+  // Favour the faults that are common in practice: simple failures and maintenance of one node. These have `overlapsEdits`.
   const weightOf = (name: FaultName) => ((FAULTS[name] as Fault).overlapsEdits ? 2.5 : 1);
   const free = Array.from({ length: FREE_STEP_COUNT }, () =>
     dice.chance(EDIT_SHARE) ? "edit" : dice.pickWeighted(others, weightOf),

@@ -15,7 +15,7 @@ import { STANDBY_TABLE } from "./standby-plan.ts";
 
 const PLANS = Array.from({ length: 500 }, (_, seed) => drawPlan(seed));
 
-/** The fields that no edit changes, each with its reason. */
+/** The fields that the swarm never edits. Each key is a reason, and its pattern matches the paths that it applies to. */
 const NOT_EDITED: Readonly<Record<string, RegExp>> = {
   "the API server refuses a change":
     /^(clusterRef|tableName|slots|distribution|splitKeys|keyCount|restore|nodes\.storage\.storageClassName)\b/,
@@ -35,7 +35,7 @@ function listSchemaLines(kind: string): readonly string[] {
   return schemaLines(valueAt(definition, "spec.versions.0.schema.openAPIV3Schema.properties.spec"));
 }
 
-/** The paths of all fields, and `path = value` for each choice of a text. */
+/** Lists what the plans must cover: the path of every field in scope, and `path = value` for each value of a string enum. */
 function listWanted(kind: string, scope: RegExp): string[] {
   const lines = listSchemaLines(kind).filter((line) => scope.test(line) && !/ = \d+$/.test(line));
   return [

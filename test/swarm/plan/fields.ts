@@ -1,6 +1,6 @@
 /**
- * The fields that a seed can set, one row each. fields.test.ts compares what they draw with the schemas.
- * A row may draw a value that conflicts with another field, since invalid setups are drawn again.
+ * The spec fields that a seed can set, with one row for each field. fields.test.ts compares the drawn values with the CRD
+ * schemas. A row may draw a value that conflicts with another field, because an invalid setup is discarded and drawn again.
  */
 
 import { IO_THREAD_BYTES } from "../../../node/base/process/io-threads.ts";
@@ -25,34 +25,34 @@ import {
 export interface FieldContext {
   /** The name of the PikaTable or the PikaCluster. */
   readonly name: string;
-  /** Its other fields. In a new spec, those of the rows above. */
+  /** The resource's spec. While a new spec is being drawn, it has only the fields of the earlier rows. */
   readonly spec: Spec;
-  /** The names in the cluster of the tables that exist. */
+  /** The existing tables, by their names in the cluster (`spec.tableName`, if that is set). */
   readonly tables: readonly string[];
 }
 
 export interface Field {
-  /** Below `spec`. */
+  /** The field's dotted path, relative to `spec`. */
   readonly path: string;
-  /** The share of new specs that have it. */
+  /** The probability that a new spec sets this field. */
   readonly share: number;
-  /** How often it is edited, relative to the others; 0 if it cannot be changed. Default: 1. */
+  /** The relative weight with which an edit picks this field. 0 means that the field is never edited. Default: 1. */
   readonly edits?: number;
-  /** The release that introduced it, if that is after 0.3.0. The manifests of an older program omit it. */
+  /** The release that introduced the field, if later than 0.3.0. Manifests for older releases omit the field. */
   readonly since?: string;
-  /** Undefined leaves it out. */
+  /** Draws a value for the field. Returning undefined leaves the field unset. */
   draw(dice: Dice, context: FieldContext): unknown;
 }
 
-/** These values of `spec.restore` and `spec.replicaOf` are replaced when they are applied. */
+/** Placeholders in `spec.restore` and `spec.replicaOf`. The run replaces them with real values before it applies the spec. */
 const PLACEHOLDERS = { time: "2000-01-01T00:00:00Z", clusterID: "0".repeat(32) } as const;
 export const BACKUP_NAME = "moment";
 export const STANDBY_BACKUP = "switch";
-/** The first letters of all keys. Ranges begin at these. */
+/** The letters that the workloads' keys begin with. They also serve as the split keys of Range tables. */
 export const KEY_LETTERS = ["b", "f", "k", "p", "u"] as const;
-/** The databases that sequences are in, each as often as it is likely. */
+/** The database numbers that a sequence is randomly placed in. 0 is repeated to make it more likely. */
 export const DATABASES = [0, 0, 0, 5] as const;
-/** The directory and the S3 server that the sealed script has. */
+/** The locations of the backup archive: a directory and a fake S3 server, both inside the seed's namespaces. */
 export const ARCHIVE = {
   directory: "/run/archive",
   s3Host: "s3.swarm.test",
@@ -60,11 +60,11 @@ export const ARCHIVE = {
   proxyPort: 9001,
   s3Secret: "s3",
 } as const;
-/** The table that evicts. */
+/** The name and quota of the extra table that has an eviction policy. */
 export const CACHE = { table: "cache", maxBytes: 500_000 } as const;
 const MIB = 1024 * 1024;
 
-/** The lower value is just above the advised minimum, which includes the node's I/O threads. */
+/** Draws a node's memory limit. The lower choice is just above the recommended minimum, which grows with `ioThreads`. */
 function drawMemoryLimit(dice: Dice, { spec }: FieldContext): number {
   const threadBytes = Number(valueAt(spec, "nodes.config.ioThreads") ?? 0) * IO_THREAD_BYTES;
   return dice.pick([200 * MIB + threadBytes, 256 * MIB]);
@@ -99,7 +99,7 @@ function backupField(name: string, share: number, draw: Field["draw"]): Field {
   return { path: `backup.${name}`, share, draw: (dice, context) => context.spec.backup && draw(dice, context) };
 }
 
-/** A row that applies only to a backup in S3. The S3 server refuses the puts that do not follow it. */
+/** Returns a row that applies only to a backup in S3. The fake S3 server refuses any PUT that ignores the field's value. */
 function bucketField(name: string, draw: Field["draw"]): Field {
   const hasBucket = ({ spec }: FieldContext) => valueAt(spec, "backup.endpoint") !== undefined;
   const field = backupField(name, 0.7, (dice, context) => (hasBucket(context) ? draw(dice, context) : undefined));
@@ -139,7 +139,8 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "nodes.config.handOverCache", share: 0.3, since: "0.7.0", draw: oneOf("cold", "cold", "warm") },
   { path: "nodes.config.stopWarmingSeconds", share: 0.3, edits: 0, since: "0.7.0", draw: oneOf(0, 2) },
   { path: "nodes.config.memoryBytes", share: 0.3, edits: 0, draw: drawMemoryLimit },
-  // These fit the small disks, and let the background check find damage within a step.
+  // The next three fields are always set. Their values suit the small test disks, and let the background data check find
+  // corruption within one step.
   { path: "nodes.config.segmentBytes", share: 1, draw: oneOf("1Mi", "4Mi") },
   { path: "nodes.config.diskWatermarkBytes", share: 1, edits: 0, draw: oneOf("8Mi") },
   { path: "nodes.config.dataCheckSeconds", share: 1, edits: 0, draw: oneOf(5) },
@@ -205,7 +206,7 @@ export const TABLE_FIELDS: readonly Field[] = [
   { path: "clientRouting", share: 0.4, draw: oneOf("Forward", "Redirect", "Standalone") },
   { path: "redisVersion", share: 0.4, draw: oneOf("7.0", "7.4") },
   {
-    // The clients stay below both limits, so nothing may be evicted or refused.
+    // The clients stay below `maxOpsPerSecond` and `maxBytes`, so no key may be evicted and no command refused.
     path: "quota",
     share: 0.4,
     draw: (dice) => ({
@@ -214,11 +215,11 @@ export const TABLE_FIELDS: readonly Field[] = [
       ...dice.maybe({ evictionPolicy: dice.pick(["noeviction", "volatile-ttl", ...EVICTION_POLICIES]) }, 0.7),
     }),
   },
-  // The clients stay below this limit too.
+  // The clients open fewer connections than this, so none may be refused.
   { path: "quota.maxConnections", share: 0.3, since: "0.4.0", draw: oneOf(500, 2000) },
   { path: "keyCount", share: 0.5, edits: 0, since: "0.7.0", draw: drawKeyCount },
   { path: "priority", share: 0.5, since: "0.4.0", draw: oneOf("Low", "Normal", "High") },
-  // The clients must be able to write. The step `read-only` sets it to true.
+  // Always false, because the clients must be able to write. Only the faults in read-only-faults.ts set it to true.
   { path: "readOnly", share: 0.2, since: "0.4.0", draw: oneOf(false) },
   { path: "modules", share: 0.3, since: "0.4.0", draw: (dice) => dice.subset(TABLE_MODULES, 0) },
   { path: "placement.zones", share: 0.25, draw: (dice) => dice.subset(ZONES, 2) },
@@ -238,7 +239,7 @@ export function forVersion(setup: Setup, version: string): Setup {
   return removals.reduce<Setup>(applyEdit, setup);
 }
 
-/** These edits keep the users, so that their clients can still log in. */
+/** Returns edits that remove `readFrom` from every user. The users themselves remain, so their clients can still log in. */
 function listReadFromRemovals({ tables }: Setup): Edit[] {
   return Object.entries(tables).flatMap(([table, { users }]) =>
     Array.isArray(users)
@@ -247,7 +248,7 @@ function listReadFromRemovals({ tables }: Setup): Edit[] {
   );
 }
 
-/** The spec of the table that evicts. With three replicas, no fault of a disk needs a person. */
+/** Draws the spec of the table with an eviction policy. It has three replicas, so that no disk fault needs manual repair. */
 export function drawCache(dice: Dice): Spec {
   return {
     clusterRef: { name: CLUSTER },
@@ -258,13 +259,13 @@ export function drawCache(dice: Dice): Spec {
   };
 }
 
-/** How a table reaches the archive of the cluster's `spec.backup`. */
+/** Draws the fields that point a restore or a standby at the archive of the cluster's `spec.backup`. */
 function drawLocation(dice: Dice, backup: Spec): Spec {
   if (backup.endpoint === undefined) return DIRECTORY_LOCATION;
   return { ...S3_LOCATION, ...dice.maybe({ addressingStyle: addressingStyle(dice) }, 0.7) };
 }
 
-/** `spec.replicaOf` of a standby that follows. @param source the archived table, by its name in the cluster. */
+/** Draws `spec.replicaOf` for a standby that is not promoted yet. @param source the archived table's name in the cluster. */
 export function drawReplicaOf(dice: Dice, source: string, backup: Spec): Spec {
   return {
     table: source,
@@ -276,7 +277,10 @@ export function drawReplicaOf(dice: Dice, source: string, backup: Spec): Spec {
   };
 }
 
-/** `spec.replicaOf.promote`. The test's time is the table's only while all clocks are right. */
+/**
+ * Draws `spec.replicaOf.promote`. If a step skews a clock, no `time` is drawn, because the table's timestamps may then differ
+ * from the test's clock.
+ */
 export function drawPromotion(dice: Dice, hasWrongClock: boolean): Spec {
   const moments = [{}, { backup: STANDBY_BACKUP }, ...(hasWrongClock ? [] : [{ time: PLACEHOLDERS.time }])];
   const expiries = dice.pick(["Keep", "Shift", "Drop"]);
@@ -289,7 +293,7 @@ export function drawRestore(
   source: string,
   { backup, hasWrongClock }: { readonly backup: Spec; readonly hasWrongClock: boolean },
 ): Spec {
-  // The test's time is the table's only while all clocks are right.
+  // If a step skews a clock, the table's timestamps may differ from the test's clock, so never draw `clock: Table`.
   const clock = dice.maybe({ clock: hasWrongClock ? "Store" : dice.pick(["Store", "Table"]) }, 0.3);
   const storageClass = dice.maybe({ storageClassName: "fast" });
   return {

@@ -1,4 +1,4 @@
-/** The choices that `WITH` takes away from the seed. */
+/** Parses the variable `WITH`, which fixes choices that the seed would otherwise make at random. */
 
 import { CONNECTION_KINDS, type ConnectionKindName } from "../clients/connection-kinds.ts";
 import { ERRANDS, type ErrandName } from "../clients/errands.ts";
@@ -9,35 +9,37 @@ import { CLUSTER_FIELDS, type Field, TABLE_FIELDS } from "./fields.ts";
 import type { Spec } from "./setup.ts";
 
 export interface Forced {
-  /** The steps, in this order. */
+  /** The fault of each step, in order. */
   readonly faults: readonly FaultName[];
-  /** The paths that the first steps edit. */
+  /** The field paths that the first steps edit, one for each step. */
   readonly edits: readonly string[];
-  /** The errands of the first steps that can have one. */
+  /** The errands (heavy writes) to run. They go to the first steps that can have an errand. */
   readonly errands: readonly ErrandName[];
   readonly workloads: readonly WorkloadName[];
-  /** Every connection is of these kinds. */
+  /** The connection kinds that every client gets. */
   readonly kinds: readonly ConnectionKindName[];
-  /** A standby follows one of the tables. */
+  /** Whether a standby must follow one of the tables. */
   readonly hasStandby: boolean;
   readonly hasCache: boolean;
-  /** The leaders are watched after the last step. */
+  /** Whether the run must end with a fault-free step that checks that the leaders stop changing. */
   readonly hasRest: boolean;
-  /** Values by path, for the cluster and for the first table. */
+  /** Forced field values by path: `cluster` for the PikaCluster, and `table` for the first PikaTable. */
   readonly cluster: Spec;
   readonly table: Spec;
 }
 
-/** As a value: the field is set, to whatever its row draws. */
+/** `FIELD=any` forces the field to be set, but leaves its value to the random draw. */
 export const ANY = "any";
 const STANDBY = "standby";
 const CACHE = "cache";
 const REST = "rest";
-/** Stands for the workloads of JSON documents and Bloom filters. */
+/** A word in `WITH` that selects all JSON and Bloom filter workloads. */
 const MODULES = "modules";
 export const NOTHING_FORCED: Forced = parseForced("");
 
-/** Reads words such as `kill readonly stream leaders=Together backup=any edit:consistency`. @throws Error for an unknown one. */
+/**
+ * Parses words such as `kill readonly stream leaders=Together backup=any edit:consistency`. @throws Error for an unknown word.
+ */
 export function parseForced(text: string): Forced {
   const words = text
     .split(/[\s,]+/)
@@ -75,7 +77,7 @@ export function parseForced(text: string): Forced {
 
 function valuesOf(words: readonly string[], fields: readonly Field[]): Spec {
   const pairs = words.map((word) => word.split("=")).filter(([name]) => fields.some(({ path }) => path === name));
-  // The feature level is a text of digits.
+  // `featureLevel` is a string field, although its value consists of digits.
   const decode = (path: string, value: string): unknown =>
     /^(\d+|true|false)$/.test(value) && path !== "featureLevel" ? JSON.parse(value) : value;
   return Object.fromEntries(pairs.map(([path = "", value = ""]) => [path, decode(path, value)]));

@@ -43,7 +43,8 @@ test("three hundred seeds have every fault, errand, workload and kind of connect
 });
 
 test("some seeds hand slots over after a restart, which warms a cache, and others turn warming off", () => {
-  // Each step leaves counters that nobody writes again. A restarted node has not cached them, and so accepts them.
+  // A node that restarts after the first step has not cached the counter keys of earlier steps, and nobody writes them again. A
+  // later hand-over to that node can therefore warm its cache with those keys.
   const modes = PLANS.flatMap(({ setup, steps }) => {
     const restartAt = steps.findIndex(({ fault }, at) => at > 0 && /^(kill|crash|stop|power-cut)/.test(fault));
     const isHandedOver = steps.slice(restartAt + 1).some(({ fault }) => ["hand-over", "drain", "stop"].includes(fault));

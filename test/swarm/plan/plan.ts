@@ -32,55 +32,58 @@ import {
 } from "./setup.ts";
 import { drawStandby, type StandbyPlan } from "./standby-plan.ts";
 
-/** Numbers that clients append to one place. Every workload stores them in its own way. */
+/** A list of unique numbers that clients append to. The workload decides which Redis data types and commands store it. */
 export interface Sequence {
   /** The name of the PikaTable. */
   readonly table: string;
   readonly workload: WorkloadName;
-  /** All its keys begin with this, or have its hash tag. */
+  /** The sequence's main key. Its other keys have this key as a prefix, or share its hash tag. */
   readonly key: string;
   readonly database: number;
-  /** The table stays `Together`, so the workload may use several slots. */
+  /** Whether the workload may use keys in several slots. True if the table is `Together` and forwards commands in every step. */
   readonly spansSlots: boolean;
-  /** Its clients pipeline their operations, and hardly pause. */
+  /** Whether the sequence's clients pipeline their operations, with only short pauses. */
   readonly isBusy?: true;
 }
 
 export interface ClientPlan {
-  /** An index of `sequences`. */
+  /** An index into `Plan.sequences`. */
   readonly sequence: number;
   readonly node: number;
   readonly kinds: readonly ConnectionKindName[];
   readonly role: "writer" | "reader" | "both";
-  /** A busy client sends up to `depth` operations at once. */
+  /** Set for a busy client, which pipelines up to `depth` operations. */
   readonly pace?: { readonly depth: number; readonly longestPauseMs: number };
 }
 
 export interface Step {
   readonly fault: FaultName;
-  /** It is applied `delayMs` before the fault begins, and may still be in progress then. */
+  /** A change of the manifests. It is applied `delayMs` before the fault begins, and may still be in progress then. */
   readonly edit?: Edit;
   readonly delayMs: number;
-  /** Replaces the edit's delay: the fault begins as soon as the table's assignment has changed this many times. */
+  /**
+   * If set, the fault begins as soon as the edit has changed the table's slot assignment this many times,
+   * instead of after `delayMs`.
+   */
   readonly afterChanges?: number;
-  /** It writes to `table` when the fault begins. */
+  /** A heavy write to `table` that is sent just before the fault begins. */
   readonly errand?: { readonly name: ErrandName; readonly place: ErrandPlace };
   /** The fault lasts at least this long. */
   readonly lengthMs: number;
-  /** The first victim is a leader or a follower of this table. */
+  /** The fault's first victim is a node that has `role` in this table. */
   readonly table: string;
   readonly role: "leader" | "follower";
-  /** For the fault's own choices. */
+  /** Seeds the random choices that the fault makes while it runs. */
   readonly seed: number;
 }
 
 export interface RestorePlan {
-  /** The moment lies before this step. The restore runs after the last step. */
+  /** The index of the step before which the restore point is taken. The restore itself runs after the last step. */
   readonly beforeStep: number;
-  /** A clock is wrong in some step, so a restore to a time may be refused. It then runs by the store's clock. */
+  /** True if some step skews a clock. A restore to a time may then be refused, and is retried with `clock: Store`. */
   readonly mayBeRefused: boolean;
   readonly source: string;
-  /** Of the new table. */
+  /** The spec of the new table that receives the restore. */
   readonly spec: Spec;
 }
 
@@ -92,26 +95,29 @@ export interface Plan {
   readonly steps: readonly Step[];
   readonly restore?: RestorePlan;
   readonly standby?: StandbyPlan;
-  /** The spec of a further table, which evicts. */
+  /** The spec of an extra table with an eviction policy. */
   readonly cache?: Spec;
-  /** The leaders are watched after the last step, which takes long. */
+  /** Whether the run ends with a long, fault-free step that checks that the leaders stop changing. */
   readonly hasRest: boolean;
-  /** A seed without a restore ends with these errands. */
+  /** Heavy writes that run without a fault at the end of a seed. Only seeds without a restore have them. */
   readonly calmErrands?: CalmErrands;
 }
 
 export const RESTORED_TABLE = "restored";
 const TABLES = ["one", "two", "three"] as const;
 const SEQUENCES_PER_TABLE = 5;
-/** These workloads keep state in their connection, so their path depends on the table and the node. Each table has two of them. */
+/**
+ * These workloads keep state in their connection, so the code path that they take depends on the table and the node. Every table
+ * therefore gets two of the three.
+ */
 const STATEFUL_WORKLOADS: readonly WorkloadName[] = ["watch", "half-closed", "queue"];
-/** The share of steps that have an edit, among those whose fault may overlap one. */
+/** The probability that a step also edits the manifests, if its fault has `overlapsEdits`. */
 const EDIT_SHARE = 0.5;
-/** The share of setups whose first two tables have the weakest and the strongest kind of replication. */
+/** The probability that the first table gets the weakest replication (asynchronous) and the second the strongest (consistent). */
 const CONTRAST_SHARE = 0.8;
-/** The share of steps that hit a leader of a table which their fault prefers. */
+/** The probability that a step targets a leader of one of the tables that `Fault.prefers` selects. */
 const AIM_SHARE = 0.85;
-/** The managers carry out an edit of these fields in several phases. Each is listed as often as it is likely. */
+/** The fields whose edits the managers carry out in several phases. `consistency` is repeated to make it more likely. */
 const RECONFIGURATIONS = ["consistency", "consistency", "consistency", "replicas", "leaders", "placement.nodes"];
 const ERRAND_SHARE = 0.6;
 const CACHE_SHARE = 0.3;
@@ -122,16 +128,16 @@ const ATTEMPTS_FOR_FAULTS = 50;
 /** @throws Error if the forced choices exclude each other. */
 export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
   const dice = new Dice(seed);
-  // The faults come first, so that those which need a special setup are not rarer than the others.
+  // Draw the faults before the setup, so that faults that need a special setup are as frequent as the others.
   let faults = forced.faults.map((name): DrawnFault => ({ name }));
   return untilDrawn("a plan", (attempt) => {
-    // Some faults exclude each other.
+    // Some combinations of faults fit no setup, so draw new faults after every ATTEMPTS_FOR_FAULTS failed attempts.
     if (forced.faults.length === 0 && attempt % ATTEMPTS_FOR_FAULTS === 0) faults = drawFaults(dice, seed);
     const setup = drawSetup(dice, forced);
     const steps = setup && drawSteps(dice, setup, { ...forced, faults });
     if (!setup || !steps || !forced.workloads.every((workload) => canRun(workload, setup))) return undefined;
     if (forced.kinds.includes("local-reads") && !hasLocalUser(setup, TABLES[0])) return undefined;
-    // It has its own dice, so that the rest of a plan is the same with and without it.
+    // The standby uses a separate random generator, so that the rest of the plan is the same with and without a standby.
     const wantsStandby = forced.hasStandby || seed % 2 === 0;
     const standby = wantsStandby ? drawStandby(new Dice(seed), setupsOf({ setup, steps }), steps) : undefined;
     if (forced.hasStandby && !standby) return undefined;
@@ -154,14 +160,17 @@ export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
   });
 }
 
-/** The first setup, and the one after each step. */
+/** Returns the initial setup, followed by the setup after each step's edit. */
 export function setupsOf({ setup, steps }: Pick<Plan, "setup" | "steps">): Setup[] {
   const setups = [setup];
   for (const { edit } of steps) setups.push(applyEdit(setups.at(-1) ?? setup, edit));
   return setups;
 }
 
-/** The first and the last of some stages of a run. Stage 0 is the warm-up, and any number beyond the steps is the final checks. */
+/**
+ * An inclusive range of a run's stages. Stage 0 is the warm-up, stage n is step n, and any number after the last step stands
+ * for the final checks.
+ */
 export type Stages = readonly [first: number, last: number];
 
 /** Returns the plan with only these stages and the warm-up. The cluster starts with the edits of the omitted earlier steps. */
@@ -185,7 +194,9 @@ function untilDrawn<T>(what: string, draw: (attempt: number) => T | undefined): 
   throw new Error(`cannot draw ${what}: the forced choices exclude each other`);
 }
 
-/** Adds a spec to the setup. Undefined if a few attempts give no valid one. */
+/**
+ * Draws a spec for `table`, or for the cluster, and adds it to the setup. Returns undefined if no attempt gives a valid setup.
+ */
 function addSpec(
   dice: Dice,
   setup: Setup,
@@ -214,7 +225,8 @@ function drawSetup(dice: Dice, forced: Forced): Setup | undefined {
   const values = hasContrast ? [weakest, { consistency: "Consistent" }] : [forced.table];
   for (const [index, table] of TABLES.slice(0, dice.between(2, TABLES.length)).entries())
     setup &&= addSpec(dice, setup, { table, values: values[index] ?? {} });
-  // Writes are blind only if their keys do not all fit the cache.
+  // A table with approximate counts skips the read before a write only if its keys do not all fit in the cache. Use a small cache
+  // to reach that path.
   const hasApproximate = setup && allTableSettings(setup).some(({ isApproximate }) => isApproximate);
   return setup && hasApproximate ? applyEdit(setup, { path: "nodes.config.cacheBytes", value: "4Mi" }) : setup;
 }
@@ -241,7 +253,8 @@ function drawSteps(
     const path = forced.edits[index] ?? (interrupts && dice.pick(RECONFIGURATIONS));
     const hasEdit = name === "edit" || path !== undefined || (fault.overlapsEdits === true && dice.chance(EDIT_SHARE));
     const { table, role } = { ...drawTarget(dice, setup, drawn), ...(isForced && { table: TABLES[0] }) };
-    // An edit of the cluster can restart a node, which would be a second fault.
+    // Only a step without a fault gets a random edit of the cluster. Such an edit can restart a node, which is
+    // like a second fault.
     const isOfCluster =
       path === undefined ? name === "edit" && dice.chance(0.5) : !TABLE_FIELDS.some((field) => field.path === path);
     const edit = hasEdit ? drawEdit(dice, setup, { table: isOfCluster ? undefined : table, path }) : undefined;
@@ -286,7 +299,7 @@ function drawEdit(
   return undefined;
 }
 
-/** Each errand runs at most once, because the disks are small. */
+/** Adds errands (heavy writes) to some of the steps. Each errand runs at most once in a seed, because the disks are small. */
 function addErrands(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences">, forced: Forced): Step[] {
   const isForced = forced.errands.length > 0;
   const drawn = isForced ? forced.errands : dice.shuffle(Object.keys(ERRANDS) as ErrandName[]);
@@ -296,7 +309,7 @@ function addErrands(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences"
     const fault: Fault = FAULTS[step.fault];
     const mayRedirect = setupsOf(plan).some((setup) => tableSettings(setup, step.table).isRedirecting);
     const overlaps = step.fault === "edit" || fault.overlapsEdits || fault.overlapsErrands;
-    // An errand would delay a fault that is aimed at a phase of an edit.
+    // A step with `afterChanges` gets no errand, because sending one would delay the fault past the phase that it targets.
     const isPossible = overlaps && !mayRedirect && (isForced || !step.afterChanges);
     const name = isPossible && (isForced || dice.chance(ERRAND_SHARE)) ? names.shift() : undefined;
     if (name === undefined) return step;
@@ -314,8 +327,8 @@ function canRun(workload: WorkloadName, setup: Setup): boolean {
 }
 
 /**
- * The plan for a program of this version. Lists replace the workloads that it cannot run, and FLUSHDB replaces such errands.
- * Clients lose the kinds that it lacks.
+ * Adapts the plan to an older release. An unsupported workload is replaced by `list`, and an unsupported errand of a step by
+ * `flush-db`. Unsupported connection kinds and final errands are dropped.
  */
 export function planForVersion(plan: Plan, version: string): Plan {
   const isBefore = (since = version): boolean => version.localeCompare(since, "en", { numeric: true }) < 0;
@@ -343,7 +356,10 @@ export function planForVersion(plan: Plan, version: string): Plan {
   };
 }
 
-/** Workloads are dealt without repeats, so a seed has about half of them. Bulk workloads are rarer, because they cost most. */
+/**
+ * Draws the sequences of every table. Workloads are taken from a shuffled list without repeats, so a seed uses about half of
+ * them. Bulk workloads are drawn less often, because they are the most expensive.
+ */
 function drawSequences(dice: Dice, setups: readonly Setup[], forced: Forced): Sequence[] {
   const first = present(setups[0], "a setup");
   const possible = (Object.keys(WORKLOADS) as WorkloadName[]).filter((workload) => canRun(workload, first));
@@ -382,11 +398,14 @@ function hasLocalUser(setup: Setup, table: string): boolean {
   return users.some(({ name }) => name === LOCAL_USER);
 }
 
-/** Each sequence has two clients that write and read, and may have a third. One of the two has each of the seed's kinds. */
+/**
+ * Draws the clients. Each sequence gets two clients that both write and read, and sometimes a third client. Each connection kind
+ * that the seed enables is given to exactly one of the first two.
+ */
 function drawClients(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences">, forced: Forced): ClientPlan[] {
   const enabled = dice.subset(Object.keys(CONNECTION_KINDS) as ConnectionKindName[], 4);
   const setups = setupsOf(plan);
-  // In a table that never has the user, `local-reads` would only exempt the client's reads from the checks.
+  // Drop `local-reads` if the table never has LOCAL_USER. It would then only exempt the client's reads from the staleness checks.
   const isUseful = (kind: ConnectionKindName, table: string) =>
     kind !== "local-reads" || setups.some((setup) => hasLocalUser(setup, table));
   return plan.sequences.flatMap(({ table, isBusy }, sequence) => {
@@ -412,7 +431,7 @@ function drawRestorePlan(dice: Dice, first: Setup, steps: readonly Step[]): Rest
   const backup = last.cluster.backup as Spec | undefined;
   if (backup === undefined) return undefined;
   const firstStep = 1 + steps.findLastIndex(({ fault }) => fault === "lose-archive");
-  // Most seeds with a wrong clock restore the time right after it.
+  // If a step skews a clock, usually put the restore point right after that step.
   const clockStep = 1 + steps.findLastIndex(({ fault }) => fault === "clock" || fault === "all-clocks");
   const meetsClock = clockStep > firstStep && dice.chance(0.8);
   const beforeStep = meetsClock ? clockStep : dice.between(firstStep, steps.length);
@@ -420,13 +439,13 @@ function drawRestorePlan(dice: Dice, first: Setup, steps: readonly Step[]): Rest
   const archived = Object.keys(first.tables).filter((one) => listed?.includes(tableSettings(first, one).name) ?? true);
   const source = dice.pick(archived);
   const restore = drawRestore(dice, tableSettings(first, source).name, { backup, hasWrongClock: clockStep > 0 });
-  // The source's keys are read on one connection, in the database that they had.
+  // The restored table must not redirect, because the check reads its keys on one connection and in their original databases.
   const values = { clientRouting: dice.pick(["Forward", "Standalone"]) };
   const added = untilDrawn("a table to restore into", () => addSpec(dice, last, { table: RESTORED_TABLE, values }));
   return { beforeStep, source, mayBeRefused: clockStep > 0, spec: { ...specOf(added, RESTORED_TABLE), restore } };
 }
 
-/** The plan for people. */
+/** Formats the plan as text for the run's output. */
 export function describePlan({
   seed,
   setup,

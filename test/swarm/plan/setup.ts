@@ -5,7 +5,7 @@ import { nameOfTable, pikaTable } from "../../../operator/api/v1alpha1/pika-tabl
 
 export const CLUSTER = "swarm";
 export const ZONES = ["a", "b", "c"] as const;
-/** The Secret with all passwords. Each is equal to its key. */
+/** The Secret that holds all passwords. Each password equals its key in the Secret. */
 export const PASSWORDS = { name: "passwords", keys: ["first", "second"] } as const;
 /** The user that clients log in as. */
 export const USER = "app";
@@ -16,15 +16,15 @@ export type Spec = Readonly<Record<string, unknown>>;
 
 export interface Setup {
   readonly cluster: Spec;
-  /** By the name of the PikaTable. */
+  /** The spec of each table, by the name of its PikaTable. */
   readonly tables: Readonly<Record<string, Spec>>;
 }
 
 export interface Edit {
-  /** Absent for the cluster. */
+  /** The PikaTable to edit. Absent for an edit of the PikaCluster. */
   readonly table?: string;
   readonly path: string;
-  /** Absent removes the field. */
+  /** The new value. If it is absent, the edit removes the field. */
   readonly value?: unknown;
 }
 
@@ -33,13 +33,13 @@ export interface ClusterSettings {
   readonly hasZones: boolean;
   readonly isManual: boolean;
   readonly fsync: string;
-  /** The feature level is held at that of the previous release. */
+  /** Whether `spec.featureLevel` pins the cluster to an old feature level, which disables newer features. */
   readonly isLevelHeld: boolean;
   readonly adminPassword: string | undefined;
-  /** Three managers run on three members of etcd, instead of one on the embedded store. */
+  /** Whether the cluster has three managers on a three-member etcd, instead of one manager on the embedded store. */
   readonly hasEtcd: boolean;
   readonly tlsMode: string;
-  /** Each node's limit. */
+  /** The memory limit of each node, if there is one. */
   readonly memoryBytes: number | undefined;
 }
 
@@ -52,14 +52,14 @@ export interface TableSettings {
   readonly isTogether: boolean;
   readonly isRedirecting: boolean;
   readonly isStandalone: boolean;
-  /** Its counts may be too high. */
+  /** Whether the table has `keyCount: Approximate`, so that its key counts may be too high. */
   readonly isApproximate?: boolean;
   readonly password: string | undefined;
-  /** That of `USER`, if the table has this user. */
+  /** The password of `USER`, if the table has this user. */
   readonly userPassword: string | undefined;
-  /** That of `LOCAL_USER`, if the table has this user. */
+  /** The password of `LOCAL_USER`, if the table has this user. */
   readonly localUserPassword?: string | undefined;
-  /** That of the cluster. */
+  /** The cluster's `tls.mode`. */
   readonly tlsMode: string;
 }
 
@@ -71,7 +71,7 @@ export function valueAt(spec: Spec, path: string): unknown {
   return path.split(".").reduce<unknown>((value, name) => (value as Spec | undefined)?.[name], spec);
 }
 
-/** A copy with one field set, or removed for undefined. */
+/** Returns a copy of the spec with the field at `path` set to `value`. An undefined value removes the field. */
 export function withField(spec: Spec, path: string, value: unknown): Spec {
   const [name = "", ...rest] = path.split(".");
   if (value === undefined && valueAt(spec, path) === undefined) return spec;
@@ -79,7 +79,7 @@ export function withField(spec: Spec, path: string, value: unknown): Spec {
   return Object.fromEntries(Object.entries({ ...spec, [name]: inner }).filter(([, one]) => one !== undefined));
 }
 
-/** A copy in which the spec of a table, or of the cluster for undefined, is replaced. */
+/** Returns a copy of the setup with the spec of `table` replaced. If `table` is undefined, it replaces the cluster's spec. */
 export function withSpec(setup: Setup, table: string | undefined, spec: Spec): Setup {
   return table === undefined ? { ...setup, cluster: spec } : { ...setup, tables: { ...setup.tables, [table]: spec } };
 }
@@ -100,7 +100,7 @@ export function secret(name: string, stringData: Readonly<Record<string, string>
   return { apiVersion: "v1", kind: "Secret", metadata: { name }, stringData };
 }
 
-/** The text for `pika up` and `pika apply`. @param others more documents. */
+/** Renders the manifests for `pika up` and `pika apply`. @param others extra documents to append. */
 export function renderManifests({ cluster, tables }: Setup, others: readonly object[] = []): string {
   const documents = [
     resource("PikaCluster", CLUSTER, cluster),
@@ -163,7 +163,7 @@ function isValidTable(setup: Setup, table: string): boolean {
   const { replicas, minInSyncReplicas } = tableSettings(setup, table);
   const { nodeCount, hasZones, isLevelHeld } = clusterSettings(setup);
   const { priority = "Normal", quota, modules = [] } = parsed.data.spec;
-  // A held cluster stays at level 3.
+  // The swarm pins the feature level to 3, which lacks the features in the next three checks.
   if (isLevelHeld && (priority !== "Normal" || quota?.maxConnections !== undefined || modules.length > 0)) return false;
   if (isLevelHeld && parsed.data.spec.users?.some(({ readFrom }) => readFrom === "Local")) return false;
   if (isLevelHeld && parsed.data.spec.keyCount === "Approximate") return false;
@@ -171,7 +171,7 @@ function isValidTable(setup: Setup, table: string): boolean {
   const isAllowed = (index: number) =>
     (zones?.includes(zoneOf(index)) ?? true) && (nodes?.includes(nodeName(index)) ?? true);
   const allowed = Array.from({ length: nodeCount }, (_, index) => index).filter(isAllowed);
-  // Otherwise the product reports TooFewZones.
+  // The allowed nodes must span enough zones, or the product reports TooFewZones.
   const hasEnoughZones = new Set(allowed.map(zoneOf)).size >= Math.min(replicas, zones?.length ?? 0);
   return minInSyncReplicas < replicas && replicas <= allowed.length && hasEnoughZones;
 }

@@ -8,15 +8,18 @@ export const STANDBY_TABLE = "standby";
 
 export interface StandbyPlan {
   readonly source: string;
-  /** Of the standby while it follows. */
+  /** The standby's spec before its promotion. */
   readonly spec: Spec;
-  /** `spec.replicaOf.promote`. */
+  /** The value for `spec.replicaOf.promote` at the end of the run. */
   readonly promote: Spec;
-  /** `pika promote` requests it, and the later manifests lack it. */
+  /** Whether the standby is promoted with `pika promote` and not through its manifest. Later manifests then omit `promote`. */
   readonly isByVerb: boolean;
 }
 
-/** @param setups the first one, and the one after each step. @returns undefined if no table is archived all the time. */
+/**
+ * Draws a standby. Returns undefined if no table is archived throughout the run, or if the feature level is pinned.
+ * @param setups the initial setup, followed by the setup after each step.
+ */
 export function drawStandby(
   dice: Dice,
   setups: readonly Setup[],
@@ -30,15 +33,15 @@ export function drawStandby(
     true;
   const sources = Object.keys(first.tables)
     .filter((table) => setups.every((setup) => isArchived(setup, table)))
-    // A table that is created again is another source.
+    // Exclude tables that a step recreates, because a standby treats the new table as a different source.
     .filter((table) => !steps.some((step) => step.fault === "recreate" && step.table === table));
   if (sources.length === 0) return undefined;
-  // The table that the first step aims at is the likeliest to lose writes.
+  // Prefer the table that the first step targets, because it is the most likely to lose writes.
   const source = sources.find((table) => table === steps[0]?.table) ?? dice.pick(sources);
   const hasWrongClock = steps.some(({ fault }) => fault === "clock" || fault === "all-clocks");
   return {
     source,
-    // With three replicas, no fault of a disk needs a person.
+    // Use three replicas, so that no disk fault needs manual repair.
     spec: {
       clusterRef: { name: CLUSTER },
       replicas: 3,
