@@ -1,4 +1,4 @@
-/** The most expensive uses of each command on the data of data.ts, in the notation of `expand`. */
+/** The test cases: the most expensive uses of each command on the data set of data.ts. `expand` there explains the notation. */
 
 function lines(text: string): readonly string[] {
   return text.trim().split(/\s*[\n;]\s*/);
@@ -103,18 +103,21 @@ export const LIGHT_CASES = lines(`
   BF.LOADCHUNK new <chunk>
 `);
 
-/** Commands that may have to pass the expired fields of a hash. */
+/** Commands that may have to skip over the expired fields of a hash. */
 export const EXPIRED_FIELD_CASES = lines(`
   HLEN fields; HRANDFIELD fields; HSCAN fields 0; HGETALL fields; HSET fields new v; HDEL fields kept; DUMP fields; WATCH fields
 `);
 
-/** Commands about all data, which need not read any of it. */
+/** Commands that concern the whole data set, but need not read any of it from disk. */
 export const READLESS_CASES = lines(`
   DBSIZE; FLUSHDB; FLUSHALL; SWAPDB 0 1; PIKA EXPIRING; PIKA KEYSPACE; PIKA LOGS
   INFO everything; MEMORY STATS; SAVE; BGSAVE; DEBUG RELOAD
 `);
 
-/** Arguments that only a node can make. Each is the first `count` words of a command's reply. */
+/**
+ * Placeholders for arguments that only a node can produce, such as a DUMP payload.
+ * Each placeholder is replaced by the first `count` elements of the reply to `command`.
+ */
 export const PAYLOADS = [
   { name: "<dump>", command: "DUMP hash", count: 1 },
   { name: "<functions>", command: "FUNCTION DUMP", count: 1 },
@@ -122,7 +125,7 @@ export const PAYLOADS = [
   { name: "<chunk>", command: "BF.SCANDUMP bloom 0", count: 2 },
 ] as const;
 
-/** Session commands without a case of their own. The first line has its own tests, and the others read no key. */
+/** Session commands that need no case in this file. MULTI, EXEC and WATCH have their own tests, and the others read no key. */
 export const OTHER_SESSION_COMMANDS = lines(`
   multi; exec; watch
   discard; unwatch; ping; echo; auth; hello; select; quit; reset; client; acl; time; shutdown; config; slowlog; debug

@@ -1,4 +1,4 @@
-/** Nodes that have just started on a slow disk with the data of data.ts, so that nothing of it is cached. */
+/** Starts nodes with an empty cache, on a slow disk that holds the data set of data.ts. */
 
 import { createHash } from "node:crypto";
 import { expect, onTestFinished } from "vitest";
@@ -20,12 +20,15 @@ export interface Shape {
   readonly slots: number;
   readonly cacheBytes: number;
   readonly poolThreads?: number;
-  /** A named function that returns the commands for other data. These must include the keys `spare:#`. */
+  /**
+   * Returns the commands that create a custom data set, which must include the keys `spare:#`.
+   * The function must have a name, because filled disks are cached under that name.
+   */
   readonly fill?: () => Command[];
 }
 
 export const USUAL_SHAPE: Shape = { slots: 1, cacheBytes: 16 * 1024 * 1024 };
-/** This many reads let a node notice that its disk is slow. */
+/** After this many reads, a node has noticed that its disk is slow. */
 const FIRST_READS = 8;
 
 const filledDisks = new Map<string, Promise<TestDisk>>();
@@ -43,7 +46,7 @@ export class ColdNode {
     this.#shape = shape;
   }
 
-  /** The node is stopped when the test ends. */
+  /** Starts a node with a cold cache, which has already noticed that its disk is slow. The node is stopped when the test ends. */
   static async open(shape = USUAL_SHAPE): Promise<ColdNode> {
     const cold = await ColdNode.#start(await ColdNode.#copyDisk(shape), shape);
     onTestFinished(() => cold.#stop());
@@ -52,7 +55,7 @@ export class ColdNode {
     return cold;
   }
 
-  /** Like `open`, but the node reads all it needs at once, so its results are those of cached data. */
+  /** Like `open`, but disk reads take no time. The node's results serve as the reference for those on a slow disk. */
   static async openFast(slots: number): Promise<ColdNode> {
     const shape = { ...USUAL_SHAPE, slots };
     const fast = await ColdNode.#start(Object.assign(await ColdNode.#copyDisk(shape), { isFast: true }), shape);
@@ -74,7 +77,7 @@ export class ColdNode {
   static async #fill(slots: number, commands: readonly Command[]): Promise<TestDisk> {
     const cold = await ColdNode.#start(new SlowDisk(), { slots, cacheBytes: 16 * USUAL_SHAPE.cacheBytes });
     await cold.ask(...commands);
-    // Leave only a short log, which each copy of the disk has to recover.
+    // Keep the binlog short, because every test that copies this disk has to recover the binlog at startup.
     cold.releaseLog();
     cold.node.plane.log.writer.segmentBytes = 1;
     await cold.ask("SET last 1");
@@ -94,20 +97,20 @@ export class ColdNode {
     source.replace(change(source.value));
   }
 
-  /** Lets the node delete the log that it has flushed. */
+  /** Marks the whole binlog as no longer needed by followers, so that the node may delete the part that it has flushed. */
   releaseLog(): void {
     for (const replica of this.node.plane.replicas.all())
       replica.setFollowerProgress({ needFrom: Infinity, copiesNeedFrom: Infinity, acknowledged: Infinity });
   }
 
-  /** Returns a hash of these keys' values, and of the number of keys. The disk is fast afterwards. */
+  /** Returns a hash of these keys' values and of the number of keys. This sets `disk.isFast`, and leaves it set. */
   hashData(keys: readonly Buffer[]): Promise<string> {
     return this.disk.run(hashData(this.node.plane, this.disk, keys));
   }
 
   /**
-   * Lets a follower, which is cold too, replay all that this node has logged.
-   * Returns the use of the follower's disk, and its `hashData`.
+   * Starts a follower with a cold cache, and replays on it all log entries that this node has written.
+   * Returns the follower's disk statistics, and the hash of its `keys` as `hashData` computes it.
    */
   async replay(keys: readonly Buffer[] = []): Promise<DiskUse & { readonly dataHash: string }> {
     const disk = await ColdNode.#copyDisk(this.#shape);

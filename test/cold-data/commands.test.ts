@@ -1,7 +1,8 @@
 /**
- * Runs every row of the command table on cold data, and limits how long it blocks the command thread of a leader and a follower.
- * The replies and data must be those of a node with a fast disk. The suites that call `testSome` take a part of their cases,
- * which TEST_SEED chooses. To run all cases of one command: TEST_BUDGET=8 vitest run test/cold-data/commands -t ' LREM '
+ * Runs every command of the command table on cold data, and checks how long it blocks the command thread of a leader and of a
+ * follower. The replies and data must equal those of a node with a fast disk.
+ * The suites that call `testSome` run only some of their cases, which TEST_SEED chooses.
+ * To run all cases of one command: TEST_BUDGET=8 vitest run test/cold-data/commands -t ' LREM '
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -27,13 +28,13 @@ import { MAX_BLOCKED_MS } from "./slow-disk.ts";
 
 const registry = new CommandRegistry([...dataCommands, ...sessionCommands]);
 const ALL_CASES = [...HEAVY_CASES, ...LIGHT_CASES, ...READLESS_CASES];
-/** A heavy case reads several times as much as may block. */
+/** The fewest reads that a heavy case must cause. Done synchronously, they would block several times as long as is allowed. */
 const HEAVY_READS = 40;
-/** A command with such a word depends on time or chance. */
+/** Matches the names of commands whose results depend on the time or on randomness. */
 const VARYING = /^(.RAND\w+|SPOP|HP?TTL|HP?EXPIRE|H[GS]ETEX|XADD|XREADGROUP|XPENDING|X(AUTO)?CLAIM)$/;
 const PARTS = 8;
 const FOUR_SLOTS = { ...USUAL_SHAPE, slots: 4 };
-/** Each large value is about twice as large as this cache. */
+/** A node whose cache is about half the size of each large value. */
 const SMALL_CACHE = { ...USUAL_SHAPE, cacheBytes: 256 * 1024 };
 
 function rowOf(line: string) {
@@ -55,7 +56,10 @@ interface CheckOptions {
   readonly leastReads?: number;
 }
 
-/** Compares a heavy case with a fast disk, unless its result depends on time or chance. */
+/**
+ * Runs the commands on a cold node, and checks how long they block. For a heavy case, the results must also equal those of a node
+ * with a fast disk, unless they depend on the time or on randomness.
+ */
 async function check(commands: readonly Command[], options: CheckOptions): Promise<void> {
   const { shape = USUAL_SHAPE, leastReads = HEAVY_READS } = options;
   const { reply, dataHash } = await checkOn(await ColdNode.open(shape), commands, leastReads);
@@ -80,7 +84,7 @@ async function checkOn(cold: ColdNode, commands: readonly Command[], leastReads:
   return { reply, dataHash };
 }
 
-/** Returns the words that may be written keys: the first and last few of the commands. */
+/** Guesses which keys the commands write. Returns the first two and the last two words that look like key names. */
 function keysOf(commands: readonly Command[]): Buffer[] {
   const words = commands
     .flat()
@@ -98,7 +102,7 @@ async function checkAlone(line: string, shape = USUAL_SHAPE): Promise<void> {
   await check([...preparationOf(line), await wordsOf(line)], { shape, leastReads });
 }
 
-/** Unlike `test.each`, this leaves % and $ in a title alone. */
+/** Declares one test for each line. Unlike `test.each`, this does not treat % and $ in a title as placeholders. */
 function testEach(lines: readonly string[], run: (line: string) => Promise<void>): void {
   for (const line of lines) test(line, () => run(line));
 }
@@ -130,7 +134,7 @@ describe("over four slots:", () => {
 
 describe("beyond the cache:", () => testEach(HEAVY_CASES, (line) => checkAlone(line, SMALL_CACHE)));
 
-// An event can need the old value, which these writes do not otherwise read.
+// A keyspace event can make a write read the key's old value, which these writes otherwise do not need.
 describe("with keyspace events:", () => {
   const lines = LIGHT_CASES.filter((line) => rowOf(line).flags.includes("write"));
   const options = { leastReads: 1 };
@@ -152,13 +156,14 @@ describe("in MULTI:", () => {
   );
 });
 
-// Lua unpacks at most 8,000 arguments.
+// MSET with 5,000 pairs is left out, because Lua unpacks at most 8,000 arguments.
 describe("in a script:", () => {
   const lines = HEAVY_CASES.filter((line) => !/^(EVAL|FCALL|PKPATTERNMATCHDEL|MSET 5000|B[LRZ]POP)/.test(line));
   testSome(lines, async (line) => check([["EVAL", SCRIPTS.call, 0, ...(await wordsOf(line))]], {}));
 });
 
-// Such a script cannot undo half of a write, so it must load all that the write needs beforehand.
+// A script that has exclusive use of its table cannot undo a half-done write.
+// Each write must therefore load all the data that it needs before it changes anything.
 describe("in a script that holds its table:", () => {
   const lines = ALL_CASES.filter((line) => /^(RENAME|COPY|XADD|GETDEL|SMOVE|SUNIONSTORE|LREM|SPOP)/.test(line));
   testEach(lines, (line) => check([["EVAL", SCRIPTS.late, 0, ...expand(line)]], { shape: FOUR_SLOTS }));

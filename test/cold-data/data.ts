@@ -1,24 +1,24 @@
-/** The data that a cold node has on its disk, and the notation of commands over it. */
+/** The data set on a cold node's disk, and a short notation for commands on that data. */
 
 import { hash } from "node:crypto";
 import type { Words } from "../support/clients/resp-client.ts";
 
-/** How many small keys each type has, and how often a command repeats its brackets. */
+/** The number of small keys of each type. It is also the default number of repetitions for `[ … ]` in `expand`. */
 export const MANY = 200;
-/** The elements of a large collection, which then has over a hundred pages, and runs in steps. */
+/** The number of elements in a large collection. That makes over a hundred pages, so commands on it run in steps. */
 export const ELEMENTS = 4400;
 /** The keys `volatile:#`, and the fields of `fields` and `volatile-hash:#`, expire after this time. */
 export const TTL_SECONDS = 100_000;
 
 const READ_KEYS = "for i = 1, 200 do redis.call('GET', 'string:' .. i) end return 1";
 export const SCRIPTS = {
-  /** Calls its arguments as one command. */
+  /** Runs its arguments as one Redis command. */
   call: "return redis.call(unpack(ARGV))",
-  /** Like `call`, after so many reads that the script holds its table. */
+  /** Like `call`, but first reads so many cold keys that the script takes exclusive use of its table. */
   late: "for i = 9, 60 do redis.call('GET', 'spare:' .. i) end redis.call('INCR', 'last') return redis.call(unpack(ARGV))",
-  /** Reads keys that it does not declare. */
+  /** Reads 200 keys without declaring them in KEYS. */
   read: READ_KEYS,
-  /** Each key names the next, so no read can be known ahead. */
+  /** Each key's value names the next key, so the node cannot read ahead. */
   chain: "local n = 1 for i = 1, 200 do n = redis.call('INCR', 'string:' .. n) end return n",
 } as const;
 
@@ -58,7 +58,7 @@ function repeat(words: string, count: number): string[] {
   );
 }
 
-/** Returns `count` commands, in which # counts from 1. */
+/** Expands the line into `count` commands, in which # stands for the command's number, counted from 1. */
 export function expandEach(line: string, count = MANY): string[][] {
   return repeat(line, count).map((one) => expand(one));
 }

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 
-/** Returns the calls of the row that begins with `situation`, or none if there is no such row. */
+/** Returns the blocking calls that limits.md lists in the row beginning with `situation`, or [] if there is no such row. */
 export function findListedCalls(situation: string): readonly string[] {
   const limits = readFileSync(new URL("../../docs/reference/limits.md", import.meta.url), "utf8");
   const row = limits.split("\n").find((line) => line.startsWith(`| ${situation}`));

@@ -1,4 +1,7 @@
-/** Limits how long a node's work beside single commands blocks its command thread on a slow disk. */
+/**
+ * Checks how long work other than single commands blocks the command thread on a slow disk: WATCH, blocking commands, expiry,
+ * eviction, replication and the binlog.
+ */
 
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Argv } from "../../node/base/argv.ts";
@@ -29,14 +32,14 @@ function firstReplica({ node }: ColdNode) {
   return present(node.plane.replicas.find(TABLE, 0), "the first replica");
 }
 
-/** Writes enough to push all earlier entries of the log out of memory. `line` runs between these writes. */
+/** Writes enough data to push all earlier log entries out of memory. The command `line` is sent before each of these writes. */
 async function ageLog(cold: ColdNode, line = "PING"): Promise<void> {
   for (let i = 0; i < 40; i++) await cold.ask(line, ["SET", `{${OTHER_TAG}}`, "v".repeat(200_000)]);
   await cold.disk.run(cold.node.plane.save());
   cold.disk.takeUse();
 }
 
-/** Hash tags of the first of four slots, and of another slot. */
+/** With four slots, FIRST_TAG is a hash tag of slot 0, and OTHER_TAG is a hash tag of another slot. */
 const [FIRST_TAG, OTHER_TAG] = ["b", "a"];
 
 describe("WATCH", () => {

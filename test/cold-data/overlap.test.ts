@@ -1,4 +1,7 @@
-/** Commands on large cold values overlap their reads, on a leader and in a follower's replay. The values are large enough for steps. */
+/**
+ * Checks that commands on large cold values read from disk concurrently, on a leader and in a follower's replay.
+ * The values are large enough for the commands to run in steps.
+ */
 
 import { describe, expect, test } from "vitest";
 import type { Command } from "../support/clients/resp-client.ts";
@@ -7,10 +10,10 @@ import { expand, expandEach } from "./data.ts";
 import { CALL_MS, type DiskUse, MAX_BLOCKED_MS } from "./slow-disk.ts";
 
 const MIB = 1024 * 1024;
-/** With elements of 200 bytes, a collection has about 700 leaves. */
+/** The number of elements in a large collection. At 200 bytes each, they fill about 700 leaf pages. */
 const COUNT = 12_000;
 const SOURCES = 80;
-/** The least average number of reads in progress. Three are enough to reach the IOPS of a gp3 volume. */
+/** The minimum for the average number of concurrent reads. Three are enough to reach the IOPS of a gp3 volume. */
 const LEAST_OVERLAP = 4;
 const ROOMY: Shape = { slots: 1, cacheBytes: 64 * MIB, poolThreads: 32, fill: fillLargeValues };
 
@@ -61,7 +64,7 @@ function testEach(shape: Shape, lines: string): void {
       const { entryCount } = cold.node;
       await cold.ask(wordsOf(line));
       expectOverlap(cold.disk.takeUse(), "leader");
-      // A command over several slots is logged as its results, whose replay reads next to nothing.
+      // Skip the follower if there are several slots. The log then has only the command's results, which need almost no reads.
       if (shape.slots === 1 && cold.node.entryCount > entryCount) expectOverlap(await cold.replay(), "follower");
     });
   }

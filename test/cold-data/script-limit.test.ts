@@ -1,11 +1,11 @@
-/** A script's waits for the disk have their own, longer limit. */
+/** Checks that a script's waits for the disk do not count towards script-time-limit, but have a longer limit of their own. */
 
 import { expect, test } from "vitest";
 import { ColdNode } from "./cold-node.ts";
 import { expand } from "./data.ts";
 import { CALL_MS } from "./slow-disk.ts";
 
-/** Its 200 reads take at least 200 times CALL_MS. */
+/** A script with 200 reads that each depend on the previous one, so it takes at least 200 times CALL_MS. */
 const CHAIN = expand("EVAL <chain> 0");
 const LIMIT_MS = 100 * CALL_MS;
 
@@ -24,7 +24,7 @@ test("a script may wait for cold keys longer than script-time-limit", async () =
 test("reads that block the thread do not count towards script-time-limit either", async () => {
   const cold = await ColdNode.openFast(1);
   await cold.ask("CONFIG SET script-time-limit 500");
-  // Reads below a tenth of a millisecond stay on the command thread.
+  // While reads take less than 0.1 ms, the node does them synchronously on the command thread.
   cold.disk.store.faults.onReadSync = () => cold.disk.clock.stall(0.08);
   const script = "for i = 1, 4000 do redis.call('GET', 'string:' .. i) end return 1";
   const fromMs = cold.disk.clock.monotonicMs();
@@ -45,7 +45,7 @@ test("a script that loops after its cold reads still ends at script-time-limit",
   const reply = cold.client.ask("EVAL", script, "0");
   await cold.disk.runUntil(() => cold.node.plane.engine.diskReadCount >= 200);
   const fromMs = clock.monotonicMs();
-  // Work on the CPU takes no virtual time by itself.
+  // CPU work takes no virtual time, so let each reading of the clock advance it a little.
   const now = clock.monotonicMs.bind(clock);
   let workMs = 0;
   clock.monotonicMs = () => {

@@ -1,6 +1,6 @@
 /**
- * A disk in memory whose reads are slow in virtual time. It measures how long one event-loop iteration waits for it.
- * Work on the CPU takes no virtual time, so the results do not depend on the machine.
+ * An in-memory disk whose reads are slow in virtual time. It measures how long each event-loop iteration waits for the disk.
+ * CPU work takes no virtual time, so the results do not depend on the machine.
  */
 
 import { delay } from "../../node/base/clock.ts";
@@ -15,9 +15,9 @@ export const MAX_BLOCKED_MS = 10 * CALL_MS;
 const DEADLINE_MS = 600_000;
 
 export interface DiskUse {
-  /** Records, pages and slices of ranges that were read, on any thread. */
+  /** The number of records, pages and range slices that were read, on any thread. */
   readCount: number;
-  /** The longest wait of one event-loop iteration. */
+  /** The longest time that one event-loop iteration has waited for the disk. */
   blockedMs: number;
   /** The time during which at least one read was in progress. */
   busyMs: number;
@@ -28,7 +28,7 @@ export interface DiskUse {
 export class SlowDisk extends TestDisk {
   readonly clock = new VirtualClock();
   #use: DiskUse = { readCount: 0, blockedMs: 0, busyMs: 0, fileCalls: new Set() };
-  /** While this is set, calls take no time, and are not counted. */
+  /** While true, disk calls take no time and are not counted. */
   isFast = false;
   #iterationMs = 0;
   #busyUntilMs = 0;
@@ -56,7 +56,7 @@ export class SlowDisk extends TestDisk {
     };
   }
 
-  /** Moves the clock until `work` has ended. */
+  /** Advances the virtual clock until `work` has settled, and returns its result. */
   async run<Result>(work: Promise<Result>): Promise<Result> {
     let hasEnded = false;
     void Promise.allSettled([work]).then(() => (hasEnded = true));
@@ -64,7 +64,7 @@ export class SlowDisk extends TestDisk {
     return await work;
   }
 
-  /** Moves the clock until `isDone`. */
+  /** Advances the virtual clock until `isDone` returns true. */
   async runUntil(isDone: () => boolean): Promise<void> {
     const endMs = this.clock.monotonicMs() + DEADLINE_MS;
     while (!isDone()) {
@@ -75,7 +75,7 @@ export class SlowDisk extends TestDisk {
     }
   }
 
-  /** Returns the use of the disk since the previous call. */
+  /** Returns the disk statistics since the previous call, and resets them. */
   takeUse(): DiskUse {
     const use = this.#use;
     this.#use = { readCount: 0, blockedMs: 0, busyMs: 0, fileCalls: new Set() };

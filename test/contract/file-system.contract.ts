@@ -1,11 +1,11 @@
-/** What every FileSystem does: the machine's and the one in memory. */
+/** The contract tests that every FileSystem must pass, both the real one and the in-memory fake. */
 
 import { describe, expect, test } from "vitest";
 import type { BackgroundWrite, FileSystem } from "../../node/binlog/file-system.ts";
 
 const ALL = { start: 0, end: 5 };
 
-/** `open` gives a file system and a directory in it that does not exist yet. */
+/** @param open returns a file system, and the path of a directory in it that does not exist yet. */
 export function describeFileSystem(name: string, open: () => { files: FileSystem; directory: string }): void {
   describe(`${name} as a FileSystem`, () => {
     test("reads back the bytes that were written at each offset", async () => {

@@ -1,5 +1,6 @@
 /**
- * What the operator's writers rely on of an API server. Each case has a namespace, or names, of its own.
+ * Contract tests for the behaviour of the Kubernetes API server that the operator's writes rely on.
+ * Each test uses its own namespace or its own object names.
  */
 
 import { describe, expect, test } from "vitest";
@@ -123,7 +124,7 @@ export function testKubeApi(what: string, place: () => Promise<KubeApiPlace>): v
       const status = { currentHealthy: 1, desiredHealthy: 2, disruptionsAllowed: 0, expectedPods: 3 };
       const metadata = { ...scope, uid: made.metadata.uid as string };
       const object = { apiVersion: "policy/v1", kind: "PodDisruptionBudget", metadata, status };
-      // Whoever looks after budgets writes their status too: what counts is the answer.
+      // Check the response instead of reading the object back, because the disruption controller also writes this status.
       const written = await client.apply(BUDGETS, object, { ...MANAGER, subresource: "status" });
       expect(written).toMatchObject({ spec, status: { expectedPods: 3 } });
       const absent = { ...object, metadata: { ...metadata, name: `${scope.name}-absent` } };

@@ -1,4 +1,4 @@
-/** What every MetadataStore does. Run on each implementation, with a store of its own for each test. */
+/** The contract tests that every MetadataStore must pass. Each test gets its own store. */
 
 import { describe, expect, test } from "vitest";
 import type { MetadataChange, MetadataStore } from "../../operator/manager/store/metadata-store.ts";
@@ -8,7 +8,7 @@ const put = (key: string, value: string) => ({ kind: "put" as const, key, value:
 const describeChange = (change: MetadataChange) =>
   change.kind === "put" ? `${change.entry.key}=${change.entry.value}` : `${change.key} deleted`;
 
-/** @param open a store without any key under `/t/`. Called for each test; the suite closes it. */
+/** @param open returns a store with no keys under `/t/`. Each test calls it, and closes the store afterwards. */
 export function testMetadataStore(name: string, open: () => Promise<MetadataStore>): void {
   const withStore = (run: (store: MetadataStore) => Promise<void>) => async () => {
     const store = await open();

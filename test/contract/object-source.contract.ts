@@ -1,6 +1,4 @@
-/**
- * What a reflector relies on of the place where objects are listed and watched.
- */
+/** Contract tests for the list and watch behaviour of the Kubernetes API server that a reflector relies on. */
 
 import { describe, expect, test } from "vitest";
 import { isOlderVersion } from "../../operator/kube/core/api-object.ts";
@@ -8,7 +6,7 @@ import type { ObjectEvent, ObjectSource } from "../../operator/kube/object-sourc
 
 export interface ObjectSourcePlace {
   readonly source: ObjectSource;
-  /** Whether lists are streamed there. */
+  /** Whether the server supports streamed lists, that is, a watch that begins with the existing objects. */
   readonly canStream: boolean;
   put(name: string): Promise<void> | void;
   remove(name: string): Promise<void> | void;
@@ -19,7 +17,7 @@ export function testObjectSource(what: string, place: () => Promise<ObjectSource
   const query = { timeoutSeconds: 300, isInitialList: false, signal };
   const nameOf = ({ object }: Pick<ObjectEvent, "object">) => object.metadata.name;
 
-  /** As many events as asked for, bookmarks left out. */
+  /** Watches from `resourceVersion`, and returns the first `count` events that are not bookmarks. */
   async function read(source: ObjectSource, resourceVersion: string, count: number): Promise<ObjectEvent[]> {
     const events = await source.watch({ ...query, resourceVersion });
     const found: ObjectEvent[] = [];

@@ -1,4 +1,4 @@
-/** What every SlotData must do. What its transaction must do is in transaction.contract.ts. */
+/** The contract tests that every SlotData must pass. The tests for its transaction are in transaction.contract.ts. */
 
 import { beforeEach, describe, expect, test } from "vitest";
 import type { SlotData, SlotState } from "../../node/shard/slot-data.ts";
@@ -7,7 +7,7 @@ import { readText, writeText } from "./transaction.contract.ts";
 export interface SlotDataHarness {
   /** The data of an empty slot. */
   readonly data: SlotData;
-  /** Gives the database all that is committed. */
+  /** Writes all committed changes to the database. */
   flush(): Promise<void>;
 }
 

@@ -1,4 +1,4 @@
-/** What every Store must do. `create` gives a store that is not open yet, and data that is empty. */
+/** The contract tests that every Store must pass. `create` must return an empty store that is not open yet. */
 
 import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";

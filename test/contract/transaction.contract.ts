@@ -1,6 +1,8 @@
 /**
- * What every Transaction must do. `create` gives a harness over an empty slot; its runs repeat a body that missed.
- * Operations and model are exported: the engine's own model test runs them with flushes, evictions and crashes between.
+ * The contract tests that every Transaction must pass.
+ * `create` must return a harness for an empty slot, whose `run` retries the transaction after a cache miss.
+ * The random operations and the model are exported, because the engine's model test mixes them with
+ * flushes, evictions and crashes.
  */
 
 import fc from "fast-check";
@@ -46,7 +48,9 @@ export function writeText(tx: Transaction, key: string, value: string): void {
   tx.writeRecord({ buf, start: 1, end: buf.length - 1 }, HEAD, body, 1, body.length - 1);
 }
 
-/** A head of a record that expires, a fresh one: heads must stay as they are until the commit. */
+/**
+ * Returns the header of a record with an expiry. Each call allocates a buffer, because a header must not change until the commit.
+ */
 function expiringHead(): Buffer {
   const head = Buffer.alloc(9);
   writeRecordHeader(head, 0, { type: RECORD_STRING, isTree: false, expireAtMs: FAR_EXPIRY_MS });
@@ -64,7 +68,7 @@ export function deleteText(tx: Transaction, key: string): void {
   tx.deleteRecord(buf, 0, buf.length);
 }
 
-/** All records from `fromHash` on by one or several scans that stop after `count` records each. */
+/** Returns the key and the first value bytes of every record, in hash order. The scan stops and resumes every `count` records. */
 export function scanAll(tx: Transaction, count = Number.POSITIVE_INFINITY): [string, string][] {
   const found: [string, string][] = [];
   for (let from = 0; from >= 0; ) {
@@ -84,7 +88,10 @@ export function scanAll(tx: Transaction, count = Number.POSITIVE_INFINITY): [str
   return found;
 }
 
-/** What `scanAll` must answer for a model: of `expiring` records the header alone is sure to be there. */
+/**
+ * Returns the expected result of `scanAll` for a model.
+ * The keys in `expiring` get an empty value, because their header fills all the bytes that a scan is sure to provide.
+ */
 export function inHashOrder(
   tx: Transaction,
   model: ReadonlyMap<string, string>,
@@ -98,7 +105,7 @@ export function inHashOrder(
   return seen.sort(([a], [b]) => hashOf(a) - hashOf(b) || (a < b ? -1 : 1));
 }
 
-/** `key type end` for the keys of a span, by scans that stop after `count` keys each. */
+/** Returns a line `key type expiry` for each key in the span, in key order. The scan stops and resumes every `count` keys. */
 export function scanInOrder(tx: Transaction, span = ALL_KEYS, count = Number.POSITIVE_INFINITY): string[] {
   const found: string[] = [];
   for (let rest: KeySpan | undefined = span; rest !== undefined; ) {
@@ -112,7 +119,7 @@ export function scanInOrder(tx: Transaction, span = ALL_KEYS, count = Number.POS
   return found;
 }
 
-/** What `scanInOrder` must answer for a model. */
+/** Returns the expected result of `scanInOrder` for a model. */
 function inKeyOrder({ records, expiring }: DatabaseModel, { gte, lt, isReverse }: KeySpan): string[] {
   const keys = [...records.keys()].map((name) => Buffer.from(name)).sort(Buffer.compare);
   const within = keys.filter((name) => name.compare(gte) >= 0 && (lt === undefined || name.compare(lt) < 0));
@@ -203,7 +210,7 @@ class DatabaseModel {
   }
 }
 
-/** The state that operations make: records by database, and the pages of one tree at a time. */
+/** The expected state of a slot after some operations: the records of each database, and the pages of one tree. */
 export class SlotModel {
   databases = new Map(DATABASES.map((database) => [database, new DatabaseModel()]));
   database = 0;
@@ -222,7 +229,9 @@ export class SlotModel {
     return this.databases.get(database) as DatabaseModel;
   }
 
-  /** No record refers to the tree, so a flush may take it or leave it. */
+  /**
+   * Empties the databases. The model also forgets its tree: no record refers to the tree, so a flush may or may not delete it.
+   */
   flush(databases: readonly number[]): void {
     for (const database of databases) this.databases.set(database, new DatabaseModel());
     this.pages.clear();
@@ -239,7 +248,7 @@ export class SlotModel {
   }
 }
 
-/** Does the same to a transaction and to the model, and compares what both read on the way. */
+/** Applies an operation to both the transaction and the model, and checks that the transaction's reads agree with the model. */
 export function applyOperation(tx: Transaction, model: SlotModel, each: Operation): void {
   tx.database = model.database;
   const isInternal = model.database === INTERNAL_DATABASE;
@@ -301,7 +310,7 @@ function applyRename(tx: Transaction, model: SlotModel, from: string, to: string
   expect(isThere).toBe(text !== undefined);
   if (text === undefined || from === to) return;
   const target = Buffer.from(to);
-  // The body is a View of the other record: it must be copied before that memory is used for something else.
+  // The new value is a View of the source record, so `writeRecord` must copy it before that memory is reused.
   const expires = hasRecordExpiry(view.buf, view.start);
   const start = recordPayloadStart(view.buf, view.start);
   const head = expires ? expiringHead() : HEAD;
@@ -334,7 +343,7 @@ function applyPageOperation(tx: Transaction, model: SlotModel, each: PageOperati
     expect(end - start).toBe(length);
     const changed = Buffer.alloc(length);
     known.copy(changed);
-    // Header, what was named and what is new: at times not all of it.
+    // Write the bytes that `editPage` lets a caller change: the declared range, the added bytes, and usually the page header.
     const isHeaderKept = each.fill % 3 === 0;
     for (let i = 0; i < length; i++) {
       const isNamed = i >= change.from && i < change.to;
@@ -347,7 +356,7 @@ function applyPageOperation(tx: Transaction, model: SlotModel, each: PageOperati
   }
 }
 
-/** Compares all that can be read with the model. */
+/** Checks that the transaction's counts, records, scans and pages all match the model. */
 export function compareWithModel(tx: Transaction, model: SlotModel): void {
   for (const [database, { records, expiring }] of model.databases) {
     tx.database = database;
@@ -474,7 +483,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
               return next;
             }, keeps > 0);
             if (keeps > 0) model = after;
-            // Nothing refers to a tree without pages: its id may be given again, where its transaction changed nothing else.
+            // Forget a tree that has no pages. If its transaction wrote nothing else, the tree's id may be allocated again.
             if (model.pages.size === 0) model.tree = 0;
             await slot.run((tx) => compareWithModel(tx, model));
           }
@@ -485,7 +494,10 @@ export function describeTransaction(name: string, create: () => Promise<Transact
   });
 }
 
-/** `create` gives an empty slot with an ordered index. `describeTransaction` on such a slot compares the index with its model too. */
+/**
+ * Tests ordered scans. `create` must return an empty slot with an ordered index.
+ * When `describeTransaction` runs on such a slot, it also compares the index with its model.
+ */
 export function describeOrderedKeys(name: string, create: () => Promise<TransactionHarness>): void {
   describe(`the ordered scan of ${name}`, () => {
     let slot: TransactionHarness;

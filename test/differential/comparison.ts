@@ -1,8 +1,9 @@
 /**
- * Three linked nodes with a table of 64 slots that lead together, beside one redis-server, on one clock. A round's three
- * connections go to the leader, the follower and the node that holds nothing. The cache is tiny and the store seems slow, so
- * commands often miss and begin again. Beside a Redis of 7.4 or later, the table has `redisVersion: "7.4"`.
- * An approximate table has fewer slots, and each round ends only when its counts have become exact.
+ * Runs random commands on three linked nodes and on a redis-server, and compares the replies and the data. All share one clock.
+ * The table has 64 slots with one leader. A round has three connections: to the leader, to the follower, and to a node without
+ * replicas. The cache is tiny and the store appears slow, so commands often miss the cache and are retried.
+ * For comparisons with Redis 7.4 or later, the table has `redisVersion: "7.4"`.
+ * A table with approximate key counts has fewer slots, and each round waits at its end until the counts are exact.
  */
 
 import { nextTurn } from "../../node/base/clock.ts";
@@ -23,15 +24,20 @@ import { BEGINNING, CONNECTION_COUNT, DATABASES, Round, type Step, type Words } 
 import { elementsOf, findDifference, movesKeys } from "./same-reply.ts";
 import { SharedClock } from "./shared-clock.ts";
 
-/** Room for a few dozen small records. */
+/** A cache of this size holds only a few dozen small records. */
 const CACHE_BYTES = 24 * 1024;
-/** The leader's key space is compared after so many batches, and the follower's at the end of a round. */
+/**
+ * The leader's keys are compared with Redis's each time this many batches have run. The follower's are compared once per round.
+ */
 const CHECKED_EVERY = 10;
 const SHOWN_CHARACTERS = 300;
-/** The clock's step while sweeps are awaited. Like the steps of a round, it ends on no key's last millisecond. */
+/**
+ * How far the clock advances per poll while a round waits for sweeps.
+ * It is a multiple of TICK_MS in round.ts, so the clock never stops in a key's last millisecond, where the two servers disagree.
+ */
 const SWEEP_STEP_MS = 37 * 30;
 
-/** What reads the whole value of each type. */
+/** For each data type, the command that reads a key's whole value. */
 const READS: Readonly<Record<string, (key: string) => Words>> = {
   string: (key) => ["get", key],
   list: (key) => ["lrange", key, "0", "-1"],
@@ -45,19 +51,25 @@ interface Pair {
   readonly ours: RespClient;
   readonly theirs: RespClient;
   readonly version: RedisVersion;
-  /** Shared by all pairs of a comparison. */
+  /** The state of the current round. All connection pairs of a comparison share this object. */
   readonly round: { hasMovedKeys: boolean };
 }
 
 export class Difference extends Error {}
 
 export class Comparison {
-  /** Commands of rounds whose replies were compared. Those inside of scripts, and those that read key spaces, are not counted. */
+  /**
+   * The number of commands whose replies were compared.
+   * This excludes commands inside scripts, and the reads that compare the keys.
+   */
   commandCount = 0;
-  /** How many of these Redis answered with an error. */
+  /** The number of compared commands that Redis answered with an error. */
   errorCount = 0;
   keyCount = 0;
-  /** The batches in which the leader and the follower have written blindly, and the keyspace events that were compared. */
+  /**
+   * The number of batches that caused blind writes, as [on the leader, on the follower].
+   * `eventCount` is the number of keyspace events that were compared.
+   */
   readonly blindBatchCounts = [0, 0];
   eventCount = 0;
   /** Called with each command of a round and Redis's reply to it. */
@@ -89,7 +101,7 @@ export class Comparison {
     return { slicedCount: calls.scripting.runner.longCount, isReadAsynchronous: plane.engine.stats.isReadAsynchronous };
   }
 
-  /** The write buffers that the follower has stored. */
+  /** Flushes the follower, and returns the number of write buffer pages in its store. */
   async countWriteBuffers(): Promise<number> {
     const { plane, store } = this.#nodes.node(1);
     await plane.save();
@@ -97,7 +109,10 @@ export class Comparison {
     return countBuffers((await Promise.all(spaces.map(({ generation }) => readPages(store, generation)))).flat());
   }
 
-  /** The clock stands still, so no EXEC would ever take long. In some batches the leader's slots say that each does. */
+  /**
+   * Makes the leader run every EXEC in slices while `#isSliced` is set, as it does with a long transaction.
+   * No EXEC would otherwise count as long, because the test's clock stands still.
+   */
   #sliceOnDemand(): void {
     const { calls, plane } = this.#nodes.node(0);
     for (const shard of plane.executors.all()) {
@@ -109,7 +124,7 @@ export class Comparison {
   static async start(version: RedisVersion, keyCount: KeyCount = "Exact"): Promise<Comparison> {
     const isApproximate = keyCount === "Approximate";
     const clock = new SharedClock();
-    // Redis orders texts by the locale.
+    // Set LC_ALL=C, because Redis sorts strings by the locale.
     const redis = await RedisServer.start({ ...clock.environment, LC_ALL: "C" }, findRedisServer(version));
     const nodes = new LinkedNodes({
       ...(isApproximate ? { slots: 8, table: { keyCount } } : { slots: 64 }),
@@ -122,7 +137,7 @@ export class Comparison {
     return new Comparison(clock, nodes, { redis, version, isApproximate });
   }
 
-  /** The commands of both servers that one of them refuses in a script and the other does not. */
+  /** Returns the commands that both servers have, but that only one of them allows in a script. */
   async findOtherwiseAllowed(): Promise<string[]> {
     const { ours, theirs } = await this.#connect(0, 2);
     const { all } = new CommandRegistry([...dataCommands, ...sessionCommands]);
@@ -149,8 +164,9 @@ export class Comparison {
   }
 
   /**
-   * Runs the round of a seed on empty databases. @throws Difference at the first one.
-   * @param changes reads the leader's store before each batch.
+   * Runs the round of a seed, starting with empty databases.
+   * @param changes if given, records the storage forms of the leader's values before each batch.
+   * @throws Difference at the first difference between the servers.
    */
   async run(seed: number, changes?: FormChanges): Promise<void> {
     const round = new Round(seed, this.#version, this.#isApproximate);
@@ -173,7 +189,7 @@ export class Comparison {
         await changes?.read(this.#nodes.node(0).store);
         this.#isSliced = isSliced;
         this.#clock.advance(laterMs);
-        // A node reads the clock once in a turn.
+        // A node reads the clock only once per event-loop iteration, so wait until it has seen the new time.
         await nextTurn();
         const blindBefore = this.#holders.map(countBlindWrites);
         const replies = await send(pairs[connection] as Pair, steps, this.onCommand?.bind(undefined, connection));
@@ -208,7 +224,7 @@ export class Comparison {
         this.blindBatchCounts[i] = (this.blindBatchCounts[i] ?? 0) + 1;
   }
 
-  /** Lets time pass until the counts are exact, and both servers have announced the same keys. */
+  /** Advances the clock until the key counts are exact, and both servers have sent the same keyspace events. */
   async #awaitSweeps(client: RespClient, listener: Pair | undefined): Promise<void> {
     let problem: string | undefined;
     const isSettled = async () => {
@@ -251,13 +267,19 @@ export class Comparison {
   }
 }
 
-/** Subscribes the listener to the events `new` and `expired`. Without one, it turns them off, because they make a leader read. */
+/**
+ * Subscribes the listener to the keyspace events `new` and `expired`.
+ * Without a listener, the events are turned off, because they make the leader read old values instead of writing blindly.
+ */
 async function listen(pair: Pair, listener: Pair | undefined): Promise<void> {
   await send(pair, [{ command: ["config", "set", "notify-keyspace-events", listener ? "Enx" : ""] }]);
   if (listener) await send(listener, [{ command: ["psubscribe", "__keyevent@*"] }]);
 }
 
-/** Compares how often each event has come. Their order differs, because each server collects expired keys at its own time. */
+/**
+ * Describes a keyspace event that the two servers have not sent equally often, or returns undefined.
+ * The order of events is ignored, because each server removes expired keys at its own time.
+ */
 function findUnmatchedEvent({ ours, theirs }: Pair): string | undefined {
   const [own = [], other = []] = [ours, theirs].map(({ pushes }) => pushes.map(String));
   const countIn = (events: readonly string[], event: string) => events.filter((one) => one === event).length;
@@ -265,7 +287,7 @@ function findUnmatchedEvent({ ours, theirs }: Pair): string | undefined {
   return event && `${event} came ${countIn(own, event)} times here, and ${countIn(other, event)} times from Redis`;
 }
 
-/** Sends the steps to both at once, and answers Redis's replies. */
+/** Sends the steps to both servers, and returns Redis's replies. @throws Difference if the replies differ. */
 async function send(
   pair: Pair,
   steps: readonly Step[],

@@ -1,4 +1,4 @@
-/** Which commands and options of redis-server the rounds never send. Redis itself says which there are, by COMMAND DOCS. */
+/** Finds the Redis commands and options that the random rounds never send. The full list comes from Redis's COMMAND DOCS. */
 
 import { dataCommands } from "../../node/commands/registry.ts";
 import type { Decoded } from "../support/clients/reply-decoder.ts";
@@ -6,7 +6,10 @@ import type { RespClient } from "../support/clients/resp-client.ts";
 import type { RedisVersion } from "../support/random-commands/family.ts";
 import { Round, type Step } from "./round.ts";
 
-/** Each is `command` or `command option`, in lower case. Only commands over data count, and only those that Redis has. */
+/**
+ * Returns each command and option that the first `seedCount` rounds never send, as `command` or `command option` in lower case.
+ * Only data commands that Redis also has are considered.
+ */
 export async function findUnsent(redis: RespClient, seedCount: number, version: RedisVersion): Promise<string[]> {
   const names = dataCommands.filter(({ program }) => program === undefined).map(({ name }) => name);
   const docs = fieldsOf(await redis.call(["command", "docs", ...names]));

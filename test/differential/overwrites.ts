@@ -1,6 +1,7 @@
 /**
- * Commands that replace keys, for a table with `keyCount: Approximate`. Their keys take several times the nodes' caches, so most
- * overwrites are blind. Each is followed by what would show a wrong guess about the old record.
+ * Generates commands that overwrite keys, for a table with `keyCount: Approximate`. The keys are several times larger in total
+ * than a node's cache, so most overwrites are blind: the node does not read the old record.
+ * An overwrite is often followed by commands that would reveal a wrong assumption about the old record.
  */
 
 import { LONG_RECORD_BYTES } from "../../node/engine/long-records/head.ts";
@@ -10,15 +11,15 @@ type Words = readonly string[];
 
 const KEY_COUNT = 80;
 const TREE_BYTES = 17_000;
-/** RANDOMKEY draws another key here than in Redis, but that key must exist. */
+/** Checks that the key which RANDOMKEY returns exists. The key itself cannot be compared, because each server picks its own. */
 const RANDOM_KEY_SCRIPT = "local key = redis.call('randomkey') return key and redis.call('exists', key)";
 
 export interface OverwriteChoices {
   readonly databases: readonly string[];
   readonly livesMs: readonly string[];
   /**
-   * Leaves out what makes the events `new` and `expired` depend on when a server collects expired keys: whole databases that go or
-   * move, and times in the past.
+   * Whether the round compares the keyspace events `new` and `expired`. If so, the generator omits commands whose events depend
+   * on when a server removes expired keys: flushes, swaps, renames, moves, and SET with an expiry in the past.
    */
   readonly hasEvents: boolean;
 }

@@ -1,6 +1,7 @@
 /**
- * What one seed sends: batches of commands of a few families, plain, in transactions and in scripts, in several databases.
- * A batch goes to one of three connections, and the clock moves between batches.
+ * Generates a round, which is all the commands of one seed. A round has batches of commands from a few command families.
+ * The commands run alone, in transactions and in scripts, and in several databases.
+ * Each batch goes to one of three connections, and the clock advances between batches.
  */
 
 import { createHash } from "node:crypto";
@@ -28,20 +29,20 @@ export type Words = readonly string[];
 
 export interface Step {
   readonly command: Words;
-  /** Of EXEC and scripts: what the elements of the reply answer. */
+  /** For an EXEC or a script: the commands that it runs, one for each element of its reply. */
   readonly inner?: readonly Step[];
-  /** Of an empty EXEC: the only command since its WATCH. */
+  /** For an empty EXEC that tests WATCH: the only command that ran since the WATCH. */
   readonly after?: Words;
 }
 
 export interface Batch {
   readonly connection: number;
   readonly steps: readonly Step[];
-  /** By how much the clock goes on before it. */
+  /** How far the clock advances before the batch. */
   readonly laterMs: number;
-  /** The leader writes all to its store before it, so that records can leave the cache. */
+  /** Whether the leader flushes to its store before the batch, so that records can be evicted from its cache. */
   readonly isFlushed: boolean;
-  /** Its transactions run in slices, as long ones do. */
+  /** Whether the batch's transactions are forced to run in slices, as long transactions do. */
   readonly isSliced: boolean;
 }
 
@@ -49,19 +50,23 @@ const registry = new CommandRegistry<never>(dataCommands);
 
 export const CONNECTION_COUNT = 3;
 export const DATABASES = ["0", "1", "15"];
-/** The round of each multiple of this seed has a large hash, set and sorted set in place of families. */
+/** A seed that is a multiple of this number tests a large hash, set and sorted set instead of the command families. */
 export const LARGE_SEED = 101;
-/** The rounds of the other multiples of this seed have values of some kB. */
+/** A seed that is a multiple of this number, but not of LARGE_SEED, tests values of a few kB. */
 export const MEDIUM_SEED = 13;
-/** In an approximate table, the rounds of the multiples of this seed only overwrite, and their keyspace events are compared. */
+/**
+ * With approximate key counts, a seed that is a multiple of this number only overwrites keys, and compares the keyspace events.
+ */
 export const EVENTS_SEED = 3;
 const ROUND_BATCHES = 20;
 const BATCH_PIECES = 30;
-/** The families' collections have a few kB. In half of the rounds their longest element gets this size, so that they become trees. */
+/**
+ * In half of the rounds, the families' longest element is padded to this size. Their collections of a few kB then become trees.
+ */
 const STRETCHED_BYTES = 16_000;
 /**
- * The clock goes on by multiples of this, and no time to live is one. A key expires here in its last millisecond, and in
- * Redis after it.
+ * The clock advances by multiples of this, and no TTL is such a multiple. The clock therefore never stops in a key's last
+ * millisecond, in which the key has already expired on our nodes but not yet in Redis.
  */
 const TICK_MS = 37;
 const LIVES_MS = ["1", "20", "50", "100", "400", "3000"];
@@ -71,29 +76,35 @@ const FAMILIES: readonly CommandFamily[] = [
   ...[stringFamily, keyFamily, hashFamily, listFamily, setFamily, sortedSetFamily, streamFamily],
   ...[bitmapFamily, hyperLogLogFamily, lcsFamily, geoFamily, sortFamily],
 ];
-/** Those with commands of Redis 8. It has changed replies of the others, which keep the forms of 7.4 here. */
+/**
+ * The families that have commands new in Redis 8.
+ * The others are not compared with Redis 8, because it has changed some of their replies, and our nodes keep the replies of 7.4.
+ */
 const REDIS_8_FAMILIES: readonly CommandFamily[] = [stringFamily, hashFamily, streamFamily];
-/** A family, and those that never share a round with it. */
+/** Maps a command family to the families that must not be in the same round. */
 const KEPT_APART = new Map([
-  // They send numbers beyond a double or 64 bits, and after one of these Redis fails every SORT.
+  // These families send numbers that overflow a double or 64 bits. After such a number, Redis fails every SORT.
   [sortFamily, [stringFamily, keyFamily, hashFamily, sortedSetFamily, streamFamily, geoFamily]],
-  // They damage its strings. Redis's PFADD then keeps what it had added before it met the damage.
+  // These families corrupt HyperLogLog strings. Redis's PFADD then fails, but keeps the elements that it had already added.
   [hyperLogLogFamily, [stringFamily, bitmapFamily, lcsFamily]],
 ]);
-/** Most families use these. */
+/** The keys that most command families use. */
 const KEYS = ["a", "b", "c", "d"];
-/** No family uses these. */
+/** Keys that no command family uses. */
 const OWN_KEYS = ["brief", "queue", "timed"];
-/** These keep their places in a command: `none` must stay absent, and only Redis stores a count in `counted`. */
+/** `#repeatKeys` leaves these keys alone. `none` must never exist, and `counted` has different bytes in Redis after PFCOUNT. */
 const RESERVED_KEYS = ["none", "counted"];
-/** Some of their commands count otherwise for a WATCH (same-reply.ts), so their keys are watched only before an empty EXEC. */
+/**
+ * Families with commands that trigger a WATCH differently than in Redis (see same-reply.ts).
+ * Their keys are watched only before an empty EXEC, where the comparison can allow for that.
+ */
 const WATCHED_OTHERWISE = [stringFamily, listFamily, streamFamily, bitmapFamily];
-/** Redis's timeouts go by the clock that stands still, so these run only where they cannot wait. */
+/** Blocking commands are sent only where they cannot block. Redis would never time them out, because its clock stands still. */
 const BLOCKING = new Set(["blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"]);
-/** Lua's stack holds no more. */
+/** The limit on the words of a command inside a script, which must all fit on Lua's stack. */
 const MAX_SCRIPT_WORDS = 2000;
 
-/** Runs the commands in ARGV, each behind the number of its words, and answers all replies. */
+/** Returns a script that runs the commands in ARGV, and returns all their replies. Each command is preceded by its word count. */
 function scriptOf(call: string, protocol: number): string {
   return `redis.setresp(${protocol}) local replies, at = {}, 1
 while at <= #ARGV do
@@ -111,14 +122,16 @@ function inScript(inner: readonly Step[]): Step {
   return { command: ["eval", scriptOf("pcall", 2), "0", ...words], inner };
 }
 
-/** What frameworks do: a lock's release, a rate limiter, and a key whose name is read from another. */
+/**
+ * Scripts that are typical of frameworks: releasing a lock, a rate limiter, and writing a key whose name comes from another key.
+ */
 const SCRIPTS = [
   "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end",
   "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end return {n, math.min(redis.call('pttl', KEYS[1]), 1e12)}",
   "local id = redis.call('incr', 'ids') redis.call('hset', 'job:' .. id % 7, 'at', redis.call('time')[1]) redis.call('rpush', KEYS[1], id / 2) return id",
 ];
 
-/** What cache libraries do: walk the keys by SCAN or KEYS, and delete those that match. */
+/** A script that is typical of cache libraries. It lists the matching keys with SCAN or KEYS, and optionally deletes them. */
 const SCAN_SCRIPT = `local cursor, keys, seen = '0', {}, {}
 repeat
   local found = ARGV[2] == 'keys' and {'0', redis.call('keys', ARGV[1])} or redis.call('scan', cursor, 'match', ARGV[1], 'count', ARGV[2])
@@ -133,11 +146,13 @@ table.sort(keys)
 return keys`;
 const PATTERNS = ["*", "[ab]*", "?", "job:*", "none:*"];
 
-/** What each round begins with: nothing stored, and SCRIPTS cached and in a library. */
+/**
+ * The commands that start each round. They delete all data, and load SCRIPTS into the script cache and into a function library.
+ */
 export const BEGINNING: readonly Words[] = [
   ["flushall"],
   ["script", "flush"],
-  // An EVAL in a transaction is cached here when it is queued, and in Redis when it runs.
+  // Load the scripts up front. Our nodes cache the script of an EVAL in MULTI when it is queued, but Redis only when it runs.
   ...SCRIPTS.map((script) => ["script", "load", script]),
   [
     ...["function", "load", "replace"],
@@ -154,13 +169,16 @@ export class Round {
   readonly #medium: MediumValues | undefined;
   readonly #overwrites: Overwrites | undefined;
   /**
-   * After a SWAPDB, a watched key that is not cached counts as changed (docs/reference/limits.md). Overwrites keep the cache cold,
-   * so their rounds leave out one of the two commands.
+   * The command that this round never sends. After a SWAPDB, a watched key that is not cached counts as changed
+   * (docs/reference/limits.md). Overwrites keep the cache cold, so a round with overwrites omits either SWAPDB or WATCH.
    */
   readonly #omitted: "swapdb" | "watch" | undefined;
   readonly #longBytes: number;
 
-  /** @param isApproximate adds overwrites of many keys, which also push the other keys out of the cache. */
+  /**
+   * @param isApproximate whether the table has approximate key counts.
+   * If so, the round also overwrites many keys, which pushes the other keys out of the cache.
+   */
   constructor(seed: number, version: RedisVersion, isApproximate = false) {
     this.protocol = seed % 2 === 0 ? 3 : 2;
     this.#longBytes = seed % 4 < 2 ? STRETCHED_BYTES : 0;
@@ -182,7 +200,7 @@ export class Round {
       const steps: Step[] = this.#medium?.resize(i).map((command) => ({ command })) ?? [];
       steps.push(...Array.from({ length: BATCH_PIECES }, () => this.#piece()).flat());
       if (i === 0 && this.#large) steps.unshift(...this.#large.fill().map((command) => ({ command })));
-      // Other connections and the clock have their turn before the next EXEC of this one.
+      // End the batch with a WATCH, so that other connections write and the clock advances before this connection's next EXEC.
       if (random.chance(0.3)) steps.push(this.#watch());
       const laterMs = TICK_MS * random.pick([0, 0, 1, 1, 2, 3, 10, 30, 3000]);
       const [isFlushed, isSliced] = [random.chance(0.5), random.chance(0.3)];
@@ -207,7 +225,7 @@ export class Round {
     if (kind < 21) return this.#watchedCommand();
     if (kind < 22 && random.has("7.4")) return this.#emptyWait();
     const step = this.#command();
-    // Directly after a SCAN, OBJECT FREQ answers a number here, unless it is in a transaction.
+    // Wrap OBJECT FREQ in a transaction. Outside one, our nodes reply with a number directly after a SCAN, unlike Redis.
     const isFrequency = step.command[0] === "object" && step.command[1] === "freq";
     return isFrequency || BLOCKING.has(step.command[0] as string) ? this.#transaction([step]) : [step];
   }
@@ -234,7 +252,7 @@ export class Round {
     return this.#stepOf(this.#random.chance(0.1) ? ["unwatch"] : ["watch", ...keys]);
   }
 
-  /** Shows whether this one command counts as a change of the watched keys. */
+  /** Returns WATCH, one random command and an empty EXEC. The EXEC's reply shows whether the command counted as a change. */
   #watchedCommand(): Step[] {
     const step = this.#command();
     if (BLOCKING.has(step.command[0] as string)) return [];
@@ -263,12 +281,15 @@ export class Round {
     const inner = this.#some(false).filter(({ command }) => command.length < MAX_SCRIPT_WORDS);
     const script = scriptOf(random.pick(["pcall", "pcall", "call"]), random.pick([2, 2, 3]));
     const words = inner.flatMap(({ command }) => [`${command.length}`, ...command]);
-    // PFCOUNT never writes here, so a read-only script may call it.
+    // Keep PFCOUNT out of read-only scripts. Our nodes allow it there, because it never writes, but Redis does not.
     const isReadOnly = random.chance(0.1) && !inner.some(({ command }) => command[0] === "pfcount");
     return { command: [isReadOnly ? "eval_ro" : "eval", script, "0", ...words], inner };
   }
 
-  /** A blocking pop outside of a transaction, whose last key has something or is of another type. */
+  /**
+   * Returns a write, followed by a blocking read outside a transaction.
+   * The read never blocks, because its last key either has data or has the wrong type.
+   */
   #servedPop(): Step[] {
     const random = this.#random;
     const keys = [...random.picks([...KEYS, "none"], 0, 2), "queue"];
@@ -306,7 +327,7 @@ export class Round {
     return random.pick(pairs).map((command) => ({ command }));
   }
 
-  /** A consumer that finds nothing, where it may not wait. */
+  /** Returns a blocking XREADGROUP on an empty stream, inside a script or a transaction, where it must not block. */
   #emptyWait(): Step[] {
     const random = this.#random;
     const read = ["xreadgroup", "group", "readers", random.pick(["c", "d", "e"]), "block", "0", "streams", "idle", ">"];
@@ -321,7 +342,7 @@ export class Round {
   #command(): Step {
     const random = this.#random;
     if (random.chance(0.07)) return this.#stepOf(this.#beyondFamilies());
-    // Without their hash tags the keys of geo and SORT lie in any slots.
+    // Remove the hash tags that the geo and SORT families use, so that their keys spread over the slots.
     const generated = random.pick(this.#families).generate(random);
     const words = generated
       .map((word) => (word[0] === "{" ? word.replace(/^\{(\w)\}/, "$1:") : word))
@@ -329,7 +350,7 @@ export class Round {
     return { command: random.chance(0.1) ? this.#repeatKeys(words) : words };
   }
 
-  /** The same command, with some of its keys in place of others. */
+  /** Replaces the command's keys with random picks among those same keys, so that a key can occur twice. */
   #repeatKeys(words: Words): Words {
     const argv = Argv.of(...words);
     const command = registry.resolve(argv);
@@ -338,7 +359,7 @@ export class Round {
     return words.map((word, i) => (free.includes(i) ? (words[this.#random.pick(free)] as string) : word));
   }
 
-  /** Short lives, databases, and what no family sends. */
+  /** Returns a command that the families do not cover, such as one that sets a short TTL or uses another database. */
   #beyondFamilies(): Words {
     const random = this.#random;
     const [key, life, database] = [random.pick(KEYS), random.pick(LIVES_MS), random.pick(DATABASES)];

@@ -80,7 +80,7 @@ describe.runIf(hasReleases && hasClock).each(["7.4", "8"] as const)(
       expect(comparison.errorCount).toBeLessThan(comparison.commandCount / 2);
     });
 
-    // Redis 8 has further commands and options, which are not supported.
+    // The tests below skip Redis 8, which has additional commands and options that our nodes do not support.
     if (version === "8") return;
 
     it("replies and keys match for values that grow and shrink across the size limits of a long record", async () => {

@@ -1,7 +1,8 @@
 /**
- * `make test-long PART=differential`: random commands beside redis-server, seed after seed until COMMANDS are compared. A round ends at its
- * first difference. With COMMANDS=1 only the round of the seed FIRST runs, and each of its commands is printed.
- * REDIS is 7.0, 7.4 or 8. Beside Redis 8, only strings, hashes and streams are compared. KEY_COUNT is Exact or Approximate.
+ * `make test-long PART=differential`: compares random commands with redis-server, one seed after another, until COMMANDS commands
+ * are compared. A round ends at its first difference.
+ * With COMMANDS=1, only the round of the seed FIRST runs, and each of its commands is printed.
+ * REDIS is 7.0, 7.4 or 8. With Redis 8, only strings, hashes and streams are compared. KEY_COUNT is Exact or Approximate.
  */
 
 import { KEY_COUNTS } from "../../node/meta/tables/key-count.ts";

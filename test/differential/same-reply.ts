@@ -1,6 +1,6 @@
 /**
- * Whether two replies are the same. They are compared byte for byte, except where Redis leaves the answer open or
- * docs/reference/redis-compatibility.md names a difference. All such cases are in this file.
+ * Decides whether our reply matches Redis's. Replies are compared byte for byte, except where Redis leaves the result
+ * unspecified, or where docs/reference/redis-compatibility.md lists a difference. All these exceptions are in this file.
  */
 
 import { UNLOGGED_MS } from "../../node/commands/stream/empty-polls.ts";
@@ -10,10 +10,10 @@ import type { Step, Words } from "./round.ts";
 
 type Normalize = (reply: string, command: Words) => string;
 
-/** Expiries beyond 2^53 ms are cut off here. This many seconds are near that. */
+/** Expiry times above this value count as equal. Our nodes cap an expiry at 2^53 ms, which is about this many seconds. */
 const NEVER = 9e12;
 
-/** The elements of an array, a set or a map, as bytes. Undefined for other replies. */
+/** Splits a RESP array, set or map into its elements, which stay encoded. Returns undefined for any other reply. */
 export function elementsOf(reply: string): string[] | undefined {
   if (!/^[*~%]\d/.test(reply)) return undefined;
   const bytes = Buffer.from(reply, "latin1");
@@ -24,7 +24,7 @@ export function elementsOf(reply: string): string[] | undefined {
   return elements;
 }
 
-/** In any order of groups of `width` elements. */
+/** Sorts the elements of a reply in groups of `width`, so that their order does not affect the comparison. */
 function sorted(reply: string, width: number): string {
   const elements = elementsOf(reply);
   if (elements === undefined) return reply;
@@ -42,7 +42,7 @@ function scanned(width: number): Normalize {
   return (reply) => elementsOf(reply)?.reduce((cursor, found) => cursor + sorted(found, width)) ?? reply;
 }
 
-/** Distances that STOREDIST stores differ in their last digits. */
+/** Rounds the distances that STOREDIST has stored, because the two servers differ in the last digits. */
 const distances: Normalize = (reply, [, key]) =>
   key === "g:distances"
     ? reply.replace(/(?:\$\d+\r\n|,)([\d.e+-]+)\r\n/g, (_, text) => `${Number(text).toPrecision(10)} `)
@@ -70,22 +70,25 @@ const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   pttl: farTime,
   expiretime: farTime,
   pexpiretime: farTime,
-  // Both count a key that has expired until they collect it, each at a time of its own.
+  // Both servers count an expired key until they remove it, and they remove it at different times.
   dbsize: kindOnly,
   randomkey: kindOnly,
   // OBJECT replies can differ. We derive the encoding from the current value, not from its history, and never share values.
   object: kindOnly,
-  // Sizes differ, and Redis also measures a key that has expired.
+  // The reported sizes differ, and Redis also reports a size for a key that has expired.
   memory: (reply) => (reply.startsWith("-") ? reply : "a size or nil"),
-  // Both write Redis's format, but choose other encodings within it.
+  // Both servers dump in Redis's format, but they choose different encodings within it.
   dump: kindOnly,
   zrange: distances,
-  // PFCOUNT of one key stores its count in Redis alone.
+  // Ignore the cached count in a HyperLogLog's header. Redis's PFCOUNT of a single key updates it, and ours does not.
   get: (reply, [, key]) => (key === "counted" ? reply.replace(/(?<=HYLL.{4}).{8}/s, "") : reply),
   xinfo: (reply) => withoutLag(reply).replaceAll(/(?<=radix-tree-\w+\r\n:)\d+/g, ""),
 };
 
-/** Redis 7.0 creates a consumer only when it gets something. So those without pending entries are dropped, and the counts. */
+/**
+ * Removes from an XINFO reply the consumers without pending entries, and the consumer counts.
+ * These differ because Redis 7.0 creates a consumer only when the consumer receives an entry.
+ */
 function withoutIdleConsumers(reply: string): string {
   const elements = elementsOf(reply);
   if (elements === undefined) return reply;
@@ -96,7 +99,10 @@ function withoutIdleConsumers(reply: string): string {
   return `[${elements.map((element, i) => (i === countAt ? "" : withoutIdleConsumers(element))).join("")}]`;
 }
 
-/** Without the named pairs, in XINFO's maps at any depth. The others are sorted, as a script's map has no order. */
+/**
+ * Removes the fields that match `names` from an XINFO reply, at any depth.
+ * The remaining fields are sorted, because a map that passes through a script loses its order.
+ */
 function withoutFields(reply: string, names: RegExp): string {
   const elements = elementsOf(reply);
   if (elements === undefined) return reply;
@@ -106,26 +112,26 @@ function withoutFields(reply: string, names: RegExp): string {
   return `[${pairs.sort().join("")}]`;
 }
 
-/** Gives one spelling to the bulk strings that match, whose number is the first group. */
+/** Returns a normalizer that gives equal numbers the same spelling. `pattern` matches a bulk string, and captures its number. */
 function asNumbers(pattern: RegExp): Normalize {
   return (reply) => reply.replaceAll(pattern, (_, text) => `$${`${Number(text)}`.length}\r\n${Number(text)}`);
 }
 
-/** What differs from one version alone. These come before the others. */
+/** Normalizers for differences that only one Redis version has. They run before those in NORMALIZERS. */
 const BY_VERSION: Readonly<Record<RedisVersion, Readonly<Record<string, Normalize>>>> = {
   "7.0": {
-    // Of a small sorted set, its ZSCAN prints the integer that it stores, where its other commands print an exponent.
+    // For a small sorted set, Redis 7.0's ZSCAN prints a large score as an integer, while its other commands use an exponent.
     zscan: asNumbers(/\$\d+\r\n(-?\d{18,19}|-?[\d.]+e\+1[78])(?=\r\n)/g),
     xinfo: withoutIdleConsumers,
     xgroup: (reply, [, subcommand]) => (subcommand === "createconsumer" ? kindOnly(reply, []) : reply),
   },
   "7.4": {
-    // Of a large sorted set, its ZSCAN still prints scores as 7.0 does.
+    // For a large sorted set, Redis 7.4's ZSCAN still prints scores in the format of 7.0.
     zscan: asNumbers(/\$\d+\r\n(-?\d[\d.e+-]*)(?=\r\n)/g),
   },
   "8": {
     xread: (reply) => reply.replace("ID, '+', or", "ID or"),
-    // The fields of idempotent producers and of XNACK, which are not supported.
+    // Ignore Redis 8's fields for idempotent producers and XNACK, which our nodes do not support.
     xinfo: (reply) => withoutFields(reply, /^\$\d+\r\n(idmp-|pids-|iids-|nacked-)/),
   },
 };
@@ -133,18 +139,24 @@ const BY_VERSION: Readonly<Record<RedisVersion, Readonly<Record<string, Normaliz
 export interface Replies {
   readonly ours: string;
   readonly theirs: string;
-  /** Of the Redis that gave `theirs`. */
+  /** The version of the Redis that sent `theirs`. */
   readonly version: RedisVersion;
-  /** An earlier step of the round `movesKeys`. */
+  /** Whether `movesKeys` was true for an earlier step of the round. */
   readonly hasMovedKeys?: boolean;
 }
 
-/** Whether the step may give a stream another key or database, where the leader's unlogged polls do not follow it. */
+/**
+ * Whether the step may move a stream to another key or database.
+ * The leader keeps the times of consumers' empty polls only in memory, and loses them in such a move.
+ */
 export function movesKeys({ command: [name = ""], inner = [] }: Step): boolean {
   return /^(rename|renamenx|copy|move|swapdb)$/.test(name) || inner.some(movesKeys);
 }
 
-/** Our XINFO with Redis's time of each last attempt that ours precedes by less than UNLOGGED_MS. */
+/**
+ * Returns our XINFO reply with Redis's `seen-time` and `idle`, wherever our time is earlier by less than UNLOGGED_MS.
+ * Our times can be that much too early once the leader has lost the times of empty polls, which it keeps only in memory.
+ */
 function withUnloggedPolls(ours: string, theirs: string): string {
   const attempts = /\n(seen-time|idle)\r\n:(\d+)/g;
   const known = [...theirs.matchAll(attempts)];
@@ -155,17 +167,20 @@ function withUnloggedPolls(ours: string, theirs: string): string {
   });
 }
 
-/** A WATCH here goes by whether the value has changed. With these commands Redis does not. */
+/** Commands that can trigger a WATCH differently than in Redis. Our WATCH depends only on whether the value has changed. */
 const WATCHED_OTHERWISE = new Set(
   "ltrim lmove rpoplpush bitfield xsetid xgroup xreadgroup xack xackdel xdelex xclaim xautoclaim".split(" "),
 );
 
-/** Redis also stores a key whose time has passed, for a moment. */
+/**
+ * Whether the command can trigger a WATCH differently than in Redis.
+ * This includes SET with an absolute expiry, because Redis briefly stores the key even if that time has passed.
+ */
 function isWatchedOtherwise([name = "", ...words]: Words): boolean {
   return WATCHED_OTHERWISE.has(name) || (name === "set" && words.some((word) => /^[ep]xat$/i.test(word)));
 }
 
-/** The innermost step whose replies differ, with these. Undefined where all is the same. */
+/** Returns the innermost step whose replies differ, with our reply and Redis's. Returns undefined if the replies match. */
 export function findDifference(step: Step, replies: Replies): [Step, string, string] | undefined {
   const { theirs, version, hasMovedKeys } = replies;
   const mayLackPolls = hasMovedKeys && version !== "7.0" && step.command[0] === "xinfo";
@@ -183,7 +198,7 @@ export function findDifference(step: Step, replies: Replies): [Step, string, str
 
 function normalize(reply: string, command: Words, version: RedisVersion): string {
   const [name = ""] = command;
-  // A score of −0 is stored as 0.
+  // Our nodes store a score of −0 as 0, so ignore the sign of zero.
   const unsigned = /^b?z/.test(name) ? reply.replaceAll("$2\r\n-0\r", "$$1\r\n0\r").replaceAll(",-0\r", ",0\r") : reply;
   const shared = BY_VERSION[version][name]?.(unsigned, command) ?? unsigned;
   return NORMALIZERS[name]?.(shared, command) ?? shared;

@@ -24,10 +24,11 @@ export class SharedClock implements Clock {
     this.advance(0);
   }
 
-  /** What makes a program go by this clock. */
+  /** The environment variables that make a child process use this clock. */
   get environment(): Readonly<Record<string, string>> {
     const faketime = { FAKETIME_TIMESTAMP_FILE: this.#file, FAKETIME_NO_CACHE: "1", DONT_FAKE_MONOTONIC: "1" };
-    // Redis's own allocator reads the clock, which allocates here. The C library's comes before it.
+    // Preload libc, so that its malloc replaces Redis's allocator.
+    // That allocator reads the clock, and libfaketime's clock allocates memory in turn.
     return { ...faketime, LD_PRELOAD: `${FAKETIME_LIBRARY} libc.so.6`, TZ: "UTC" };
   }
 
@@ -41,7 +42,7 @@ export class SharedClock implements Clock {
     return nowMs;
   }
 
-  /** Makes the read of a store that is being timed seem slow, so that the node goes over to asynchronous reads. */
+  /** Makes the store read that the node is currently timing appear slow, so that the node switches to asynchronous reads. */
   slowRead(): void {
     this.#readMs = SLOW_READ_MS;
     queueMicrotask(() => {
@@ -55,7 +56,7 @@ export class SharedClock implements Clock {
 
   advance(byMs: number): void {
     this.#passedMs += byMs;
-    // The library reads the fraction as a float, so the file has the middle of the millisecond.
+    // Write the middle of the millisecond. libfaketime parses the fraction as a float, which could round to the previous one.
     writeFileSync(`${this.#file}.next`, new Date(this.wallMs()).toISOString().replace("T", " ").replace("Z", "5\n"));
     renameSync(`${this.#file}.next`, this.#file);
   }

@@ -1,4 +1,4 @@
-/** Locks that test runs on one machine share. The kernel releases a lock when its process ends. */
+/** File locks that coordinate concurrent test runs on one machine. The kernel releases a lock when its process ends. */
 
 import { spawnSync } from "node:child_process";
 import { closeSync, openSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Ports that tests give away: none twice, none of another test process, none of outgoing connections. */
+/** Checks that `freePort` never returns a port twice, a port of another test process, or a port in the ephemeral range. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -8,23 +8,23 @@ import { createServer, type Server } from "node:net";
 
 const FIRST = 10_000;
 const BLOCK = 100;
-/** Up to where Linux begins to take ports for outgoing connections. */
+/** The number of blocks that fit below 32,768, where Linux's ephemeral port range begins. */
 const BLOCK_COUNT = Math.floor((32_768 - FIRST) / BLOCK);
 
-/** The blocks of this process; given are `next` up to the end of the last one. */
+/** The ports from `next` up to but excluding `end` are the unused rest of this process's current block. */
 let next = 0;
 let end = 0;
 const held: Server[] = [];
 let giving: Promise<unknown> = Promise.resolve();
 
-/** @throws Error where all of them are taken. */
+/** Returns a free port that no test process has been given. @throws Error if all blocks of ports are reserved. */
 export function freePort(): Promise<number> {
   const given = giving.then(give, give);
   giving = given;
   return given;
 }
 
-/** The first of BLOCK − 1 ports in a row that are nobody else's to give, for a process that chooses from there on. */
+/** Reserves BLOCK − 1 consecutive ports, and returns the first. This suits a process that derives its ports from a base port. */
 export async function freeBlock(): Promise<number> {
   return (await takeBlock()) + 1;
 }
@@ -43,7 +43,7 @@ async function give(): Promise<number> {
   }
 }
 
-/** Its first port, which is held. */
+/** Reserves a block by listening on its first port until this process ends. Returns that port. */
 async function takeBlock(): Promise<number> {
   const at = Math.floor(Math.random() * BLOCK_COUNT);
   for (let i = 0; i < BLOCK_COUNT; i++) {
@@ -56,7 +56,7 @@ async function takeBlock(): Promise<number> {
   throw new Error(`no block of ${BLOCK} ports is free from ${FIRST} on`);
 }
 
-/** Undefined where somebody else does. */
+/** Listens on the port. Resolves to undefined if the port is already in use. */
 function listen(port: number): Promise<Server | undefined> {
   return new Promise((resolve, reject) => {
     const server = createServer();

@@ -1,6 +1,7 @@
 #!/bin/sh
-# Installs programs that tests run beside ours. Each argument is PROGRAM (a name, or the path of any file), or PROGRAM:PACKAGE where
-# Debian's package has another name. Where that cannot be done it says so, and under CI=true it fails.
+# Installs the Debian packages of the programs that tests need. Each argument is PROGRAM, which is a name or the path of any file.
+# Write PROGRAM:PACKAGE if the package has a different name.
+# If a package cannot be installed, the script prints a warning. Under CI=true, it also fails.
 set -u
 
 list_missing_packages() {
@@ -14,7 +15,7 @@ missing=$(list_missing_packages "$@")
 
 if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
   echo "installing: $missing"
-  # No services: the packages' own servers must not start and hold ports.
+  # Keep apt from starting the packages' services, which would occupy ports.
   policy=/usr/sbin/policy-rc.d
   if [ -e "$policy" ]; then policy=; else printf '#!/bin/sh\nexit 101\n' > "$policy" && chmod +x "$policy"; fi
   apt-get update -q >/dev/null && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $missing >/dev/null

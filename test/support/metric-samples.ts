@@ -1,6 +1,9 @@
-/** Reads the text of `/metrics`. */
+/** Parses the Prometheus text format that `/metrics` returns. */
 
-/** Each series as it is written, such as `pika_table_keys{table="a"}`, with its value. @throws where a line is malformed or repeated. */
+/**
+ * Returns the value of each series, keyed by its text, such as `pika_table_keys{table="a"}`.
+ * @throws Error if a line is malformed, or a series occurs twice.
+ */
 export function parseSamples(text: string): Map<string, number> {
   const samples = new Map<string, number>();
   for (const line of text.split("\n")) {

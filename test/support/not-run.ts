@@ -1,16 +1,21 @@
 /**
- * Tests that this machine cannot run: what they are and what they lack is said, once a test file, and under CI=true it is a
- * failure, since there everything runs. What a person rules out by a choice of their own is said, and is no failure.
+ * Reports tests that cannot run on this machine, and the missing prerequisite, once for each test file.
+ * Under CI=true, a missing prerequisite is a failure, because CI must run every test.
+ * Tests that the developer's own settings rule out are reported too, but never fail.
  */
 
-/** Whether they run. @param what the tests, as in "tests on a real etcd". @param lacks what to do about it too; "" for nothing. */
+/**
+ * Returns whether the tests can run, and reports them if they cannot.
+ * @param what names the tests, such as "tests on a real etcd".
+ * @param lacks says which prerequisite is missing and how to get it, or is "" if none is missing.
+ */
 export function canRun(what: string, lacks: string): boolean {
   if (lacks === "") return true;
   if (process.env.CI === "true") throw new Error(`CI=true, and this machine cannot run ${what}: ${lacks}`);
   return sayNotRun(what, lacks);
 }
 
-/** For what somebody chose. */
+/** Reports tests as not run, without failing under CI=true. Call this directly if the developer's own settings rule them out. */
 export function sayNotRun(what: string, why: string): false {
   process.stderr.write(`NOT RUN: ${what} (${why})\n`);
   return false;

@@ -1,14 +1,14 @@
 /**
- * How much work random tests do, and from which seed. A budget is a count of cases and never a time, so a slow machine
- * checks as much as a fast one.
+ * Sets the number of cases and the seed of random tests.
+ * A budget is a count of cases and never a time, so a slow machine checks as much as a fast one.
  *
- *   TEST_BUDGET=20    multiplies every budget; 0.1 gives a quick look
+ *   TEST_BUDGET=20    multiplies every budget; 0.1 gives a quick check
  *   TEST_SEED=1234    replays the seed that a run printed, or that is in a test's name
  */
 
 import { Prng } from "../../node/base/prng.ts";
 
-/** The seed of tests that name none. */
+/** The default seed, for tests that do not choose their own. */
 export const USUAL_SEED = 1;
 
 function readNumber(name: string, isValid: (value: number) => boolean): number | undefined {
@@ -24,7 +24,7 @@ export function budget(usualCount: number): number {
   return Math.ceil(usualCount * (factor ?? 1));
 }
 
-/** TEST_SEED where it is set, else the usual seed. */
+/** Returns TEST_SEED if that variable is set, and otherwise `usualSeed`. */
 export function seedOr(usualSeed: number): number {
   return readNumber("TEST_SEED", Number.isSafeInteger) ?? usualSeed;
 }
@@ -40,7 +40,9 @@ export function seeds(usual: { readonly first: number; readonly count: number })
   return Array.from({ length: budget(usual.count) }, (_, index) => seedOr(usual.first) + index);
 }
 
-/** The time limit of a random test. It only ends a test that hangs, and grows with the budget up to what a timer holds. */
+/**
+ * Returns the timeout of a random test, which only serves to end a hang. It grows with TEST_BUDGET, up to the maximum of a timer.
+ */
 export function hangLimitMs(): number {
   return Math.min(budget(1) * 300_000, 2 ** 31 - 1);
 }

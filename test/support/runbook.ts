@@ -1,12 +1,12 @@
-/** The blocks of commands that the manual prints, for tests that paste them into a shell. */
+/** Extracts shell code blocks from the manual, for tests that run them. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./processes/program.ts";
 
 /**
- * The one block of a page of docs/operations that has `words`.
- * @param names what the reader must put in place of the manual's examples, such as addresses. Each must occur.
+ * Returns the shell block that contains `words` in a page of docs/operations. Exactly one block must match.
+ * @param names maps example values in the block, such as addresses, to their replacements. Each example must occur in the block.
  */
 export function readBlock(page: string, words: string, names: Readonly<Record<string, string>> = {}): string {
   const text = readFileSync(join(ROOT, "docs/operations", page), "utf8");

@@ -14,12 +14,12 @@ import type {
 
 export const CLUSTER = "c".repeat(32) as ClusterId;
 
-/** A node id made of a number, for tests. */
+/** Returns the node id that is `number` in hex, padded with zeros. */
 export function nodeIdOf(number: number): NodeId {
   return number.toString(16).padStart(32, "0") as NodeId;
 }
 
-/** A node of a topology, for tests. */
+/** Returns an active topology node whose id and name are derived from `number`. */
 export function topologyNode(number: number, over: Partial<TopologyNode> = {}): TopologyNode {
   return {
     id: nodeIdOf(number),

@@ -1,16 +1,22 @@
-/** Waiting for a condition with a deadline, instead of sleeping. */
+/** Polls for a condition until a deadline. Tests use this instead of sleeping. */
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
 
 const clock = new SystemClock({ keepsAlive: true });
-/** Only a fault costs that long; less than a test may take, whose end would not say what was awaited. */
+/**
+ * The default is long enough that only a real failure reaches it.
+ * It is shorter than a test's timeout, whose error would not say what the test was waiting for.
+ */
 const DEFAULT_TIMEOUT_MS = 25_000;
-/** Between two questions: a twentieth of what was waited already, so that long waits do not keep busy what they wait for. */
+/**
+ * The bounds of the pause between two polls.
+ * The pause is a twentieth of the time waited so far, so that a long wait puts little load on the process that it polls.
+ */
 const [LEAST_PAUSE_MS, MOST_PAUSE_MS] = [10, 150];
 
 /**
- * Asks until the answer is not undefined, null or false, and gives it.
- * @throws Error with `what` (or the code of `ask`) and the last error when the deadline passes.
+ * Calls `ask` until it returns something other than undefined, null or false, and returns that value. Errors are retried too.
+ * @throws Error at the deadline. Its message has `what` or the source code of `ask`, and its cause is the last poll's error.
  */
 export async function waitFor<T>(
   ask: () => T | Promise<T>,
@@ -35,7 +41,7 @@ export async function waitFor<T>(
   }
 }
 
-/** Asks until the answer is one that `isGood` accepts; with the deadline's error it says the last answer. */
+/** Calls `ask` until `isGood` accepts the result, and returns that result. The cause of a timeout error shows the last result. */
 export async function eventually<T>(
   ask: () => Promise<T>,
   isGood: (answer: T) => boolean,

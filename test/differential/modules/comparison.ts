@@ -1,7 +1,7 @@
 /**
- * Random JSON and BF commands on three linked nodes and on Kvrocks. The commands go to the leader, the follower and the node
- * that holds nothing. After each, the replies and all documents are compared by value. At a round's end, the follower must
- * have the leader's documents byte for byte.
+ * Runs random JSON and BF commands on three linked nodes and on Kvrocks. The commands go to the leader, the follower and a node
+ * without replicas. After each command, the replies and all documents are compared by value.
+ * At the end of a round, the follower's documents must equal the leader's byte for byte.
  */
 
 import { inspect, isDeepStrictEqual } from "node:util";
@@ -22,13 +22,13 @@ const PATIENCE = { timeoutMs: 30_000 };
 const CACHE_BYTES = 24 * 1024;
 const SHOWN_CHARACTERS = 1500;
 const READ_DOCUMENTS = DOCUMENT_KEYS.map((key) => ["json.get", key]);
-/** Their replies are JSON texts. */
+/** Matches the commands whose replies are JSON texts. */
 const ANSWERS_JSON = /^json\.(get|mget|arrpop|numincrby|nummultby)$/;
 
 export interface Counts {
   sent: number;
   compared: number;
-  /** Compared, and with a reply that is more than an error, nil or an empty list. */
+  /** The number of compared commands whose reply was not just an error, nil or an empty list. */
   withResult: number;
 }
 
@@ -36,9 +36,9 @@ export class ModuleComparison {
   readonly counts: ReadonlyMap<string, Counts> = new Map(
     COMMAND_NAMES.map((name) => [name, { sent: 0, compared: 0, withResult: 0 }]),
   );
-  /** How many commands each of Kvrocks's differences has applied to. */
+  /** For each known difference of Kvrocks, the number of commands that it has applied to. */
   readonly uses = new Map(KVROCKS_DIFFERENCES.map((difference) => [difference, 0]));
-  /** If this returns, the round continues with our documents on both sides. */
+  /** Called for each difference, and throws by default. If it returns, the round continues with our documents on both servers. */
   onDifference = (difference: Difference): void => {
     throw difference;
   };
@@ -69,7 +69,7 @@ export class ModuleComparison {
     return this.counts.values().reduce((sum, counts) => sum + counts[count], 0);
   }
 
-  /** Runs the round of a seed. Even seeds use RESP3. @throws Difference */
+  /** Runs the round of a seed. Even seeds use RESP3. @throws Difference if the servers or the replicas disagree. */
   async run(seed: number): Promise<void> {
     const random = new RandomSource(seed);
     const isResp3 = seed % 2 === 0;
@@ -142,7 +142,7 @@ export class ModuleComparison {
       if (isCompared && hasResult(own)) counts.withResult++;
     }
 
-    // Both continue with our documents, sorted as Kvrocks sorts them, so that both find matches in the same order.
+    // Give both servers our documents, with the members sorted as Kvrocks sorts them. Paths then match in the same order on both.
     for (const [i, key] of DOCUMENT_KEYS.entries()) {
       const text = ownTexts[i];
       if (typeof text !== "string") {
@@ -164,11 +164,11 @@ interface Round {
   readonly ours: RespClient;
   readonly theirs: RespClient;
   readonly isResp3: boolean;
-  /** As both have them. A comparison updates them. */
+  /** The current documents by key, which are the same on both servers. `#compare` updates them after each command. */
   readonly documents: Map<string, Json>;
 }
 
-/** JSON texts are parsed, and of an error only its kind is kept. */
+/** Normalizes a reply for comparison: parses JSON texts, and reduces each error to WRONGTYPE or ERR. */
 function byValue(name: string, reply: Decoded | undefined): unknown {
   if (Array.isArray(reply)) return reply.map((element) => byValue(name, element));
   if (isError(reply)) return { error: reply.error.includes("WRONGTYPE") ? "WRONGTYPE" : "ERR" };

@@ -1,4 +1,4 @@
-/** JSON texts as values that can be compared. Texts are UTF-8 bytes in latin1 strings, as in all commands and replies of tests. */
+/** Parses JSON texts into comparable values. Like all commands and replies in tests, a text is UTF-8 bytes in a latin1 string. */
 
 export type Json = null | boolean | number | bigint | string | Json[] | { [name: string]: Json };
 
@@ -9,7 +9,7 @@ export function isObject(value: unknown): value is { [name: string]: Json } {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Integers beyond 2^53 become bigints, and -0 becomes 0. */
+/** Parses a JSON text. Integers beyond 2^53 become bigints, and -0 becomes 0. */
 export function parseJson(bytes: string): Json {
   return JSON.parse(fromBytes(bytes), (_, value: unknown, context?: { source?: string }) => {
     if (typeof value !== "number") return value;
@@ -18,7 +18,7 @@ export function parseJson(bytes: string): Json {
   });
 }
 
-/** The compact text with the members of each object sorted by name. Numbers stay as they are written. */
+/** Returns the JSON text without whitespace, and with each object's members sorted by name. Numbers keep their spelling. */
 export function sortMembers(bytes: string): string {
   const text = JSON.parse(fromBytes(bytes), (_, value: unknown, context?: { source?: string }) => {
     if (typeof value !== "object" || value === null) return context?.source;

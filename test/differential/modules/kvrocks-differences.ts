@@ -1,12 +1,12 @@
 /**
- * Where Kvrocks 2.14 differs from Redis's documentation, which our nodes follow. Most entries convert a command or a reply, so
- * that the command is still compared. They apply in this order.
+ * The known differences between Kvrocks 2.14 and Redis's documentation, which our nodes follow. Most entries convert a command or
+ * a reply, so that the command can still be compared. The entries are applied in the order of the list.
  *
  * These differences apply throughout, and have no entry:
  * - Kvrocks sorts an object's members and writes 3.0 as 3, so documents are compared by value.
- * - Its errors have other texts, so only their kind is compared.
- * - Its filters take a missing member for null, so no filter compares with null.
- * - It has no JSON.NUMPOWBY, BF.SCANDUMP, BF.LOADCHUNK, BF.DEBUG or FPHA, and another syntax for `=~`. These are not sent.
+ * - Kvrocks has different error texts, so only the kind of error is compared.
+ * - Kvrocks's path filters treat a missing member as null, so no generated filter compares with null.
+ * - Kvrocks has no JSON.NUMPOWBY, BF.SCANDUMP, BF.LOADCHUNK, BF.DEBUG or FPHA, and another syntax for `=~`. These are not sent.
  */
 
 import { inspect } from "node:util";
@@ -18,16 +18,16 @@ import type { Step } from "./random-steps.ts";
 export interface Case extends Step {
   readonly name: string;
   readonly isResp3: boolean;
-  /** Before the command. Undefined if the key has none. */
+  /** The key's document before the command, or undefined if the key holds no document. */
   readonly document: Json | undefined;
-  /** What Kvrocks finds at the path, and at its parent. */
+  /** The values that Kvrocks finds at the command's path. `parents` has the values at the path's parent. */
   readonly matches: readonly Json[];
   readonly parents: readonly Json[];
   /** The matches as a JSON text. */
   readonly matchesText: string;
 }
 
-/** Both replies by value. A JSON text has become `{ json }`. */
+/** Our reply and Kvrocks's, normalized for comparison. Each JSON text is parsed and wrapped as `{ json }`. */
 export interface ReplyPair {
   readonly ours: unknown;
   readonly theirs: unknown;
@@ -37,12 +37,12 @@ export interface KvrocksDifference {
   readonly kvrocks: string;
   readonly documentation: string;
   readonly applies: (one: Case) => boolean;
-  /** The command with which Kvrocks has the documented effect. */
+  /** Returns the command to send to Kvrocks instead, so that Kvrocks has the documented effect. */
   readonly rewrite?: (command: Words, one: Case) => Words;
   readonly adjust?: (replies: ReplyPair, one: Case) => Partial<ReplyPair>;
-  /** Converts the text that Kvrocks has under the command's key afterwards. */
+  /** Converts the document that Kvrocks has under the command's key after the command, before it is compared. */
   readonly adjustDocument?: (text: Decoded) => Decoded;
-  /** The command is not compared. */
+  /** If set, the command's reply and effects are not compared. */
   readonly isExempt?: true;
 }
 
@@ -67,35 +67,38 @@ const nilForError = (reply: unknown) => (isError(reply) ? null : reply);
 const CHANGES_EACH_MATCH = "toggle numincrby nummultby strappend arrappend arrinsert arrpop arrtrim";
 const ANSWERS_EACH_MATCH = `${CHANGES_EACH_MATCH} get type resp strlen objkeys objlen arrlen arrindex debug`;
 const isSet = (one: Case) => is(one, "set mset merge") && one.document !== undefined;
-/** JSON.MSET skips a member that has no parent, sets the other values, and answers nil. */
+/**
+ * Whether our JSON.MSET may skip its first value, because a legacy path names a member whose parent is missing.
+ * The command then sets the other values, and replies nil.
+ */
 const skipsFirstValue = (one: Case) => is(one, "mset") && Boolean(one.path?.legacy && one.path.parent);
 
 const mayNest = ({ path, matches }: Case) => matches.length > 1 && path?.text.includes("..") === true;
-/** Seven times as much is beyond 2^53. */
+/** Whether arithmetic on the number could exceed 2^53. The random commands multiply by at most 7. */
 const isLargeNumber = (value: Json) =>
   typeof value === "bigint" || (typeof value === "number" && Math.abs(value) > 2 ** 50);
 
-/** Whether the text has that number as a fraction if it is written as an integer, or the other way round. */
+/** Whether the JSON text contains `number` in its other spelling, such as 2.0 for 2, or 2 for 2.0. */
 function hasOtherSpelling(text: string, number: string): boolean {
   const isFraction = (token: string) => /[.e]/.test(token);
   const tokens = text.match(/-?\d[\d.e-]*/g) ?? [];
   return tokens.some((token) => Number(token) === Number(number) && isFraction(token) !== isFraction(number));
 }
 
-/** No random string looks like a number. */
+/** Converts the numeric strings in a reply to numbers. This is safe, because no generated string looks like a number. */
 function withNumbers(reply: unknown): unknown {
   if (Array.isArray(reply)) return reply.map(withNumbers);
   return typeof reply === "number" || (typeof reply === "string" && /^-?\d/.test(reply)) ? Number(reply) + 0 : reply;
 }
 
-/** The one result in the reply to a JSONPath. */
+/** Returns the first result in the reply to a JSONPath command, or null if there is none. */
 function firstOf(reply: unknown): unknown {
   const list = jsonOf(reply);
   if (Array.isArray(list)) return list.length > 0 ? { json: list[0] } : null;
   return Array.isArray(reply) ? (reply[0] ?? null) : reply;
 }
 
-/** Whether the condition NX or XX holds. */
+/** Whether the NX or XX condition of a JSON.SET holds. */
 function maySet({ command, matches }: Case): boolean {
   return (command[4] === "XX") === matches.length > 0;
 }

@@ -3,7 +3,7 @@
 import type { RandomSource } from "../../support/random-commands/family.ts";
 import { childrenOf, isObject, type Json, toBytes } from "./json-values.ts";
 
-/** Sorted, because Kvrocks sorts the members of an object. */
+/** The member names of random objects. They are listed in sorted order, because Kvrocks sorts an object's members. */
 const NAMES = ["a", "b", "c", "d_1", "x y", "é"];
 const SMALL_NUMBERS = ["0", "1", "2", "3", "-1", "7", "1.5", "-0.25", "2.0"];
 const NUMBERS = [...SMALL_NUMBERS, ...SMALL_NUMBERS, "1e3", "4294967296", "9007199254740993"];
@@ -11,11 +11,11 @@ const PLAIN_STRINGS = ['""', '"a"', '"ab"', '"b"'];
 const STRINGS = [...PLAIN_STRINGS, '"é😀"', '"\\"]},\\\\"', '"\\n\\u0041"', `"${"long ".repeat(250)}"`].map(toBytes);
 
 export interface Path {
-  /** As a JSONPath. */
+  /** The path in JSONPath syntax. */
   readonly text: string;
-  /** The same in the legacy dialect, which has names and indexes only. */
+  /** The path in the legacy syntax, which has only names and indexes. Undefined if the path cannot be written that way. */
   readonly legacy: string | undefined;
-  /** Without its last step, if that is a name. */
+  /** The JSONPath without its last step. Undefined unless that step is a member name. */
   readonly parent: string | undefined;
 }
 
@@ -50,7 +50,7 @@ function condition(random: RandomSource, depth: number): string {
   return [operand, operator, random.pick([ordered, ordered, "true", "false"])].join(space);
 }
 
-/** A step that can match several values. */
+/** Returns a random path step that can match several values: a wildcard, union, slice, filter or recursive descent. */
 function wideStep(random: RandomSource, value: Json | undefined): string {
   const bound = () => random.pick(["", "", "0", "1", "2", "9", "-1", "-2"]);
   const union = Array.isArray(value) ? ["[0,1]", "[2,0]", "[0,3,1]"] : ["['a','b']", '["c","a"]'];
@@ -60,7 +60,7 @@ function wideStep(random: RandomSource, value: Json | undefined): string {
   return random.pick([".*", "[*]", random.pick(union), Array.isArray(value) ? slice : ".*", filter, filter, descent]);
 }
 
-/** One walk down the document, and the value that it ends at. */
+/** Walks randomly down the document. Returns the path taken, and the value at its end. */
 function walk(random: RandomSource, document: Json | undefined): [Path, Json | undefined] {
   let [text, value, isDefinite] = ["$", document, true];
   let parent: string | undefined;
@@ -89,7 +89,7 @@ function walk(random: RandomSource, document: Json | undefined): [Path, Json | u
   return [{ text, legacy: isDefinite ? legacy : undefined, parent }, value];
 }
 
-/** Prefers a path to a value that is `wanted`. */
+/** Returns a random path, which in most cases leads to a value that `wanted` accepts. */
 export function randomPath(
   random: RandomSource,
   document: Json | undefined,

@@ -5,17 +5,20 @@ import type { Words } from "../round.ts";
 import { isObject, type Json } from "./json-values.ts";
 import { type Path, ROOT, randomNumber, randomPath, randomString, randomValue } from "./random-json.ts";
 
-/** They lie in different slots. */
+/** The keys of the JSON documents. Each key is in a different slot. */
 export const DOCUMENT_KEYS = ["j1", "j2", "j3"];
 export const FILTER_KEYS = ["f1", "f2", "f3"];
 const ITEMS = [..."abcdefghijklmnopqrstuvwxyz", "", "\0\xff"];
-/** A false positive depends on the hash function. At this rate, a long run has none. */
+/**
+ * The error rate of the Bloom filters.
+ * False positives depend on each server's hash function, so the rate is low enough for a long run to have none.
+ */
 const ERROR_RATE = "0.000000001";
 
 export interface Step {
-  /** What our node gets. */
+  /** The command that is sent to our node. */
   readonly command: Words;
-  /** What Kvrocks gets: the same, but with a JSONPath in place of a legacy path. */
+  /** The command that is sent to Kvrocks. It has a JSONPath where `command` has a legacy path. */
   readonly translated: Words;
   readonly key: string;
   readonly path: Path | undefined;
@@ -34,7 +37,7 @@ const values: Arguments = (random) => Array.from({ length: random.integer(1, 3) 
 const index = (random: RandomSource) => `${random.pick([0, 0, 1, 1, 2, 3, 9, -1, -1, -2, -9])}`;
 const indexes = (random: RandomSource, count: number) => Array.from({ length: count }, () => index(random));
 
-/** For each command of the form NAME KEY PATH …: the values that it works on, and its further arguments. */
+/** For each command of the form NAME KEY PATH …: a test for the values that it suits, and a generator of its other arguments. */
 const PATH_COMMANDS: Readonly<Record<string, readonly [Wanted, Arguments]>> = {
   "json.get": [isAny, none],
   "json.type": [isAny, none],
@@ -81,7 +84,7 @@ const FILTER_COMMANDS: Readonly<Record<string, Arguments>> = {
   "bf.info": (random) => random.pick([[], [], ["CAPACITY"], ["FILTERS"], ["ITEMS"], ["EXPANSION"]]),
 };
 
-/** The commands that the rounds send. */
+/** The names of all commands that the rounds generate. */
 export const COMMAND_NAMES = [
   ...Object.keys(PATH_COMMANDS),
   ...Object.keys(FILTER_COMMANDS),
@@ -101,7 +104,7 @@ function filterStep(random: RandomSource): Step {
   return plain(name, random.chance(0.03) ? "string" : key, ...rest(random));
 }
 
-/** @param documents the documents as they are now, by key */
+/** @param documents the current documents, by key. */
 export function randomStep(random: RandomSource, documents: ReadonlyMap<string, Json>): Step {
   if (random.chance(0.25)) return filterStep(random);
   const key = random.pick(DOCUMENT_KEYS);

@@ -1,4 +1,7 @@
-/** `make test-long PART=differential-modules`: random JSON and BF commands beside Kvrocks, SEEDS rounds from the seed FIRST. */
+/**
+ * `make test-long PART=differential-modules`: compares random JSON and BF commands with Kvrocks.
+ * The variable SEEDS sets the number of rounds, and FIRST sets the first seed.
+ */
 
 import { Difference } from "../comparison.ts";
 import { ModuleComparison } from "./comparison.ts";

@@ -1,7 +1,7 @@
 /**
- * A cluster's inner certificates over years, for properties: Secrets, an operator that is often down and dies between
- * writes, pods that read their files late, etcd that reads authorities at its start alone. Certificates are facts, not PEM.
- * What it checks after each step: every role takes what every other role shows.
+ * A model of a cluster's internal TLS certificates over years, for property tests. It has Secrets, an operator that is often down
+ * and can die between writes, pods that reload their files late, and an etcd that reads its CAs only at startup.
+ * Certificates are plain objects, not PEM. After each step, tests check that every role trusts every other role's certificate.
  */
 
 import type {
@@ -23,7 +23,7 @@ import type { CertificateRole } from "../../../operator/resources/child-names.ts
 
 const ROLES: readonly CertificateRole[] = ["etcd", "manager", "node", "operator"];
 
-/** What a process shows and trusts now. */
+/** The certificate that a process currently presents, and the CAs that it trusts. */
 interface Loaded {
   readonly certificate: NonNullable<KnownCertificate["certificate"]>;
   readonly bundle: readonly CertificateFacts[];
@@ -31,7 +31,7 @@ interface Loaded {
 
 export class CertificateWorld {
   nowMs = Date.parse("2026-01-01T00:00:00Z");
-  /** Of each kind, how many. */
+  /** How often each kind of step has happened, such as `create` or `issue`. */
   readonly taken = new Map<string, number>();
   #count = 0;
   #version = 1;
@@ -40,7 +40,7 @@ export class CertificateWorld {
   readonly #roles = new Map<CertificateRole, RoleFacts>(ROLES.map((role) => [role, { role, kind: "Absent" }]));
   readonly #loaded = new Map<CertificateRole, Loaded>();
 
-  /** One reconcile of the operator, which dies after so many writes. False where nothing was due. */
+  /** Runs one reconcile, in which the operator dies after `writeCount` writes. Returns false if the plan had nothing to write. */
   operate(writeCount: number): boolean {
     const plan = planCertificates({
       ca: this.#ca,
@@ -57,7 +57,7 @@ export class CertificateWorld {
     return writes.length > 0;
   }
 
-  /** A process finds what its Secret has. etcd's authorities are read at its start. */
+  /** Lets the role's process load its Secret. etcd reloads its certificate at any time, but its CAs only if `isStart` is set. */
   read(role: CertificateRole, isStart: boolean): void {
     const facts = this.#roles.get(role);
     if (facts?.kind !== "Known" || !facts.certificate || !facts.bundle) return;
@@ -66,7 +66,10 @@ export class CertificateWorld {
     this.#loaded.set(role, { certificate: facts.certificate, bundle });
   }
 
-  /** Lost while it is being renewed, it would leave behind certificates of two, of which one is known no more. */
+  /**
+   * Deletes the CA's Secret, unless the CA was changed or lost in the last 20 days.
+   * A loss during a rotation would leave certificates from two CAs, and one of those CAs would no longer be known.
+   */
   loseCa(): void {
     if (this.nowMs < this.#calmFromMs) return;
     this.#ca = { kind: "Absent", version: undefined };
@@ -77,7 +80,7 @@ export class CertificateWorld {
     this.#roles.set(role, { role, kind: "Absent" });
   }
 
-  /** Who does not take what whom shows, and why. */
+  /** Describes the first case in which one process would reject another's certificate. Returns undefined if there is none. */
   findDistrust(): string | undefined {
     for (const [server, shown] of this.#loaded) {
       const { certificate } = shown;

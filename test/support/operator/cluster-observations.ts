@@ -1,4 +1,4 @@
-/** Observations of PikaClusters for tests of plans and statuses. */
+/** Builds the observed state of a PikaCluster, for tests of the operator's plans and statuses. */
 
 import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
@@ -27,7 +27,7 @@ export const settings: OperatorSettings = {
   nodeOptions,
 };
 
-/** A PikaCluster `demo` in `team`, whose identity is in status. */
+/** Returns an observation of the PikaCluster `demo` in the namespace `team`. Its status already has a cluster id. */
 export function observe(spec: object = {}, over: Partial<ClusterObservation> = {}): ClusterObservation {
   const parsed = clusterSpec.parse({ nodes: {}, ...spec });
   return {
@@ -57,7 +57,7 @@ export function observe(spec: object = {}, over: Partial<ClusterObservation> = {
 const DAY_MS = 86_400_000;
 const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" };
 
-/** An authority `a1` and certificates of it for every role, ten days old. */
+/** Returns a CA `a1`, and a certificate from that CA for every role. All are ten days old. */
 function certificates(cluster: Pick<ClusterObservation, "spec">): CertificateObservation {
   const sinceMs = NOW_MS - 10 * DAY_MS;
   const ca = { fingerprint: "a1", notBeforeMs: sinceMs, notAfterMs: sinceMs + CA_LIFE_MS };
@@ -91,7 +91,7 @@ export function base64(text: string): string {
   return Buffer.from(text, "utf8").toString("base64");
 }
 
-/** Pods `<set>-0` …, ready. */
+/** Returns `count` ready pods of the component's StatefulSet, with ordinals from 0. */
 export function readyPods(component: "node" | "manager" | "etcd", count: number): Pod[] {
   const set = { node: "demo-nodes", manager: "demo-manager", etcd: "demo-etcd" }[component];
   return Array.from({ length: count }, (_, i) => ({
@@ -100,7 +100,7 @@ export function readyPods(component: "node" | "manager" | "etcd", count: number)
   }));
 }
 
-/** A node as a manager that leads has it. */
+/** Returns a healthy node as the leading manager reports it. */
 export function memberReply(name: string, over: Partial<NodeReply> = {}): NodeReply {
   const held = { replicas: 0, leads: 0, drainedBy: null, lastPause: null, unreachablePeers: [] };
   return {
@@ -129,7 +129,10 @@ export function tableWith(slots: TableReply["slots"], over: Partial<TableReply> 
   return { ...table, slots, isReady, ...over } as TableReply;
 }
 
-/** A manager that leads and knows what the spec says; every node holds `held` replicas, or is one of `members`. */
+/**
+ * Returns the state of a leading manager that has applied the spec.
+ * The nodes are `members` if given. Otherwise there are `nodeCount` nodes, with `held` replicas each.
+ */
 export function leads(
   nodeCount: number,
   over: Partial<StatusReply> & { readonly held?: number; readonly members?: readonly NodeReply[] } = {},
@@ -169,7 +172,7 @@ export function leads(
 
 export const hashPassword = (password: string): string => `hash of ${password}`;
 
-/** The moves of a manager at feature level 2; at rest where nothing is given. */
+/** Returns a manager's summary of replica moves at feature level 2. Without `over`, the cluster is balanced and nothing moves. */
 export function moveSummary(over?: Partial<MoveSummary>): MoveSummary {
   return { running: 0, pending: 0, bytes: 0, percent: 100, isBalanced: over === undefined, obstacles: [], ...over };
 }

@@ -1,4 +1,6 @@
-/** `kubectl pika` as a user has it: the real kubectl, and bin/pika linked into the PATH. It runs in a directory of its own. */
+/**
+ * Runs `kubectl pika` as a user does: with the real kubectl, and bin/pika linked into the PATH. It runs in a temporary directory.
+ */
 
 import { spawn } from "node:child_process";
 import { hash } from "node:crypto";
@@ -11,15 +13,15 @@ import { programPath } from "../../kube/tool-cache.ts";
 import { type CommandResult, PIKA } from "../processes/program.ts";
 
 export interface StartedCommand {
-  /** What it has printed so far. */
+  /** Returns the command's standard output so far. */
   readonly stdout: () => string;
   readonly write: (text: string) => void;
   readonly ended: Promise<CommandResult>;
-  /** Sends SIGINT, and waits for its end. */
+  /** Sends SIGINT, and waits for the command to exit. */
   readonly interrupt: () => Promise<CommandResult>;
 }
 
-/** @param options.input all of its standard input; absent: that stays open. */
+/** @param options.input the whole standard input of the command. If it is omitted, standard input stays open. */
 export function startCommand(
   [program = "", ...args]: readonly string[],
   options: { readonly cwd?: string; readonly env?: NodeJS.ProcessEnv; readonly input?: string | undefined } = {},
@@ -54,14 +56,17 @@ export class KubectlPlugin {
     this.#env = { ...process.env, PATH, KUBECONFIG: kubeconfig };
   }
 
-  /** @param words those after `kubectl`. */
+  /** @param words the arguments after `kubectl`. */
   start(words: readonly string[], input?: string): StartedCommand {
     const started = startCommand(["kubectl", ...words], { cwd: this.directory, env: this.#env, input });
     this.#started.push(started);
     return started;
   }
 
-  /** Runs a block of the manual in a shell. @param namespace that of the commands which name none. */
+  /**
+   * Runs a code block from the manual in a shell, and returns its standard output.
+   * @param namespace is added to each kubectl command that has no `-n`.
+   */
   async paste(block: string, namespace = "default"): Promise<string> {
     const kubectl = `kubectl() { case " $* " in *" -n "*) command kubectl "$@";; *) command kubectl "$@" -n ${namespace};; esac; }`;
     const options = { cwd: this.directory, env: this.#env, input: "" };
@@ -70,7 +75,7 @@ export class KubectlPlugin {
     return stdout;
   }
 
-  /** @param words those after `kubectl pika`. */
+  /** @param words the arguments after `kubectl pika`. */
   run(words: readonly string[], input = ""): Promise<CommandResult> {
     return this.start(["pika", ...words], input).ended;
   }
@@ -81,7 +86,7 @@ export class KubectlPlugin {
   }
 }
 
-/** The files of a report by their paths below its one directory. */
+/** Unpacks a report's .tar.gz archive. Returns the file contents by path, without the archive's top-level directory. */
 export async function unpackReport(archive: Buffer): Promise<Map<string, string>> {
   const files = new Map<string, string>();
   const entries = extract();
@@ -94,7 +99,9 @@ export async function unpackReport(archive: Buffer): Promise<Map<string, string>
   return files;
 }
 
-/** The files that hold one of the texts, as it is, in base64 or as its SHA-256. */
+/**
+ * Returns `path: secret` for each file that contains one of the secrets, whether as plain text, in base64 or as a SHA-256 hash.
+ */
 export function findLeaks(files: ReadonlyMap<string, string>, secrets: readonly string[]): string[] {
   const formsOf = (text: string) => [text, btoa(text), hash("sha256", text)];
   return [...files].flatMap(([path, text]) =>

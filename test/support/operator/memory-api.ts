@@ -1,6 +1,7 @@
 /**
- * A pretend API server behind the Transport port, for what writers rely on: versions, UIDs, preconditions, conflicts,
- * server-side apply (of maps; lists are replaced), status apart from the rest. Watches are memory-objects.ts's.
+ * A fake Kubernetes API server that implements Transport, for tests of code that writes objects. It supports resource versions,
+ * UIDs, preconditions, conflicts, the status subresource, and server-side apply, which merges maps and replaces lists.
+ * For watches, use memory-objects.ts.
  */
 
 import { ApiError } from "../../../operator/kube/api-error.ts";
@@ -12,14 +13,17 @@ export type StoredObject = KubeObject & Record<string, unknown>;
 
 export class MemoryApi implements Transport {
   readonly objects = new Map<string, StoredObject>();
-  /** Every request so far: `apply /api/v1/…`. */
+  /** The verb and path of every request so far, such as `apply /api/v1/…`. */
   readonly requests: string[] = [];
   readonly bodies: Fields[] = [];
-  /** Called before each request; may throw, or change what is there. */
+  /** Called before each request is handled. A test can throw here, or change the stored objects. */
   before: (request: ApiRequest) => void = () => {};
-  /** Awaited before each answer. */
+  /** Each successful response waits for this promise, so a test can delay responses. */
   gate: Promise<void> = Promise.resolve();
-  /** What each field manager applied last, by it and the path. A field that two of them set goes with the first. */
+  /**
+   * The last body that each field manager applied, keyed by manager and path.
+   * A field that two managers have set is removed as soon as either omits it.
+   */
   readonly #applied = new Map<string, Fields>();
   #version = 100;
   #uid = 1;
@@ -41,7 +45,7 @@ export class MemoryApi implements Transport {
 
   close(): void {}
 
-  /** Stores an object as somebody else would; gives what is stored. */
+  /** Stores an object directly, as if another client had written it. Returns the stored object. */
   put(path: string, object: object): StoredObject {
     const before = this.objects.get(path);
     const given = object as StoredObject;
@@ -118,7 +122,7 @@ function checkPreconditions(stored: StoredObject, wanted: Fields | undefined): v
   }
 }
 
-/** What an earlier apply set and this one does not is removed. */
+/** Returns `stored` without the fields that the previous apply (`before`) set and the new one (`body`) omits. */
 function withoutDropped<T>(stored: T, before: unknown, body: unknown): T {
   if (!isMap(stored) || !isMap(before)) return stored;
   const kept: Fields = { ...stored };

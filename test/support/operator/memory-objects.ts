@@ -61,13 +61,13 @@ function structuredCloneUnlessError<T>(value: T): T {
 export class MemoryObjects implements ObjectSource {
   version = 100;
   readonly objects = new Map<string, KubeObject>();
-  /** Every call so far, in short: `list`, `page`, `stream`, `watch 101`. */
+  /** A log of all calls so far, with entries such as `list`, `page`, `stream` and `watch 101`. */
   readonly calls: string[] = [];
   watches: MemoryWatch[] = [];
   canStream = true;
-  /** Watches hear nothing by themselves any more. */
+  /** While true, watches get no events automatically. A test can still deliver events with a watch's `give`. */
   isMute = false;
-  /** Thrown by the next calls, one each. */
+  /** Errors to inject. Each call of `list` or `watch` removes and throws the first one. */
   readonly failures: Error[] = [];
   #history: Recorded[] = [];
   #compactedVersion = 0;
@@ -100,7 +100,7 @@ export class MemoryObjects implements ObjectSource {
     this.#record({ type: "DELETED", object, version: this.version });
   }
 
-  /** Versions up to now can be watched from no more. */
+  /** Discards the event history. A watch from an older resource version then fails with 410 Expired. */
   compact(): void {
     this.#compactedVersion = this.version;
     this.#history = [];
@@ -119,7 +119,7 @@ export class MemoryObjects implements ObjectSource {
     this.calls.push(continueToken === "" ? "list" : "page");
     this.#failIfWanted();
     const [version = String(this.version), from = "0"] = continueToken === "" ? [] : continueToken.split(":");
-    // All pages are of the moment of the first one.
+    // All pages of a list come from the snapshot that its first page takes.
     if (continueToken === "")
       this.#snapshot = [...this.objects.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
     const all = this.#snapshot;

@@ -17,19 +17,19 @@ export function hasPrometheus(): boolean {
   return canRun("tests with Prometheus", lacks);
 }
 
-/** Writes the files as JSON, which is YAML too. */
+/** Writes the files into a new temporary directory, and returns its path. They are written as JSON, which is valid YAML. */
 function writeFiles(files: Readonly<Record<string, unknown>>): string {
   const directory = mkdtempSync(join(tmpdir(), "pika-prometheus-"));
   for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), JSON.stringify(content));
   return directory;
 }
 
-/** Runs promtool in a directory with these files. Returns "" if it succeeds, and else what it printed. */
+/** Runs promtool in a directory with these files. Returns "" on success, and otherwise the exit code and the output. */
 export function promtool(args: readonly string[], files: Readonly<Record<string, unknown>>): string {
   const cwd = writeFiles(files);
   try {
     const { status, stdout, stderr } = spawnSync("promtool", args, { cwd, encoding: "utf8" });
-    // A lint error leaves the exit code at 0.
+    // promtool exits with 0 even after a lint error, so also check its output.
     return status === 0 && !stderr.includes("FAILED") ? "" : `exit code ${status}\n${stdout}${stderr}`;
   } finally {
     rmSync(cwd, { recursive: true, force: true });
@@ -38,13 +38,13 @@ export function promtool(args: readonly string[], files: Readonly<Record<string,
 
 export interface Target {
   readonly port: number;
-  /** With `job`. */
+  /** The target's labels, including `job`. */
   readonly labels: Labels;
 }
 
 export interface Series {
   readonly labels: Labels;
-  /** Without NaN. */
+  /** The values of the samples, with every NaN left out. */
   readonly values: readonly number[];
 }
 
@@ -55,7 +55,7 @@ interface QueryReply {
   readonly data: { readonly result: readonly { metric: Labels; value?: Sample; values?: readonly Sample[] }[] };
 }
 
-/** Scrapes and evaluates once a second. */
+/** A Prometheus process that scrapes its targets and evaluates its rules once a second. */
 export class Prometheus {
   readonly #process: ChildProcess;
   readonly #directory: string;
@@ -95,7 +95,7 @@ export class Prometheus {
     return this.#query("query", { query });
   }
 
-  /** Every two seconds since the start. */
+  /** Runs a range query from the server's start until now, with a step of two seconds. */
   history(query: string): Promise<Series[]> {
     return this.#query("query_range", {
       query,

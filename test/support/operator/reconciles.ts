@@ -1,4 +1,7 @@
-/** The pure half of consecutive reconciles of one PikaCluster whose pods are all ready: each sees the status of the last. */
+/**
+ * Runs consecutive reconciles of a PikaCluster whose pods are all ready, without any I/O.
+ * Each reconcile computes a plan and a status, and sees the status from the previous one.
+ */
 
 import { type ClusterPlan, planCluster } from "../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation, ClusterStatus } from "../../../operator/controllers/core/cluster-observation.ts";
@@ -52,7 +55,7 @@ export class Reconciles {
     return eventsOfCluster(before, status, notices).map(({ type, reason }) => `${type} ${reason}`);
   }
 
-  /** Status and reason of each of these conditions. */
+  /** Returns the status and reason of each of these conditions, such as `True Ready`. An absent condition gives undefined. */
   states(...types: string[]): (string | undefined)[] {
     return types.map((type) => this.#find(type)).map((found) => found && `${found.status} ${found.reason}`);
   }

@@ -1,6 +1,7 @@
 /**
- * A model of Kubernetes and the managers around the real plan of a PikaCluster, for replacements of volumes.
- * Any write of a reconcile can be lost, and any reaction of the model can be late. It throws as soon as data would be lost.
+ * Tests volume replacement by running the real PikaCluster planner against a model of Kubernetes and the managers.
+ * Any write of a reconcile can be lost, and any reaction of the model can be late.
+ * The model throws as soon as data would be lost.
  */
 
 import assert from "node:assert/strict";
@@ -28,7 +29,7 @@ const UNSCHEDULABLE = {
   conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }],
 };
 const DELETED = { deletionTimestamp: "2026-01-02T03:05:00Z" };
-/** The class whose claims never bind. */
+/** A StorageClass whose claims never bind. */
 export const MISSING_CLASS = "nosuch";
 
 export class VolumeWorld {
@@ -36,7 +37,7 @@ export class VolumeWorld {
   readonly zones: readonly string[];
   nodeStorage: object = { storageClassName: "old" };
   etcdStorage: object = { storageClassName: "old" };
-  /** More fields of the spec. */
+  /** Additional fields for the PikaCluster's spec. */
   spec: object = {};
   volumes: VolumesStatus = {};
   readonly sets = new Map<string, StatefulSet>();
@@ -46,7 +47,7 @@ export class VolumeWorld {
   readonly nodes = new Map<string, NodeReply>();
   /** The members whose bound claims were deleted, in order. */
   readonly replaced: string[] = [];
-  /** Decides whether each write or reaction happens now. */
+  /** Decides whether a write of the operator, or a reaction of the model, happens in this step. By default, all of them do. */
   happens = (): boolean => true;
   /** Decides whether a pod cannot be scheduled, although its claim is bound. */
   isMisplaced = (_pod: string, _claim: Claim | undefined): boolean => false;
@@ -209,7 +210,7 @@ export class VolumeWorld {
     }
   }
 
-  /** A node on a new volume inherits the drain of its predecessor. */
+  /** Starts a pod, unless it is unschedulable. A node that starts on a new volume inherits its predecessor's drain state. */
   #start(name: string, claim: Claim | undefined): void {
     const isMisplaced = this.isMisplaced(name, claim);
     this.pods.set(name, { metadata: {}, ...this.pods.get(name), status: isMisplaced ? UNSCHEDULABLE : RUNNING });

@@ -1,17 +1,20 @@
-/** Awkward keys, split keys and patterns. A key is a latin1 string, one character a byte, so strings compare as the bytes do. */
+/**
+ * Generates edge-case keys, split keys and patterns.
+ * A key is a latin1 string with one character per byte, so comparing the strings compares the bytes.
+ */
 
 import type { World } from "./testbed.ts";
 
-/** In the order of their UTF-8 bytes. UTF-16 has the last two the other way round. */
+/** Candidate split keys, sorted by their UTF-8 bytes. In UTF-16, the last two would sort the other way round. */
 const SPLIT_KEYS = ["*", "a", "a\0", "ab", "b", "user:", "user:1", "user:15", "{t}5", "é", "\uffff", "😀"];
 const STEMS = ["\0", "a", "a*", "a?", "a[", "a\\", "a\xff", "ab", "user:", "user:1", "{u", "\x7f", "\xff", "\xff\xff"];
 const TAILS = ["", "", "\0", "a", "b", "*", "\x80", "\xff", "\xff\xff", "1", "15", "5", "\r\n", "x".repeat(300)];
-/** All keys that begin with it have one slot in a hash table. */
+/** A hash tag. In a table that is partitioned by hash, all keys that begin with it are in one slot. */
 export const TAG = "{t}";
-/** Ends the keys that a second client writes while the first one reads. The model does not follow them. */
+/** The suffix of the keys that a second client writes while the first one reads. The model does not track these keys. */
 export const NOISE = "\x01noise";
 
-/** What may follow the literal prefix of a pattern, as a glob and as a regular expression. */
+/** The wildcards that may follow a pattern's literal prefix. Each is a pair of a glob and the equivalent regular expression. */
 const WILDCARDS = [
   ...Array.from({ length: 6 }, () => ["*", ".*"]),
   ["", ""],
@@ -37,7 +40,9 @@ export function bytesOf(text: string): string {
   return Buffer.from(text).toString("latin1");
 }
 
-/** The beginnings of a run's keys: the empty one, the split keys with what lies just below them, and a few others. */
+/**
+ * Returns the key prefixes of a run: "", the hash tag, each split key, a key just below each split key, and a few random ones.
+ */
 export function chooseStems(world: World, splitKeys: readonly string[]): string[] {
   const around = splitKeys.map(bytesOf).flatMap((key) => {
     const [head, last] = [key.slice(0, -1), key.charCodeAt(key.length - 1)];
@@ -53,7 +58,7 @@ export function chooseTail(world: World): string {
 export function choosePattern(world: World, prefix: string): Pattern {
   const [wildcard, expression] = world.pick<readonly string[]>(WILDCARDS);
   const rest = new RegExp(`^${expression}$`, "s");
-  // A backslash may stand before any character, and must before these.
+  // Escape the glob's special characters. Sometimes escape ordinary characters too, which a glob also allows.
   const literal = prefix.replace(world.random.nextBelow(8) === 0 ? /[^{t}]/gs : /[*?[\\]/g, "\\$&");
   return {
     glob: literal + wildcard,

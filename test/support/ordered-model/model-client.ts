@@ -1,6 +1,7 @@
 /**
- * The client that the model follows. It sends one request at a time, each through any node: a command, a MULTI or a script.
- * A second client writes keys between those that a read asks for, and nodes flush meanwhile.
+ * A client that sends random requests and checks each reply against the table's model.
+ * It sends one request at a time, through any node. A request is a command, a MULTI or a script.
+ * Meanwhile, a second client writes other keys into the ranges that are being read, and makes the nodes flush.
  */
 
 import { messageOf } from "../../../node/base/errors.ts";
@@ -18,7 +19,7 @@ export type Wrapping = "alone" | "MULTI" | "script";
 const OPEN_WALKS = 4;
 /** The errors that docs/develop/errors.md allows during a fault. */
 const FAULT_ERROR = /CLUSTERDOWN|TRYAGAIN|NOREPLICAS|outcome unknown/;
-/** Its arguments are commands, each behind the count of its words. */
+/** A script that runs the commands in ARGV, and returns all their replies. Each command is preceded by its word count. */
 const RUN_COMMANDS = `
   local replies, at = {}, 1
   while at <= #ARGV do
@@ -35,9 +36,9 @@ export class ModelClient {
   readonly #stems: readonly string[];
   readonly #splitKeys: readonly string[] | undefined;
   #walks: Walk[] = [];
-  /** The cluster has settled since the last fault. No command may fail then. */
+  /** Whether the cluster has settled since the last fault. While this is true, no command may fail. */
   #isCalm = true;
-  /** Every node knows that the table has ordered keys. */
+  /** Whether every node knows that the table has ordered keys. */
   #isOrdered = false;
 
   constructor(cluster: Testbed) {
@@ -51,14 +52,14 @@ export class ModelClient {
     return this.#cluster.shape.leaders === "Together";
   }
 
-  /** To be called before each fault and each change of the spec. */
+  /** Allows commands to fail until the next `settle`. Call this before each fault and each change of the table's spec. */
   expectFaults({ changesSpec = false } = {}): void {
     this.#isCalm = false;
     this.#isOrdered &&= !changesSpec;
     for (const walk of this.#walks) walk.disturb();
   }
 
-  /** Waits for the end of the faults, and deletes the keys whose outcome is unknown. */
+  /** Waits until the cluster has recovered from the faults. Then deletes the keys whose last write has an unknown outcome. */
   async settle(): Promise<void> {
     await this.#cluster.settle();
     this.#isCalm = true;
@@ -86,7 +87,7 @@ export class ModelClient {
     else this.#cluster.sendAside([["SAVE"]]);
   }
 
-  /** Ends the open walks, and compares every database with the model. */
+  /** Finishes the SCAN iterations that are in progress, and compares every database with the model. */
   async checkAll(): Promise<void> {
     for (const walk of this.#walks.splice(0)) while (!walk.isOver) await this.advance(walk, 100);
     for (const database of DATABASES) {
@@ -103,7 +104,7 @@ export class ModelClient {
     const scope = this.scope({ database: walk.database, home: walk.home });
     const canWrap = this.#isTogether || (walk.home !== undefined && scope.isOrdered);
     const isWrapped = canWrap && walk.isWrapped !== (world.random.nextBelow(30) === 0);
-    // A transaction cannot ask another node for a cursor, so the walk may begin again.
+    // A SCAN inside a transaction cannot look up its cursor on another node, so the iteration may restart and repeat keys.
     if (isWrapped !== walk.isWrapped) walk.isInOrder = false;
     await this.run(scope, [walk.next(scope, count)], isWrapped ? world.pick(["MULTI", "script"]) : "alone");
   }
@@ -126,7 +127,7 @@ export class ModelClient {
     return { ...table, database, home, isInTransaction, pickKey, pickPrefix, canJoin };
   }
 
-  /** Sends the steps as one request, and judges their replies. */
+  /** Sends the steps as one request, and checks their replies against the model. */
   async run(scope: Scope, steps: readonly Step[], wrapping: Wrapping = "alone"): Promise<void> {
     const world = this.#world;
     const fromMs = world.nowMs;
@@ -160,18 +161,21 @@ export class ModelClient {
     for (const walk of walks) walk.review(span);
   }
 
-  /** A write that failed may still be on its way, so no other is sent until the cluster has settled. */
+  /**
+   * Handles a request that failed during a fault, by marking the keys that it writes as unknown.
+   * A failed write may still be in flight, so this waits for the cluster to settle before any other write is sent.
+   */
   async #giveUp(steps: readonly Step[], span: Span): Promise<void> {
     const writes = steps.filter(({ doubt }) => doubt);
     this.#world.count(writes.length > 0 ? "writes that failed" : "reads that failed");
     if (writes.length === 0) return;
-    // A SWAPDB may also have moved what a later write of the request has put in doubt.
+    // Mark the keys twice, because a SWAPDB may also have moved a key that a later write of this request makes unknown.
     for (const step of [...writes, ...writes]) step.doubt?.();
     for (const walk of this.#walks) walk.review(span);
     await this.settle();
   }
 
-  /** Writes and reads in one MULTI or script. The reads must see the writes before them. */
+  /** Sends random writes and reads in one MULTI or script. Each read must see the writes before it. */
   async #transact(): Promise<void> {
     const world = this.#world;
     const scope = this.#transactionScope();
@@ -193,7 +197,7 @@ export class ModelClient {
     return this.scope({ home: this.#isTogether ? undefined : this.#pickHome(), isInTransaction: true });
   }
 
-  /** A prefix whose keys all have one slot. In a Range table it needs no hash tag. */
+  /** Returns a key prefix whose keys are all in one slot. In a Range table, the prefix needs no hash tag. */
   #pickHome(): string {
     const splitKeys = this.#splitKeys;
     if (splitKeys === undefined) return TAG;

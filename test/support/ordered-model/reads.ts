@@ -7,9 +7,9 @@ import type { Span, TableModel } from "./table-model.ts";
 
 const RANGE_TYPES = ["string", "string", "string", "hash", "hash", "list", "set", "zset"];
 const SCAN_TYPES = ["string", "hash", "set", "stream"];
-/** Cursors of the walk in hash order lie below. */
+/** The cursors of a SCAN in hash order are below this value. Larger cursors belong to a SCAN on the ordered index. */
 const HASH_CURSORS = 2 ** 46;
-/** Calls that a walk may take beyond one for each key that the run has created. */
+/** A SCAN iteration counts as endless once its calls exceed the number of keys ever created by this margin. */
 const SPARE_CALLS = 500;
 const WHOLE_SCAN = `
   local cursor, keys = '0', {}
@@ -20,7 +20,7 @@ const WHOLE_SCAN = `
   until cursor == '0'
   return keys`;
 
-/** The keys that a command asks for. */
+/** Describes which keys a read command selects. */
 interface Filter {
   readonly model: TableModel;
   readonly database: number;
@@ -66,7 +66,7 @@ export function listKeys(scope: Scope, pattern = choosePattern(scope.world, scop
   return { command: ["KEYS", pattern.glob], judge };
 }
 
-/** A script that walks from the first cursor to the last. */
+/** Returns a step that runs a complete SCAN iteration inside one script. */
 export function scanInScript(scope: Scope, isIndexed: boolean, pattern: Pattern): Step {
   const { world, home } = scope;
   const declared = home === undefined ? ["0"] : ["1", home];
@@ -79,7 +79,7 @@ export function scanInScript(scope: Scope, isIndexed: boolean, pattern: Pattern)
 export interface Page {
   readonly name: "SCANX" | "PKSCANRANGE" | "PKRSCANRANGE";
   readonly type: string;
-  /** Inclusive; empty for no bound. */
+  /** The key at which the range starts. Both `start` and `end` are inclusive, and "" means unbounded. */
   readonly start: string;
   readonly end: string;
   readonly pattern?: Pattern | undefined;
@@ -94,7 +94,7 @@ export function choosePage(scope: Scope): Page {
   if (!bounds.includes("")) bounds.sort();
   const [start = "", end = ""] = name === "PKRSCANRANGE" ? bounds.reverse() : bounds;
   const type = name !== "SCANX" && world.random.nextBelow(4) === 0 ? "string_with_value" : world.pick(RANGE_TYPES);
-  // In a transaction on a Spread table, the pattern keeps the command within its slot.
+  // A transaction on a Spread table always needs a pattern, which keeps the command within the transaction's slot.
   const hasPattern = scope.home !== undefined || world.random.nextBelow(3) === 0;
   const pattern = hasPattern ? choosePattern(world, scope.pickPrefix()) : undefined;
   return { name, type, start, end, pattern, limit: world.pick([1, 2, 10, 40, 1000]) };
@@ -114,11 +114,11 @@ export function readPage(scope: Scope, { name, type, start, end, pattern, limit 
     const keys = next === "" ? page : [...page, next];
     checkNoExtra(filter, keys, span);
     checkOrder(isReverse ? keys.toReversed() : keys);
-    // Values are read last, and a key that has gone by then leaves a gap.
+    // A page with values may be short. The node reads the values after the keys, and omits a key that has disappeared meanwhile.
     const hasGap = hasValues && page.length < limit;
     if (page.length > limit || (next !== "" && page.length < limit && !hasGap))
       throw new Error(`wrong reply: a page of ${page.length} keys before ${show(next)}`);
-    // The empty key cannot be named as the start of the next page.
+    // A reverse scan may miss the empty key at its end. An empty `next` means "done", so it cannot point to that key.
     const isDue = (key: string) =>
       next === "" ? !(isReverse && key === "" && (page.length === limit || hasGap)) : !isBehind(key, next);
     checkNoneMissing(presentKeys(filter, span).filter(isDue), keys);
@@ -133,21 +133,24 @@ export function readPage(scope: Scope, { name, type, start, end, pattern, limit 
   return { command: [name, type, ...bounds, ...options], judge };
 }
 
-/** A SCAN from its first cursor to its last, while other commands and faults come in between. */
+/** One SCAN iteration, from cursor 0 back to cursor 0. Other commands and faults happen between its calls. */
 export class Walk {
   readonly database: number;
   readonly pattern: Pattern;
-  /** Whether its calls are in transactions and scripts. */
+  /** Whether the iteration's SCAN calls are normally sent inside a transaction or a script. */
   readonly isWrapped: boolean;
   readonly home: string | undefined;
   isOver = false;
-  /** The index was complete at its start, and nothing has disturbed it. Its keys must then ascend. */
+  /**
+   * Whether the returned keys must be in ascending order.
+   * That requires a complete ordered index when the iteration starts, and no fault or cursor restart since.
+   */
   isInOrder: boolean;
-  /** Faults that it has outlived. */
+  /** The number of faults that have happened during the iteration. */
   faultCount = 0;
   readonly #filter: Filter;
   readonly #returned: string[] = [];
-  /** The keys that have been there all along. Undefined before the first reply. */
+  /** The keys that have existed throughout the iteration, which SCAN must therefore return. Undefined before the first reply. */
   #lasting: string[] | undefined;
   #cursor = "0";
   #callCount = 0;
@@ -163,7 +166,7 @@ export class Walk {
     this.#filter = { model, database, type, matches: pattern.matches };
   }
 
-  /** To be called before and after each write. */
+  /** Stops requiring the keys that may no longer exist. Call this before and after each write. */
   review(span: Span): void {
     const filter = this.#filter;
     this.#lasting = this.#lasting?.filter((key) => filter.model.presence(filter, key, span) === "present");

@@ -1,4 +1,4 @@
-/** One command of the model's client, with what it must do to the model or find in it. */
+/** A step is one command of the model's client, together with the code that checks its reply and updates the model. */
 
 import type { Decoded } from "../clients/reply-decoder.ts";
 import type { Span, TableModel } from "./table-model.ts";
@@ -6,30 +6,30 @@ import type { World } from "./testbed.ts";
 
 export interface Step {
   readonly command: readonly string[];
-  /** Checks the reply, and applies a write to the model. @throws Error that begins with the name of the check. */
+  /** Checks the reply, and applies a write to the model. @throws Error whose message begins with the name of the failed check. */
   judge(reply: Decoded, span: Span): void;
-  /** Of a write whose outcome is unknown: puts all that it may have changed in doubt. */
+  /** Marks every key that the write may have changed as unknown. Called if the write's outcome is unknown. Absent for reads. */
   doubt?(): void;
 }
 
-/** What a step is chosen from. */
+/** The context in which a random step is generated. */
 export interface Scope {
   readonly world: World;
   readonly epochMs: number;
   readonly model: TableModel;
   readonly database: number;
-  /** In a transaction on a Spread table: the prefix of all its keys, which have one slot. */
+  /** For a transaction on a Spread table, the prefix that all its keys must have in order to be in one slot. */
   readonly home: string | undefined;
   readonly isInTransaction: boolean;
-  /** Whether KEYS must answer in order. */
+  /** Whether KEYS must return its keys in sorted order. */
   readonly isOrdered: boolean;
   pickKey(): string;
   pickPrefix(): string;
-  /** Whether one command may use both keys. */
+  /** Whether one command may use both keys without a CROSSSLOT error. */
   canJoin(one: string, other: string): boolean;
 }
 
-/** The text of an error reply. */
+/** Returns the text of an error reply, or undefined for any other reply. */
 export function errorOf(reply: Decoded | undefined): string | undefined {
   return typeof reply === "object" && reply !== null && "error" in reply ? reply.error : undefined;
 }

@@ -1,7 +1,7 @@
 /**
- * What a table should hold: a map of keys for each database, which a read sorts.
- * A key may be in doubt for two reasons: a write's outcome is unknown, or the nodes' clocks disagree on whether it has expired.
- * A read must return every key that is surely there, and may return those in doubt.
+ * The model of a table's expected contents, with an unsorted map of keys for each database.
+ * A key is "in doubt" if a write to it has an unknown outcome, or if the nodes' clocks may disagree on whether it has expired.
+ * A read must return every key that certainly exists, and may return keys that are in doubt.
  */
 
 export type KeyType = "string" | "list" | "set" | "zset" | "hash" | "stream";
@@ -9,12 +9,12 @@ export type KeyType = "string" | "list" | "set" | "zset" | "hash" | "stream";
 export interface Value {
   readonly type: KeyType;
   text: string;
-  /** Elements in the order of their arrival, each with its expiry. Only fields of hashes have a finite one. */
+  /** Maps each element to its expiry time, in insertion order. Only the fields of a hash can have a finite expiry. */
   readonly elements: Map<string, number>;
   expiresMs: number;
 }
 
-/** From a request to its reply, in the world's time. */
+/** The time from a request to its reply, on the test's clock (`World.nowMs`). */
 export interface Span {
   readonly fromMs: number;
   readonly untilMs: number;
@@ -22,10 +22,10 @@ export interface Span {
 
 export const DATABASES = [0, 1, 15];
 export const NEVER = Number.POSITIVE_INFINITY;
-/** A node's wall clock runs up to so much faster than the world's. */
+/** A node's wall clock may run faster than the test's clock by at most this factor. */
 export const FASTEST_CLOCK = 1.01;
 
-/** Thrown by `read`: the effect of a write depends on a key that is in doubt. */
+/** Thrown by `read` if the key's state is uncertain, so that the model cannot predict the effect of a write. */
 export class Doubt extends Error {}
 
 const isAhead = (timeMs: number, span: Span) => FASTEST_CLOCK * span.untilMs + 2 < timeMs;
@@ -35,13 +35,13 @@ export function createValue(type: KeyType, text = ""): Value {
   return { type, text, elements: new Map(), expiresMs: NEVER };
 }
 
-/** A hash ends with its last field. */
+/** Returns the time at which the key expires. A hash also expires when its last field does. */
 function endOf({ type, elements, expiresMs }: Value): number {
   return type === "hash" ? Math.min(expiresMs, Math.max(...elements.values())) : expiresMs;
 }
 
 export class TableModel {
-  /** Keys that were ever created, which bounds the length of a walk. */
+  /** The number of keys that were ever created. It bounds the number of calls that a SCAN iteration may take. */
   createdCount = 0;
   readonly #databases = new Map(DATABASES.map((database) => [database, new Map<string, Value | "unknown">()]));
 
@@ -53,7 +53,7 @@ export class TableModel {
     return [...this.#mapOf(database)].flatMap(([key, value]) => (value === "unknown" ? [key] : []));
   }
 
-  /** Whether the key exists, with that type if one is given. */
+  /** Returns whether the key is "present", "absent" or "doubtful". If `type` is given, a key of another type is absent. */
   presence({ database, type }: { database: number; type?: string | undefined }, key: string, span: Span) {
     const value = this.#mapOf(database).get(key);
     if (value === "unknown") return "doubtful";
@@ -61,13 +61,13 @@ export class TableModel {
     return isAhead(endOf(value), span) ? "present" : "doubtful";
   }
 
-  /** Undefined where the key's outcome is unknown. */
+  /** Returns the key's string value, or undefined if the key is absent or its state is unknown. */
   textOf(database: number, key: string): string | undefined {
     const value = this.#mapOf(database).get(key);
     return value === "unknown" ? undefined : value?.text;
   }
 
-  /** The value as a write finds it, without expired fields. @throws Doubt */
+  /** Returns the value as a write would find it, without expired fields. @throws Doubt if the key's state is uncertain. */
   read(database: number, key: string, span: Span): Value | undefined {
     const presence = this.presence({ database }, key, span);
     if (presence === "doubtful") throw new Doubt();
@@ -80,7 +80,7 @@ export class TableModel {
     return value;
   }
 
-  /** A collection without elements is removed. */
+  /** Sets the key's value. An undefined value or an empty collection deletes the key. */
   write(database: number, key: string, value: Value | "unknown" | undefined): void {
     const map = this.#mapOf(database);
     const isEmpty = typeof value === "object" && value.type !== "string" && value.elements.size === 0;

@@ -1,14 +1,14 @@
-/** What the model's client needs of a cluster. The simulation provides it, and so do real processes. */
+/** The interface through which the model's client uses a cluster. It is implemented for the simulation and for real processes. */
 
 import type { Prng } from "../../../node/base/prng.ts";
 import type { Decoded } from "../clients/reply-decoder.ts";
 
 export type Commands = readonly (readonly string[])[];
 
-/** Time, chance and the record of a run. */
+/** The clock, the random numbers, the counters and the trace of a test run. */
 export interface World {
   readonly random: Prng;
-  /** Since the start of the run. */
+  /** The time since the start of the run. */
   readonly nowMs: number;
   pick<T>(list: readonly T[]): T;
   count(what: string): void;
@@ -17,20 +17,20 @@ export interface World {
 
 export interface Testbed {
   readonly world: World;
-  /** What the nodes' wall clocks showed at the start of the run. */
+  /** The time on the nodes' wall clocks at the start of the run. */
   readonly epochMs: number;
   readonly shape: {
     readonly slots: number;
     readonly leaders: "Spread" | "Together";
-    /** Of a Range table. */
+    /** The split keys of a Range table. Undefined for a table that is partitioned by hash. */
     readonly splitKeys: readonly string[] | undefined;
   };
-  /** What the table's spec says. */
+  /** Whether the table's spec enables ordered keys. */
   readonly isOrdered: boolean;
   /** Waits until the faults are over, the cluster has converged, and the table's status says that its index is complete. */
   settle(): Promise<void>;
-  /** Sends a pipeline to any node, and gives the last reply. That is undefined if the connection broke. */
+  /** Sends a pipeline to any node, and returns the last reply. The reply is undefined if the connection broke. */
   request(commands: Commands): Promise<{ readonly node: string; readonly reply: Decoded | undefined }>;
-  /** Sends a pipeline soon on another connection, and ignores its replies. */
+  /** Sends a pipeline in the background on another connection, and ignores its replies. */
   sendAside(commands: Commands): void;
 }

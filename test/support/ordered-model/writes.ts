@@ -13,7 +13,7 @@ import {
   type Value,
 } from "./table-model.ts";
 
-/** Changes the model. A text is the beginning of the error that the command must answer. */
+/** Applies a write to the model. If the command must fail instead, this returns the beginning of the expected error. */
 type Effect = (span: Span) => string | undefined | void;
 type Place = readonly [database: number, key: string];
 
@@ -43,7 +43,7 @@ function write(scope: Scope, command: readonly string[], what: { places: readonl
   return { command, judge, doubt };
 }
 
-/** A write that replaces or removes keys, whatever they held. */
+/** Returns a write that replaces or deletes keys, regardless of their old values. */
 function overwrite(scope: Scope, command: readonly string[], values: Map<string, Value | undefined>): Step {
   const { model, database } = scope;
   const effect = () => {
@@ -52,7 +52,10 @@ function overwrite(scope: Scope, command: readonly string[], values: Map<string,
   return write(scope, command, { places: [...values.keys()].map((key) => [database, key]), effect });
 }
 
-/** A write to one key, which it creates if it has a type. `change` may empty a collection. */
+/**
+ * Returns a write that applies `change` to one key. If `type` is given, a missing key is created with that type.
+ * If `change` empties a collection, the key is deleted.
+ */
 function update(
   scope: Scope,
   [name = "", ...rest]: readonly string[],
@@ -82,7 +85,7 @@ function remove(type: KeyType, elements: readonly string[]) {
   return { type, change: (value: Value) => elements.map((element) => value.elements.delete(element)) };
 }
 
-/** In the world's time, and as an argument. A fifth lie in the past. */
+/** Returns a random expiry time, both on the test's clock and as a Unix time for the command. One in five is in the past. */
 function chooseExpiry({ world, epochMs }: Scope): [number, string] {
   const timeMs = Math.floor(FASTEST_CLOCK * world.nowMs) + world.pick([-5000, 30, 400, 2000, 600_000]);
   return [timeMs, String(epochMs + timeMs)];
@@ -97,7 +100,7 @@ function chooseMany(scope: Scope): string[] {
   return range(scope.world.pick([3, 20, 60, 150])).map((number) => prefix + number);
 }
 
-/** RENAME, COPY and MOVE. Only RENAME fails without a source, and only MOVE keeps an existing target. */
+/** Returns a RENAME, COPY or MOVE. Only RENAME fails if the source is missing, and only MOVE keeps an existing target. */
 function transfer(scope: Scope, name: "RENAME" | "COPY" | "MOVE"): Step {
   const { model, database, world } = scope;
   const source = scope.pickKey();
@@ -133,7 +136,7 @@ function storeUnion(scope: Scope): Step {
   return write(scope, ["SUNIONSTORE", target, source], { places: [[database, target]], effect });
 }
 
-/** FLUSHDB, FLUSHALL and SWAPDB. After an error, any slot may have executed its part. */
+/** Returns a FLUSHDB, FLUSHALL or SWAPDB. If the command fails, any subset of the slots may have executed it. */
 function changeDatabases(scope: Scope, name: "FLUSHDB" | "FLUSHALL" | "SWAPDB"): Step {
   const { model, database, world } = scope;
   const databases = { FLUSHDB: [database], FLUSHALL: DATABASES, SWAPDB: [database, world.pick(DATABASES)] }[name];
@@ -149,7 +152,9 @@ function changeDatabases(scope: Scope, name: "FLUSHDB" | "FLUSHALL" | "SWAPDB"):
   return { ...write(scope, command, { places: [], effect }), doubt };
 }
 
-/** A script whose writes depend on what KEYS returns. Followers must end up with the same keys, with or without an index. */
+/**
+ * Returns a script that deletes the keys that KEYS finds. Followers must delete the same keys, with or without an ordered index.
+ */
 export function deleteByPattern(scope: Scope): Step {
   const { model, database, home } = scope;
   const pattern = choosePattern(scope.world, scope.pickPrefix());
@@ -191,7 +196,7 @@ function expireFields(scope: Scope): Step {
   return update(scope, ["HPEXPIREAT", time, "FIELDS", `${fields.length}`, ...fields], { type: "hash", change });
 }
 
-/** Each with its weight. The largest sets take a write that runs in steps. */
+/** The generators of writes, each with its relative frequency. The largest SADD is big enough to run in steps. */
 const WRITES: readonly (readonly [number, (scope: Scope) => Step])[] = [
   [8, (scope) => set(scope, false)],
   [6, (scope) => set(scope, true)],

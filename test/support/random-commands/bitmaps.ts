@@ -1,4 +1,4 @@
-/** Random commands of the bitmap family, over inline strings and over trees with holes. */
+/** Random bitmap commands, on strings that are stored inline and on sparse strings that are stored as trees. */
 
 import type { CommandFamily, RandomSource } from "./family.ts";
 
@@ -7,7 +7,7 @@ const EXTREMES = ["9223372036854775807", "-9223372036854775808", "-9223372036854
 const NO_INTEGERS = ["", "x", "1.0", "+1", "-0", "9223372036854775808"];
 const BAD_OFFSETS = [...NO_INTEGERS, ...EXTREMES, "-1", "4294967296", "#", "#-1", "#4294967296"];
 const BAD_TYPES = ["u64", "i65", "i0", "u", "", "I8", "x8", "i-1", "u08"];
-/** In bytes: the ends of chunks, and that of inline strings. */
+/** Byte offsets near which the commands work: the boundaries of a tree's chunks, and the size limit of an inline string. */
 const BORDERS = [0, 0, 0, 4084, 8168, 16_384, 20_420, 40_840, 70_000];
 
 function bitOffset(random: RandomSource): number {

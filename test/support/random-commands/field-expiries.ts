@@ -1,11 +1,11 @@
 /**
- * Random commands about the expiries of hash fields. Their times have passed or are far away: Redis counts an expired field
- * until it collects it, so only a model can check what happens at the moment of an expiry.
+ * Random commands for the expiry of hash fields. Each expiry time is either in the past or far in the future.
+ * Redis counts an expired field until it removes it, so the moment of an expiry can only be checked against a model.
  */
 
 import type { RandomSource } from "./family.ts";
 
-/** By unit. The absolute times are in the year 2096. */
+/** Valid time arguments for each expiry option. The typical absolute times are in the year 2096. */
 const TIMES = {
   ex: ["0", "9000000", "9000001", "90000000"],
   px: ["0", "9000000001", "9000000999", "90000000000"],
@@ -26,7 +26,7 @@ function time(random: RandomSource, unit: keyof typeof TIMES): string {
   return random.pick(random.chance(0.05) ? BAD_TIMES : TIMES[unit]);
 }
 
-/** `FIELDS count …`, which is wrong with that probability. */
+/** Returns the arguments `FIELDS count field…`. With the probability `wrongChance`, the count is replaced by a bad one. */
 function fieldList(random: RandomSource, items: readonly (readonly string[])[], wrongChance: number): string[] {
   const count = random.chance(wrongChance) ? random.pick(["0", "-1", "x", "1", "9"]) : String(items.length);
   return [random.chance(wrongChance / 3) ? "field" : random.anyCase("fields"), count, ...items.flat()];
@@ -39,7 +39,7 @@ function timeOptions(random: RandomSource, word: string): string[][] {
   });
 }
 
-/** One command for a Redis of 7.4 or later. */
+/** Returns one random command for field expiries. The Redis under comparison must be 7.4 or later. */
 export function drawFieldExpiryCommand(random: RandomSource, { keys, fields, values }: HashWords): string[] {
   const key = random.pick(keys);
   const names = random.picks(fields, 1, 6).map((field) => [field]);
@@ -48,7 +48,7 @@ export function drawFieldExpiryCommand(random: RandomSource, { keys, fields, val
     case 1: {
       const unit = random.pick(UNITS);
       const condition = random.picks(["nx", "XX", "gt", "LT"], 0, 1);
-      // Redis 8 has other texts for these mistakes than 7.4.
+      // Send no malformed field list to Redis 8, because its error texts for that differ from those of 7.4.
       const list = fieldList(random, names, random.has("8") ? 0 : 0.1);
       return [EXPIRE_NAMES[unit], key, time(random, unit), ...condition, ...list];
     }

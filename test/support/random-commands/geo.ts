@@ -1,7 +1,8 @@
 /**
- * Random geo commands around a few places, the edges of the map among them. No two members share a point, because Redis
- * leaves the order of equal distances open. The key `distances` gets what STOREDIST stores, and is never searched.
- * Some of its scores differ from Redis's in the last digit, which compare-with-redis.ts shows as differences.
+ * Random geo commands around a few places, including the edges of the map.
+ * No two members share a point, because Redis leaves the order of equal distances unspecified.
+ * STOREDIST writes to the key `distances`, which is never searched.
+ * Some of that key's scores differ from Redis's in the last digit, and compare-with-redis.ts reports these as differences.
  */
 
 import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
@@ -9,7 +10,7 @@ import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts
 const KEYS = ["{g}a", "{g}a", "{g}a", "{g}b", "{g}stored"];
 const DISTANCES = "{g}distances";
 const MEMBERS = Array.from({ length: 400 }, (_, i) => `m${i}`);
-/** Longitude, latitude, and by how many degrees points are spread around them. */
+/** Each place is a longitude, a latitude, and the number of degrees by which random points are spread around it. */
 const PLACES = [
   [13.4, 52.5, 0.5],
   [13.4, 52.5, 0.002],
@@ -43,7 +44,7 @@ function member(random: RandomSource): string {
     : random.pick(MEMBERS);
 }
 
-/** From a meter to beyond the earth, and the unit. */
+/** Returns `count` random distances, followed by their unit. They range from about a meter to more than the size of the earth. */
 function sizes(random: RandomSource, count: number): string[] {
   const [unit, meters] = random.pick(Object.entries(UNITS));
   const scale = 10 ** (random.integer(0, 770) / 100) / meters;
@@ -100,7 +101,8 @@ function valid(random: RandomSource): string[] {
 
 function generate(random: RandomSource): readonly string[] {
   const words = valid(random);
-  // A spoilt command must not put two members on one point, or distances where they are searched.
+  // Corrupt the arguments of some commands.
+  // A corrupted command must not put two members on one point of a searched key, or store distances in such a key.
   if (!random.chance(0.15) || !words[0]?.startsWith("geo") || words.length < 4) return words;
   const at = random.integer(words[0] === "geosearchstore" ? 3 : 2, words.length);
   const other = random.chance(0.5) ? random.pick(WORDS) : random.pick(NUMBER_TEXTS);

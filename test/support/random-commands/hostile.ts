@@ -1,6 +1,6 @@
 /**
- * Commands that nobody should send: any name of the registry with arguments of every kind, and commands of the
- * families' own generators with one argument cut, doubled, swapped or replaced.
+ * Generates malformed commands for fuzzing. Some combine any known command name with arbitrary arguments.
+ * The others are commands from the families' generators, with arguments replaced, removed or added.
  */
 
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
@@ -34,8 +34,8 @@ const FAMILIES: readonly CommandFamily[] = [
   stringFamily,
 ];
 /**
- * They end the process, sleep, hold or shut out all clients, or answer other than once; HELLO is asked for apart, as it changes
- * what a reply may be.
+ * Commands that are never generated, because they stop the process, sleep, pause or lock out all clients, or do not send exactly
+ * one reply. HELLO changes the format of the replies, so the tests send it separately.
  */
 const LEFT_OUT: ReadonlySet<string> = new Set([
   "shutdown",
@@ -83,7 +83,7 @@ export function hostileCommand(random: RandomSource): readonly string[] {
   return [...words, ...Array.from({ length: count }, (_, i) => argument(random, i === 0))];
 }
 
-/** MULTI, EXEC and what belongs to them, often enough to come in every order. */
+/** Returns MULTI, EXEC or a related command. The choice is small, so a run sends these commands in every order. */
 export function transactionCommand(random: RandomSource): readonly string[] {
   return random.pick([["multi"], ["exec"], ["discard"], ["unwatch"], ["watch", random.pick(KEYS)], ["reset"]]);
 }

@@ -1,13 +1,16 @@
 /**
- * Random commands of the HyperLogLog family, with GET to compare the stored bytes. PFCOUNT of one key changes those
- * bytes in Redis alone, so it is asked of copies that GET never reads.
+ * Random HyperLogLog commands, with GETs that compare the stored bytes.
+ * PFCOUNT of a single key changes those bytes in Redis but not on our nodes, so it runs only on a copy that GET never reads.
  */
 
 import type { CommandFamily, RandomSource } from "./family.ts";
 
 const KEYS = ["a", "b", "c", "d"];
 const HEADER = `HYLL\x01${"\x00".repeat(10)}\x80`;
-/** Valid values that no PFADD makes: runs that could be joined or be shorter, and a tree. Then some that are none. */
+/**
+ * Values to store with SET. The first three are valid HyperLogLogs that PFADD would never produce: their runs could be merged or
+ * encoded more briefly, and the third is large enough to be a tree. The rest are not HyperLogLogs.
+ */
 const MADE_UP = [
   HEADER + "\x80\x80\x81\x00\x02".repeat(200) + "\x3f".repeat(231),
   HEADER + "\x83".repeat(4096),

@@ -1,4 +1,4 @@
-/** Random commands of the generic family, over values of every type that there is. */
+/** Random generic key commands, such as DEL, EXPIRE and RENAME, on strings, hashes, lists, sets and sorted sets. */
 
 import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
 

@@ -1,18 +1,21 @@
-/** Random commands on a hash, a set and a sorted set that are large enough for write buffers. Their replies are the same on any server. */
+/**
+ * Random commands on a hash, a set and a sorted set that are large enough to have write buffers.
+ * The commands are deterministic, so every server must give the same replies.
+ */
 
 import type { RandomSource } from "./family.ts";
 
 type Words = string[];
 
 const BATCH = 50;
-/** A script's writes stay when it fails. */
+/** Runs its arguments as a command, and then returns an error. The command's writes must persist although the script fails. */
 const FAILING_SCRIPT = "redis.call(unpack(ARGV)) return redis.error_reply('ERR failed')";
 
 export class LargeCollections {
   readonly #random: RandomSource;
   readonly #count: number;
 
-  /** @param count elements of about 350 B in each collection. */
+  /** @param count the number of elements in each collection. An element has about 350 bytes. */
   constructor(random: RandomSource, count = 16_000) {
     this.#random = random;
     this.#count = count;
@@ -24,7 +27,7 @@ export class LargeCollections {
     ).flat();
   }
 
-  /** One command, or a few that belong together. */
+  /** Returns one random command, or a short sequence of related commands. */
   draw(): Words[] {
     const random = this.#random;
     if (random.chance(0.01)) return this.#whole();

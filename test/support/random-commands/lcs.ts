@@ -1,4 +1,4 @@
-/** Random LCS commands over strings of few different bytes, where many subsequences are equally long. */
+/** Random LCS commands. The strings use small alphabets, so that many common subsequences have the same length. */
 
 import type { CommandFamily, RandomSource } from "./family.ts";
 

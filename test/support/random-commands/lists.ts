@@ -1,4 +1,4 @@
-/** Random commands of the list family: small lists, and some beyond the inline limit. Blocking ones wait a moment. */
+/** Random list commands, on small lists and on some beyond the inline limit. Blocking commands have very short timeouts. */
 
 import type { CommandFamily, RandomSource } from "./family.ts";
 
@@ -21,7 +21,10 @@ function end(random: RandomSource): string {
   return random.chance(0.03) ? "middle" : random.pick(ENDS);
 }
 
-/** Redis 7.4 takes the smallest and the largest number for elements of a listpack. */
+/**
+ * Returns a random list index. With Redis 7.4 or later, the 64-bit minimum and maximum are avoided, because Redis 7.4 treats them
+ * as valid indexes into a listpack.
+ */
 function position(random: RandomSource): string {
   const index = random.pick(INDEXES);
   return random.has("7.4") && index.includes("92233720") ? index.slice(0, 5) : index;
@@ -49,7 +52,7 @@ const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
   ],
   (random) => ["lrem", random.pick(KEYS), random.pick([...COUNTS, "-2"]), random.pick(ELEMENTS)],
   (random) => ["lpos", random.pick(KEYS), random.pick(ELEMENTS), ...random.picks(WORDS, 0, 4)],
-  // Redis 7.0 takes the smallest rank and counts with what it overflows to.
+  // Never send the 64-bit minimum as the rank. Redis 7.0 accepts that rank, and then computes with an overflowed value.
   (random) => ["lpos", random.pick(KEYS), "x", "rank", random.pick(COUNTS.slice(0, -1))],
   (random) => ["lpos", random.pick(KEYS), "x", random.pick(["COUNT", "Maxlen"]), random.pick(COUNTS)],
   (random) => ["lpos", random.pick(KEYS), "x", "rank", random.pick(["1", "2", "-1", "-3"]), "count", "2"],

@@ -1,13 +1,16 @@
 /**
- * Random commands on one value of each type, whose size swings between a short record, a long record and a tree.
- * Their replies are the same on any server.
+ * Random commands on one value of each type. The values grow and shrink, so they change between a short record, a long record and
+ * a tree. The commands are deterministic, so every server must give the same replies.
  */
 
 import type { RandomSource } from "./family.ts";
 
 type Words = string[];
 
-/** The counts of elements in successive batches. They lie on both sides of the limits for growing and for folding. */
+/**
+ * The number of elements in each successive batch.
+ * The counts cross the limits at which an inline value becomes a tree, and at which a tree becomes inline again.
+ */
 const COUNTS = [8, 70, 250, 400, 220, 70, 8, 100, 256, 400, 100];
 const MAX_COUNT = Math.max(...COUNTS) + 10;
 const FAILING_SCRIPT = "redis.call(unpack(ARGV)) return redis.error_reply('ERR failed')";
@@ -16,7 +19,9 @@ export const MEDIUM_KEYS: readonly string[] = ["hash", "set", "zset", "list", "s
 
 export class MediumValues {
   readonly #random: RandomSource;
-  /** Short elements reach the limit of a record's count first, and long ones the limit of its bytes. */
+  /**
+   * The size of each element. Short elements reach a record's limit on elements first, and long ones reach its limit on bytes.
+   */
   readonly #elementBytes: number;
   #count = 0;
 
@@ -25,7 +30,10 @@ export class MediumValues {
     this.#elementBytes = random.pick([40, 60, 75]);
   }
 
-  /** Brings the values to the size for this batch. The hash `expiring` gets field expiries, and so never folds. */
+  /**
+   * Returns the commands that resize the values for this batch.
+   * The hash `expiring` gets field expiries, so it never changes from a tree back to the inline form.
+   */
   resize(batch: number): Words[] {
     const count = COUNTS[batch % COUNTS.length] as number;
     this.#count = count;
@@ -43,7 +51,7 @@ export class MediumValues {
     ];
   }
 
-  /** One command, or a few that belong together. */
+  /** Returns one random command, or a short sequence of related commands. */
   draw(): Words[] {
     const random = this.#random;
     if (random.chance(0.1)) return this.#whole();

@@ -1,4 +1,4 @@
-/** Random JSON and Bloom filter commands, mixed with those that move whole values. redis-server has neither type. */
+/** Random JSON and Bloom filter commands, mixed with RENAME, COPY, DEL and DUMP. redis-server has neither of these types. */
 
 import type { CommandFamily, RandomSource } from "./family.ts";
 
@@ -23,7 +23,7 @@ const STRINGS = ['"x"', '""', '"\\u00e9\\n\\ud83d\\ude00"', `"${"s".repeat(9000)
 const DEEP = `${"[".repeat(127)}${"]".repeat(127)}`;
 const VALUES = [...NUMBERS, ...STRINGS, DEEP, "null", "true", '{"a":1,"b":[1,2,"c"]}', '{"a":{"a":"s"},"b":[true]}'];
 
-/** Each word in upper case stands for a random choice. */
+/** Command templates. Each upper-case word is replaced by a random value from CHOICES. */
 const LINES =
   `json.set KEY PATH VALUE, json.set KEY $ VALUE, json.set KEY $ VALUE, json.set KEY PATH VALUE nx, json.get KEY PATH PATH,
 json.mset KEY PATH VALUE KEY PATH VALUE, json.mget KEY KEY PATH, json.merge KEY PATH VALUE, json.del KEY PATH, json.clear KEY PATH,

@@ -1,7 +1,7 @@
 /**
- * Random SORTs over a list, a set and a sorted set, and the writes that fill these and the keys of patterns.
- * Left out is what Redis leaves open: the order of a set under `BY nosort` without STORE, and which of two elements with
- * the same text comes first under BY … ALPHA. Numbers beyond a double are left out since Redis fails all sorts after one.
+ * Random SORT commands on lists, a set and a sorted set, and the writes that fill these and the keys for BY and GET patterns.
+ * Orders that Redis leaves unspecified are avoided: that of a set under `BY nosort` without STORE, and that of elements with
+ * equal weights under BY … ALPHA. Numbers that overflow a double are avoided too, because Redis fails every SORT after one.
  */
 
 import type { CommandFamily, RandomSource } from "./family.ts";

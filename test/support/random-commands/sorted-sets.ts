@@ -3,7 +3,7 @@
 import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
 
 const KEYS = ["a", "b", "c", "str", "none", "set"];
-/** All its members have score 0, so that ranges by name mean something. */
+/** The key for the BYLEX commands. All its members have the score 0, because lexicographic ranges require equal scores. */
 const NAMES_KEY = "names";
 const MEMBERS = [
   ..."x y z 1 2 3".split(" "),
@@ -34,7 +34,7 @@ function withScores(random: RandomSource): string[] {
   return random.chance(0.5) ? [random.anyCase("withscores")] : [];
 }
 
-/** Bounds and options of ZRANGE after its keys, for a key where `by` makes sense. */
+/** Returns the arguments of a ZRANGE: a key, two bounds and options. A BYLEX range always uses NAMES_KEY. */
 function rangeOf(random: RandomSource): string[] {
   const isReverse = random.chance(0.4) ? ["rev"] : [];
   const by = random.pick(["", "byscore", "bylex"]);
@@ -128,7 +128,7 @@ const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
   (random) => (random.chance(0.2) ? ["del", random.pick(KEYS)] : ["set", "str", "v"]),
 ];
 
-/** A double of any size, or a decimal fraction. */
+/** Returns a random score in exponent notation. Most are of moderate size, and some come from the whole range of a double. */
 function anyScore(random: RandomSource): string {
   const exponent = random.chance(0.3) ? random.integer(-310, 290) : random.integer(-20, 12);
   return `${random.integer(-1e6, 1e6)}${random.pick(["", `${random.integer(0, 1e9)}`])}e${exponent}`;

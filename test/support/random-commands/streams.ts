@@ -1,7 +1,8 @@
 /**
- * Random commands of the stream family. No reply but those with times depends on the clock: ids are given, and an entry is
- * either new or has been idle for more than an hour. Only the key `capped` is trimmed with `~`. Its entries are small and
- * never deleted singly, so its nodes are the same as in Redis.
+ * Random stream commands. Only replies that contain times depend on the clock: entry ids are explicit, and a pending entry is
+ * either new or has been idle for more than an hour.
+ * Only the key `capped` is trimmed with `~`. Its entries are small and are never deleted individually, so they are grouped into
+ * blocks as in Redis, and approximate trimming gives the same result.
  */
 
 import { type CommandFamily, NUMBER_TEXTS, type RandomSource } from "./family.ts";
@@ -25,9 +26,15 @@ const key = (random: RandomSource) =>
 const keyAndGroup: Generator = (random) => [key(random), random.pick(GROUPS)];
 const id = (random: RandomSource) =>
   random.chance(0.06) ? random.pick(ODD_IDS) : `5-${random.integer(0, random.pick([8, 30, 300]))}`;
-/** Redis answers `5-*` behind the last id of that millisecond with whichever error it had before. */
+/**
+ * Returns an id that may become the stream's last id, but never the highest id of millisecond 5.
+ * After that id, Redis would answer XADD with `5-*` with an error text left over from an earlier failure.
+ */
 const lastId = (random: RandomSource) => id(random).replace(`5-${MAX}`, `6-${MAX}`);
-/** Every table accepts `+` in XREAD, but Redis 7.0 does not. The generators for later versions send it. */
+/**
+ * Returns an id for XREAD, but never `+`.
+ * Our nodes always accept `+`, but Redis 7.0 does not, so only the generators for later Redis versions send it.
+ */
 const readId = (random: RandomSource) => id(random).replace(/^\+$/, "-");
 const ids: Generator = (random) => Array.from({ length: random.integer(1, 5) }, () => id(random));
 const count = (random: RandomSource) => (random.chance(0.08) ? random.pick(NUMBER_TEXTS) : `${random.integer(0, 12)}`);
@@ -78,7 +85,7 @@ function claim(random: RandomSource): string[] {
 
 function autoclaim(random: RandomSource): string[] {
   const start = [random.pick(CONSUMERS), random.pick(IDLE_TIMES), random.pick(["-", "0", id(random)])];
-  // Redis reserves memory by the count, and fails or not by what the machine has.
+  // Keep COUNT small. Redis allocates memory in proportion to it, so whether a huge count fails depends on the machine.
   const options = [...maybe(random, "count", random.pick(["1", "2", "5", "0", "x"])), ...maybe(random, "justid")];
   return ["xautoclaim", ...keyAndGroup(random), ...start, ...options];
 }
@@ -101,7 +108,7 @@ function setId(random: RandomSource): string[] {
   return ["xsetid", key(random), lastId(random), ...counters];
 }
 
-/** Each with its weight. */
+/** The command generators, each with its relative frequency. */
 const GENERATORS: readonly (readonly [number, Generator])[] = [
   [20, add],
   [12, (random) => ["xadd", "capped", ...rarely(random, ...approximateTrim(random)), "5-*", "f", "v"]],
@@ -158,7 +165,10 @@ function countedIds(random: RandomSource): string[] {
   return random.chance(0.9) ? [...policy(random), ...counted] : [...counted, ...policy(random)];
 }
 
-/** Redis 7.4 finds nothing where the last entry was deleted, so the key is one whose entries are only trimmed. */
+/**
+ * Reads a stream's last entry with `XREAD … +`.
+ * Redis 7.4 returns nothing if that entry was deleted, so this uses the key `capped`, which never gets an XDEL.
+ */
 const readLast: Generator = (random) => [
   "xread",
   ...maybe(random, "count", "5"),
@@ -189,7 +199,9 @@ function chooseGenerator(random: RandomSource): Generator {
   return random.pick(random.has("7.4") && random.chance(0.08) ? REDIS_74_GENERATORS : WEIGHTED);
 }
 
-/** Leaves out, adds or replaces an argument behind the key, so that the order of checks shows. */
+/**
+ * Removes, inserts or replaces one argument after the key. The resulting error shows in which order a server validates arguments.
+ */
 function spoil(random: RandomSource, parts: string[]): string[] {
   const kept = ["xgroup", "xinfo"].includes(parts[0] as string) ? 3 : 2;
   const added = random.picks(WORDS, 0, 1);

@@ -62,9 +62,9 @@ const GENERATORS: readonly ((random: RandomSource) => string[])[] = [
   (random) => ["del", random.pick(KEYS)],
 ];
 
-/** Few, so that conditions often hold. */
+/** The values for conditions such as IFEQ. There are only a few, so that the conditions often hold. */
 const COMPARED = ["1", "1", "hello", "", LONG];
-/** Those of "1", of "hello" in upper case, and of LONG, and one that no value has. */
+/** The digests of "1", of "hello" (in upper-case hex) and of LONG, and an invalid digest that matches no value. */
 const DIGESTS = ["65cd25028f98f158", "9555E8555C62DCFD", "2b5884063fc8a735", "zzzzzzzzzzzzzzzz"];
 
 function condition(random: RandomSource): string[] {
@@ -73,7 +73,7 @@ function condition(random: RandomSource): string[] {
 }
 
 function conditionalSet(random: RandomSource): string[] {
-  // Redis 8.8 takes NX and XX behind a condition, though not before it.
+  // Never send NX or XX after a condition such as IFEQ. Redis 8.8 accepts them there, although it rejects them before it.
   const others = setOptions(random).filter((word) => !/^[nx]x$/i.test(word));
   const before = random.chance(0.1) ? random.pick([["nx"], ["xx"], condition(random)]) : [];
   return ["set", random.pick(KEYS), random.pick(COMPARED), ...before, ...condition(random), ...others];

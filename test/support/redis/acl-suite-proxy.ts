@@ -1,8 +1,10 @@
 /**
- * Stands between Redis's ACL suite and a node, and translates what differs by design. It changes no verdict on a command.
- * - The suite's user `x` is `default_x` (with `.` for `_`), and its `default` is the table's login, whose password the proxy knows.
- * - In the suite, users with `+acl` manage users. Here only the table's login does. So if the rules of the connection's user
- *   allow the subcommands that read users, the proxy sends the command on a connection of the table's login.
+ * A proxy between Redis's ACL test suite and a node, which translates the intended differences.
+ * It never changes whether a command is allowed.
+ * - The suite's user `x` becomes `default_x`, with each `_` in `x` replaced by `.`.
+ * - The suite's user `default` becomes the table's login, whose password the proxy knows.
+ * - In the suite, users with `+acl` manage users, but on our nodes only the table's login can. If the connection's user may run
+ *   ACL LIST, the proxy therefore sends that user's management commands on a connection of the table's login.
  */
 
 import { once } from "node:events";
@@ -16,11 +18,11 @@ const ABOUT_USERS = /^acl (setuser|deluser|getuser|dryrun|list|users|log)$/;
 
 export interface SuiteTarget {
   readonly port: number;
-  /** Of the table `default`. */
+  /** The password of the table `default`. */
   readonly password: string;
 }
 
-/** Listens on a free port of loopback. */
+/** Starts the proxy on a free loopback port. */
 export async function startAclSuiteProxy(target: SuiteTarget): Promise<{ server: Server; port: number }> {
   const server = createServer((socket) => void new ProxiedClient(socket, target).serve().catch(() => socket.destroy()));
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -31,7 +33,7 @@ class ProxiedClient {
   readonly #socket: Socket;
   readonly #target: SuiteTarget;
   #user = TABLE;
-  /** Whom the connection is logged in as if the next reply is no error. */
+  /** The user of a pending AUTH or HELLO. The connection switches to this user unless the next reply is an error. */
   #nextUser: string | undefined;
   #unsent = "";
 
@@ -51,7 +53,7 @@ class ProxiedClient {
       await once(node, "data");
       node.on("data", (chunk: Buffer) => this.#reply(chunk));
       let running: Promise<void> = Promise.resolve();
-      // The reply to a command that deletes the connection's own user comes first.
+      // If a command deletes the connection's own user, the node closes the connection. Relay the command's reply before closing.
       node.on("close", () => void running.finally(() => this.#socket.end()));
       const decoder = new Decoder();
       for await (const chunk of this.#socket) {
@@ -103,7 +105,9 @@ class ProxiedClient {
     return words;
   }
 
-  /** Passes on the whole RESP tokens, without the prefix of user names. */
+  /**
+   * Relays the complete RESP tokens to the client, with the table's prefix removed from user names. Buffers an incomplete token.
+   */
   #reply(chunk: Buffer): void {
     let rest = this.#unsent + chunk.toString("latin1");
     if (this.#nextUser !== undefined && !rest.startsWith("-")) this.#user = this.#nextUser;

@@ -1,6 +1,6 @@
 /**
- * Compares what our command records say (arity, key positions, flags) with COMMAND INFO of a redis-server 7.0 of this
- * machine: `node test/support/redis/compare-command-table.ts`. A tool for whoever adds a family, not a test.
+ * Compares the arity, key positions and flags in our command table with COMMAND INFO of the local redis-server 7.0.
+ * This is not a test, but a tool for adding commands: `node test/support/redis/compare-command-table.ts`.
  */
 
 import { dataCommands } from "../../../node/commands/registry.ts";
@@ -8,7 +8,7 @@ import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { decodeReplies } from "../clients/reply-decoder.ts";
 import { RedisServer } from "./redis-server.ts";
 
-/** The flags that mean the same in both. */
+/** The command flags that have the same meaning in our table and in Redis. */
 const FLAGS = ["write", "readonly", "denyoom", "admin", "blocking", "fast", "loading", "stale", "movablekeys"] as const;
 
 interface TableEntry {
@@ -17,7 +17,10 @@ interface TableEntry {
   readonly keys: readonly number[];
 }
 
-/** Keys that a function finds are 0 0 0, or what Redis says of those at a fixed place: not compared. */
+/**
+ * Returns the command's first key, last key and step, as in COMMAND INFO.
+ * Returns undefined if a function finds the keys, because Redis then reports only the keys at fixed positions, or 0 0 0.
+ */
 function keysOf({ keys }: DataCommand): readonly number[] | undefined {
   if (keys.kind === "find") return undefined;
   return keys.kind === "range" ? [keys.first, keys.last, keys.step] : [0, 0, 0];

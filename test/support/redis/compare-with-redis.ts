@@ -1,8 +1,11 @@
 /**
- * Runs random commands of a family here and on a redis-server 7.0 of this machine, and compares the replies byte by
- * byte. A tool for whoever writes a family, not a test: `node test/support/redis/compare-with-redis.ts --family strings
- * [--count 20000] [--seed 1] [--show 10] [--protocol 3]`. Each round of 200 commands starts empty with a seed of its
- * own, which is printed with every difference: `--seed THAT --count 200` repeats it. Exits with 1 where anything differs.
+ * Runs random commands of one family on our implementation and on the local redis-server 7.0, and compares the replies byte by
+ * byte. This is not a test, but a tool for writing a command family:
+ *
+ *   node test/support/redis/compare-with-redis.ts --family strings [--count 20000] [--seed 1] [--show 10] [--protocol 3]
+ *
+ * Each round of 200 commands starts with no data and has its own seed, which is printed with every difference.
+ * `--seed THAT --count 200` repeats that round. The exit code is 1 if any reply differs.
  */
 
 import { parseArgs } from "node:util";
@@ -26,7 +29,7 @@ import { streamFamily } from "../random-commands/streams.ts";
 import { stringFamily } from "../random-commands/strings.ts";
 import { RedisServer } from "./redis-server.ts";
 
-/** A family adds its line here. */
+/** The families that `--family` can name. Add each new family here. */
 const FAMILIES: Readonly<Record<string, CommandFamily>> = {
   strings: stringFamily,
   keys: keyFamily,
@@ -43,9 +46,9 @@ const FAMILIES: Readonly<Record<string, CommandFamily>> = {
 };
 
 const ROUND_COMMANDS = 200;
-/** Replies that are times may differ by as much as the two commands lie apart. */
+/** How much two replies that are times may differ, because the two servers do not run a command at the same moment. */
 const TIME_SLACK_MS = 1500;
-/** Times beyond 2^53 ms are stored here as the last one below it; Redis keeps them. In seconds: */
+/** Times above this many seconds count as equal. Our nodes cap a time just below 2^53 ms, while Redis keeps larger ones. */
 const NEVER_SECONDS = 9e12;
 const SHOWN_BYTES = 200;
 
@@ -59,7 +62,7 @@ const { values } = parseArgs({
   },
 });
 
-/** The commands that are built here, by full name; the others of a round are left out on both sides. */
+/** The full names of the data commands that we implement. Any other generated command is sent to neither server. */
 const known = new Set(dataCommands.map(({ name }) => name));
 const containers = new Set([...known].filter((name) => name.includes("|")).map((name) => name.split("|")[0]));
 
@@ -98,11 +101,11 @@ function shorten(text: string): string {
   return shown;
 }
 
-/** Runs one round; answers the descriptions of what differs. */
+/** Runs one round, and returns a description of each difference. */
 async function compareRound(redis: RedisServer, family: CommandFamily, seed: number): Promise<string[]> {
   const random = new RandomSource(seed);
   const runner = new CommandRunner(dataCommands, { compareMisses: false });
-  // Entries of this level keep the effects of Redis 7.0.
+  // At feature level 2, commands have the same effects as in Redis 7.0.
   runner.level = 2;
   runner.protocol = values.protocol === "3" ? 3 : 2;
   const commands: (readonly string[])[] = [];
@@ -128,7 +131,9 @@ async function compareRound(redis: RedisServer, family: CommandFamily, seed: num
   return differences;
 }
 
-/** A subcommand's record has the arity of the whole command: its name stands for the container. */
+/**
+ * Runs a command by its full name, such as `xinfo|groups`. The subcommand stays among the arguments, because the arity counts it.
+ */
 function callRaw(runner: CommandRunner, parts: readonly string[], name: string): string {
   return runner.callRaw(name, ...parts.slice(1));
 }

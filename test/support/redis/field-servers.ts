@@ -1,4 +1,4 @@
-/** The servers from conda-forge that have expiries of hash fields. */
+/** Installs and starts the Redis and Valkey releases from conda-forge that support the expiry of hash fields. */
 
 import { existsSync } from "node:fs";
 import { startProgram, type TestEnd } from "../backup/import-bench.ts";
@@ -21,7 +21,7 @@ export const hasNewerServers = canRun(
   Object.values(NEWER_SERVERS).every(isInstalled) || hasMicromamba() ? "" : MICROMAMBA_ADVICE,
 );
 
-// An installation takes longer than a test may.
+// Install the servers when this module is loaded, because an installation would exceed a test's timeout.
 if (hasNewerServers) for (const pinned of Object.values(NEWER_SERVERS)) installCondaProgram(pinned, pinned.name);
 
 export function programOf(pinned: NewerServer): string {

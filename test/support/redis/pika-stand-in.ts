@@ -1,6 +1,7 @@
 /**
- * Makes a redis-server behave as Pika 3.5.5 and 4.0.1 were seen to, wherever that matters to `pika import`.
- * A key `name#2` stands for a value of a second type under `name`, which Pika 3 allows.
+ * Makes a redis-server imitate the observed behaviour of the original Pika 3.5.5 and 4.0.1, as far as
+ * `pika import` depends on it.
+ * Pika 3 allows values of several types under one key. Here, the key `name#2` stands for a second value under `name`.
  */
 
 import type { Rewrite } from "../backup/import-bench.ts";
@@ -41,12 +42,12 @@ const OF_ALL_VERSIONS: Readonly<Record<string, string>> = {
   SCANX: "return scanx()",
   PTTL: "return typeOf(key) == 'stream' and -2 or call('PTTL', key)",
   ZRANGE: "return call('ZRANGE', key, '(-inf', '+inf', 'BYSCORE', 'WITHSCORES')",
-  // This is what its replicas get.
+  // When APPEND creates a key, the original Pika's replicas get an empty value.
   APPEND: "return call('APPEND', key, typeOf(key) == 'none' and '' or ARGV[2])",
 };
 
 const OF_VERSION_3: Readonly<Record<string, string>> = {
-  // The real one skips them only where a page ends with the last list.
+  // This SCAN always skips streams. The real Pika 3 skips them only if a page ends with the last list.
   SCAN: `local page, names = call('SCAN', unpack(ARGV)), {}
     for _, name in ipairs(page[2]) do if typeOf(name) ~= 'stream' then names[#names + 1] = name end end
     return {page[1], names}`,
@@ -63,7 +64,7 @@ const OF_VERSION_4: Readonly<Record<string, string>> = {
   SCANX: `local page = scanx()
     for index, name in ipairs(page[2]) do page[2][index] = name:match('^.*%z') or name end
     return page`,
-  // This is what its replicas do.
+  // On a replica of Pika 4, PEXPIRE deletes the key at once.
   PEXPIRE: "return expire(0)",
 };
 
@@ -71,7 +72,8 @@ export function asPika(version: string): Rewrite {
   const scripts = { ...OF_ALL_VERSIONS, ...(version.startsWith("3") ? OF_VERSION_3 : OF_VERSION_4) };
   return ([name = "", ...rest]) => {
     if (name === "INFO" && rest[0] === "server") return ["ECHO", `pika_version:${version}\r\n`];
-    // Pika's source has no reply for XINFO GROUPS or CONSUMERS, and reads past the end of their arguments.
+    // Reject XINFO GROUPS and CONSUMERS.
+    // The original Pika's code sends no reply to them, and reads past the end of their arguments.
     if (name === "XINFO" && rest[0] !== "STREAM") return ["NO-XINFO", ...rest];
     const script = scripts[name];
     if (script !== undefined) return ["EVAL", PRELUDE + script, "0", ...rest];

@@ -1,4 +1,4 @@
-/** A redis-server of this machine on a Unix socket, for comparing with: started, asked and stopped by its test alone. */
+/** Runs a private redis-server on a Unix socket, for a test that compares our replies with Redis's. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -11,7 +11,10 @@ import { RespClient } from "../clients/resp-client.ts";
 
 const START_ATTEMPTS = 200;
 const RETRY_MS = 25;
-/** Redis's handler of SIGTERM reads the clock, which can deadlock under libfaketime. The server has nothing to save. */
+/**
+ * Redis is stopped with SIGKILL, because its SIGTERM handler reads the clock, which can deadlock under libfaketime.
+ * The server has no data to save.
+ */
 const STOP_SIGNAL = "SIGKILL";
 
 export class RedisServer {
@@ -42,12 +45,12 @@ export class RedisServer {
     throw new Error("redis-server does not answer on its socket");
   }
 
-  /** Where further connections are made. */
+  /** The path of the server's Unix socket. */
   get socketPath(): string {
     return join(this.#folder, "redis.sock");
   }
 
-  /** A further connection. */
+  /** Opens an additional connection to the server. */
   connect(): Promise<RespClient> {
     return RespClient.connect(this.socketPath);
   }

@@ -1,11 +1,14 @@
 /**
- * Runs Redis's own ACL suites against a cluster of three nodes, through acl-suite-proxy.ts, and lists the cases that do not
- * pass. The suite is no part of this repository: `node test/support/redis/run-acl-suite.ts REDIS_SOURCE_TREE`, of Redis 7.0 or 7.4.
- * The node that is asked does not lead the table. Needs tclsh. docs/operations/users.md has the counts.
- * The proxy adds the table's name to user names. Where the suite manages users as a user with `+acl`, it does so as the table's login.
+ * Runs Redis's own ACL suites against a cluster of three nodes, through acl-suite-proxy.ts, and lists the cases that do not pass.
+ * The suites are not in this repository, so pass a source tree of Redis 7.0 or 7.4. They need tclsh.
+ *
+ *   node test/support/redis/run-acl-suite.ts REDIS_SOURCE_TREE
+ *
+ * The suites connect to a node that does not lead the table. docs/operations/users.md has the resulting counts.
+ * The proxy prefixes user names with the table's name, and runs the user management of a `+acl` user as the table's login.
  *
  * These cases fail, in both versions unless one is named:
- * - "ACLs can block all DEBUG subcommands except one": DEBUG is for the administrator.
+ * - "ACLs can block all DEBUG subcommands except one": only the administrator may use DEBUG.
  * - "When default user is off, …" and "When default user has no command permission, …": a table's own login has no rules.
  * - "ACL LOG entries are limited to a maximum amount", and in 7.4 "ACLLOG - zero max length …" and "ACL LOG entries are still
  *   present on update …": there is no `acllog-max-len`.
@@ -52,7 +55,10 @@ stringData: {password: ${PASSWORD}}
 `;
 }
 
-/** A copy of the suite in which the first server of each file may be an external one. The others need Redis's own files. */
+/**
+ * Copies Redis's test suite to a temporary directory, and lets the first `start_server` block of each ACL file use an external
+ * server. The later blocks stay skipped, because they need Redis's own files.
+ */
 function copySuite(source: string): string {
   const tree = mkdtempSync(join(tmpdir(), "pika-acl-suite-"));
   for (const name of ["runtest", "tests"]) cpSync(join(source, name), join(tree, name), { recursive: true });
@@ -75,7 +81,7 @@ async function portOfOther(cluster: LocalClusterProcess): Promise<number> {
   return cluster.clientPort(leaderPort === cluster.clientPort(0) ? 1 : 0);
 }
 
-/** The suite's output. Each file gets a new cluster, because it leaves its users behind. */
+/** Runs one file of the suite, and returns its output. Each file gets a new cluster, because a file does not delete its users. */
 async function runFile(tree: string, file: string, version: string): Promise<string> {
   const cluster = await LocalClusterProcess.create("suite", NODE_COUNT);
   try {

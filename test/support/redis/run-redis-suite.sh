@@ -1,15 +1,18 @@
 #!/bin/bash
-# Runs Redis's own Tcl test suite from outside, against a redis-server and against a cluster of three nodes whose table has
-# 64 slots that lead together, and says what only the former passes. The suite is no part of this repository: give the path
-# of an unpacked source tree of Redis 7.0 or 7.4. With 7.0 the server is this machine's, and the table has no redisVersion.
-# With 7.4 the server is conda-forge's, and the table has redisVersion "7.4".
+# Runs Redis's own Tcl test suite against a redis-server and against a cluster of three nodes, and lists the cases that only
+# Redis passes. The cluster's table has 64 slots with one leader.
+# The suite is not in this repository, so pass the path of an unpacked source tree of Redis 7.0 or 7.4.
+# With 7.0, the redis-server is this machine's, and the table has no redisVersion.
+# With 7.4, the redis-server is conda-forge's, and the table has redisVersion "7.4".
 #
 #   test/support/redis/run-redis-suite.sh SOURCE_TREE [FILE …]      e.g. … ~/redis-7.0.15 unit/type/zset
 #
-# NODE=leader, follower or other (the default: a node that holds nothing of the table) is the node that is asked.
+# NODE selects the node that the suite connects to: leader, follower or other. The default, other, has no replica of the table.
 # CONSISTENT=1 makes the table consistent. All three nodes then hold it, and NODE is follower by default.
-# OUT=folder keeps the logs there (default: a new temporary folder); SERVERS="stock", "ours" or both.
-# Needs tclsh, redis-server, and for 7.4 micromamba. Each file gets at most RUN_SECONDS, and a fresh server if the one before was cut short.
+# OUT is the folder for the logs. The default is a new temporary folder.
+# SERVERS selects the servers to test: "stock" (Redis), "ours", or by default both.
+# RUN_SECONDS limits the time for each file. If a file is cut short, the next file gets a fresh server.
+# The script needs tclsh, redis-server, and for 7.4 micromamba.
 set -u
 [ $# -ge 1 ] && [ -x "$1/runtest" ] || { echo "usage: $0 REDIS_SOURCE_TREE [FILE …]" >&2; exit 2; }
 root=$(cd "$(dirname "$0")/../../.." && pwd)
@@ -24,7 +27,7 @@ case $version in
   *) echo "$1 is the tree of Redis ${version:-of no known version}: only 7.0 and 7.4 are supported" >&2; exit 2 ;;
 esac
 programs=$(dirname "${server:-$(command -v redis-server)}")
-# The suite writes into its own folder, and some of its files run the programs of an unbuilt src/.
+# Run a copy of the suite, because it writes into its own folder. Some tests run programs from src/, so link those there.
 tree=$(mktemp -d)
 cp -r "$1/runtest" "$1/tests" "$tree"; shift
 mkdir "$tree/src"; ln -s "$programs/redis-cli" "$programs/redis-benchmark" "$tree/src"
@@ -38,13 +41,13 @@ if [ -n "${CONSISTENT:-}" ]; then
   sed -i 's/^  leaders: Together.*$/&\n  consistency: Consistent/' "$manifest"
 fi
 NODE=${NODE:-other}
-# The suite sends one write at a time, and a consistent table syncs each.
+# Allow a consistent table more time, because the suite sends one write at a time, and each write waits for a sync.
 [ -z "${CONSISTENT:-}" ] || : "${RUN_SECONDS:=900}"
 RUN_SECONDS=${RUN_SECONDS:-240}
 TAGS="-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat -needs:pfdebug"
 FILES=${*:-$(cd "$tree" && ./runtest --list-tests)}
 
-# A port behind which fifty are free now.
+# Prints the first of 50 consecutive ports that are currently free.
 free_ports() {
   local base offset
   while :; do
@@ -54,7 +57,7 @@ free_ports() {
   done
 }
 
-# The client port of NODE. CLUSTER SLOTS names the leader first and then its follower.
+# Prints the client port of NODE. CLUSTER SLOTS names the leader first and then its follower.
 port_of_node() { # BASE
   local ports="$(($1 + 21)) $(($1 + 31)) $(($1 + 41))" holders
   holders=$(redis-cli -p $(($1 + 21)) cluster slots | grep -xE "${ports// /|}" | head -2)
@@ -92,10 +95,10 @@ stop_server() {
 }
 trap 'stop_server; rm -rf "$tree"' EXIT
 
-# Whether the runner came to the end of the file.
+# Succeeds if the log shows that the suite ran its test file to the end.
 ended() { grep -q "The End" "$1.log" 2> /dev/null; }
 
-run_file() { # KIND FILE: leaves OUT/KIND/<file>.log and the names of what passed beside it
+run_file() { # KIND FILE: writes OUT/KIND/<file>.log, and the names of the passed cases to <file>.ok
   local log=$OUT/$1/${2//\//_}
   [ -n "$server_pid" ] || start_server "$1"
   (cd "$tree" && timeout "$RUN_SECONDS" ./runtest --host 127.0.0.1 --port "$port" --singledb --ignore-encoding \

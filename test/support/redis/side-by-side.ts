@@ -26,7 +26,10 @@ interface Replies<T> {
 /** Returns the decoded replies, and in `raw` their bytes as latin1. */
 type Ask = (...command: readonly string[]) => Promise<Replies<Decoded> & { readonly raw: Replies<string> }>;
 
-/** Starts both before the suite that calls it, and stops them after it. Returns a function that sends one command to both. */
+/**
+ * Starts a node and a redis-server before the calling suite, and stops them after it.
+ * Returns a function that sends one command to both servers.
+ */
 export function startBesideRedis(): Ask {
   let redis: RedisServer;
   let node: LiveNode;
@@ -56,13 +59,16 @@ const SHOWN_CHARACTERS = 400;
 export interface Comparison {
   readonly seed: number;
   readonly count: number;
-  /** Gives what is compared of a reply; all its bytes by default. */
+  /** Returns the part of a reply that is compared. By default, the whole reply is compared. */
   readonly normalize?: (reply: string, command: readonly string[]) => string;
 }
 
-/** Compares random commands of a family, and then replays the node's log. An even seed uses RESP3. */
+/**
+ * Compares the replies to a family's random commands with Redis's. Then checks that replaying the node's log gives the same data.
+ * An even seed uses RESP3.
+ */
 export async function expectSameAsRedis(family: CommandFamily, { seed, count, normalize }: Comparison): Promise<void> {
-  // Redis orders texts by the locale.
+  // Set LC_ALL=C, because Redis sorts strings by the locale.
   vi.stubEnv("LC_ALL", "C");
   const redis = await RedisServer.start();
   vi.unstubAllEnvs();

@@ -1,4 +1,4 @@
-/** docs/reference/cli.md: every command of `pika` with its arguments and options, read from the commander program. */
+/** Generates docs/reference/cli.md from the commander program: every command of `pika`, with its arguments and options. */
 
 import type { Argument, Command, Option } from "commander";
 import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
@@ -22,7 +22,7 @@ const PROCESS_OPTIONS: Readonly<Record<keyof typeof PROCESS_SUMMARIES, OptionTab
   replicate: replicatorOptions,
 };
 
-/** These have their options in options.md, together with ranges and environment variables. */
+/** The commands whose options are listed in options.md instead, together with their ranges and environment variables. */
 const IN_OPTIONS_PAGE = ["node", "manager", "backup run", "replicate"];
 
 /** Options that several commands take. The page describes each group once. */
@@ -78,12 +78,12 @@ ${commands.map(section).join("\n")}
 ${OPTION_GROUPS.map((group) => groupSection(group, commands)).join("\n")}`;
 }
 
-/** The commands that do something: those of a group, and not the group itself. */
+/** Returns the runnable commands below `group`, at any depth. Commands that only group subcommands are left out. */
 export function listVerbs(group: Command): Command[] {
   return group.commands.flatMap((command) => (command.commands.length > 0 ? listVerbs(command) : [command]));
 }
 
-/** The words after `pika`: `status`, `backup list`. */
+/** Returns the command's name without `pika`, such as `status` or `backup list`. */
 export function nameOf(command: Command): string {
   return command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
 }
@@ -97,7 +97,10 @@ function takesGroup(command: Command, { flags }: OptionGroup): boolean {
   return flags.every((flag) => names.includes(flag));
 }
 
-/** Describes a group as the first command does that takes no other group with one of its flags. */
+/**
+ * Returns the section for a group of shared options.
+ * The descriptions come from the first command that takes the whole group, and no other group that shares a flag with it.
+ */
 function groupSection(group: OptionGroup, commands: readonly Command[]): string {
   const { title, about, flags } = group;
   const overlapping = OPTION_GROUPS.filter(
@@ -133,7 +136,7 @@ function section(command: Command): string {
   return parts.join("\n");
 }
 
-/** What the command adds to its help with `addHelpText`. */
+/** Returns the text that the command appends to its help with `addHelpText`. */
 function epilogueOf(command: Command): string {
   let text = "";
   command.configureOutput({

@@ -1,11 +1,14 @@
-/** Generates the list of command names that ACL rules are checked against. The manager cannot import the commands. */
+/**
+ * Generates the list of command names that ACL rules are checked against.
+ * The manager needs this list, because it cannot import the command table.
+ */
 
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
 
 const LINE_LENGTH = 120;
 
-/** The path and the text of the generated file. */
+/** Returns the path and the text of the generated file. */
 export function commandNamesFile(): readonly [path: string, text: string] {
   const lines = [""];
   for (const name of [...dataCommands, ...sessionCommands].map((command) => command.name).toSorted()) {

@@ -1,4 +1,4 @@
-/** docs/reference/conditions.md: conditions, their reasons, and events. */
+/** Generates docs/reference/conditions.md, which lists the conditions, their reasons, and the events. */
 
 import { type Route, routeFinding } from "../../../operator/controllers/core/health/routing.ts";
 import { CONDITIONS, type ConditionRow } from "../../../operator/controllers/core/reasons/condition-types.ts";
@@ -9,7 +9,10 @@ import { GENERATED_NOTE, table } from "./markdown.ts";
 
 const SEE_FINDINGS = "See the [findings](findings.md#reasons) of these names.";
 
-/** The meanings of the reasons that findings give a condition. @param pick the reason that a route gives it, if any. */
+/**
+ * Returns the reasons that findings can set on one condition, each with its meaning.
+ * @param pick returns the reason that a finding's route sets on that condition, or a falsy value if it sets none.
+ */
 function reasonsOfFindings(
   pick: (route: Route, reason: string) => string | false | undefined,
   prefix = "",
@@ -26,7 +29,7 @@ function reasonsOfFindings(
   );
 }
 
-/** Each condition with all its reasons: the operator's own, and those of the findings that feed it. */
+/** Returns each condition with all its reasons, both those that the operator sets and those that come from findings. */
 function listConditions(): [string, ConditionRow][] {
   const ofRows = Object.values(REASONS).flatMap(({ condition, about }): [string, ConditionRow][] => {
     if (condition === undefined || condition === "Ready" || condition in CONDITIONS) return [];
@@ -35,7 +38,7 @@ function listConditions(): [string, ConditionRow][] {
   });
   return [...new Map([...Object.entries(CONDITIONS), ...ofRows])].map(([type, row]) => {
     const prefix = row.isOfFindings || type === "EngineRecommended" || type === "FieldsRefused" ? "" : "False. ";
-    // BackupHealthy has the archiver's codes instead.
+    // BackupHealthy gets no reasons from findings, because it uses the archiver's error codes instead.
     const found = reasonsOfFindings(
       (route, reason) =>
         type === "Available" ? route.available : route.condition === type && type !== "BackupHealthy" && reason,
@@ -93,7 +96,10 @@ conditions begin. Such an event has the condition's reason. The other events are
 ${reasonTable(EVENT_REASONS)}`;
 }
 
-/** Where several reasons mean the same as their findings, one row names them and links to findings.md. */
+/**
+ * Returns a table of reasons and their meanings.
+ * Reasons that only repeat the meanings of their findings share one row, which links to findings.md.
+ */
 function reasonTable(reasons: Readonly<Record<string, string>>): string {
   const byMeaning = Map.groupBy(Object.entries(reasons), ([reason, meaning]) =>
     isReason(reason) ? meaning.replace(REASONS[reason].meaning, SEE_FINDINGS) : meaning,

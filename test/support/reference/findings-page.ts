@@ -1,4 +1,4 @@
-/** docs/reference/findings.md: the reasons of findings, in the order of their rank. */
+/** Generates docs/reference/findings.md, which lists the reasons of findings, the most harmful first. */
 
 import { REASONS } from "../../../operator/diagnosis/reasons.ts";
 import { GENERATED_NOTE, table } from "./markdown.ts";

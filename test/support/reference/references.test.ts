@@ -17,6 +17,6 @@ test("surface.txt lists the same commands as `pika --help`", async () => {
   const { stdout } = await run(PIKA, ["--help"]);
   const verbs = [...stdout.matchAll(/^ {2}([a-z-]+) /gm)].map(([, verb]) => `verb ${verb}`);
   const listed = readFileSync(join(ROOT, "test/releases/surface.txt"), "utf8").match(/^verb [a-z-]+/gm);
-  // The command line's own help is no verb of the program.
+  // Ignore `help`, which commander adds by itself and surface.txt does not list.
   expect(verbs.filter((verb) => verb !== "verb help").toSorted()).toEqual([...new Set(listed)]);
 });

@@ -1,6 +1,6 @@
 /**
- * The text of docs/reference/: made from the table of commands, the tables of options, the metrics and a running node.
- * write-references.ts writes them, a test compares.
+ * Generates the pages of docs/reference/ from the command table, the option tables, the metrics and a running node.
+ * write-references.ts writes the pages, and references.test.ts checks that they are up to date.
  */
 
 import { observeArchiver } from "../../../backup/archiver/archiver-metrics.ts";
@@ -34,7 +34,7 @@ import { GENERATED_NOTE as NOTE, table } from "./markdown.ts";
 import { resourcesText } from "./resources-page.ts";
 import { surfaceText } from "./surface.ts";
 
-/** Every generated document that is made from tables, by its path. */
+/** Returns the text of each generated file that needs no running node, by its path. */
 export function references(): ReadonlyMap<string, string> {
   return new Map([
     ["docs/reference/commands.md", commandsText()],
@@ -44,12 +44,12 @@ export function references(): ReadonlyMap<string, string> {
     ["docs/reference/conditions.md", conditionsText()],
     ["docs/reference/findings.md", findingsText()],
     ["docs/reference/cli.md", cliText()],
-    // The files in crds/ are links to these: a chart must hold its files itself to be copied or packaged.
+    // The files in crds/ are symlinks to these. The chart must contain the real files, so that it can be copied or packaged.
     ...definitionTexts("charts/pika-operator/files/crds"),
   ]);
 }
 
-/** And the one for which a running node is asked, too. */
+/** Returns the path and the text of surface.txt. Generating it starts a node, so it is not part of `references`. */
 export async function surfaceReference(): Promise<readonly [path: string, text: string]> {
   const [node, manager, shared] = [nodeMetrics(), managerMetrics(), innerTlsMetrics()];
   const metrics = {
@@ -67,7 +67,7 @@ function definitionTexts(folder: string): [string, string][] {
   return [...documents].map(([name, text]) => [`${folder}/${name}`, `# ${NOTE}\n${text}`]);
 }
 
-/** What N stands for in the costs of most commands of a group. The page says that once. */
+/** For each command group, the usual meaning of N in a complexity such as O(N). The page states it once per group. */
 const USUAL_N: Readonly<Record<string, string>> = {
   hash: "the number of fields",
   "sorted-set": "the size of the set",
@@ -178,7 +178,7 @@ function showBytes(bytes: number): string {
   return `${value}${suffixes[index]}`;
 }
 
-/** Where the metrics of each process are read. */
+/** The rows of the table of metrics ports: the process, its port on Kubernetes, and its port when started by hand. */
 const METRICS_PORTS = [
   ["node", String(PORTS.nodeHttp), `${nodeOptions.httpPort.default} (\`--http-port\`)`],
   [
@@ -222,7 +222,7 @@ ${rowsOf(innerTlsMetrics())}
 ${rowsOf(operatorMetrics())}`;
 }
 
-/** Nothing is read while metrics are only described, so an empty node will do. */
+/** Lists a node's metrics. Empty stubs are enough, because registering a metric does not read its value. */
 function nodeMetrics(): readonly DescribedMetric[] {
   const metrics = new Metrics();
   const nothing = { server: {}, plane: {}, peering: {}, figures: {} } as unknown as Parameters<typeof observeNode>[1];
@@ -231,7 +231,7 @@ function nodeMetrics(): readonly DescribedMetric[] {
   return metrics.described;
 }
 
-/** A manager makes its metrics when it is made; it is never started. */
+/** Lists a manager's metrics. The constructor registers them, so the manager is never started. */
 function managerMetrics(): readonly DescribedMetric[] {
   const metrics = new Metrics();
   const deps = { metrics, clock: new VirtualClock() } as unknown as ConstructorParameters<typeof Manager>[1];
@@ -258,7 +258,7 @@ function innerTlsMetrics(): readonly DescribedMetric[] {
   return metrics.described;
 }
 
-/** An operator's runtime makes its metrics when it is made; it is never started. */
+/** Lists the operator's metrics. The constructors register them, so the runtime is never started. */
 function operatorMetrics(): readonly DescribedMetric[] {
   const metrics = new Metrics();
   const deps = { metrics, clock: new VirtualClock() } as unknown as ConstructorParameters<typeof OperatorRuntime>[1];

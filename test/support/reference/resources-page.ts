@@ -1,4 +1,4 @@
-/** docs/reference/resources.md: every field of every custom resource, read from the CRDs. */
+/** Generates docs/reference/resources.md from the CRDs. The page lists every field of every custom resource. */
 
 import { isDeepStrictEqual } from "node:util";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
@@ -36,7 +36,7 @@ interface Field {
 
 /** Fields that occur in several places. Each is described once, in a section of its own. */
 const SHARED = ["podTemplate", "scratch", "conditions", "reported"];
-/** A field with a description of at least this length refers to an earlier field that has the same one. */
+/** A repeated description of at least this many characters is replaced by a reference to the first field that has it. */
 const LONG_DESCRIPTION = 60;
 
 export function resourcesText(): string {
@@ -83,7 +83,7 @@ function rulesOf(schema: Schema): string[] {
   return (schema["x-kubernetes-validations"] ?? []).map(({ message }) => prose(message));
 }
 
-/** Lists each rule once, below all fields that have it. */
+/** Returns the section on validation rules. Each rule appears once, under the list of all fields that have it. */
 function validationSection(all: readonly Field[]): string {
   const fields = all
     .flatMap((field) =>
@@ -153,7 +153,7 @@ function typeOf({ path, schema }: Pick<Field, "path" | "schema">): string {
   if (schema.items) return `list of ${typeOf({ path: "", schema: schema.items })}`;
   if (schema.additionalProperties) return `map of ${typeOf({ path: "", schema: schema.additionalProperties })}`;
   if (schema.format === "date-time") return "time";
-  // A size admits an integer only to refuse it with a better message.
+  // A size field is shown as a string. Its schema allows an integer only so that a CEL rule can reject it with a clearer message.
   const { type = schema.pattern === undefined ? "integer or string" : "string", minimum, maximum } = schema;
   const isBounded = minimum !== undefined && maximum !== undefined && maximum < 2 ** 31 - 1;
   return isBounded ? `${type}, ${minimum} to ${maximum}` : type;

@@ -1,9 +1,9 @@
 /**
- * The condition types and the reasons that the operator reports, as lines of the surface. Reasons of events are included.
- * They are read from the controllers' source, so the same code lists those of a released commit.
+ * Lists the condition types and reasons that the operator reports, including the reasons of events, as lines of surface.txt.
+ * They are extracted from the controllers' source code, so this also works on the source of a released commit.
  *
- * Reasons reach a status through tables, constants and small wrappers. Every PascalCase string therefore counts, unless
- * its position shows that it is something else. A string is a condition type if it is the first argument of
+ * Reasons reach a status through tables, constants and small wrappers. Every PascalCase string therefore counts as a reason,
+ * unless its position shows that it is something else. A string is a condition type if it is the first argument of
  * `makeCondition` or of a function whose first parameter is named `type`.
  */
 
@@ -11,7 +11,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAst } from "rolldown/parseAst";
 
-/** A node of an ESTree. */
+/** A node of an ESTree syntax tree. */
 interface Node {
   readonly type: string;
   readonly [field: string]: unknown;
@@ -19,24 +19,25 @@ interface Node {
 
 const PASCAL_CASE = /^(?:[A-Z][a-z]+)+$/;
 
-/** Statuses of conditions and types of events. */
+/** Kubernetes' own words for condition statuses and event types. These are never reasons. */
 const KUBERNETES_WORDS = new Set(["True", "False", "Unknown", "Normal", "Warning"]);
 
-/** Nodes whose strings are only compared or declared, never reported. */
+/** Types of syntax nodes in which a string is only compared or declared, and never reported as a reason. */
 const NOT_REPORTED = new Set(["BinaryExpression", "SwitchCase", "TSLiteralType", "MemberExpression"]);
 
 const NOT_REASON_FIELDS = new Set(["kind", "action", "type", "mode", "object", "only"]);
 
-/** Nodes that pass a value on to their parent. */
+/** Types of syntax nodes that only pass a value on to their parent node. */
 const TRANSPARENT = new Set(["ConditionalExpression", "LogicalExpression", "TSAsExpression", "ArrayExpression"]);
 
-/** @param root a checkout, or a copy of a commit. */
+/** @param root the root directory of a checkout, or of a copy of a commit. */
 export function conditionLines(root: string): string[] {
   const read = (folder: string) =>
     readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
       .filter((name) => name.endsWith(".ts") && !name.startsWith("core/reasons/"))
       .map((name) => readFileSync(join(root, folder, name), "utf8"));
-  // The API's folder has a few checks that the command line shares, among schemas whose strings are not reasons.
+  // operator/api has a few checks with reasons, which the command line shares.
+  // Only `reason: "…"` is matched there, because the folder's schemas have many other PascalCase strings.
   const shared = read("operator/api").flatMap((source) => [...source.matchAll(/\breason: "([A-Z]\w+)"/g)]);
   const lines = [
     ...read("operator/controllers").flatMap(conditionLinesOf),
@@ -45,7 +46,9 @@ export function conditionLines(root: string): string[] {
   return [...new Set([...lines, ...tableLines(root)])].sort();
 }
 
-/** From 0.4.0 on, the names are also the keys of tables. */
+/**
+ * Returns the conditions and reasons that are keys of the operator's reason tables. Releases before 0.4.0 have no such tables.
+ */
 function tableLines(root: string): string[] {
   const folder = "operator/controllers/core/reasons";
   if (!existsSync(join(root, folder))) return [];
@@ -55,7 +58,8 @@ function tableLines(root: string): string[] {
     );
   return [
     ...keys(`${folder}/condition-types.ts`, 2, "condition"),
-    // The list of 0.3.0 has this condition's type as a reason, because a constant held it.
+    // QuotaReached is a condition type.
+    // The surface of 0.3.0 also lists it as a reason, because a constant held it, so it must stay.
     "reason QuotaReached",
     ...keys(`${folder}/condition-types.ts`, 6, "reason"),
     ...keys(`${folder}/ready-reasons.ts`, 2, "reason"),
@@ -64,7 +68,7 @@ function tableLines(root: string): string[] {
   ];
 }
 
-/** The lines of one source file. */
+/** Returns a line `condition NAME` or `reason NAME` for each condition type and reason in one source file. */
 export function conditionLinesOf(source: string): string[] {
   const makers = [...source.matchAll(/(?:function (\w+)|const (\w+) = )\(\s*type: (?:string|ConditionType)\b/g)];
   const makerNames = new Set(["makeCondition", ...makers.map(([, declared, assigned]) => declared ?? assigned)]);
@@ -84,7 +88,7 @@ export function conditionLinesOf(source: string): string[] {
   return lines;
 }
 
-/** @param user the node that takes the string. */
+/** Whether the string literal is used as a reason. @param user the syntax node that uses the literal. */
 function isReason(user: Node, literal: Node): boolean {
   switch (user.type) {
     case "Property":
@@ -92,10 +96,10 @@ function isReason(user: Node, literal: Node): boolean {
     case "AssignmentPattern":
       return nameOf(user.left) === "reason";
     case "CallExpression":
-      // A message follows a reason. A last argument is something that is looked up.
+      // A reason is always followed by a message argument. A string in the last position is only a name to look up.
       return (user.arguments as readonly Node[]).at(-1) !== literal;
     case "NewExpression": {
-      // The members of a set and the keys of a map are only looked up.
+      // Only the values of a Map can be reasons. The members of a Set and the keys of a Map are only looked up.
       const [entries] = user.arguments as readonly { readonly elements?: readonly { elements?: readonly Node[] }[] }[];
       return entries?.elements?.some(({ elements }) => elements?.[1] === literal) ?? false;
     }

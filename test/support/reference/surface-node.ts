@@ -1,4 +1,4 @@
-/** What a running node says of itself: CONFIG, INFO and the versions of what it writes, asked from one that is made for it. */
+/** Lists the lines of surface.txt that only a running node can provide: CONFIG parameters, INFO fields and format versions. */
 
 import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -8,10 +8,10 @@ import { encodeDump } from "../../../node/datatypes/dump/dump-format.ts";
 import { describeNode } from "../../../node/status/node-info.ts";
 import { createWholeNode } from "../nodes/whole-node.ts";
 
-/** Starts a node on its own, asks it, and leaves nothing behind. */
+/** Starts a standalone node, collects its lines for surface.txt, and then removes the node and its data. */
 export async function runningNodeLines(): Promise<readonly string[]> {
   const dataDir = await mkdtemp(join(tmpdir(), "pika-surface-"));
-  // INFO has more lines on a node with an ordered index.
+  // Enable ordered keys, because INFO has additional fields on a node with an ordered index.
   const node = createWholeNode({ dataDir, standaloneSlots: "1", cacheBytes: "8Mi", orderedKeys: "true" });
   try {
     await node.start();
@@ -22,7 +22,7 @@ export async function runningNodeLines(): Promise<readonly string[]> {
       const config = (await redis.config("GET", "*")) as string[];
       const info = await redis.info("everything");
       const dump = await redis.dumpBuffer("key");
-      // A node on its own is never at feature level 1, where this is written.
+      // Encode a DUMP payload of feature level 1 directly, because a standalone node never runs at that level.
       const firstDump = encodeDump(1, () => {});
       return [
         ...config.filter((_, i) => i % 2 === 0).map((name) => `config ${name}`),
@@ -41,7 +41,7 @@ export async function runningNodeLines(): Promise<readonly string[]> {
   }
 }
 
-/** `info SECTION FIELD`, and for a field that has parts `info SECTION FIELD PART`. */
+/** Converts an INFO reply to lines `info SECTION FIELD`. Each `part=value` in a field adds a line `info SECTION FIELD PART`. */
 function infoLines(text: string): readonly string[] {
   let section = "";
   return text.split("\r\n").flatMap((line) => {
@@ -60,7 +60,7 @@ function fieldLines(section: string, name: string, value: string): readonly stri
   return [field, ...parts];
 }
 
-/** A node on its own has no followers and no consistent tables, and INFO has lines for these. */
+/** Returns the INFO fields about followers and consistent tables. They come from stubs, because a standalone node has neither. */
 function followerLines(): readonly string[] {
   const follower = { node: "f", mode: "log", isInSync: true, appendedIndex: 1, lagEntries: 0 };
   const consensus = { statistics: () => ({ groupCount: 1 }) };

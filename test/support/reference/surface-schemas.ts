@@ -1,9 +1,9 @@
 /**
- * The fields that a JSON schema names, as lines: `spec.nodes.replicas integer`, `spec.log = debug` for a choice,
- * `needs spec.nodes` for what must be given. A list's elements are `[]`, a map's values `{}`.
+ * Lists the fields of a JSON schema as lines of surface.txt: `spec.nodes.replicas integer` for a type, `spec.log = debug` for an
+ * allowed value, and `needs spec.nodes` for a required field. In a path, `[]` means a list's elements and `{}` a map's values.
  */
 
-/** The part of JSON schema that our schemas use, Kubernetes' and OpenAPI's included. */
+/** The subset of JSON Schema that our schemas use, including the extensions of Kubernetes and OpenAPI. */
 interface Schema {
   readonly type?: string | readonly string[];
   readonly properties?: Readonly<Record<string, Schema>>;
@@ -19,7 +19,7 @@ interface Schema {
   readonly "x-kubernetes-int-or-string"?: boolean;
 }
 
-/** Lines of what is under `path`; "" is the whole. */
+/** Returns the lines for a schema and all its nested fields. `path` is the schema's own path, and is "" for the root. */
 export function schemaLines(schema: unknown, path = ""): readonly string[] {
   const { properties = {}, required = [], items, additionalProperties, ...rest } = schema as Schema;
   const lines = path === "" ? [] : ownLines(rest, path);

@@ -1,6 +1,7 @@
 /**
- * All that other people's programs, manifests and dashboards use of this program, one thing a line, so that a difference
- * shows what came and what left (test/releases/surface.txt). What a released commit had stays: test/releases/ checks it.
+ * Generates test/releases/surface.txt, the list of everything that users' programs, manifests and dashboards can depend on.
+ * Each item has its own line, so a diff shows what was added or removed.
+ * The tests in test/releases/ check that the lines of every released commit are still there.
  */
 
 import { readdirSync, readFileSync } from "node:fs";
@@ -33,7 +34,7 @@ import { schemaLines } from "./surface-schemas.ts";
 
 const CHARTS = join(import.meta.dirname, "../../../charts");
 
-/** Options of each long-running process, by its verb. */
+/** The options of each long-running process, by the `pika` subcommand that starts it. */
 const PROCESSES: Readonly<Record<string, OptionTable>> = {
   node: nodeOptions,
   manager: managerOptions,
@@ -43,10 +44,10 @@ const PROCESSES: Readonly<Record<string, OptionTable>> = {
   replicate: replicatorOptions,
 };
 
-/** Paths of the HTTP ports that are no part of the manager's API. */
+/** The HTTP paths that the node, the manager and the operator all serve, outside the manager's API. */
 const PLAIN_ROUTES = ["/healthz", "/readyz", "/metrics"];
 
-/** The whole list, in the order of its lines. @param metrics those that each process makes, by its name. */
+/** Returns the text of surface.txt, with sorted lines. @param metrics the metrics of each process, by the process's name. */
 export async function surfaceText(metrics: Readonly<Record<string, readonly DescribedMetric[]>>): Promise<string> {
   const lines = [
     ...[...dataCommands, ...sessionCommands].flatMap(commandLines),
@@ -70,7 +71,7 @@ function commandLines({ name, arity, flags, keys }: Command<never>): readonly st
   return [`${spoken} arity ${arity}`, ...flags.map((flag) => `${spoken} is ${flag}`), ...positions];
 }
 
-/** The verbs as `pika --help` and `pika VERB --help` list them; nothing of them is run. */
+/** Lists the subcommands of `pika` with their arguments and flags, as `--help` shows them. No subcommand is run. */
 function verbLines(): readonly string[] {
   const processes = Object.entries(PROCESSES).map(([name, options]) => ({ name, summary: "", options }));
   const program = createProgram({ version: "", processes } as unknown as ProgramDeps);
@@ -126,7 +127,7 @@ function routeLines(): readonly string[] {
         route,
         ...query.map(({ name, required }) => `${route} ${required ? "needs" : "takes"} ?${name}`),
         ...schemaLines(requestBody?.content[JSON_TYPE]?.schema ?? {}).map(taken(route)),
-        // What an answer always has, and that it may be null, concerns nobody who reads it.
+        // For responses, omit which fields are required or nullable. The surface tracks only their names, types and values.
         ...schemaLines(responses["200"].content[JSON_TYPE]?.schema ?? {})
           .filter((line) => !line.startsWith("needs ") && !line.endsWith(" null"))
           .map((line) => `${route} answers ${line}`),
@@ -139,7 +140,7 @@ function routeLines(): readonly string[] {
   return [...calls, ...plain, "http node GET /pulse", "http node GET /servingz", "http manager GET /openapi.json"];
 }
 
-/** Schema lines of what users write, behind what it belongs to. */
+/** Returns a function that prefixes the schema line of an input field with its owner, such as a route, a resource or a chart. */
 function taken(owner: string): (line: string) => string {
   return (line) => (line.startsWith("needs ") ? `${owner} ${line}` : `${owner} takes ${line}`);
 }
@@ -180,7 +181,7 @@ function chartLines(folder: string): readonly string[] {
   return [`chart ${name}`, ...schemaLines(schema).map(taken(`chart ${name}`))];
 }
 
-/** Versions of what is stored and sent, read from what the program makes. */
+/** Lists the versions of the stored formats and the protocols. Some are read from bytes that the program encodes. */
 function formatLines(): readonly string[] {
   const { version } = JSON.parse(encodeRecord("epoch", { epoch: 1 }).toString()) as { version: number };
   return [

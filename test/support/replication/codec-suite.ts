@@ -1,6 +1,6 @@
 /**
- * What every codec of the peer wire must keep: golden bytes, round trips of any message, and for truncated or
- * arbitrary bytes either a message or PeerProtocolError, never another error.
+ * The tests that every codec of the peer protocol must pass: golden bytes, and round trips of random messages.
+ * Truncated or random bytes must decode to a message or throw PeerProtocolError, and never throw another error.
  */
 
 import fc from "fast-check";
@@ -16,7 +16,7 @@ export interface CodecCase<T> {
   readonly codec: MessageCodec<T>;
   readonly golden: { readonly message: T; readonly hex: string };
   readonly arbitrary: fc.Arbitrary<T>;
-  /** What of a message must come back; the message itself when absent. */
+  /** Returns the part of a message that must survive a round trip. By default, the whole message must. */
   readonly normalize?: (message: T) => unknown;
 }
 
@@ -34,7 +34,7 @@ function decodeMessage<T>(codec: MessageCodec<T>, payload: Buffer): T {
   return message;
 }
 
-/** Decodes; undefined where the bytes are refused as a protocol error. Any other error fails the test. */
+/** Decodes a payload, or returns undefined if the codec throws PeerProtocolError. Any other error fails the test. */
 function tryDecode<T>(codec: MessageCodec<T>, payload: Buffer): T | undefined {
   try {
     return decodeMessage(codec, payload);

@@ -1,4 +1,7 @@
-/** Steps for tests of learners. Node 0 leads every slot, node 1 follows, and node 2 gets the learners. */
+/**
+ * Shared steps for tests of learners, which are new replicas that have not been in sync yet.
+ * Node 0 leads every slot, node 1 follows, and node 2 gets the learners.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
@@ -18,20 +21,20 @@ export function target(cluster: ScriptedReplicas): ReplicationFollower {
   return present(cluster.processes[TARGET], "the target's process").follower;
 }
 
-/** What the target reports of all its copies. */
+/** Returns the total bytes that the target node reports as copied, over all its replica copies. */
 export function copiedBytes(cluster: ScriptedReplicas): number {
   return target(cluster)
     .copies()
     .reduce((sum, copy) => sum + copy.copiedBytes, 0);
 }
 
-/** Writes strings of 8 KiB. */
+/** Fills the slot with about `sizeBytes` of data, in strings of 8 KiB. */
 export async function fill(cluster: ScriptedReplicas, slot: number, sizeBytes: number): Promise<void> {
   for (let i = 0; i < sizeBytes / 8192; i++) await cluster.run(slot, "SET", `filled-${i}`, `${i}`.padEnd(8192));
   await cluster.pass(5);
 }
 
-/** From now on a new replica needs a snapshot. */
+/** Trims the logs of nodes 0 and 1, so that a new replica needs a snapshot. */
 export async function dropLogs(cluster: ScriptedReplicas): Promise<void> {
   await cluster.pass(500);
   for (const node of [0, 1]) await cluster.finish(cluster.machine(node).dropLog());
@@ -54,7 +57,7 @@ export function isInSync(cluster: ScriptedReplicas, slot: number): boolean {
   return target(cluster).streamOf(TABLE, slot)?.isInSync === true;
 }
 
-/** Waits for the slot's replicas to execute all, and answers whether they hold the same. */
+/** Waits until all three replicas of the slot have applied the leader's log, and returns whether their data is equal. */
 export async function agrees(cluster: ScriptedReplicas, slot: number): Promise<boolean> {
   await cluster.pass(5);
   await cluster.passUntil(() => isInSync(cluster, slot));

@@ -1,4 +1,4 @@
-/** What tests of the two halves of a link share: the messages in a stream of frames, and the frames of a message. */
+/** Converts between messages and streams of frames, for tests of the sending and the receiving end of a peer link. */
 
 import { FrameReader, FrameWriter, type ReceivedMessage } from "../../../node/wire/frame.ts";
 
@@ -6,7 +6,7 @@ export function payloadOf(message: ReceivedMessage): Buffer {
   return Buffer.concat(message.pieces ?? [message.buf.subarray(message.start, message.end)]);
 }
 
-/** The whole messages of a stream, in the order of their last frames. */
+/** Returns the complete messages in a stream of frames, in the order of their last frames. */
 export function messagesIn(stream: Buffer): { id: number; payload: Buffer }[] {
   const reader = new FrameReader();
   reader.push(stream);

@@ -21,7 +21,7 @@ interface Sent<N extends MessageName> {
   readonly message: MessageOf<N>;
 }
 
-/** What one side of a link does with it. */
+/** The node at one end of a link, with its message handlers and its callbacks for the link's events. */
 export interface NetworkSide {
   readonly node: NodeId;
   readonly handlers: Handlers;

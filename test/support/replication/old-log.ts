@@ -1,4 +1,7 @@
-/** Logs that are several times the in-memory tail and larger than the window of old log, and the reads that they cause. */
+/**
+ * Builds binlogs that are too large for the log's caches in memory, and counts the file reads that they cause.
+ * Such a log is several times the size of the in-memory tail, and larger than the read window for old entries.
+ */
 
 import { Argv } from "../../../node/base/argv.ts";
 import { Prng } from "../../../node/base/prng.ts";
@@ -9,7 +12,9 @@ import { ReplicaMachine } from "./replica-machine.ts";
 export const OLD_LOG = { slotCount: 16, sizeBytes: 30_000_000, segmentBytes: 8 * 1024 * 1024 };
 const VALUE = Buffer.alloc(6000, "v");
 
-/** Overwrites a few keys at the leader of all slots. The first slots get most of the writes. */
+/**
+ * Writes `sizeBytes` of log by overwriting a few keys. The machine must lead all slots. The first slots get most of the writes.
+ */
 export function writeOldLog(
   machine: ReplicaMachine,
   { sizeBytes = OLD_LOG.sizeBytes, afterTurn = () => {} } = {},
@@ -26,7 +31,7 @@ export function writeOldLog(
   }
 }
 
-/** Returns a function that reports the reads since now. `passes` is the bytes read, divided by OLD_LOG.sizeBytes. */
+/** Returns a function that reports the machine's file reads since this call. `passes` is the bytes read / OLD_LOG.sizeBytes. */
 export function countReads({ disk }: ReplicaMachine): () => { blockingCount: number; passes: number } {
   const { blockingReads, backgroundReads } = disk.files;
   const readBytes = () => blockingReads.sizeBytes + backgroundReads.sizeBytes;

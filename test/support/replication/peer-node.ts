@@ -1,4 +1,4 @@
-/** Nodes of one process that talk over real sockets on 127.0.0.1, for tests of links and what runs over them. */
+/** Runs several nodes in one process, connected by real sockets on 127.0.0.1, for tests of peer links and their protocols. */
 
 import type { Argv } from "../../../node/base/argv.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
@@ -24,7 +24,7 @@ import { waitFor } from "../wait-for.ts";
 
 const ignore = (): void => {};
 
-/** Handlers for what a test does not look at. */
+/** No-op handlers for the messages that a dialing node receives, so that a test only has to handle those that it checks. */
 export const IGNORED_BY_DIALER = {
   heartbeatReply: ignore,
   voteAnswer: ignore,
@@ -106,22 +106,22 @@ export const IGNORED_BY_ACCEPTOR = {
 
 export interface PeerNodeOptions {
   readonly number: number;
-  /** Any free one by default. */
+  /** The peer port to listen on. The default is any free port. */
   readonly port?: number;
   readonly secret?: string;
   readonly cluster?: ClusterId;
-  /** What asks and answers; by default a node that has no slots. */
+  /** The component that forwards commands and executes those of peers. The default has no slots. */
   readonly calls?: Calls;
-  /** In place of those of its calls. */
+  /** Message handlers that override those of `calls.forwardingServer`. */
   readonly handlers?: Partial<Calls["forwardingServer"]["handlers"]>;
-  /** The protocol that it takes its links to speak, whatever their handshake chose. */
+  /** Forces this protocol version on the node's links, whichever version their handshake negotiated. */
   readonly version?: number;
   readonly limits?: Partial<PeerLinkLimits>;
   readonly clock?: Clock;
   readonly logger?: Logger;
   readonly isRetired?: (node: NodeId) => boolean;
   readonly explainsSilence?: ExplainsSilence;
-  /** Plain TCP by default. */
+  /** The TLS credentials of the links. Without them, the links use plain TCP. */
   readonly tls?: TlsSource | undefined;
 }
 
@@ -131,12 +131,12 @@ export class PeerNode implements PeerLinkEvents {
   readonly server: PeerServer;
   readonly pool: PeerPool;
   readonly calls: Calls;
-  /** The open ones, of either side. */
+  /** The open links, both dialed and accepted. */
   readonly links = new Set<PeerLink>();
   readonly #version: number | undefined;
-  /** Links that ended, with their reasons, at either side. */
+  /** The close reason of each link that has ended, whether it was dialed or accepted. */
   readonly closed: string[] = [];
-  /** How often a link had room again. */
+  /** How often a congested link has drained, and so could send again. */
   drainCount = 0;
 
   constructor(options: PeerNodeOptions) {
@@ -186,7 +186,10 @@ export class PeerNode implements PeerLinkEvents {
     );
   }
 
-  /** Forwards a command for slot 0 of table 1: the reply's text, "refused", "lost", or "unsent" without a link. */
+  /**
+   * Forwards a command for slot 0 of table 1 to the node.
+   * Returns the reply's text, "refused" or "lost". Returns "unsent" if there is no link to the node.
+   */
   ask(node: NodeId, argv: Argv): Promise<string> {
     const peer = this.calls.forwardingClient.find(node);
     return new Promise((resolve) => (peer === undefined ? resolve("unsent") : peer.send(askedCall(argv, resolve))));
@@ -214,7 +217,7 @@ export class PeerNode implements PeerLinkEvents {
     await this.server.stop();
   }
 
-  /** Makes this node dial the given ones, and forget all others. */
+  /** Makes this node dial the given peers, and forget all others. */
   knows(peers: readonly { readonly number: number; readonly port: number }[], epoch = 1): void {
     this.pool.apply(topologyOf(peers, epoch));
   }
@@ -229,7 +232,7 @@ export function topologyOf(peers: readonly { readonly number: number; readonly p
   return topologyWith({ epoch, nodes, featureLevel: 1 });
 }
 
-/** Handlers that give each forwarded command the reply of `answer` at once. */
+/** Returns handlers that immediately reply to each forwarded command with the result of `answer`. */
 export function answering(answer: (argv: Argv) => Buffer): NonNullable<PeerNodeOptions["handlers"]> {
   return {
     forward: (link, id, { commands }) => {

@@ -1,6 +1,6 @@
 /**
- * A machine for tests of replication: the product's data plane over a disk in memory that can be slow or stand still.
- * The disk outlives the process. Nothing that a dead process still does reaches it.
+ * A machine for replication tests. It runs the real data plane on an in-memory disk, which can be slow or stalled.
+ * The disk survives a crash of the process, and the crashed process's pending writes never reach it.
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -18,10 +18,10 @@ import { TABLE } from "../storage/test-log.ts";
 import { ReplicaWatch } from "./replica-watch.ts";
 
 const KEY_COUNT = 16;
-/** Some twenty entries fill a segment, so that short logs can lose their beginning. */
+/** About twenty entries fill a segment of this size, so even a short log has segments that can be trimmed. */
 const SEGMENT_BYTES = 2000;
 
-/** A power cut takes all that was not synced, or a part of it that the seed chooses. */
+/** How a machine crashes. "powerCut" loses all unsynced data, and `powerCutSeed` loses a part of it that the seed chooses. */
 export type Crash = "kill" | "powerCut" | { readonly powerCutSeed: number };
 
 interface Process {
@@ -37,13 +37,13 @@ export class ReplicaMachine {
   #process: Process | undefined;
   #held: Promise<void> | undefined;
 
-  /** @param diskTime takes as long as one sync of the log or one write of the database. */
+  /** @param diskTime is awaited for each sync of the log and each write to the database, to simulate the disk's latency. */
   constructor(clock: Clock = new VirtualClock(), diskTime = async () => {}) {
     this.#clock = clock;
     this.#diskTime = diskTime;
   }
 
-  /** A started machine with empty replicas of the slots from 0 on. Their ids count up from `firstId`. */
+  /** Starts a machine with empty replicas of the slots 0 to `count` − 1. The replica ids count up from `firstId`. */
   static async withReplicas(
     count: number,
     firstId = 1,
@@ -73,7 +73,10 @@ export class ReplicaMachine {
     return present(this.host.find(TABLE, slot), `a replica of slot ${slot}`);
   }
 
-  /** Recovers what the disk has. The disk takes no time for that, so the clock need not advance. */
+  /**
+   * Starts a process, which recovers its data from the disk.
+   * The disk has no latency during recovery, so the clock need not advance.
+   */
   async start(options: Partial<DataPlaneOptions> = {}, ownClock = this.#clock): Promise<void> {
     const clock = new ProcessClock(ownClock);
     let isRecovered = false;
@@ -111,14 +114,14 @@ export class ReplicaMachine {
     else await disk.losePower(crash === "powerCut" ? 0 : crash.powerCutSeed);
   }
 
-  /** The disk stands still until the returned function is called. */
+  /** Stalls the disk's syncs and database writes until the returned function is called. */
   holdDisk(): () => void {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#held = promise;
     return resolve;
   }
 
-  /** Executes `count` writes of a client at the slot's leader. They are APPENDs, so a lost or repeated one shows in the digest. */
+  /** Executes `count` client writes at the slot's leader. They are APPENDs, so a lost or repeated write changes the digest. */
   write(slot: number, count = 1, firstValue = 0): void {
     const replica = this.replica(slot);
     for (let value = firstValue; value < firstValue + count; value++) {
@@ -129,12 +132,12 @@ export class ReplicaMachine {
     this.plane.executors.requestEnd();
   }
 
-  /** Runs a command within the current turn. */
+  /** Runs a command at the slot's leader, without ending the current turn. */
   run(slot: number, ...parts: readonly (string | number)[]): Promise<string> {
     return runAtLeader(this.replica(slot).shard, Argv.of(...parts));
   }
 
-  /** Flushes all slots and drops the log's full segments, whether or not followers still need them. */
+  /** Flushes all slots and deletes the log's full segments, whether or not followers still need them. */
   async dropLog(): Promise<void> {
     const { plane } = this;
     await plane.save();
@@ -147,7 +150,7 @@ export class ReplicaMachine {
   }
 }
 
-/** The bodies of `count` entries that a leader of slot 0 makes in `term`, from index 1 on. */
+/** Returns the bodies of `count` log entries, from index 1 on, as a leader of slot 0 writes them in `term`. */
 export async function makeEntries(term: number, count: number): Promise<readonly Buffer[]> {
   const leader = await ReplicaMachine.withReplicas(1);
   await leader.replica(0).becomeLeader(term);

@@ -1,7 +1,8 @@
 /**
- * Watches how replication uses the product's replicas of one process, and changes none of their answers.
- * A breach of the port's rules is recorded in `violations`, because replication catches what a replica throws and tries again.
- * It replaces the replicas' methods whenever the host creates replicas, so other checks must use its hooks and not wrap these methods.
+ * Checks that the replication code uses one process's replicas correctly, without changing what their methods return.
+ * A misuse is recorded in `violations` instead of thrown, because replication catches a replica's errors and retries.
+ * The replicas' methods are replaced whenever the host creates replicas, so other checks must use the hooks of this class instead
+ * of wrapping those methods.
  */
 
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
@@ -13,24 +14,24 @@ const real = SlotReplica.prototype;
 
 export class ReplicaWatch {
   readonly violations: string[] = [];
-  /** The slot of each snapshot that was installed. */
+  /** The slot number of each snapshot that was installed. */
   readonly copiedSlots: number[] = [];
-  /** Called after each entry that a leader makes. */
+  /** Called after each log entry that a leader writes. */
   onMade: (replica: SlotReplica) => void = () => undefined;
   /** Called when a replica is about to lead. */
   onLead: (replica: SlotReplica) => void = () => undefined;
-  /** Called when a replica of a consistent table has stored a promise, and so may report it to the candidate. */
+  /** Called when a replica of a consistent table has stored its vote in an election, and so may report it to the candidate. */
   onPromise: (replica: SlotReplica, promised: Promised) => void = () => undefined;
-  /** Replicas whose log is being cut or replaced. */
+  /** The replicas whose log is being truncated, or replaced by a snapshot. */
   readonly #busy = new Set<SlotReplica>();
   readonly #awaitDisk: () => Promise<void>;
 
-  /** @param awaitDisk is awaited before each cut, which on a real disk may have to wait for a flush. */
+  /** @param awaitDisk is awaited before each truncation of a log, which on a real disk may have to wait for a flush. */
   constructor(awaitDisk: () => Promise<void>) {
     this.#awaitDisk = awaitDisk;
   }
 
-  /** Watches the host's replicas, those that it makes later too. */
+  /** Watches the host's current replicas, and all that it creates later. */
   observe(host: SlotHost): void {
     const watchAll = () => {
       for (const replica of host.all()) {
@@ -100,8 +101,9 @@ export class ReplicaWatch {
   }
 
   /**
-   * Records what `call` throws or rejects with, and passes it on.
-   * @param handledCode the error with which a full disk refuses the call. The caller handles it: a snapshot or a vote is retried.
+   * Runs `call`. If it throws or rejects, the error is recorded as a violation and passed on.
+   * @param handledCode the code of the error that a full disk causes.
+   * This is no violation, because the caller retries the snapshot or the vote.
    */
   #record<T>(call: () => T, handledCode = "PromiseNotKept"): T {
     const note = (error: unknown) => {

@@ -1,12 +1,12 @@
 /**
- * The product's replication on three machines in virtual time, for one scenario at a time: the test gives the terms, places the
- * replicas, and breaks links and machines. Random faults and real managers belong to the simulation (test/sim/cluster).
+ * Runs the real replication code on three machines in virtual time, for scripted scenarios. The test assigns the terms, places
+ * the replicas, and breaks links and machines. For random faults and real managers, see the simulation in test/sim/cluster.
  *
- * Checked all the time
- * 1. A {term, index} of a slot is never used for two entries.
- * 2. A follower in its leader's stream has a part of the leader's log; the leader knows no more of it than it has.
- * 3. Who begins to lead has at least what every replica has that it could reach before.
- * 4. Replication keeps the rules of the replicas (replica-watch.ts), and no data plane meets a fatal error.
+ * Invariants that are checked throughout
+ * 1. A slot never has two different entries with the same term and index.
+ * 2. A streaming follower's log is a prefix of its leader's log, and the leader never counts on entries that the follower lacks.
+ * 3. A new leader's log is at least as up to date as the log of every replica that it could reach.
+ * 4. Replication uses the replicas correctly (replica-watch.ts), and no data plane has a fatal error.
  */
 
 import { expect } from "vitest";
@@ -31,26 +31,28 @@ import { type Crash, ReplicaMachine } from "./replica-machine.ts";
 export const TABLE = tableId(1);
 export const NODE_COUNT = 3;
 export const SLOT_COUNT = 3;
-/** Question and answer take at most twice a message's delay. */
+/** A peer counts as reachable once its link has been open for this long, which is enough for a request and its response. */
 const REACHED_AFTER_MS = 100;
-/** The longest time of one sync or write. */
+/** The maximum latency of one sync or write on a simulated disk. */
 const MAX_DISK_MS = 40;
 
 export interface ScriptOptions {
-  /** Of the delays of disks and messages. */
+  /** The seed for the random delays of disks and messages. */
   readonly seed?: number;
-  /** Disks take no time, and messages a millisecond. */
+  /** If set, disk operations take no time, and each message takes one millisecond. */
   readonly isPrompt?: boolean;
-  /** Node 0 leads every slot, node 1 follows, and node 2 holds nothing. By default each node has all slots, and leads one. */
+  /**
+   * If set, node 0 leads every slot, node 1 follows, and node 2 holds nothing. By default, each node has all slots and leads one.
+   */
   readonly isPair?: boolean;
   readonly slotCount?: number;
   readonly segmentBytes?: number;
-  /** With these the cluster is at feature level 2. */
+  /** The limits for copying replicas. Setting them raises the cluster's feature level from 1 to 2. */
   readonly copyLimits?: CopyLimits;
   readonly table?: TopologyTable;
 }
 
-/** One process of a node; its machine survives it. */
+/** The running process of a node. A crash discards this object, but keeps the node's machine and disk. */
 interface Process extends Pick<Replication, "leader" | "follower" | "roles" | "candidacies"> {
   readonly id: NodeId;
   readonly clock: ProcessClock;
@@ -72,7 +74,7 @@ export class ScriptedReplicas {
   readonly prng: Prng;
   readonly processes: (Process | undefined)[] = new Array(NODE_COUNT).fill(undefined);
   readonly links = new Map<string, { readonly link: MemoryLink; readonly sinceMs: number }>();
-  /** The managers, as all nodes see them. */
+  /** The stub through which all nodes call the managers. */
   readonly manager = { ...ABSENT_MANAGER };
   epoch = 1;
   assignments: SlotAssignment[];
@@ -84,9 +86,9 @@ export class ScriptedReplicas {
   readonly #machines: readonly ReplicaMachine[];
   /** The topology that each node has on disk. */
   readonly #persisted: (Topology | undefined)[] = new Array(NODE_COUNT).fill(undefined);
-  /** Every entry ever made, by slot, term and index. */
+  /** The CRC of every log entry that any leader has written, keyed by slot, term and index. */
   readonly #made = new Map<string, number>();
-  /** Violations that checks found outside the test's own calls. The next step reports them. */
+  /** Invariant violations that were found in callbacks. The next call of `pass` throws them. */
   readonly #faults: string[] = [];
 
   constructor(options: ScriptOptions = {}) {
@@ -106,7 +108,7 @@ export class ScriptedReplicas {
     }));
   }
 
-  /** Resolves when all replicas are in sync. */
+  /** Starts all nodes, and resolves when all replicas are in sync. */
   static async start(options: ScriptOptions = {}): Promise<ScriptedReplicas> {
     const cluster = new ScriptedReplicas(options);
     await cluster.heal();
@@ -125,13 +127,15 @@ export class ScriptedReplicas {
     });
   }
 
-  /** Publishes a change of a slot. */
+  /** Changes a slot's assignment, and publishes the new topology. */
   change(slot: number, change: Partial<SlotAssignment>): void {
     this.assignments = this.assignments.with(slot, { ...present(this.assignments[slot], "the slot"), ...change });
     this.publish();
   }
 
-  /** A new term for a slot, led by a node: above all that living processes report. */
+  /**
+   * Makes the node the slot's leader, in a term above that of every running replica. Does nothing while the managers are down.
+   */
   elect(slot: number, leader: number): void {
     if (!this.areManagersUp) return;
     this.#raise(slot, leader);
@@ -169,7 +173,7 @@ export class ScriptedReplicas {
     if (isRestart && this.areManagersUp) this.register(node);
   }
 
-  /** A start is registered: the slots that the node leads get new terms. */
+  /** Registers a started node with the managers, which gives each slot that the node leads a new term. */
   register(node: number): void {
     const process = this.processes[node];
     if (process === undefined) return;
@@ -178,7 +182,7 @@ export class ScriptedReplicas {
     this.publish();
   }
 
-  /** Managers come back: those that they do not know register. */
+  /** Brings the managers back up, and registers the nodes that have started while the managers were down. */
   returnManagers(): void {
     if (this.areManagersUp) return;
     this.areManagersUp = true;
@@ -187,7 +191,7 @@ export class ScriptedReplicas {
     this.publish();
   }
 
-  /** Restores the disk of a node that is down from before its replicas were made; its next start gets new terms. */
+  /** Gives a stopped node an empty disk, as if its replicas had never been created. The slots that it leads get new terms. */
   loseDisk(node: number): void {
     this.#persisted[node] = undefined;
     for (const slot of this.assignments.keys()) if (this.assignments[slot]?.leader === node) this.#raise(slot, node);
@@ -209,7 +213,7 @@ export class ScriptedReplicas {
     await this.machine(node).crash(crash);
   }
 
-  /** Makes every link that is missing between living nodes. */
+  /** Opens every missing link between running nodes. */
   connect(): void {
     const delays = this.#options.isPrompt ? { nextBelow: () => 1 } : this.prng;
     for (const [d, dialer] of this.processes.entries()) {
@@ -235,7 +239,7 @@ export class ScriptedReplicas {
     }
   }
 
-  /** Lets time pass until something that waits for a disk is done. */
+  /** Advances virtual time until `work` has settled, and returns its result. Use this for anything that waits for a disk. */
   async finish<T>(work: Promise<T>): Promise<T> {
     let isDone = false;
     void Promise.allSettled([work]).then(() => {
@@ -256,7 +260,7 @@ export class ScriptedReplicas {
     return present(this.#machines[node], `the machine of node ${node}`);
   }
 
-  /** The machines whose process lives. */
+  /** The machines whose process is running. */
   get running(): readonly ReplicaMachine[] {
     return this.#machines.filter((_, node) => this.processes[node] !== undefined);
   }
@@ -271,12 +275,12 @@ export class ScriptedReplicas {
     return replica?.role === "leader" ? replica : undefined;
   }
 
-  /** Writes at the slot's leader, which must serve. */
+  /** Executes `count` writes at the slot's leader, which must already be serving. */
   write(slot: number, count: number): void {
     this.machine(this.assignments[slot]?.leader ?? -1).write(slot, count, this.prng.nextUint32());
   }
 
-  /** Executes a command at the slot's leader, once that serves. */
+  /** Waits until the slot's leader is serving, and then executes a command there. */
   async run(slot: number, ...parts: string[]): Promise<void> {
     await this.passUntil(() => this.leaderReplica(slot)?.shard.isServing === true);
     const machine = this.machine(this.assignments[slot]?.leader ?? -1);
@@ -284,7 +288,10 @@ export class ScriptedReplicas {
     machine.plane.executors.requestEnd();
   }
 
-  /** Waits for quiet and for every slot to agree on all nodes; the managers stay as they are. */
+  /**
+   * Starts the stopped nodes, opens the missing links, and waits until all followers have caught up.
+   * Managers that are down stay down.
+   */
   async heal(): Promise<void> {
     for (let node = 0; node < NODE_COUNT; node++) if (this.processes[node] === undefined) await this.startNode(node);
     for (let round = 0; round < 60; round++) {
@@ -293,7 +300,7 @@ export class ScriptedReplicas {
       const lags = this.processes.flatMap((process) => process?.leader.lags() ?? []);
       const followerCount = this.assignments.flatMap(({ replicas }) => replicas.slice(1)).length;
       const isQuiet = lags.length === followerCount && lags.every((lag) => lag.isInSync && lag.lagEntries === 0);
-      // A leader counts a stream as in sync before its first message has reached the follower.
+      // Also check the followers' side, because a leader counts a stream as in sync before its first message has arrived.
       const followers = this.processes.flatMap((process) => process?.follower.statuses() ?? []);
       if (isQuiet && followers.every(({ state }) => state !== "opening")) return;
     }
@@ -330,7 +337,7 @@ export class ScriptedReplicas {
 
   #watch(node: number): void {
     const { watch, host } = this.machine(node);
-    // A dead process may still finish what it had begun, but nobody sees that.
+    // Ignore a crashed process. It may still finish work that it had begun, but no other node sees the results.
     const isAlive = () => this.processes[node]?.host === host;
     watch.onMade = ({ slot, shard: { log } }) => {
       if (!isAlive()) return;

@@ -1,11 +1,11 @@
-/** A slot of another cluster as a base copy has it, and its way into the leader of a standby's slot. */
+/** Builds a base copy of another cluster's slot, and loads it into the leader of a standby's slot. */
 
 import type { SnapshotEntry, SnapshotState } from "../../../node/shard/replica/replica-log.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import type { CopyAtLeader } from "../../../node/shard/standby/copy-at-leader.ts";
 import { TestDataPlane, TestDisk } from "../storage/test-data-plane.ts";
 
-/** Stands for the standby's records. */
+/** Sample values for the internal records that a standby keeps in each slot. */
 export const STRINGS = [
   { key: Buffer.from("position"), value: Buffer.from("at") },
   { key: Buffer.from("claim"), value: Buffer.from("1") },
@@ -16,7 +16,10 @@ export interface SourceCopy {
   readonly entries: readonly SnapshotEntry[];
 }
 
-/** It has the keys `copied`, `expiring` and `list`, a high term, and a time before that of any test. */
+/**
+ * Returns a snapshot of a slot with the keys `copied`, `expiring` and `list`.
+ * The slot's term is 90, and its time is earlier than that of any test's clock.
+ */
 export async function makeSource({ database = 0, hasIndex = false } = {}): Promise<SourceCopy> {
   const options = { level: () => 3, hasOrderedKeys: () => hasIndex };
   const node = await new TestDataPlane(new TestDisk(), options, 1_000_000).lead(1);

@@ -1,4 +1,4 @@
-/** What links between nodes run over, for suites that must pass on each of them. */
+/** The transports of peer links, plain TCP and TLS, for suites that must pass on both. */
 
 import { fixedTls, type TlsSource } from "../../../node/base/tls/credentials.ts";
 import { TestCa } from "../network/certificates.ts";

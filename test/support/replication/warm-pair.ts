@@ -1,4 +1,7 @@
-/** A leader and a follower of three slots, for tests of warming. The test ships the log and offers the records by hand. */
+/**
+ * A leader and a follower of three slots, for tests of cache warming.
+ * There is no link between them, so the test itself passes log entries and cached records to the follower.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import type { DataPlaneOptions } from "../../../node/data-plane.ts";
@@ -14,7 +17,7 @@ type Words = readonly (string | number)[];
 export class WarmPair {
   readonly leader: TestDataPlane;
   follower: TestDataPlane;
-  /** The comparisons with the follower's database that offers have started. */
+  /** The follower's background checks, in which it compares offered records with those in its database. */
   readonly checks: Promise<boolean>[] = [];
 
   private constructor(leader: TestDataPlane, follower: TestDataPlane) {
@@ -58,7 +61,7 @@ export class WarmPair {
     this.intake.checkEvery = 1;
   }
 
-  /** Returns all that a walk over the leader's cache finds for the slots. */
+  /** Walks the leader's cache, and returns all the records that it would send for these slots. */
   walk(slots = [0], batchBytes = 16 * 1024): CountedSlot[] {
     const walk = this.leader.plane.replicas.warming.walk(slots.map((slot) => ({ table: TABLE, slot })));
     const found: CountedSlot[] = [];
@@ -66,7 +69,10 @@ export class WarmPair {
     return found;
   }
 
-  /** Offers the records in turn, and returns the first outcome that is not `taken`. */
+  /**
+   * Offers each slot's records to the follower's cache.
+   * Returns the first outcome other than `taken`, or `taken` if there is none.
+   */
   offer(slots: readonly CountedSlot[], order = "first"): IntakeOutcome {
     for (const slot of slots) {
       const offered = { ...slot, order, input: openWarmRecords(slot.records), checks: this.checks };

@@ -1,4 +1,7 @@
-/** A standby that is only its positions. It carries out the plans of an ArchiveFollower, and checks that their entries follow each other. */
+/**
+ * A model of a standby that stores only its log positions.
+ * It executes the plans of an ArchiveFollower, and checks that each slot's entries are consecutive.
+ */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -31,7 +34,10 @@ function positionAfter(before: SourcePosition, body: Buffer): SourcePosition {
   return { term: header.term, index: header.index, crc: crc32(body) };
 }
 
-/** Where a restore ends in each slot. It starts at the base copies, and knows nothing of a standby. */
+/**
+ * Returns the log position at which a restore to `place` ends in each slot.
+ * This is computed from the base copies on and without the standby's code, so it serves as an independent reference.
+ */
 export async function restoredPositions(store: ObjectStore, place: MomentPlace): Promise<SourcePosition[]> {
   const { bases, ends, logs } = await walkChains(store, place);
   const spans = bases.map(({ copy }, slot) => ({ base: copy.position, last: ends[slot] as SourcePosition }));
@@ -59,9 +65,9 @@ export class PlanTaker {
   readonly store: CountingStore;
   readonly scratchDirectory = mkdtempSync(join(tmpdir(), "pika-plans-"));
   standing: Standing = { positions: [], timeMs: 0 };
-  /** The standing after each cut. */
+  /** The standby's positions and time after each cut that it has applied. */
   readonly cuts: Standing[] = [];
-  /** The slot and cause of each copy, such as `1 Gap`. */
+  /** The slot and the cause of each base copy that a plan has asked for, such as `1 Gap`. */
   copies: string[] = [];
   /** Runs when a cut has been applied, before its plan is closed. */
   onCut: (plan: CutPlan, before: Standing) => unknown = () => {};
@@ -78,7 +84,7 @@ export class PlanTaker {
     return this.standing.positions.map((position) => position?.index);
   }
 
-  /** As a new replicator process does, it forgets all but the standing. */
+  /** Simulates a restart of the replicator, which loses all state except the standby's positions and time. */
   restart(): void {
     this.#follower = undefined;
   }
@@ -113,7 +119,7 @@ export class PlanTaker {
     return plan;
   }
 
-  /** Takes cuts until the plan is none. */
+  /** Applies one cut after another, and returns the first plan that is not a cut. */
   async settle(goal: Goal = NOW): Promise<Plan> {
     for (let count = 0; count < MAX_PLANS; count++) {
       const plan = await this.step(goal);

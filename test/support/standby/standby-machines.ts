@@ -1,4 +1,4 @@
-/** A source and the replicas of its standby on real data planes, with a test in the place of replication and the replicator. */
+/** A source and the replicas of its standby, on real data planes. The test does the work of replication and of the replicator. */
 
 import { expect } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
@@ -23,15 +23,15 @@ const registry = new CommandRegistry<never>(loggedCommands);
 const SOURCE_START_MS = 1_700_000_000_000;
 const MIB = 1024 * 1024;
 
-/** A command's arguments. A number in front of them is its database. */
+/** The words of a command. If the first element is a number, it selects the command's database. */
 export type Line = readonly (string | number | Buffer)[];
 
 export interface SiteOptions {
   readonly slots?: number;
   readonly level?: number;
-  /** The hex digit that the cluster's id consists of. */
+  /** One hex digit, which is repeated to form the cluster id. */
   readonly cluster?: string;
-  /** A standby's clock is an hour ahead of a source's. */
+  /** Whether the site's table is a standby. A standby's clock is set an hour ahead of a source's. */
   readonly isStandby?: boolean;
   readonly isApproximate?: boolean;
 }
@@ -100,7 +100,7 @@ export class Site {
     return present(this.replica(slot).entriesFrom(index + 1, Number.POSITIVE_INFINITY), "the entries of a log");
   }
 
-  /** As a standby's leader: takes a copy of the source under claim 1, as cut 1. */
+  /** Fills this site, a standby's leader, with a snapshot of each of the source's slots. The copy is cut 1, under claim 1. */
   async fillFrom(source: Site): Promise<this> {
     for (const slot of this.slots) {
       const { standby } = this.replica(slot);
@@ -114,7 +114,7 @@ export class Site {
     return this;
   }
 
-  /** As a follower: takes a snapshot of the leader. */
+  /** Installs a snapshot of each of the leader's slots on this site, which must be a follower. */
   async copyFrom(leader: Site): Promise<void> {
     for (const slot of this.slots) {
       const snapshot = await leader.replica(slot).openSnapshot();
@@ -124,7 +124,7 @@ export class Site {
     }
   }
 
-  /** As a follower: takes the leader's entries and executes them. */
+  /** Appends and applies the leader's new log entries on this site, which must be a follower. */
   async catchUpWith(leader: Site): Promise<void> {
     for (const slot of this.slots) {
       const replica = this.replica(slot);
@@ -133,7 +133,7 @@ export class Site {
     }
   }
 
-  /** The slot's time, the hash of what clients see, and the number of its internal keys. */
+  /** Returns the slot's time, a hash of the data that clients can see, and the number of internal keys. */
   async contents(slot = 0): Promise<{ visible: { nowMs: number; hash: string }; internalCount: number }> {
     const stored = await this.replica(slot).openStored();
     const readInternal = async () => (await stored.databases[INTERNAL_DATABASE]?.next(256, MIB))?.length ?? 0;
@@ -156,7 +156,7 @@ export function cutOf(number: number): CutMark {
   return { number, timeMs: SOURCE_START_MS + number, digest: Buffer.alloc(16, number) };
 }
 
-/** Each body with its length in front. */
+/** Concatenates the bodies of log entries, each preceded by its length as a big-endian u32. */
 export function streamOf(bodies: readonly Buffer[]): Buffer {
   return Buffer.concat(
     bodies.flatMap((body) => {

@@ -1,6 +1,7 @@
 /**
- * A database of values of 4 kB in many blob files, and a program that reads it: `node blob-reader.ts LOCATION WORK COUNT`.
- * A process of its own can have a memory limit or lack `node:ffi`. It prints how many bytes the work has read from the disk.
+ * Builds a RocksDB database with 4 kB values in many blob files, and reads it: `node blob-reader.ts LOCATION WORK COUNT`.
+ * The reader is a separate process, so that a test can limit its memory or run it without `node:ffi`.
+ * The process prints how many bytes the workload has read from the disk.
  */
 
 import assert from "node:assert";
@@ -23,7 +24,7 @@ async function withStore(location: string, use: (store: RocksStore) => Promise<v
   await use(store).finally(() => store.close());
 }
 
-/** Neighbouring keys lie in different files, so a scan reads all files at once. */
+/** Writes the database. Neighbouring keys go into different blob files, so a scan reads from all files at once. */
 export function writeBlobs(location: string, fileCount: number, valuesPerFile: number): Promise<void> {
   return withStore(location, async (store) => {
     const writeFile = async (keys: readonly Buffer[]) => {
@@ -33,7 +34,8 @@ export function writeBlobs(location: string, fileCount: number, valuesPerFile: n
       );
       await store.flushMemtable();
     };
-    // Compactions merge the oldest quarter of the files. These files fill that quarter, and no compaction reaches their keys.
+    // Compactions rewrite the oldest quarter of the blob files.
+    // Fill that quarter with dummy files whose keys no compaction reaches.
     for (let file = 0; file < fileCount / 2; file++) await writeFile([keyOf(file, "old")]);
     for (let file = 0; file < fileCount; file++)
       await writeFile(Array.from({ length: valuesPerFile }, (_, at) => keyOf(at * fileCount + file)));
@@ -45,7 +47,7 @@ async function scan(store: RocksStore, count: number): Promise<void> {
   let readCount = 0;
   for (let slice = await iterator.next(1); slice.length > 0; slice = await iterator.next(SLICE_VALUES)) {
     readCount += slice.length;
-    // Garbage would take the page cache's share of the memory limit.
+    // Collect garbage regularly. Otherwise the heap would use up the part of the memory limit that the page cache needs.
     if (readCount % (16 * SLICE_VALUES) === SLICE_VALUES + 1) heapCollector()();
   }
   await iterator.close();

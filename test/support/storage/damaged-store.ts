@@ -1,4 +1,4 @@
-/** Damage in chosen entries of a MemoryStore. As with RocksDB, a read fails if it touches one of them. */
+/** Simulates corruption of chosen entries in a MemoryStore. As with RocksDB, a read fails if it touches such an entry. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { sliceKey } from "../../../node/engine/store/range-slice.ts";
@@ -7,7 +7,9 @@ import type { MemoryStore } from "./memory-store.ts";
 
 export const DAMAGE_TEXT = "the database is damaged";
 
-/** Damages the entries that the range has now, from position `from` on. Returns their keys. */
+/**
+ * Corrupts `count` of the range's current entries, after skipping the first `from`. Returns the keys of the corrupted entries.
+ */
 export async function damageEntries(
   store: MemoryStore,
   range: StoreRange,

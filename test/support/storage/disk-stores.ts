@@ -1,4 +1,4 @@
-/** Stores of both engines for tests, small enough that a few megabytes make several SST files. */
+/** Creates LevelDB and RocksDB stores for tests. Their memtables are so small that a few megabytes make several SST files. */
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -38,7 +38,7 @@ export function filesIn(folder: string, pattern: RegExp): string[] {
     .map((name) => join(folder, name));
 }
 
-/** Flips one bit in place, so that a process which has the file open sees it. A second call undoes it. */
+/** Flips one bit of a file in place, so that a process with the file open sees the change. A second call undoes it. */
 export function flipBit(path: string, offset: number, bit = 0): void {
   const bytes = readFileSync(path).subarray(0, offset + 1);
   bytes.writeUInt8(bytes.readUInt8(offset) ^ (1 << bit), offset);

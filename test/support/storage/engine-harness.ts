@@ -1,4 +1,4 @@
-/** An engine over a MemoryStore with a clock that stands still, for tests; and one slot of it to run transactions on. */
+/** Runs the storage engine on a MemoryStore with a virtual clock, and provides one slot for a test's transactions. */
 
 import { Engine, type EngineDeps } from "../../../node/engine/engine.ts";
 import { type EngineOptions, engineOptions } from "../../../node/engine/engine-options.ts";
@@ -11,7 +11,7 @@ import { testMemory } from "../limits/test-memory.ts";
 import { MemoryStore } from "./memory-store.ts";
 
 export const SLOT = { table: 1, slot: 0, hashKey: { k0: 1, k1: 2 } };
-/** Room for a few dozen small records. */
+/** A cache of this size holds only a few dozen small records. */
 export const TINY_CACHE_BYTES = 24 * 1024;
 
 export interface EngineHarnessOptions {
@@ -26,7 +26,7 @@ export class EngineHarness implements TransactionHarness {
   readonly store: MemoryStore;
   readonly engine: Engine;
   readonly failures: unknown[] = [];
-  /** Whether reads of what is not cached are made on this thread from the first one. */
+  /** Whether a transaction reads uncached data synchronously from its first attempt on, instead of throwing MISS. */
   readsSynchronously = false;
   missCount = 0;
   nowMs = 1_700_000_000_000;
@@ -55,7 +55,7 @@ export class EngineHarness implements TransactionHarness {
     return harness;
   }
 
-  /** Makes every read that misses take `us` microseconds of the clock, as seen by the engine. */
+  /** Makes each synchronous read of the store advance the engine's clock by `us` microseconds. */
   slowReads(us: number): void {
     this.store.faults.onReadSync = () => this.clock.advance(us / 1000);
   }
@@ -87,14 +87,14 @@ export class EngineHarness implements TransactionHarness {
     }
   }
 
-  /** The process dies: a new one opens what the store has. */
+  /** Simulates a crash of the process, and returns a new harness on the same store. */
   async crash(options: EngineHarnessOptions = {}): Promise<EngineHarness> {
     await this.engine.abandon();
     await this.store.close();
     return await EngineHarness.open({ ...options, store: this.store });
   }
 
-  /** The process dies with everything flushed; the new one has found its disk slow, and reads it asynchronously. */
+  /** Flushes and restarts. Returns a new harness whose engine has already found its disk slow, and so reads asynchronously. */
   async restartOnSlowDisk(): Promise<EngineHarness> {
     await this.engine.flusher.flushAll();
     const harness = await this.crash();

@@ -1,6 +1,7 @@
 /**
- * Random events in the life of a slot, played on an engine and on a model. The log is played by a list of the operations of
- * each transaction: after a crash those behind the applied index are run again, as a recovery does.
+ * Applies random events, such as transactions, flushes and crashes, to a slot of the engine and to a model.
+ * A list of each transaction's operations stands in for the binlog.
+ * After a crash, the transactions after the applied index are run again, as in a real recovery.
  */
 
 import fc from "fast-check";
@@ -67,14 +68,14 @@ export const event: fc.Arbitrary<Event> = fc.oneof(
 
 const expectFull = (error: unknown): void => expect(error).toMatchObject({ code: "StoreFull" });
 
-/** The disk is full, or the database is just being reopened because it was. */
+/** Asserts that the error means a full disk, or a database that is being reopened after a full disk. */
 export const expectFullOrClosed = (error: unknown): void =>
   expect(error).toMatchObject({ code: expect.stringMatching(/^(StoreFull|StoreFailed)$/) });
 
 export class Scenario {
   harness: EngineHarness;
   model = new SlotModel();
-  /** The states after each log entry; entry i leads from state i to state i + 1. */
+  /** The model's state at each log index. `log[i]` leads from `states[i]` to `states[i + 1]`. */
   readonly states: SlotModel[] = [new SlotModel()];
   readonly log: (readonly Operation[])[] = [];
   readonly #flushes: Promise<void>[] = [];
@@ -115,8 +116,8 @@ export class Scenario {
   }
 
   /**
-   * The disk is full once: what is dirty stays so, and the flush after the reopen has it all.
-   * @param keepsRefused it was written nevertheless, which the reopen shows.
+   * Fails a flush with a full disk. The dirty records must stay dirty, so that the flush after the reopen writes them all.
+   * @param keepsRefused whether the failed batch reaches the disk anyway, and so appears after the reopen.
    */
   async #failFlush(keepsRefused = false): Promise<void> {
     const { engine, store } = this.harness;
@@ -128,7 +129,10 @@ export class Scenario {
     store.faults.beforeWrite = beforeWrite ?? (async () => {});
   }
 
-  /** The disk is full, and does not even let the database open: the slot goes back once there is room. */
+  /**
+   * Fills the disk so that the database cannot even be reopened, and starts to revert the slot to its flushed state.
+   * The revert must complete once the disk has room again.
+   */
   async #shut(): Promise<void> {
     const { engine, store, space } = this.harness;
     const { beforeWrite } = store.faults;

@@ -1,4 +1,4 @@
-/** A model of one follower's streams, which read a binlog as a leader's streams do, over a link of limited bandwidth. */
+/** A model of a leader's replication streams to one follower. They read a real binlog, and share a link of limited bandwidth. */
 
 import assert from "node:assert/strict";
 import { Prng } from "../../../node/base/prng.ts";
@@ -11,16 +11,16 @@ export interface ModelStream {
   readonly log: SlotLog;
   next: number;
   isLoading: boolean;
-  /** The stream asks for nothing, as if its follower had stopped acknowledging. */
+  /** While true, the stream reads no entries, as if its follower had stopped acknowledging. */
   isBlocked: boolean;
-  /** The log no longer has the stream's next entry. */
+  /** Whether the stream's next entry has been deleted from the log. */
   isGone: boolean;
-  /** The CRC of each entry that the stream has got. */
+  /** The CRC of each entry that the stream has read. */
   readonly crcs: number[];
 }
 
 export interface FollowerOptions {
-  /** Which stream gets the link's room: always the first that can use it, each in turn, or any. */
+  /** Which ready stream sends next: the first in the list (`opening`), each in turn (`rotation`), or a random one. */
   readonly order?: "opening" | "rotation" | "random";
   readonly bytesPerMs?: number;
   readonly messageBytes?: number;
@@ -50,7 +50,7 @@ export class LogFollower {
     return !this.streams.some(hasMore);
   }
 
-  /** Gives the link the room of `elapsedMs`, and sends. */
+  /** Adds the bandwidth of `elapsedMs` to the link's budget, and sends as much as the budget allows. */
   tick(elapsedMs: number): void {
     const { bytesPerMs = 1e9 } = this.#options;
     this.#roomBytes = Math.min(this.#roomBytes, MESSAGE_BYTES) + bytesPerMs * elapsedMs;

@@ -1,9 +1,9 @@
 /**
- * MapTransaction: the port Transaction over two Maps, for tests of trees, datatypes and commands without an engine.
- * It is stricter than the engine, so that a misuse of the port fails a test: what a read gave is a copy that is
- * overwritten when the transaction ends or writes the same thing, so a View kept too long shows; at commit the
- * `head` of each written record must be as it was when it was given.
- * With `missEverything`, each first read of a record or page throws MISS until `runToEnd` has loaded it.
+ * A fake Transaction on two Maps, for testing trees, data types and commands without an engine.
+ * The fake is stricter than the engine, so that a misuse of the interface fails a test:
+ * - A read returns a copy, which is overwritten when the transaction ends or writes that item. This exposes a View kept too long.
+ * - The commit asserts that the `head` buffer of each written record is unchanged since the write.
+ * With `missEverything`, the first read of each record or page throws MISS, and `runToEnd` then loads the item and retries.
  */
 
 import { assert } from "../../../node/base/assert.ts";
@@ -30,15 +30,20 @@ import {
 import { ALL_DATABASES } from "../../../node/meta/tables/databases.ts";
 
 const POISON = 0xaa;
-/** An edited page's buffer is longer than the page by this. */
+/** An edited page has this many padding bytes before and after it in its buffer. */
 const SPARE_BYTES = 8;
-/** A command that was run again this often without an end reads something new each time: not restartable. */
+/**
+ * The limit on retries after a MISS. A command that reaches it reads something new on every attempt, and so would never finish.
+ */
 const MAX_ATTEMPTS = 100_000;
 
-/** Pages that exist and those deleted, by `tree:page`; records by `recordName`; undefined is deleted. */
+/** Changed pages by `tree:page`, or changed records by `recordName`. The value undefined marks a deletion. */
 type Changes = Map<string, Buffer | undefined>;
 
-/** A record's key as latin1. In another database than 0 a character beyond latin1 stands before it. */
+/**
+ * Returns a record's name in the maps, which is its key as latin1.
+ * Outside database 0, the name begins with the character 256 + database, which cannot occur in a key.
+ */
 function recordName(database: number, key: string): string {
   return database === 0 ? key : `${String.fromCharCode(256 + database)}${key}`;
 }
@@ -51,7 +56,7 @@ function keyOf(name: string): string {
   return databaseOf(name) === 0 ? name : name.slice(1);
 }
 
-/** A generator that knows whether it was used since it was seeded. */
+/** A random number generator that counts its draws since it was last seeded. */
 class CountingPrng extends Prng {
   drawCount = 0;
 
@@ -85,16 +90,16 @@ export class MapTransaction implements Transaction {
   readonly random = new CountingPrng(1);
   readonly hashKey: HashKey;
   readonly missEverything: boolean;
-  /** What `hasKeyIndex` answers. */
+  /** The result of `hasKeyIndex`. */
   isIndexed: boolean;
-  /** The committed state. */
+  /** The committed records, by `recordName`. `pages` has the committed pages, by `tree:page`. */
   readonly records = new Map<string, Buffer>();
   readonly pages = new Map<string, Buffer>();
-  /** What the last commit changed: `record:` + key or `page:` + tree:page → value, or undefined where deleted. */
+  /** The changes of the last commit, keyed by `record:KEY` or `page:TREE:PAGE`. The value undefined marks a deletion. */
   lastChanges: Changes = new Map();
   /** How many reads missed since the last `runToEnd` began. */
   missCount = 0;
-  /** Pages and records read since `begin`, each once: for tests of how much an operation touches. */
+  /** The number of distinct pages and records read since `begin`. Tests use it to check how much data an operation touches. */
   readCount = 0;
 
   #nextTreeId = 1;
@@ -103,9 +108,9 @@ export class MapTransaction implements Transaction {
   #pages: Changes = new Map();
   #discarded = new Set<TreeId>();
   #isFlushed = false;
-  /** The buffers that editPage gave, by the page's bytes at their start. */
+  /** Maps the bytes of an edited page to the padded buffer that contains them, which `editPage` returns. */
   readonly #edited = new WeakMap<Buffer, Buffer>();
-  /** Copies that reads gave in this transaction, by name. */
+  /** The copies that this transaction's reads have returned, by the name of the record or page. */
   #given = new Map<string, Buffer>();
   #heads = new Map<string, GivenHead>();
   #loaded = new Set<string>();
@@ -117,7 +122,7 @@ export class MapTransaction implements Transaction {
     this.hashKey = options.hashKey ?? { k0: 0x01234567, k1: 0x89abcdef | 0 };
   }
 
-  /** Starts a transaction; the one before must have ended. */
+  /** Starts a transaction. The previous one must have been committed or rolled back. */
   begin(): void {
     assert(!this.hasChanges(), "the transaction before must be committed or rolled back");
     this.random.reseed(this.seed);
@@ -126,12 +131,12 @@ export class MapTransaction implements Transaction {
     this.database = 0;
   }
 
-  /** Whether the overlay holds any change. */
+  /** Whether the transaction has any uncommitted change. */
   hasChanges(): boolean {
     return this.#records.size + this.#pages.size + this.#discarded.size > 0 || this.isFlushed;
   }
 
-  /** Whether a flush or a swap is among the changes. */
+  /** Whether the transaction has flushed or swapped a database. */
   get isFlushed(): boolean {
     return (this.replaced.flushed | this.replaced.swapped) !== 0;
   }
@@ -160,8 +165,8 @@ export class MapTransaction implements Transaction {
   }
 
   /**
-   * Runs `body` in a transaction and commits it. With `missEverything` it starts with nothing loaded, and whenever
-   * a read misses, rolls back, loads what was missing and runs `body` again from the start.
+   * Runs `body` in a transaction and commits it. With `missEverything`, nothing is loaded at first.
+   * After each MISS, this rolls back, loads the missing item, and runs `body` again from the start.
    */
   runToEnd<T>(body: (tx: MapTransaction) => T): T {
     this.#loaded.clear();
@@ -246,7 +251,7 @@ export class MapTransaction implements Transaction {
     return edited;
   }
 
-  /** The page's bytes in the overlay, of at least that length. */
+  /** Returns the transaction's own writable copy of the page, which has at least `capacity` bytes. */
   #editable(name: string, capacity: number): Buffer {
     const current = this.#page(name);
     const isOwn = this.#pages.get(name) === current;
@@ -255,7 +260,7 @@ export class MapTransaction implements Transaction {
       return current;
     }
     const length = Math.max(capacity, current.length);
-    // The page begins and ends somewhere in the middle, as in a cache.
+    // Put the page in the middle of a larger buffer, as the engine's cache does.
     const copy = Buffer.alloc(length + 2 * SPARE_BYTES, POISON);
     const bytes = copy.subarray(SPARE_BYTES, SPARE_BYTES + length);
     bytes.fill(0);
@@ -296,7 +301,7 @@ export class MapTransaction implements Transaction {
     return this.isIndexed;
   }
 
-  /** It stops early after `expectedCount` keys, as the engine may. */
+  /** Stops after `span.expectedCount` keys even if the visitor wants more, because the engine may do so too. */
   scanKeys(span: KeySpan, visit: KeyVisitor): KeySpan | undefined {
     assert(this.isIndexed, "keys are scanned in order only where the index is complete");
     const [gte, lt] = [span.gte.toString("latin1"), span.lt?.toString("latin1")];
@@ -341,7 +346,7 @@ export class MapTransaction implements Transaction {
     }
   }
 
-  /** Removes the records of a set of databases, and answers them. */
+  /** Removes the records of the databases in the bit mask, and returns these records. */
   #take(databases: number): (readonly [string, Buffer])[] {
     const names = this.#allNames().filter((name) => databases & (1 << databaseOf(name)));
     const taken = names.map((name) => [name, (this.#records.get(name) ?? this.records.get(name)) as Buffer] as const);
@@ -372,7 +377,7 @@ export class MapTransaction implements Transaction {
     return bytes;
   }
 
-  /** Counts a read of something outside the overlay; throws MISS where it is not loaded. */
+  /** Counts a read of committed data. With `missEverything`, throws MISS unless that data has been loaded. */
   #touch(name: string): void {
     if (!this.#given.has(name)) this.readCount++;
     if (!this.missEverything || this.#loaded.has(name)) return;
@@ -391,7 +396,7 @@ export class MapTransaction implements Transaction {
     out.end = copy.length;
   }
 
-  /** Makes what a read gave unreadable: the transaction wrote it. */
+  /** Overwrites the copy that an earlier read returned, because a write to the record or page invalidates its Views. */
   #takeBack(name: string): void {
     this.#given.get(name)?.fill(POISON);
     this.#given.delete(name);

@@ -1,6 +1,6 @@
 /**
- * Files in memory with faults as inputs: a power failure that drops (part of) what was not synced, a full disk, a torn
- * write, a failing sync. Passes the contract suite of FileSystem.
+ * An in-memory FileSystem that passes the contract suite, and can inject faults: a power failure that loses some or all unsynced
+ * data, a full disk, a torn write and a failing sync.
  */
 
 import { Prng } from "../../../node/base/prng.ts";
@@ -17,7 +17,7 @@ class FileError extends Error {
 interface MemoryFile {
   bytes: Buffer;
   sizeBytes: number;
-  /** What survives a power failure. */
+  /** The file's contents at its last sync, which survive a power failure. */
   synced: Buffer;
   isEntrySynced: boolean;
 }
@@ -25,11 +25,14 @@ interface MemoryFile {
 export class MemoryFileSystem implements FileSystem {
   readonly files = new Map<string, MemoryFile>();
   readonly directories = new Set<string>();
-  /** Removals and renames that are not durable yet: what was there before. */
+  /**
+   * The files that were removed or renamed since their directory's last sync, by their old path.
+   * A power failure can restore them.
+   */
   readonly #removed = new Map<string, MemoryFile>();
   /** Bytes that may still be written before ENOSPC. */
   freeBytes = Number.POSITIVE_INFINITY;
-  /** The next writes fail with this code, after writing half. */
+  /** While this is set, each write stores half of its bytes and then fails with this error code. */
   failWriteWith: string | undefined;
   failReadWith: string | undefined;
   failSyncWith: string | undefined;
@@ -39,9 +42,9 @@ export class MemoryFileSystem implements FileSystem {
   readonly backgroundReads = { count: 0, sizeBytes: 0 };
   /** Delays each background read, or fails it by rejecting. */
   beforeBackgroundRead: (() => Promise<void>) | undefined;
-  /** Set: background syncs wait until `releaseSyncs` is called. */
+  /** While true, background syncs wait until `releaseSyncs` is called. */
   holdsSyncs = false;
-  /** Called for each call that would make the caller's thread wait for a real disk. A write only fills the page cache. */
+  /** Called for each call that would block on a real disk. Writes do not count, because they only fill the page cache. */
   onBlockingCall: ((name: string) => void) | undefined;
   #held: (() => void)[] = [];
 
@@ -113,7 +116,7 @@ export class MemoryFileSystem implements FileSystem {
     if (!file) throw new FileError("ENOENT", from);
     this.#remove(from);
     if (file.isEntrySynced) this.#removed.set(from, { ...file });
-    // A file that is open stays the same file under its new name.
+    // Move the same object to the new path, so that open handles follow the rename.
     file.isEntrySynced = false;
     this.files.set(to, file);
   }
@@ -141,7 +144,7 @@ export class MemoryFileSystem implements FileSystem {
     return { availableBytes, sizeBytes: 1e12 };
   }
 
-  /** The disk as the next process has it: nothing that the one before still does reaches it. */
+  /** Returns a copy of the file system for the next process. Late writes of the previous process do not reach the copy. */
   takeOver(): MemoryFileSystem {
     const next = new MemoryFileSystem();
     const copies = [
@@ -158,7 +161,7 @@ export class MemoryFileSystem implements FileSystem {
     return next;
   }
 
-  /** The machine loses its power: of each file a part of what was not synced is gone, chosen by `seed`. */
+  /** Simulates a power failure. Each file loses a part of its unsynced data, which `seed` chooses. */
   losePower(seed: number): void {
     const prng = new Prng(seed);
     for (const [path, file] of this.#removed)
@@ -176,7 +179,7 @@ export class MemoryFileSystem implements FileSystem {
     }
   }
 
-  /** Lets background syncs go on. */
+  /** Resumes the background syncs that `holdsSyncs` has held back. */
   releaseSyncs(): void {
     this.holdsSyncs = false;
     for (const release of this.#held.splice(0)) release();
@@ -196,7 +199,10 @@ function copyOut(file: MemoryFile, buf: Buffer, position: number): number {
   return position >= end ? 0 : file.bytes.copy(buf, 0, position, end);
 }
 
-/** What a disk holds after a power failure: the synced bytes, and of the rest some pages of 512 bytes, others zero. */
+/**
+ * Returns a file's contents after a power failure. The synced bytes survive.
+ * The unsynced rest is truncated at a random length, and some of its 512-byte sectors may be zeroed.
+ */
 function keepSome(file: MemoryFile, prng: Prng): Buffer {
   const extra = Math.max(0, file.sizeBytes - file.synced.length);
   const size = file.synced.length + (extra === 0 ? 0 : prng.nextBelow(extra + 1));

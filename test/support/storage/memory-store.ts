@@ -1,7 +1,7 @@
 /**
- * The Store as a map in memory, with faults on demand: for tests and the simulation.
- * It keeps what was written with `sync` apart from what was not, so that a loss of power can be played.
- * The data outlives `close`, as on a disk. Refuses reads and writes while it is closed.
+ * An in-memory Store with fault injection, for tests and the simulation.
+ * The store tracks which batches were written with `sync`, so that it can simulate a power failure.
+ * As on a disk, the data survives `close`. Reads and writes fail while the store is closed.
  */
 
 import { assert } from "../../../node/base/assert.ts";
@@ -19,25 +19,30 @@ import type {
   StoreSnapshot,
 } from "../../../node/engine/store/store.ts";
 
-/** What a test may make go wrong; all may be changed at any time. */
+/** The faults that a test can inject. Each field may be changed at any time. */
 export interface MemoryStoreFaults {
   /** Awaited before each `getMany`, each `readRanges` and each slice of an iterator. */
   delayRead?: () => Promise<void>;
-  /** Called in each `getSync`; to let a fake clock pass. */
+  /** Called in each `getSync`. A test can advance a fake clock here to make reads appear slow. */
   onReadSync?: () => void;
-  /** Awaited in each opening; what it throws is what that fails with. */
+  /** Awaited in each `open`. If it rejects, `open` fails with that error. */
   beforeOpen?: () => Promise<void>;
-  /** Awaited before each batch is applied; what it throws is what the write fails with. */
+  /** Awaited before each batch is applied. If it rejects, the write fails with that error. */
   beforeWrite?: () => Promise<void>;
-  /** A batch that StoreFull is answered to is there at the next opening, as LevelDB's log may have it; all fail until then. */
+  /**
+   * If set, a batch that fails with StoreFull is applied anyway at the next `open`, as can happen through LevelDB's log.
+   * All writes until then fail too.
+   */
   keepsRefused?: boolean;
-  /** Bytes of keys and values that fit: a write that needs more fails with StoreFull, and all after it until a reopen. */
+  /**
+   * The capacity for keys and values. A write that exceeds it fails with StoreFull, and so do all later writes until a reopen.
+   */
   capacityBytes?: number;
 }
 
 interface Operation {
   readonly key: string;
-  /** Undefined: delete. */
+  /** The new value, or undefined to delete the key. */
   readonly value: Buffer | undefined;
 }
 
@@ -104,7 +109,7 @@ export class MemoryStore implements Store {
   #isOpen = false;
   #openCount = 0;
   #isFull = false;
-  /** Refused, and in the log nevertheless. */
+  /** The batches that failed with StoreFull, but that the next `open` applies because of `keepsRefused`. */
   #refused: (readonly Operation[])[] = [];
 
   constructor(faults: MemoryStoreFaults = {}) {
@@ -124,7 +129,7 @@ export class MemoryStore implements Store {
     this.#isOpen = false;
   }
 
-  /** Plays a loss of power: of the batches that were not synced only the first `keptBatches` are left. Closes the store. */
+  /** Simulates a power failure, and closes the store. Of the unsynced batches, only the first `keptBatches` survive. */
   losePower(keptBatches = 0): void {
     this.#isOpen = false;
     this.#data = new Map(this.#synced);
@@ -142,7 +147,7 @@ export class MemoryStore implements Store {
     return copy;
   }
 
-  /** Number of batches that a loss of power could take. */
+  /** The number of batches that a power failure could lose. */
   get unsyncedBatchCount(): number {
     return this.#unsynced.length;
   }
@@ -234,7 +239,7 @@ export class MemoryStore implements Store {
     if (!this.#isOpen) throw new OperatingError("StoreFailed", "the memory store is not open");
   }
 
-  /** Checks that the store is open, and gives what checks that it has been ever since. */
+  /** Checks that the store is open. Returns a function that throws if the store has been closed or reopened since this call. */
   #opening(): () => void {
     this.#checkOpen();
     const count = this.#openCount;

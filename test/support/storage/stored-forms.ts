@@ -1,4 +1,4 @@
-/** The forms in which a store has its records, for tests that must know which forms they reach. */
+/** Reports the form in which a store holds each record, so that a test can check that it has covered each form. */
 
 import { isRecordKey, KIND_PAGE, recordKeyOffset } from "../../../node/engine/format/key-codec.ts";
 import { isRecordTree, scannedBytes } from "../../../node/engine/format/record-format.ts";
@@ -7,18 +7,18 @@ import { decodeBodyMap, isHead, LONG_RECORD_BYTES } from "../../../node/engine/l
 import type { Store } from "../../../node/engine/store/store.ts";
 import { countBuffers } from "./stored-pages.ts";
 
-/** A long record is `split` into a head and a body from feature level 6 on, and `whole` before. */
+/** How a record is stored. A long record is `split` into a head and a body from feature level 6 on, and is `whole` below that. */
 export type StoredForm = "short" | "whole" | "split" | "tree";
 
 export interface StoredForms {
-  /** By the key's name. Of two keys with one name, the one in the later generation and key space counts. */
+  /** The form of each record, by its key. If a key occurs twice, the record in the later generation and key space wins. */
   readonly forms: Record<string, StoredForm>;
-  /** For each `split` record, the number of ranges that its head copies from its body. It is 0 if the head has no changes. */
+  /** For each `split` record, how many byte ranges its head reuses from its body. The count is 0 if the head has no changes. */
   readonly headRanges: Record<string, number>;
   readonly bufferCount: number;
 }
 
-/** Generation 0 has the node's own keys. */
+/** The range of store keys that holds slot data. It starts at generation 1, because generation 0 has the node's own keys. */
 const SLOT_DATA = { gte: Buffer.of(0, 0, 0, 0, 0, 0, 0, 1), lt: Buffer.of(0xff) };
 
 function formOf(value: Buffer): StoredForm {
@@ -51,7 +51,7 @@ export async function readForms(store: Store): Promise<StoredForms> {
   return { forms, headRanges, bufferCount };
 }
 
-/** Collects lines such as `hash: split to tree` from successive readings of a store. */
+/** Records how keys change their form between successive reads of a store, as lines such as `hash: split to tree`. */
 export class FormChanges {
   readonly #seen = new Set<string>();
   #last: StoredForms["forms"] = {};
@@ -63,7 +63,7 @@ export class FormChanges {
     this.#last = forms;
   }
 
-  /** The limits of a long record that these keys have not crossed. An absent key counts as short. */
+  /** Returns the form changes to and from `split` that these keys have not gone through yet. An absent key counts as short. */
   findMissing(keys: readonly string[]): string[] {
     const changes = ["short to split", "split to tree", "tree to split", "split to short"];
     return keys.flatMap((key) => changes.map((change) => `${key}: ${change}`)).filter((line) => !this.#seen.has(line));

@@ -1,10 +1,12 @@
-/** Checks the heads and bodies in a store by their bytes, without the product's code for them. */
+/**
+ * Checks the heads and bodies of the long records in a store. It decodes their bytes itself, independently of the engine's code.
+ */
 
 import assert from "node:assert/strict";
 import { generationRange } from "../../../node/engine/format/key-codec.ts";
 import type { Store } from "../../../node/engine/store/store.ts";
 
-/** The number of a generation's records that have a head and a body. Fails if either half is alone. */
+/** Returns the number of long records in a generation. Fails if a head has no matching body, or a body has no head. */
 export async function countLongRecords(store: Store, generation: number): Promise<number> {
   const iterator = store.iterate(generationRange(generation));
   const entries = await iterator.next(1_000_000).finally(() => iterator.close());

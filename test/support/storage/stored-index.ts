@@ -1,4 +1,4 @@
-/** What the database has of a slot's ordered index, checked against its records. It reads the bytes as docs/formats/keys.md gives them. */
+/** Checks a slot's stored ordered index against the slot's records. The index is decoded as docs/formats/keys.md specifies. */
 
 import { expect } from "vitest";
 import { recordKeyOffset, recordKeyspace, slotKey } from "../../../node/engine/format/key-codec.ts";
@@ -15,7 +15,10 @@ export interface StoredIndex {
   readonly entryCount: number;
 }
 
-/** Fails unless each entry has its record, and each record that the build has passed has its entry. */
+/**
+ * Checks that each index entry has a record, and that each record has an index entry.
+ * While the index is being built, only the records before the build's position need an entry.
+ */
 export async function checkStoredIndex(
   store: Store,
   { table, slot }: { table: number; slot: number },
@@ -42,7 +45,10 @@ export async function checkStoredIndex(
   return { phase, entryCount: entries.length };
 }
 
-/** Fails unless the runs have all blocks, and each has its count of entries in order. Returns the keys that exist. */
+/**
+ * Merges the sorted runs of the index, and returns a line for each key that exists.
+ * Fails unless every block belongs to a listed run, and every run is sorted and has its recorded number of entries.
+ */
 function mergeRuns(blocks: readonly StoreEntry[], runs: Buffer): string[] {
   const lines = new Map<string, string | undefined>();
   let listedCount = 0;

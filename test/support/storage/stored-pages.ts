@@ -1,4 +1,4 @@
-/** What a store has of trees, for tests that must know whether they reach write buffers. */
+/** Reads the tree pages in a store, so that a test can check that it has created write buffers. */
 
 import { generationRange, KIND_PAGE } from "../../../node/engine/format/key-codec.ts";
 import type { Store } from "../../../node/engine/store/store.ts";

@@ -1,11 +1,11 @@
-/** A tree whose descriptor is kept between transactions, as a record would keep it. Each `run` is a transaction. */
+/** Holds a tree's descriptor between transactions, as a record would. Each call of `run` is one transaction on the tree. */
 
 import { DESCRIPTOR_BYTES, type TreePages } from "../../../node/engine/trees/tree-pages.ts";
 import { MapTransaction } from "./map-transaction.ts";
 
 export class StoredTree<Tree extends TreePages> {
   readonly tx: MapTransaction;
-  /** The handle that `run` opens; between runs it shows the descriptor that was written last. */
+  /** The tree handle, which `run` opens for each transaction. Between runs, it reflects the last descriptor that was written. */
   readonly tree: Tree;
   #descriptor = Buffer.alloc(DESCRIPTOR_BYTES);
 

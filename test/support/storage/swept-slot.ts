@@ -1,4 +1,7 @@
-/** A slot with a tiny cache whose keys a test writes as the string commands do, and whose sweeps it runs in virtual time. */
+/**
+ * A slot with a tiny cache, for tests of the sweeper.
+ * A test writes keys as the string commands do, and runs sweeps in virtual time.
+ */
 
 import { LiveRecord } from "../../../node/datatypes/record.ts";
 import { stringSize, writeString } from "../../../node/datatypes/string/string.ts";
@@ -7,7 +10,7 @@ import type { SlotSpace } from "../../../node/engine/slot-space.ts";
 import type { RecordNeed, Transaction } from "../../../node/engine/transaction.ts";
 import { EngineHarness, type EngineHarnessOptions } from "./engine-harness.ts";
 
-/** The sizes of a short record, a long record, and a value in pages. */
+/** Value sizes that are stored as a short record, as a long record, and as a tree of pages. */
 export const SIZES = { short: 100, long: 8000, tree: 20_000 } as const;
 const KINDS = ["bodies", "records", "pages", "expiries", "droppedTrees", "records"] as const;
 const CACHE_BYTES = 256 * 1024;
@@ -29,7 +32,7 @@ export function replace(
   writeString(tx, record, Buffer.alloc(sizeBytes, key), 0, sizeBytes);
 }
 
-/** Returns the length of the key's live string, or undefined. */
+/** Returns the length of the key's string, or undefined if the key is absent or has expired. */
 export function sizeOf(tx: Transaction, key: string): number | undefined {
   const record = lookUp(tx, key, "value");
   return record.exists ? stringSize(record) : undefined;
@@ -62,7 +65,7 @@ export class SweptSlot {
     for (let i = 0; i < count; i++) await this.harness.run((tx) => replace(tx, `${prefix}${i}`, value));
   }
 
-  /** Loses the cache and the unflushed changes. */
+  /** Simulates a crash and a restart, which loses the cache and the unflushed changes. */
   async crash(): Promise<void> {
     const { nowMs } = this.harness;
     this.harness = await this.harness.crash(this.#options);
@@ -87,7 +90,7 @@ export class SweptSlot {
     this.space.advanceTime(this.harness.nowMs);
   }
 
-  /** Runs the sweeper alone for `ms`. */
+  /** Advances the time by `ms`, and runs no background work other than the sweeper. */
   async sweep(ms = 1000): Promise<void> {
     for (let passedMs = 0; passedMs < ms; passedMs += 100) {
       this.pass(100);
@@ -107,7 +110,7 @@ export class SweptSlot {
     await this.engine.flusher.flushAll();
   }
 
-  /** Counts the database's entries of the slot by their kind. */
+  /** Counts the slot's entries in the store, by kind. */
   async countStored(): Promise<Record<(typeof KINDS)[number], number>> {
     const counts = { bodies: 0, records: 0, pages: 0, expiries: 0, droppedTrees: 0 };
     const iterator = this.harness.store.iterate(generationRange(this.space.generation));

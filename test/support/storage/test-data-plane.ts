@@ -1,4 +1,4 @@
-/** A node's data plane over a disk in memory: killed, or without power, and started again over what is left. */
+/** Runs a node's data plane on an in-memory disk. A test can kill it or cut its power, and restart it on the surviving data. */
 
 import { Argv } from "../../../node/base/argv.ts";
 import { silentLogger } from "../../../node/base/log.ts";
@@ -29,7 +29,7 @@ interface Execution {
   readonly reply: string;
 }
 
-/** The disk, which outlives the process. */
+/** An in-memory disk with a database and files. It survives the crash of a process. */
 export class TestDisk {
   readonly store: MemoryStore;
   #files: MemoryFileSystem;
@@ -44,7 +44,7 @@ export class TestDisk {
     return this.#files;
   }
 
-  /** What a dead process has open, and would still write, is not on the disk any more. */
+  /** Detaches the files from a crashed process, so that its open handles and pending writes no longer affect the disk. */
   endProcess(): void {
     this.#files = this.#files.takeOver();
   }
@@ -84,7 +84,7 @@ export function createDataPlane(
   );
 }
 
-/** @throws Error unless the arguments are a valid command on data. */
+/** Looks up the command that `argv` names. @throws Error unless the arguments are a valid data command. */
 export function commandOf(argv: Argv): DataCommand {
   const command = registry.resolve(argv);
   if (typeof command === "string" || command.scope !== "data") throw new Error(String(command));
@@ -96,12 +96,12 @@ function withReply(execute: () => Outcome): Execution {
   return { outcome: execute(), reply: reply.buf.toString("latin1", 0, reply.length) };
 }
 
-/** Tries a command once, within the current turn. */
+/** Executes a command once, without retrying a cache miss or ending the current turn. */
 export function executeAt(shard: SlotShard, argv: Argv): Execution {
   return withReply(() => shard.execute(commandOf(argv), argv, reply));
 }
 
-/** Runs a command within the current turn, and waits for what it misses. @throws Error if the slot refuses it. */
+/** Runs a command without ending the current turn, and retries it after each cache miss. @throws Error if the slot refuses it. */
 export async function runAtLeader(shard: SlotShard, argv: Argv): Promise<string> {
   for (;;) {
     const { outcome, reply: text } = executeAt(shard, argv);
@@ -118,9 +118,9 @@ export class TestDataPlane {
   readonly plane: DataPlane;
   readonly seeds = new Prng(7);
   readonly fatals: unknown[] = [];
-  /** The errors that were logged, such as what commands threw. */
+  /** The errors that the data plane has logged, such as exceptions from commands. */
   readonly failures: unknown[] = [];
-  /** What `run` runs in. */
+  /** The number of the database in which `run` executes commands. */
   database = 0;
   readonly #options: Partial<DataPlaneOptions>;
 
@@ -142,7 +142,7 @@ export class TestDataPlane {
     );
   }
 
-  /** Starts, and makes the slots where there are none. They have no role yet. */
+  /** Starts the data plane, and creates those of the first `slots` slots that do not exist. The replicas have no role yet. */
   async open(slots = 0): Promise<this> {
     await this.plane.start();
     const missing = Array.from({ length: slots }, (_, slot) => slot).filter(
@@ -152,7 +152,7 @@ export class TestDataPlane {
     return this;
   }
 
-  /** As `open`, and leads all slots. */
+  /** Like `open`, but also makes every replica a leader. */
   async lead(slots: number): Promise<this> {
     await this.open(slots);
     return await this.leadAll();
@@ -173,18 +173,18 @@ export class TestDataPlane {
     return this.replica(slot).shard;
   }
 
-  /** Tries a command once, within the current turn. */
+  /** Executes a command once, without retrying a cache miss or ending the current turn. */
   execute(slot: number, ...parts: Words): Execution {
     return executeAt(this.shard(slot), Argv.of(...parts));
   }
 
-  /** Tries the commands once, as one EXEC. */
+  /** Executes the commands as one EXEC, without retrying a cache miss. */
   executeAll(slot: number, ...commands: readonly Words[]): Execution {
     const batch = commands.map((parts) => Argv.of(...parts)).map((argv) => ({ argv, command: commandOf(argv) }));
     return withReply(() => this.shard(slot).executeAll(batch, reply, ONE_SLOT));
   }
 
-  /** Runs a command within the current turn; waits for what it misses. */
+  /** Runs a command without ending the current turn, and retries it after each cache miss. */
   run(slot: number, ...parts: Words): Promise<string> {
     return runAtLeader(this.shard(slot), Object.assign(Argv.of(...parts), { database: this.database }));
   }
@@ -195,14 +195,14 @@ export class TestDataPlane {
     return error;
   }
 
-  /** The replies of GET for some keys, in a turn of their own. */
+  /** Runs GET for each key, and returns the replies. */
   async read(slot: number, keys: readonly string[]): Promise<readonly string[]> {
     const replies: string[] = [];
     for (const key of keys) replies.push(await this.run(slot, "GET", key));
     return replies;
   }
 
-  /** The process dies between two turns of the event loop; with `powerSeed` the machine too. */
+  /** Kills the process between two event-loop iterations. With `powerSeed`, the machine also loses power. */
   async die(powerSeed?: number): Promise<TestDisk> {
     this.disk.endProcess();
     await this.plane.engine.abandon();
@@ -211,13 +211,13 @@ export class TestDataPlane {
     return this.disk;
   }
 
-  /** As `die`. Gives the next process, whose slots have no role yet. */
+  /** Kills the process as `die` does, and returns a new one on the same disk. Its replicas have no role yet. */
   async restart(powerSeed?: number): Promise<TestDataPlane> {
     return await new TestDataPlane(await this.die(powerSeed), this.#options, this.clock.wallMs()).open();
   }
 }
 
-/** Three slots without a role. They have peers, so a start replays nothing. */
+/** Starts a data plane with three slots that have no role. The slots have peers, so the data plane replays no log at startup. */
 export function openSlots(options: Partial<DataPlaneOptions> = {}): Promise<TestDataPlane> {
   const usual = { fsync: "no", cacheBytes: 64 * MIB, segmentBytes: 64 * MIB, hasPeers: () => true } as const;
   return new TestDataPlane(new TestDisk(), { ...usual, ...options }).open(3);

@@ -1,4 +1,4 @@
-/** A binlog over a file system in memory, with the identity and the deps that tests share. */
+/** A binlog on an in-memory file system, with the identity and the dependencies that tests share. */
 
 import { Argv } from "../../../node/base/argv.ts";
 import type { OperatingError } from "../../../node/base/errors.ts";
@@ -15,13 +15,13 @@ import { MemoryFileSystem } from "./memory-file-system.ts";
 export const LOG_DIRECTORY = "/data/binlog";
 export const LOG_IDENTITY = { cluster: "c".repeat(32) as ClusterId, node: "a1".repeat(16) as NodeId };
 export const TABLE = 1 as TableId;
-/** For an EXEC whose keys all count as those of the slot that runs it. */
+/** A table layout with a single slot, so that all keys of an EXEC belong to the slot that runs it. */
 export const ONE_SLOT = { ...hashLayout(1), hasOrderedKeys: false, isTogether: false };
 export const REPLICA = 7 as ReplicaId;
 
 const EMPTY_SLOT: StoredSlot = { replica: REPLICA, term: 0, index: 0, crc: 0 };
 
-/** One machine's log: opened, crashed and opened again over the same files. */
+/** The files of one machine's binlog. A test can open the log repeatedly on these files, to simulate crashes and restarts. */
 export class TestLog {
   readonly files = new MemoryFileSystem();
   readonly clock = new VirtualClock();
@@ -58,7 +58,7 @@ export function appendSet(log: Binlog, slot: number, value: string | number | Bu
   return slotLog;
 }
 
-/** The values that the entries of a slot set, from index `from` on. */
+/** Returns the value of each SET in a slot's log from index `from` on, or undefined if the log no longer has these entries. */
 export function readValues(log: Binlog, slot: number, from = 1): string[] | undefined {
   const slotLog = log.slot(TABLE, slot, REPLICA);
   const values: string[] = [];

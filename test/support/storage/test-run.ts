@@ -1,4 +1,6 @@
-/** Drives a LongRun step by step and collects its reply; and executes the same command in one go, to compare with. */
+/**
+ * Runs a long command (a LongRun) step by step, and collects its reply. For comparison, `runWhole` runs a command in one piece.
+ */
 
 import { Argv } from "../../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
@@ -18,12 +20,12 @@ export function callOf(parts: Parts | Argv) {
   return { command, argv };
 }
 
-/** The arguments of `count` elements. */
+/** Calls `make` for each of `count` elements, and returns all their command arguments in one list. */
 export function elements(count: number, make: (index: number) => Parts): Parts {
   return Array.from({ length: count }, (_, index) => make(index)).flat();
 }
 
-/** A text in which no two pages are alike. */
+/** Returns a text of `sizeBytes` that is numbered throughout, so that no two of its pages are equal. */
 export function longText(sizeBytes: number, mark = "t"): string {
   return elements(Math.ceil(sizeBytes / 500), (i) => [`${i}`.padEnd(500, mark)])
     .join("")
@@ -35,7 +37,7 @@ export function outcomeOf(executor: SlotExecutor, parts: Parts): Outcome {
   return executor.execute(command, argv, new ReplyWriter(testMemory));
 }
 
-/** The reply of the command within an EXEC, where nothing runs in steps. */
+/** Runs the command inside an EXEC, where it is not split into steps, and returns its reply. */
 export async function runWhole(executor: SlotExecutor, parts: Parts | Argv, protocol: Protocol = 2): Promise<string> {
   const reply = new ReplyWriter(testMemory);
   reply.protocol = protocol;
@@ -50,7 +52,7 @@ export async function runWhole(executor: SlotExecutor, parts: Parts | Argv, prot
 
 export class TestRun {
   readonly run: LongRun;
-  /** What each step appended. */
+  /** The part of the reply that each step has produced. */
   readonly parts: string[] = [];
   outcome: StepOutcome = "more";
   readonly #executor: Pick<SlotExecutor, "beginLong" | "refusal">;
@@ -67,7 +69,7 @@ export class TestRun {
     return this.outcome === "done" || this.outcome === "refused";
   }
 
-  /** Makes one step, once what the step before has missed is there. */
+  /** Runs one step. If the previous step missed the cache, this first waits until the data is loaded. */
   async step(): Promise<StepOutcome> {
     if (this.outcome === "miss") await this.run.loaded();
     this.#reply.clear();
@@ -76,7 +78,7 @@ export class TestRun {
     return this.outcome;
   }
 
-  /** Steps to the end and answers the whole reply. */
+  /** Runs the remaining steps, and returns the whole reply. */
   async finish(): Promise<string> {
     while (!this.isOver) await this.step();
     if (this.outcome === "refused") throw new Error(`refused ${JSON.stringify(this.#executor.refusal)}`);

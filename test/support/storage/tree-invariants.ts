@@ -1,6 +1,6 @@
 /**
- * Checks the invariants of a tree of pages (node/engine/trees/page-tree.ts) from its descriptor and the stored pages of a
- * MapTransaction: order, counts, sizes, fill, and that the store has the tree's pages and no others.
+ * Checks the invariants of a B+tree (node/engine/trees/page-tree.ts) whose pages are in a MapTransaction: key order, counts,
+ * sizes and page fill. The transaction must also hold exactly those pages of the tree that are reachable from its root.
  */
 
 import assert from "node:assert/strict";
@@ -74,7 +74,7 @@ class TreeCheck {
     if (tree.height > 0 && !isBuffer(this.#page(tree.root))) assert.ok(slotCount(this.#page(tree.root)) > 1);
   }
 
-  /** Checks the subtree of a page whose keys are not below `low`; returns what is in it. */
+  /** Checks the subtree of page `number`, in which no key may be less than `low`. Returns its element count and size. */
   #check(number: number, level: number, low: Buffer | undefined): Totals {
     const page = this.#page(number);
     this.#seen.add(`${this.#tree.id}:${number}`);
@@ -129,19 +129,21 @@ class TreeCheck {
   #checkChild(page: View, index: number, below: { level: number; low: Buffer | undefined }): Totals {
     const number = childPage(page, index);
     if (number !== HOLE) return this.#check(number, below.level, below.low);
-    // A hole is in the place of a chunk, and a tree does not begin with one.
+    // A hole may only replace a chunk of a string's tree, and must not come before the first real chunk.
     assert.deepEqual([kindOf(page), below.level, this.#hasChunk], [BYTES, 0, true]);
     return { count: childCount(page, index), sizeBytes: childCount(page, index) };
   }
 
-  /** Two neighbours do not both fit into three quarters of a page. */
+  /**
+   * Checks that a child and its left neighbour are too large to be merged: together they must exceed three quarters of a page.
+   */
   #checkFill(page: View, index: number, level: number): void {
     if (level === 1) {
       const both = childSize(page, index - 1) + childSize(page, index);
       if (this.#tree.kind !== BYTES) assert.ok(HEADER_BYTES + both > (3 * LEAF_MAX_BYTES) / 4);
       return;
     }
-    // A write buffer keeps its inner page from being merged.
+    // Skip inner pages that may have a write buffer, because the buffer keeps such a page from being merged.
     if (level === 2 && this.#tree.mayHaveBuffers) return;
     const both =
       contentBytes(this.#page(childPage(page, index - 1))) + contentBytes(this.#page(childPage(page, index)));
