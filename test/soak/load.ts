@@ -10,7 +10,7 @@ import { delay, SystemClock } from "../../node/base/clock.ts";
 import type { Prng } from "../../node/base/prng.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-/** Below the size from which RocksDB uses blob files, whose garbage would take hours to level off at this rate. */
+/** The value size. It is too small for RocksDB's blob files, whose garbage would take hours to level off at this write rate. */
 const VALUE_BYTES = 1800;
 /** This many consecutive keys share a hash tag, so that one MSET can fill them. */
 const KEYS_PER_TAG = 64;
@@ -150,7 +150,7 @@ export class Load {
     const pipeline = redis.pipeline();
     for (let i = 0; i < 4; i++) pipeline.set(this.#newName(), value, "PX", LIFETIME_MS);
     const hash = `fields:${queue}`;
-    // A transaction, so that no fault leaves a field without its expiry.
+    // Use a transaction, so that no fault can leave a field without its expiry.
     const expiring = redis.multi().hset(hash, field, value).call("HPEXPIRE", hash, LIFETIME_MS, "FIELDS", 1, field);
     pipeline.lpush(queue, value, value).xadd(stream, "MAXLEN", "~", 200, "*", "value", value);
     return Promise.all([send(pipeline), send(expiring)]);

@@ -44,7 +44,7 @@ async function exchange(port: number, commands: Commands): Promise<Decoded | und
   const replies = await client.pipeline(...commands).catch((error: unknown) => {
     if (error instanceof WrongReply) throw error;
   });
-  // A reset leaves no socket in TIME_WAIT, so the ports do not run out.
+  // Close with a TCP reset, which leaves no socket in TIME_WAIT, so that the local ports do not run out.
   if (client.isOpen) client.socket.resetAndDestroy();
   return replies?.at(-1);
 }

@@ -26,7 +26,7 @@ async function hasExactCounts(table: TableSettings): Promise<boolean> {
 /** Lists the tables whose INFO reports inexact key counts, which means that they had blind writes since their last sweep. */
 export async function listInexactTables(setup: Setup): Promise<string[]> {
   const names: string[] = [];
-  // The names are only printed, so a starved node that does not answer is no violation.
+  // Ignore a node that does not answer, because this list is only printed and not checked.
   for (const table of listApproximate(setup))
     if (!(await hasExactCounts(table).catch(() => true))) names.push(table.name);
   return names;

@@ -1,4 +1,6 @@
-/** A table with a small quota and an eviction policy. A client overfills it during all steps, and its size is checked after each. */
+/**
+ * Tests eviction on an extra table with a small quota. A client overfills it in every step, and its size is checked afterwards.
+ */
 
 import { createHash } from "node:crypto";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
@@ -53,7 +55,10 @@ export class Cache {
       await this.#withConnection((connection) => this.#write(connection, KEYS_PER_WRITE)).catch(() => undefined);
   }
 
-  /** Call it when the cluster has healed. The fault may have emptied the cache, so it is filled once more. */
+  /**
+   * Checks that eviction keeps the table near its quota. Call it after the cluster has healed. It first refills the table,
+   * because the fault may have emptied it.
+   */
   async check(): Promise<void> {
     const { verdict } = this.#ground;
     this.#isWriting = false;

@@ -8,7 +8,7 @@ export interface SwarmOperation extends Operation {
   /** The name of the PikaTable. */
   readonly table: string;
   readonly mayReadStale: boolean;
-  /** The workload found that the reply contradicts itself. `error` says how. */
+  /** Whether the workload found the reply to be inconsistent. `error` then has the details. */
   readonly isWrong?: boolean;
 }
 
@@ -51,7 +51,7 @@ export interface Episode {
   readonly starvedMs: number;
   /** The operations of this step. The operations on each key are in the order in which they ended. */
   readonly operations: readonly SwarmOperation[];
-  /** When the write of each number ended, in this step or an earlier one. */
+  /** Maps each number to the time at which its write ended, in this step or an earlier one. */
   readonly writtenMs: ReadonlyMap<number, number>;
   readonly sequences: readonly SequenceState[];
   readonly counters: readonly CounterState[];

@@ -18,7 +18,7 @@ const DATABASE = 7;
 const WAIT_MS = 30_000;
 
 export interface ErrandFacts extends Pick<SwarmOperation, "outcome" | "error"> {
-  /** What `Errand.inspect` found. */
+  /** The result of `Errand.inspect`, such as `before` or `after`. */
   readonly state: string;
   readonly loss: Loss;
   readonly mayFail: boolean;
@@ -26,7 +26,7 @@ export interface ErrandFacts extends Pick<SwarmOperation, "outcome" | "error"> {
 
 export function findErrandProblems({ outcome, error, state, loss, mayFail }: ErrandFacts): string[] {
   const errors = error === undefined || mayFail ? [] : [`it should see no error: ${error}`];
-  // If the table may lose more than that, the errand's initial data may be lost too, so any state is acceptable.
+  // If the fault allows writes to vanish without a trace, the errand's initial data may be lost too, so accept any state.
   if (loss !== "none" && loss !== "saved") return errors;
   const allowed = [
     ...(outcome === "done" && loss === "none" ? [] : ["before", "partial"]),

@@ -42,7 +42,7 @@ export class ForecastWatch {
 
   async #run(cluster: SwarmCluster): Promise<void> {
     const findPid = (manager: string) => cluster.record?.children.find(({ name }) => name === manager)?.pid;
-    // `startMs` is never later than the manager's real start.
+    // Track when each manager started. The estimate `startMs` is never later than the real start.
     const managers = cluster.managers.map((name) => ({ name, pid: findPid(name), startMs: 0 }));
     for (let polledMs = 0; ; await delay(clock, POLL_MS)) {
       for (const one of managers)

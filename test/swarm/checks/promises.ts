@@ -24,7 +24,7 @@ export interface TablePromise {
   readonly mayFail: boolean;
   /** Whether the table's clients on unaffected nodes must be served again while the fault still lasts. */
   readonly mustServe: boolean;
-  /** Keys may expire early, because a leader's clock is ahead. */
+  /** Whether keys may expire early, because a leader's clock is ahead. */
   readonly mayExpire?: boolean;
   /** Whether a value that a client has read must never be lost afterwards. */
   readonly readsLast?: boolean;

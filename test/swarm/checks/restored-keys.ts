@@ -12,7 +12,7 @@ export interface RestoredKeys {
   /** Whether the large list, which is restored in addition to the keys in `fates`, has all its elements. */
   readonly isLargeWhole: boolean;
   readonly workKeyTtls: readonly number[];
-  /** What `pika restore` has printed. */
+  /** The output of `pika restore`. */
   readonly output: string;
 }
 

@@ -1,4 +1,4 @@
-/** A subscriber at each of the first three nodes, for every sequence whose writes publish their numbers. */
+/** Runs a Pub/Sub subscriber on each of the first three nodes, for every sequence whose writes publish their numbers. */
 
 import { delay, SystemClock } from "../../../node/base/clock.ts";
 import type { Subscription } from "../checks/messages.ts";

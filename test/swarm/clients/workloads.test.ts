@@ -1,4 +1,4 @@
-/** The checks inside the workloads, against a server that sends scripted replies. */
+/** Tests the workloads' own consistency checks, mostly against a fake server that sends scripted replies. */
 
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";

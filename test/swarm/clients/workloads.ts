@@ -1,6 +1,6 @@
 /**
- * The ways to keep a sequence of numbers in a table, one row each. Every workload has the same model: a write appends a number
- * that is used once and returns the new length, and a read returns the last number. One checker therefore judges them all.
+ * Defines the workloads, which are different ways to store a sequence of numbers in a table. All follow the same model, so that
+ * one checker can verify them: a write appends a unique number and returns the new length, and a read returns the last number.
  */
 
 import { createHash } from "node:crypto";

@@ -1,4 +1,4 @@
-/** Three members of etcd, called `etcd-0` to `etcd-2`. Nothing restarts a member, so one that is killed stays down until `heal`. */
+/** An etcd cluster with the members `etcd-0` to `etcd-2`. A killed member stays down until `heal` restarts it. */
 
 import { present } from "../../../node/base/assert.ts";
 import { askEtcd } from "../../support/managers/etcd.ts";

@@ -28,7 +28,7 @@ export class MemoryWatch {
     });
   }
 
-  /** Each node's peak since the last call, as a share of the limit. */
+  /** Returns each node's peak memory use since the last call, as a fraction of its limit. */
   take(): ReadonlyMap<string, number> {
     const shares = this.#shares;
     this.#shares = new Map();

@@ -1,7 +1,7 @@
 /**
  * Detects when an overloaded test machine starves a process of CPU. To the process's peers that looks like an unplanned pause, so
- * the checks must tolerate the same effects as for the fault `pause`. Only the time spent waiting for a core counts, so a process
- * that blocks its own thread is not excused.
+ * the checks must tolerate the same effects as for the fault `pause`. Only time spent waiting for a core counts, so a process
+ * that blocks its own thread is not excused. If the sampler itself runs very late, all processes count as starved.
  */
 
 import { readFileSync } from "node:fs";
@@ -42,7 +42,9 @@ export class StarvationWatch {
     });
   }
 
-  /** The processes that were starved since the last call, each with the earliest time at which that may have begun. */
+  /**
+   * Returns the processes that were starved of CPU since the last call, each with the earliest time at which that may have begun.
+   */
   take(): { readonly name: string; readonly sinceMs: number }[] {
     const all = [...this.#starvedMs].map(([name, sinceMs]) => ({ name, sinceMs }));
     this.#starvedMs.clear();

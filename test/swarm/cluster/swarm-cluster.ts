@@ -317,7 +317,7 @@ export class SwarmCluster {
     return JSON.stringify([...assignments].filter(([id]) => tables.get(id)?.name === table));
   }
 
-  /** The commands in all lost-writes files, also in quarantined data. */
+  /** Returns the commands in all lost-writes files, including those in quarantined data directories. */
   readLostWrites(): string[][] {
     const quarantined = (path: string) => readdirSync(path).filter((name) => name.startsWith("retired-"));
     const paths = [...this.#disks.values()].map(({ path }) => path);

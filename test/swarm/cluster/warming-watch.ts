@@ -27,7 +27,7 @@ export class WarmingWatch {
   async take(cluster: SwarmCluster): Promise<Map<string, number>> {
     const mismatches = new Map<string, number>();
     for (const node of cluster.nodes) {
-      // The count is only printed, so a starved node that does not answer is no violation.
+      // Ignore a node that does not answer, because this count is only printed and not checked.
       const count = await readAccepted(node).catch(() => undefined);
       if (count !== undefined) this.#accepted.set(cluster.pidOf(node), count);
       const loggedCount = cluster.log(node).split(MISMATCH_TEXT).length - 1;

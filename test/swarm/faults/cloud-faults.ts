@@ -8,7 +8,7 @@ import type { Fault, Scene } from "./fault.ts";
  * How long a limit is held, in addition to the step's `lengthMs`. This exceeds the failure detection time and the loss window.
  */
 const HOLD_MS = 7000;
-/** How long a disk stalls. This is long enough for the node to lose the leadership of its slots. */
+/** How long a disk stalls. This is long enough for the node's slots to get other leaders. */
 const STALL_MS = 10_000;
 
 const end = ({ cluster }: Scene) => cluster.limits.lift();

@@ -21,7 +21,7 @@ async function loseMachine({ cluster, victim, hit }: Scene, etcd: "leader" | "fo
 }
 
 export const CONTROL_FAULTS = {
-  /** Nodes keep serving without the managers, etcd and the archiver. */
+  /** Kills the managers, etcd and the archiver. The nodes must keep serving without them. */
   "kill-control": { promise: () => UNDISTURBED, begin: (scene) => kill(scene, ...scene.cluster.control, ARCHIVER) },
   "kill-with-manager": {
     promise: (situation) => ({

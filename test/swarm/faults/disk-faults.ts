@@ -54,7 +54,7 @@ function flipBit(path: string, offset: number): void {
   writeFileSync(path, bytes, { flag: "r+" });
 }
 
-/** The offset of the last byte of the last entry with commands in a binlog segment; undefined if it has none. */
+/** Returns the offset of the last byte of the segment's last entry that holds commands, or undefined if it has no such entry. */
 function findLastEntryEnd(segment: Buffer): number | undefined {
   let last: number | undefined;
   for (let at = SEGMENT_HEADER_BYTES; at + RECORD_HEADER_BYTES < segment.length; ) {
@@ -161,7 +161,7 @@ export const DISK_FAULTS = {
       }
     },
   },
-  /** A node with a full disk must not keep the others from replacing a dead one. */
+  /** Fills one node's disk and then kills another node. The full disk must not prevent the failover. */
   "full-disk-and-kill": {
     errors: ["OOM", "MISCONF"],
     promise(situation) {
@@ -226,7 +226,7 @@ export const DISK_FAULTS = {
       cluster.switchOn([victim]);
       await scene.expect("answer to KEYS", () => listKeysProblems(scene));
       await scene.wait(scene.step.lengthMs);
-      // The manual offers no repair for a damaged only replica, so the test restores the bit itself.
+      // The manual offers no repair for a table without a second replica, so the test restores the bit itself.
       await cluster.end([victim], "SIGTERM");
       if (existsSync(path)) flipBit(path, offset);
     },

@@ -174,7 +174,7 @@ export const PROCESS_FAULTS = {
       await kill(scene, ...scene.others.slice(0, 1));
     },
   },
-  /** Cuts the link between two nodes. Both still reach all other processes, so either of them may lose its leaderships. */
+  /** Cuts the link between two nodes. Both still reach all other processes, so the slots of either node may fail over. */
   "cut-link": {
     promise: (situation) => whenNodeFails({ ...situation, isOnVictim: true }),
     begin({ cluster, victim, others: [other = ""], hit }) {

@@ -15,7 +15,7 @@ export const ERRAND_KEY = "b:{errand}";
 const LARGE_SIZES = [1_000_000, 4_000_000, 17_000_000];
 
 export interface CalmErrands {
-  /** The spec of the table that is created for the errands. */
+  /** The spec of the extra table that these errands (heavy writes) run in. */
   readonly spec: Spec;
   readonly names: readonly ErrandName[];
   readonly place: ErrandPlace;

@@ -1,6 +1,6 @@
 /**
- * Draws the faults of a seed. Pure. Free draws alone would rarely reach the situations in which replication is hardest, so every
- * seed has a degraded node, a failure of several nodes, and a failure in the middle of a table's reconfiguration.
+ * Draws the faults of a seed. Pure. Purely random draws would rarely reach the hardest cases for replication. Every seed
+ * therefore gets a degraded node, a failure of several nodes, and a failure in the middle of a table's reconfiguration.
  */
 
 import { present } from "../../../node/base/assert.ts";

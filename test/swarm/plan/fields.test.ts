@@ -1,4 +1,4 @@
-/** The generator must keep up with the schemas: a new field fails here until a row of fields.ts draws it. */
+/** Checks that the swarm's plans cover the CRD schemas. A new field fails these tests until fields.ts has a row that draws it. */
 
 import { expect, test } from "vitest";
 import { nodeOptions } from "../../../node/options/node-options.ts";
@@ -27,7 +27,7 @@ const NOT_EDITED: Readonly<Record<string, RegExp>> = {
     /^backup\.(addressingStyle|serverSideEncryption)\b/,
 };
 
-/** A pod template has no effect outside Kubernetes, and counts as one field. */
+/** Treats all paths below `podTemplate` as one field, because a pod template has no effect outside Kubernetes. */
 const shorten = (path: string) => path.replace(/podTemplate.*/, "podTemplate");
 
 function listSchemaLines(kind: string): readonly string[] {

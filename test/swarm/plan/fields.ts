@@ -149,7 +149,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "auth.adminSecretRef", share: 0.5, edits: 0, draw: () => ({ name: PASSWORDS.name, key: PASSWORDS.keys[0] }) },
   { path: "failover.mode", share: 0.25, draw: oneOf("Automatic", "Manual") },
   { path: "failover.detectionSeconds", share: 0.3, draw: oneOf(2, 3) },
-  // Only a cluster of six nodes can restart two together.
+  // A value above 1 matters only in a cluster of six nodes. Smaller clusters cannot restart two nodes together.
   { path: "update.maxUnavailable", share: 0.5, since: "0.4.0", draw: oneOf(1, 2, 10) },
   { path: "failover.replaceAfterSeconds", share: 0.4, since: "0.4.0", draw: oneOf(10, 10, 600) },
   { path: "placement.rebalance", share: 0.2, draw: oneOf("Automatic", "Manual") },
@@ -287,7 +287,7 @@ export function drawPromotion(dice: Dice, hasWrongClock: boolean): Spec {
   return { ...dice.pick<Spec>(moments), ...dice.maybe({ acceptLoss: true }, 0.2), ...dice.maybe({ expiries }, 0.4) };
 }
 
-/** `spec.restore` of the table that receives a restore. @param source the archived table, by its name in the cluster. */
+/** Draws `spec.restore` for the table that receives a restore. @param source the archived table's name in the cluster. */
 export function drawRestore(
   dice: Dice,
   source: string,

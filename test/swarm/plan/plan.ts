@@ -173,7 +173,7 @@ export function setupsOf({ setup, steps }: Pick<Plan, "setup" | "steps">): Setup
  */
 export type Stages = readonly [first: number, last: number];
 
-/** Returns the plan with only these stages and the warm-up. The cluster starts with the edits of the omitted earlier steps. */
+/** Shortens the plan to the warm-up and the given stages. The initial setup then includes the edits of the skipped steps. */
 export function keepStages(plan: Plan, [first, last]: Stages): Plan {
   const { restore, calmErrands, standby: _, ...rest } = plan;
   const skippedCount = Math.min(Math.max(0, first - 1), plan.steps.length);

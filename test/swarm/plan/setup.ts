@@ -1,4 +1,6 @@
-/** The specs of a cluster and its tables as a user writes them, their manifests, and the settings that follow from them. Pure. */
+/**
+ * The specs of a cluster and its tables, with functions that edit them, render their manifests and derive their settings. Pure.
+ */
 
 import { pikaCluster } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, pikaTable } from "../../../operator/api/v1alpha1/pika-table.ts";
@@ -9,7 +11,7 @@ export const ZONES = ["a", "b", "c"] as const;
 export const PASSWORDS = { name: "passwords", keys: ["first", "second"] } as const;
 /** The user that clients log in as. */
 export const USER = "app";
-/** The user with `readFrom: Local`. `USER` never has that, so its reads are still checked for staleness. */
+/** The user with `readFrom: Local`, whose reads may be stale. `USER` never has that setting, so its reads are still checked. */
 export const LOCAL_USER = "nearby";
 
 export type Spec = Readonly<Record<string, unknown>>;
@@ -163,7 +165,7 @@ function isValidTable(setup: Setup, table: string): boolean {
   const { replicas, minInSyncReplicas } = tableSettings(setup, table);
   const { nodeCount, hasZones, isLevelHeld } = clusterSettings(setup);
   const { priority = "Normal", quota, modules = [] } = parsed.data.spec;
-  // The swarm pins the feature level to 3, which lacks the features in the next three checks.
+  // A pinned cluster stays at feature level 3, which lacks the features that the next three lines test for.
   if (isLevelHeld && (priority !== "Normal" || quota?.maxConnections !== undefined || modules.length > 0)) return false;
   if (isLevelHeld && parsed.data.spec.users?.some(({ readFrom }) => readFrom === "Local")) return false;
   if (isLevelHeld && parsed.data.spec.keyCount === "Approximate") return false;
