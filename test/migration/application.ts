@@ -1,7 +1,7 @@
 /**
- * The application that keeps writing during a migration: counters, sessions whose short expiry is renewed, deletions,
- * collections and streams with consumer groups. It ignores errors, so it also runs while its server fails or is read-only.
- * Most keys change for a short time only, so that no later write repairs a change that the import has missed.
+ * Simulates an application that keeps writing during a migration. It uses counters, sessions whose short expiry is renewed,
+ * deletions, collections, and streams with consumer groups. It ignores errors, so it keeps running while its server is down or
+ * read-only. Most keys change only for a short time, so that no later write hides a change that the import missed.
  */
 
 import { Cluster, Redis } from "ioredis";
@@ -13,7 +13,7 @@ const clock = new SystemClock({ keepsAlive: true });
 const PAUSE_MS = 40;
 const SESSION_MS = 1500;
 const HOUR_MS = 3_600_000;
-/** A session, a cart and a stream each change for this many rounds. */
+/** Each session, cart and stream is written for this many rounds, and then left alone. */
 const ACTIVE_ROUNDS = 20;
 const OLD_KEY_COUNT = 500;
 
@@ -39,7 +39,7 @@ export class Application {
   #running: Promise<void> | undefined;
   #isStopping = false;
 
-  /** @param options.firstRound continues the work of another application, whose data the place has. */
+  /** @param options.firstRound the round to start at, to continue an earlier `Application` whose data is already there. */
   constructor(place: Place, { firstRound = 0, pauseMs = PAUSE_MS } = {}) {
     this.#clients = place.databases.map((database) => connectTo(place, database));
     this.#round = firstRound;
@@ -50,7 +50,7 @@ export class Application {
     return this.#round;
   }
 
-  /** The text of the last error that a command got. */
+  /** The message of the most recent error that any command received. */
   get lastError(): string {
     return `${this.#lastError}`;
   }
@@ -76,7 +76,7 @@ export class Application {
     this.#running = this.#run();
   }
 
-  /** Resolves after that many more rounds without an error. */
+  /** Resolves after `roundCount` more rounds have completed without an error. */
   async work(roundCount = 2 * ACTIVE_ROUNDS): Promise<void> {
     const goal = this.#cleanRoundCount + roundCount;
     await waitFor(() => this.#cleanRoundCount >= goal, { timeoutMs: 120_000 }).catch(() => {
@@ -84,7 +84,10 @@ export class Application {
     });
   }
 
-  /** Ends with a write to a consumer group of a stream that has no other change. Resolves when no write is in flight. */
+  /**
+   * Stops writing, and resolves when no write is in flight. The last write is an XREADGROUP on an otherwise unchanged stream,
+   * which tests that the import copies a change that affects only a consumer group.
+   */
   async stop(): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
@@ -110,17 +113,17 @@ export class Application {
     }
   }
 
-  /** One increment after the other, so that some arrive while the key is being copied. */
+  /** Increments a new key several times in sequence, so that some increments arrive while the import is copying that key. */
   async #count(client: Redis | Cluster, round: number): Promise<boolean> {
     for (let step = 0; step <= round % 6; step++)
       if (!(await this.#send(client, ["INCR", `burst:${round}`]))) return false;
     return true;
   }
 
-  /** Leaves some entries pending, and passes some to another consumer. */
+  /** Adds a stream entry and reads it in a group. Depending on the round, the entry is acknowledged, claimed, or left pending. */
   async #consume(client: Redis | Cluster, round: number): Promise<boolean> {
     const [key, id] = [`events:${Math.floor(round / ACTIVE_ROUNDS)}`, `${round + 1}-0`];
-    // The group exists in most rounds.
+    // Ignore the error, because the group already exists in most rounds.
     await client.call("XGROUP", "CREATE", key, "workers", "0", "MKSTREAM").catch(() => undefined);
     const endings: Command[] = [
       ["XACK", key, "workers", id],
@@ -135,7 +138,7 @@ export class Application {
     return (await Promise.all(commands.map((command) => this.#send(client, command)))).every(Boolean);
   }
 
-  /** Whether it succeeded. */
+  /** Sends a command, and returns whether it succeeded. */
   async #send(client: Redis | Cluster, [name, ...args]: Command): Promise<boolean> {
     try {
       await client.call(name, ...args);
@@ -155,7 +158,7 @@ function listCommands(round: number): Command[] {
     ["INCR", `counter:${round % 7}`],
     ["SET", `session:${round}`, `user-${round}`, "PX", SESSION_MS],
     ["PEXPIRE", `session:${round - ACTIVE_ROUNDS / 2}`, SESSION_MS],
-    // Half of the sessions are renewed for long in the end, and the others expire.
+    // A session's last renewal gives it an hour in every second round. The other sessions expire soon after.
     ["PEXPIRE", `session:${ending}`, ending % 2 === 0 ? HOUR_MS : SESSION_MS],
     ["HSET", "session:long", "seen", `r${round}`],
     ["PEXPIRE", "session:long", SESSION_MS],

@@ -2,7 +2,9 @@ import { expect, test } from "vitest";
 import { startRedis } from "../support/backup/import-bench.ts";
 import { listDifferences, readContents } from "./checker.ts";
 
-/** What both servers get, what only the target gets, and the line that this causes. */
+/**
+ * Each case has the commands for both servers, a command for the target only, and the difference that the checker must report.
+ */
 const CASES = [
   ["SET a 1", "DEL a", "missing 0 a"],
   ["PING", "SET b 1", "extra 0 b"],

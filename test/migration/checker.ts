@@ -1,18 +1,18 @@
 /**
- * Reads all data of two servers with ioredis, and lists the differences. It imports nothing from the product and uses no
- * DUMP, so a fault of the import or of `pika compare` cannot hide in it. Nobody may write while it reads.
+ * Reads all data of two servers with ioredis, and lists the differences. This checker imports nothing from the product and does
+ * not use DUMP, so it cannot share a bug with the import or with `pika compare`. No client may write while it reads.
  */
 
 import { isDeepStrictEqual } from "node:util";
 import { Redis } from "ioredis";
 
-/** A copied key lives longer by the time that its command waited, which includes a failover of the target. */
+/** How much later a copied key may expire. The copy gains the time that its write waited, which can include a target failover. */
 const MOST_EXTRA_LIFE_MS = 60_000;
-/** Servers read their clocks at different moments of a command. */
+/** How much earlier a copied key may expire, because the two servers read their clocks at different points of a command. */
 const MOST_LOST_LIFE_MS = 1000;
 
 export interface Place {
-  /** One URL for a server or a table, and one for each master of a Redis Cluster. */
+  /** A single URL for a server or a table. For a Redis Cluster, one URL for each master. */
   readonly urls: readonly string[];
   readonly databases: readonly number[];
 }
@@ -20,16 +20,19 @@ export interface Place {
 export interface Entry {
   readonly type: string;
   readonly value: unknown;
-  /** Of a stream: its consumer groups, with their consumers and pending entries. */
+  /** For a stream, its consumer groups with their consumers and pending entries. */
   readonly groups?: unknown;
   /** Infinity if the key does not expire. */
   readonly expiresAtMs: number;
 }
 
-/** By database and name, as in `0 counter:1`. */
+/** All keys of a server. Each map key is the database number and the Redis key, as in `0 counter:1`. */
 export type Contents = ReadonlyMap<string, Entry>;
 
-/** Each line begins with `missing`, `extra`, `value`, `groups` or `expiry`. Call it after both sides were read. */
+/**
+ * Returns one line for each difference, beginning with `missing`, `extra`, `value`, `groups` or `expiry`. Call it right after
+ * reading both sides, because it uses the current time to excuse keys that expire.
+ */
 export function listDifferences(source: Contents, target: Contents): string[] {
   const nowMs = Date.now();
   const lines: string[] = [];
@@ -73,7 +76,7 @@ export async function readContents({ urls, databases }: Place): Promise<Contents
   return contents;
 }
 
-/** Undefined if the key has expired meanwhile. */
+/** Reads one key. Returns undefined if the key has expired since it was listed. */
 async function readEntry(redis: Redis, key: Buffer): Promise<Entry | undefined> {
   const ask = async (command: string, ...args: (string | number | Buffer)[]) =>
     toText(await redis.callBuffer(command, ...args));
@@ -99,7 +102,7 @@ async function readEntry(redis: Redis, key: Buffer): Promise<Entry | undefined> 
   return { type, ...data, expiresAtMs: expiry === -1 ? Number.POSITIVE_INFINITY : expiry };
 }
 
-/** Leaves out the times of deliveries and consumers, and the figures of the server's own layout. */
+/** Extracts the comparable parts of XINFO STREAM FULL. Omits timestamps, and figures about the server's internal layout. */
 function describeStream(info: Record<string, unknown>): Pick<Entry, "value" | "groups"> {
   const groups = (info.groups as unknown[]).map(toRecord).map((group) => ({
     name: group.name,

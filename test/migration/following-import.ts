@@ -8,13 +8,13 @@ import { waitFor } from "../support/wait-for.ts";
 const PATIENCE_MS = 120_000;
 
 export interface FollowingOptions extends ProcessOptions {
-  /** For the state file. */
+  /** The directory for the import's state file. */
   readonly folder: string;
 }
 
 export interface Ending {
   readonly finishCode: number;
-  /** Undefined if the import still runs. */
+  /** The exit code or signal of the import process. Undefined if it is still running. */
   readonly importCode: number | string | undefined;
   readonly output: string;
 }
@@ -25,7 +25,7 @@ export class FollowingImport {
   #arguments: readonly string[];
   #process: PikaProcess;
 
-  /** @param args the source, the target and more options. */
+  /** @param args the source URL, the target URL, and any further flags. */
   constructor(args: readonly string[], options: FollowingOptions) {
     this.#options = options;
     this.#stateFile = ["--state-file", join(options.folder, "state.json")];
@@ -33,7 +33,7 @@ export class FollowingImport {
     this.#process = this.#start();
   }
 
-  /** Of the present process. */
+  /** The output of the current process, without that of processes before a restart. */
   get output(): string {
     return this.#process.output;
   }
@@ -42,12 +42,12 @@ export class FollowingImport {
     return this.#process.hasEnded;
   }
 
-  /** How many full passes the present process has begun. */
+  /** How many full passes (copies of all keys) the current process has begun. */
   get passCount(): number {
     return this.output.match(/^full pass \d+: /gm)?.length ?? 0;
   }
 
-  /** Resolves when the import has begun more than `passCount` passes, and says after the last that it is in sync. */
+  /** Resolves when the import has begun more than `passCount` full passes, and has printed "in sync" after the last one. */
   async inSync(passCount = 0): Promise<void> {
     const isInSync = () =>
       this.passCount > passCount && this.output.lastIndexOf("in sync:") > this.output.lastIndexOf("full pass ");
@@ -56,7 +56,7 @@ export class FollowingImport {
       throw new Error(`the import is not in sync; it said:\n${this.#process.lastOutput}`);
   }
 
-  /** Kills it with SIGKILL, and starts it again. */
+  /** Kills the import with SIGKILL, and starts it again with the same state file. */
   async restart(args = this.#arguments): Promise<void> {
     await this.kill();
     this.#arguments = args;

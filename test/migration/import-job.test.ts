@@ -1,4 +1,7 @@
-/** The Job of examples/import-job.yaml. An API server checks its fields in test/kube/examples.test.ts. */
+/**
+ * Tests the command line of the Job in examples/import-job.yaml. test/kube/examples.test.ts validates its fields
+ * on an API server.
+ */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

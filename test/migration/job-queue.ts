@@ -1,4 +1,4 @@
-/** A BullMQ queue with a producer and a worker. BullMQ comes from the applications of `make test-long PART=apps`. */
+/** Runs a BullMQ queue with a producer and a worker. BullMQ is loaded from the packages of `make test-long PART=apps`. */
 
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -31,13 +31,16 @@ interface BullMq {
 }
 
 export interface JobQueue {
-  /** Resolves when the worker has run that many more jobs. */
+  /** Resolves when the worker has run `jobCount` more jobs. */
   work(jobCount: number): Promise<void>;
-  /** Idempotent. */
+  /** Stops the producer and the worker. Calling it again has no effect. */
   stop(): Promise<void>;
 }
 
-/** Some jobs fail, some have a priority, and some are delayed beyond the test. Needs `install("javascript")`. */
+/**
+ * Starts the producer and the worker. Some jobs fail, some have a priority, and some are delayed until after the test
+ * ends. Call `install("javascript")` first.
+ */
 export function startJobQueue({ urls }: Place): JobQueue {
   const load = createRequire(join(folderOf("javascript"), "package.json"));
   const { Queue, Worker } = load("bullmq") as BullMq;

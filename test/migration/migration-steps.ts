@@ -1,4 +1,4 @@
-/** The step that begins each migration, and the check that ends it. */
+/** The setup and the final comparison that all migration tests share. */
 
 import { expect } from "vitest";
 import type { LocalClusterProcess } from "../support/processes/local-cluster.ts";
@@ -10,7 +10,7 @@ import type { FollowingImport } from "./following-import.ts";
 
 export const PATIENCE_MS = 120_000;
 
-/** Empties the table, for the next case. */
+/** Waits until the cluster is ready, and flushes the table for the next test. */
 export async function prepare(
   cluster: LocalClusterProcess,
   table: string,
@@ -24,19 +24,19 @@ export async function prepare(
 }
 
 export interface Comparison {
-  /** What the source has. */
+  /** The contents of the source. */
   readonly contents: Contents;
   readonly differences: readonly string[];
-  /** Of `pika compare`. */
+  /** The exit code of `pika compare`. */
   readonly compareCode: number;
   readonly output: string;
 }
 
-/** Runs `pika import finish`, which must succeed, and then the checker and `pika compare`. */
+/** Runs `pika import finish`, which must succeed. Then compares source and target with checker.ts and with `pika compare`. */
 export async function finishAndCompare(following: FollowingImport, source: Place, target: Place): Promise<Comparison> {
   const { output, ...codes } = await following.finish();
   expect(codes, output).toEqual({ finishCode: 0, importCode: 0 });
-  // A node that was killed may not listen yet.
+  // Retry the reads, because a node that was killed may not be listening again yet.
   const read = (place: Place) => waitFor(() => readContents(place), { timeoutMs: PATIENCE_MS });
   const [contents, copied] = await Promise.all([read(source), read(target)]);
   const differences = listDifferences(contents, copied);
@@ -44,10 +44,10 @@ export async function finishAndCompare(following: FollowingImport, source: Place
   return { contents, differences, compareCode: code, output: `${output}pika compare said:\n${stdout}${stderr}` };
 }
 
-/** Also fails if the application has not left every kind of key to compare. */
+/** Expects that neither comparison found a difference, and that the source had every kind of key that the application writes. */
 export function expectEqual({ contents, differences, compareCode, output }: Comparison): void {
   const shown = differences.slice(0, 20);
-  // The differences come first, because a run's summary leaves out the middle of a long message.
+  // Put the differences first, because the test run's summary omits the middle of a long message.
   const message = `the checker found ${JSON.stringify(shown)}, and pika compare exited with ${compareCode}\n${output}`;
   expect({ differences: shown, compareCode }, message).toEqual({ differences: [], compareCode: 0 });
   const kinds = new Set([...contents.keys()].map((name) => name.split(":")[0]));

@@ -1,6 +1,7 @@
 /**
- * Migrations under load and faults, with real processes: `make test-long PART=migration`. A full pass repairs every earlier mistake, so each
- * fault that the source does not announce has a case in which it comes last.
+ * Tests live migrations under load and faults, with real processes. Run it with `make test-long PART=migration`.
+ * A full pass of the import repairs every earlier mistake, and would hide a bug. Each fault that the source does not report to
+ * the import therefore has a test in which it is the last fault.
  */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -28,7 +29,7 @@ function writeManifest(isOrdersReadOnly = false): string {
   return cluster.writeManifest(cluster.manifestOf(spec, { orders, ranges }));
 }
 
-/** Resolves when that holds. */
+/** Sets `readOnly` of the table `orders`, and resolves when the change is in effect. */
 async function setOrdersReadOnly(isReadOnly: boolean): Promise<void> {
   await cluster.ready(PATIENCE_MS);
   expect(await cluster.apply(writeManifest(isReadOnly), ["--wait"])).toMatchObject({ code: 0 });
@@ -48,7 +49,10 @@ interface Writers {
   stop(): Promise<void>;
 }
 
-/** @param after the writers whose data the place has. Without them, it is filled first. */
+/**
+ * Starts the application and the job queue.
+ * @param after earlier writers whose data is already there. If it is absent, the initial data is written first.
+ */
 async function startWriters(place: Place, after?: Writers): Promise<Writers> {
   const application = new Application(place, { firstRound: after?.application.round ?? 0 });
   const jobs = startJobQueue(place);
@@ -71,7 +75,7 @@ interface Migration {
   readonly writers: Writers;
 }
 
-/** Follows the source into `orders` under load. `disturb` runs once the import is in sync. */
+/** Migrates the source into the table `orders` under load, and compares them. `disturb` runs once the import is in sync. */
 async function moveIn(source: Source, disturb: (migration: Migration) => Promise<void>, options?: ProcessOptions) {
   const table = await prepare(cluster, "orders", source.place.databases);
   const writers = await startWriters(source.place);
@@ -92,7 +96,10 @@ async function restart({ following, writers }: Migration): Promise<void> {
   await following.inSync();
 }
 
-/** The writers go on trying while the table is read-only. */
+/**
+ * Completes a migration out of `orders`: makes the table read-only, finishes the import and compares. The writers keep running,
+ * and must get READONLY errors.
+ */
 async function leaveTable({ following, writers }: Migration, table: Place, target: Place): Promise<void> {
   await writers.work();
   onTestFinished(() => setOrdersReadOnly(false));
@@ -120,7 +127,7 @@ describe("a live migration into a table and back", () => {
       });
       expectEqual(moved.comparison);
 
-      // The old server keeps its data, which become stale.
+      // Now migrate back. The old Redis still has its data, which becomes stale as the writers change the table.
       const writers = await startWriters(moved.table, moved.writers);
       await writers.work();
       const following = await follow([cluster.urlOf("orders"), redis.url, "--delete-extra"]);

@@ -1,4 +1,4 @@
-/** Bugs of the following import that `make test-long PART=migration` must find. */
+/** Bugs (mutants) to plant in `pika import --follow`. `make test-long PART=migration` must detect each of them. */
 
 import { present } from "../../node/base/assert.ts";
 import type { ProcessOptions } from "../support/processes/pika-process.ts";
@@ -7,17 +7,20 @@ import { type Patch, patchSources } from "../support/runner/source-patches.ts";
 
 interface Mutant {
   readonly patches: readonly Patch[];
-  /** A line of the checker that counts as finding it. */
+  /** Matches the line from `listDifferences` that counts as detecting this bug. */
   readonly foundBy: RegExp;
 }
 
-/** `finish` compares the last 2,000 keys, which in a short test are all. With more keys it would not see these bugs. */
+/**
+ * Disables the final comparison of `pika import finish`. It covers the last 2,000 keys, which are all keys in this short test.
+ * With a realistic number of keys, it would not catch the planted bugs.
+ */
 const WITHOUT_LAST_COMPARISON: Patch = {
   file: "migrate/import/settle/final-steps.ts",
   edits: [["unequal = found.differing;", ""]],
 };
 
-/** `finish` would also notice from the counts that keys are missing or extra. */
+/** Disables the comparison of key counts, by which `pika import finish` would also notice missing or extra keys. */
 const WITHOUT_COUNTS: Patch = {
   file: "migrate/import/follow/cutover.ts",
   edits: [["await compareCounts(deps)", "undefined"]],
@@ -50,12 +53,12 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
 };
 
-/** The mutant's sources, by URL. @throws if it does not fit the source. */
+/** Returns the mutant's patched source files, by URL. @throws if a patch no longer applies. */
 export function mutate(name: string): ReadonlyMap<string, string> {
   return patchSources(name, present(MUTANTS[name], `a mutant named ${name}`).patches);
 }
 
-/** Runs the program from its sources, with the bug. */
+/** Returns process options that run the program from its sources, with the named bug planted. */
 export function withMutant(name: string): ProcessOptions {
   const preload = new URL("plant-mutant.ts", import.meta.url);
   return { program: [PIKA_FROM_SOURCES], environment: { NODE_OPTIONS: `--import=${preload}`, MUTANT: name } };

@@ -1,6 +1,6 @@
 /**
- * The Redis servers that are migrated, and their faults. They end with the test. The import's user may call neither CONFIG
- * nor the commands of replication, as at a managed service.
+ * Starts the Redis servers that the tests migrate from, and injects their faults. The servers stop when the test ends. As on a
+ * managed Redis service, the import's user may not call CONFIG or the replication commands.
  */
 
 import { once } from "node:events";
@@ -17,11 +17,11 @@ const DATABASES = [0, 3];
 const SLOT_COUNT = 16_384;
 
 export interface Source {
-  /** What the application and the checker use. */
+  /** The addresses and databases that the application and the checker use. */
   readonly place: Place;
-  /** What the import uses. */
+  /** The URL that the import connects to, as the restricted user. */
   readonly url: string;
-  /** Closes the import's connections. A single server then stays out of its reach while `during` runs. */
+  /** Closes the import's connections, and then runs `during`. A non-cluster source refuses the import until `during` ends. */
   cutLink(during: () => Promise<void>): Promise<void>;
 }
 
@@ -44,7 +44,10 @@ function waitForInfo(server: TestEnd, command: readonly string[], text: string):
   return waitFor(async () => String(await server.ask(...command)).includes(text), { timeoutMs: 60_000, what: text });
 }
 
-/** An address that leads to a port. `leadTo` closes its connections, and with undefined it closes new ones too. */
+/**
+ * Starts a TCP proxy to the port `first`. `leadTo` closes all open connections and switches to another port. After
+ * `leadTo(undefined)`, the proxy closes every new connection.
+ */
 async function startAddress(first: number): Promise<{ port: number; leadTo(port: number | undefined): void }> {
   let port: number | undefined = first;
   const sockets = new Set<Socket>();
@@ -75,7 +78,7 @@ async function startAddress(first: number): Promise<{ port: number; leadTo(port:
 
 export interface SingleSource extends Source {
   swapDatabases(): Promise<void>;
-  /** Promotes a replica that lacks the writes made while `during` runs, and moves the addresses to it. */
+  /** Promotes a replica that lacks the writes made while `during` runs, and points the application and the import at it. */
   failOver(during: () => Promise<void>): Promise<void>;
 }
 
@@ -104,8 +107,8 @@ export async function startSingleSource(program: string): Promise<SingleSource> 
 
 export interface ClusterSource extends Source {
   /**
-   * Moves the first master's slots of these keys to the second, as `redis-cli --cluster reshard` does. It is one direction only,
-   * because quick moves in both can leave Redis's masters in lasting disagreement about a slot.
+   * Moves the hash slots of these keys from the first master to the second, as `redis-cli --cluster reshard` does. Slots move in
+   * one direction only, because quick moves in both directions can leave Redis's masters in permanent disagreement about a slot.
    */
   reshard(keys: readonly string[]): Promise<void>;
   /** Promotes the first master's replica. The old master stays up as its replica, so no connection is closed. */
@@ -128,7 +131,7 @@ async function waitForAgreement(masters: readonly TestEnd[]): Promise<void> {
   await waitFor(agree, { timeoutMs: 60_000, what: "the masters of the Redis Cluster to agree" });
 }
 
-/** Two masters, of which the first has a replica. */
+/** Starts a Redis Cluster with two masters. The first master has a replica. */
 export async function startClusterSource(): Promise<ClusterSource> {
   const start = async () => {
     const bus = `${await freePort()}`;

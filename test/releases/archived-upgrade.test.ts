@@ -1,7 +1,8 @@
 /**
- * A released cluster with a backup and a standby is upgraded, rolled back, upgraded again and raised to today's level, under load.
- * Its processes restart one at a time. The standby's cluster runs under `pika up`, and also takes the restores.
- * A redis-server gets the same values and edits, and is the model. The tests are the stages of one story.
+ * Starts a cluster of an old release, with a backup and a standby. Under load, the cluster is upgraded, rolled back, upgraded
+ * again, and raised to the current feature level. Its processes restart one at a time.
+ * The standby's cluster (`spare`) runs under `pika up`, and also receives the restores. A redis-server (`model`) gets the same
+ * writes, for comparison. The tests are consecutive stages of one scenario.
  */
 
 import { join } from "node:path";
@@ -23,13 +24,13 @@ import { levelOf, NEWEST_RELEASE } from "./releases.ts";
 import { largeValues, type SizedValue, valuesAtLimits } from "./sized-values.ts";
 import { type Digests, readDigests } from "./value-digests.ts";
 
-/** The newest release, and 0.5.0, whose values change their forms at level 6. */
+/** The releases to upgrade from: 0.5.0, whose values change their storage format at feature level 6, and the newest release. */
 const UPGRADED = ["1636d83f", NEWEST_RELEASE];
 const TABLES = ["default", "consistent"];
-/** With so few slots, `spec.restore` sends whole slots. */
+/** The slot count of the tables. It is low enough that `spec.restore` copies whole slots instead of single keys. */
 const SLOTS = 4;
 const PATIENCE = { timeout: 120_000, interval: 250 };
-/** The load checks its own keys, and the model does not have them. */
+/** Matches the keys of the background load. The load verifies them itself, and the reference Redis does not have them. */
 const LOAD_KEY = /^\{?w\d+:/;
 
 type Step = () => Promise<unknown>;
@@ -40,7 +41,7 @@ let spare: LocalClusterProcess;
 let model: RedisServer;
 let archiver: PikaProcess | undefined;
 let values: SizedValue[];
-/** The contents at each named backup, by `BACKUP TABLE`. */
+/** The contents of each table at each named backup. The map's keys are `<backup> <table>`. */
 let backups: Map<string, Digests>;
 let spareTables: Record<string, object>;
 let spareLevel: string;
@@ -66,7 +67,7 @@ function omit(digests: Digests, keys: RegExp): Digests {
 
 let writeCount = 0;
 
-/** Sends the commands to the model and to each table, at the next node, and expects the same replies. */
+/** Sends the commands to the reference Redis and to each table, and expects the same replies. Each call uses the next node. */
 async function write(commands: readonly Words[]): Promise<void> {
   const expected = (await model.exchange(commands)).map(String);
   const port = source.portOf(NAMES[writeCount++ % NAMES.length] as string);
@@ -81,7 +82,7 @@ function create(added: readonly SizedValue[]): Promise<void> {
   return write(added.flatMap(({ creation }) => creation));
 }
 
-/** Takes the steps under load, and edits the values after each. */
+/** Runs the steps under a background load, and edits all test values after each step. */
 async function load(steps: readonly Step[]): Promise<void> {
   const edit = (): Promise<void> => write(values.flatMap((value) => value.nextEdit()));
   const withEdits = steps.map((step) => () => step().then(edit));
@@ -91,7 +92,7 @@ async function load(steps: readonly Step[]): Promise<void> {
 async function restartArchiver(program: string): Promise<void> {
   await archiver?.stop();
   const cluster = ["--managers", source.manager.httpUrl, "--secret-file", source.secretFile];
-  // A second base copy would keep a restore from replaying the log of both versions.
+  // Schedule base copies only yearly. After a second base copy, a restore would not replay the log of both versions.
   const own = ["--url", spare.archiveUrl, "--schedule", "@yearly", "--host", "127.0.0.1", "--http-port", "0"];
   archiver = source.start([["backup", "run"], cluster, own], { program });
 }
@@ -107,14 +108,17 @@ async function restartSpare(program: string): Promise<void> {
   await spare.ready(PATIENCE.timeout);
 }
 
-/** The steps that change the program of every process. The standby's cluster comes first, as the manual says. */
+/** Returns the steps that restart every process with `program`. The standby's cluster goes first, as the manual requires. */
 function changeTo(program: string): Step[] {
   return [() => restartSpare(program), ...restartsWith(source, program), () => restartArchiver(program)];
 }
 
-/** Makes a named backup. Compares the tables with the model, their replicas with each other, and the standby with its source. */
+/**
+ * Creates a named backup. Then compares the tables with the reference Redis, their replicas with each other, and the
+ * standby with its source.
+ */
 async function checkAll(backup: string, level: number): Promise<void> {
-  // Without a later write, the standby takes 30 s to report that it has reached a moment.
+  // Write a key, because the standby of an idle table takes 30 s to report that it has caught up to a given time.
   const touch = (): Promise<unknown> => source.at("a", (redis) => redis.set("w0:touched", "1"));
   await touch();
   const nowMs = Date.now();
@@ -136,7 +140,7 @@ async function checkAll(backup: string, level: number): Promise<void> {
   expect(await readSpare("standby")).toEqual(backups.get(`${backup} default`));
 }
 
-/** Restores a table with the program of the standby's cluster. Other `slots` than the source's make it write key by key. */
+/** Restores a table in the standby's cluster and checks it. If `slots` differs from the source's, the restore goes key by key. */
 async function checkRestore(backup: string, table: string, slots: number): Promise<void> {
   const name = `restored-${Object.keys(spareTables).length}`;
   spareTables[name] = { slots, replicas: 1, restore: { url: spare.archiveUrl, table, backup } };
@@ -144,12 +148,12 @@ async function checkRestore(backup: string, table: string, slots: number): Promi
   expect(await readSpare(name)).toEqual(backups.get(`${backup} ${table}`));
 }
 
-/** Each row has the start of some keys, and the stored form for each size at the end of the story. */
+/** Each row has a key prefix, and the storage format that each value size must have at the end of the scenario. */
 type Forms = readonly (readonly [string, Record<string, string>])[];
 
 const TYPES = ["hash", "set", "zset", "list"];
 
-/** The forms of values that were created at level 6 or later. */
+/** Returns the expected storage formats of values that were created at feature level 6 or later. */
 function formsAtLevelSix(prefix: string): Forms {
   const bySize = { "2046 bytes": "short", "2047 bytes": "split", "16384 bytes": "split", "16385 bytes": "tree" };
   const byCount = { "256 elements": "split", "257 elements": "tree" };
@@ -159,7 +163,7 @@ function formsAtLevelSix(prefix: string): Forms {
   ];
 }
 
-/** The forms of values that were created at level 5. Only a write folds their trees. */
+/** The expected storage formats of values created at feature level 5. A small tree becomes a single record only when written. */
 const FORMS_FROM_LEVEL_FIVE: Forms = [
   ["released rising expiring-hash", { "2049 bytes": "tree" }],
   [
@@ -223,7 +227,8 @@ function describeStory(release: string): void {
       });
 
       test("is upgraded while its level is held", async () => {
-        // Today's program makes the base copy of the table `consistent`, which the release must restore later.
+        // Archive `consistent` only now, so that the current program writes the base copy that the old
+        // release must restore later.
         const archiveAll = (): Promise<void> => source.putCluster({ featureLevel: heldLevel, backup: {} });
         await load([...changeTo(PIKA), () => create(valuesAtLimits("upgraded")).then(archiveAll)]);
         await checkAll("upgraded", heldLevel);
@@ -257,13 +262,13 @@ function describeStory(release: string): void {
           await expect
             .poll(() => source.ask((client) => client.status()), PATIENCE)
             .toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
-          // A node accepts this command once it has learned of level 6, which changes the forms of values.
+          // Wait until each node knows of level 6, which changes the storage formats. Only then does it accept PKPATTERNMATCHDEL.
           for (const name of NAMES)
             await expect
               .poll(() => source.at(name, (redis) => redis.call("PKPATTERNMATCHDEL", "none")), PATIENCE)
               .toBe(0);
         };
-        // After the restarts, the nodes read the new forms from their disks.
+        // Restart at the end, so that the nodes must read the new storage formats back from disk.
         await load([raiseSpare, raiseSource, () => create(valuesAtLimits("raised")), ...restartsWith(source, PIKA)]);
         await checkAll("raised", MAX_FEATURE_LEVEL);
       });

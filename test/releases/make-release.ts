@@ -1,8 +1,10 @@
 /**
- * Makes `test/releases/COMMIT/`, which later versions are tested against, by running the program of that commit:
- *   node test/releases/make-release.ts COMMIT [SET …]
- * It needs etcd (`make test-tools`) and overwrites what is there. Examples, CRDs and the surface are always copied from the
- * commit. The set `none` makes no data.
+ * Creates the fixtures in `test/releases/COMMIT/`, which later versions are tested against, by running that commit's program.
+ *
+ * Usage: node test/releases/make-release.ts COMMIT [SET …]
+ *
+ * It needs etcd (`make test-tools`), and overwrites existing files. The commit's examples, CRDs and surface.txt are always
+ * copied. Each SET names a data set to create, and the default is all of them. The set `none` creates no data.
  */
 
 import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -36,7 +38,7 @@ function zstdFlags(level: number): string[] {
   return level >= 6 ? ["--compression", "zstd"] : [];
 }
 
-/** Runs `make` over a cluster's directory of its own, and keeps what that leaves there. */
+/** Runs `make` on a new cluster in its own directory, and packs the resulting directory into `file`. */
 async function keep(file: string, make: (cluster: ProcessCluster) => Promise<ReleaseContents>) {
   const cluster = new ProcessCluster();
   try {
@@ -46,7 +48,7 @@ async function keep(file: string, make: (cluster: ProcessCluster) => Promise<Rel
   }
 }
 
-/** A node on its own: a first life that ends in order, and a second one that ends by `end`. */
+/** Fills a standalone node in two runs. The first run ends with SIGTERM, and the second with the signal `end`. */
 async function fillAlone(cluster: ProcessCluster, { program, level }: Release, end: End) {
   const withRedis = async <T>(use: (redis: Redis) => Promise<T>): Promise<T> => {
     await cluster.startAlone({ program, flags: zstdFlags(level) });
@@ -63,7 +65,8 @@ async function fillAlone(cluster: ProcessCluster, { program, level }: Release, e
     if (level >= 5) await writeBufferedHash(redis, "second");
     if (level >= 3) await writeUsers(redis, "default");
     const contents = await readAlone(redis, level);
-    // The reading outlasts a flush. The same edits again give the same value, and are in the log alone.
+    // Reading the contents takes long enough for a flush to the database. Repeat some edits, which leaves the values unchanged,
+    // so that the binlog ends with entries that are not in the database yet.
     if (level >= 4) await writeLevelledEdits(redis, EDITED_KEY);
     if (level >= 5) {
       await writeStagedPages(redis);
@@ -75,7 +78,10 @@ async function fillAlone(cluster: ProcessCluster, { program, level }: Release, e
   return contents;
 }
 
-/** The same with three nodes and several tables. @param store where the manager keeps its metadata; undefined: beside them */
+/**
+ * Like `fillAlone`, but for three nodes and several tables.
+ * @param how.store the manager's flags for its metadata store. By default, the metadata is stored next to the nodes' data.
+ */
 async function fillCluster(
   cluster: ProcessCluster,
   { program, level }: Release,
@@ -97,7 +103,7 @@ async function fillCluster(
   };
   await start();
   await cluster.putCluster();
-  // A table redirects only after the writes, because its leader may move between them.
+  // Enable `clientRouting: Redirect` only after the writes, because the table's leader may move while they run.
   for (const [name, { clientRouting: _, ...spec }] of Object.entries(tables)) {
     await cluster.ask((client) => client.putTable(name, putTableRequest(spec)));
   }
@@ -114,14 +120,14 @@ async function fillCluster(
   for (const [name, spec] of Object.entries(tables).filter(([, { clientRouting }]) => clientRouting)) {
     await cluster.ask((client) => client.putTable(name, { ...putTableRequest(spec), generation: 2 }));
   }
-  // Followers have everything then, whoever leads later.
+  // Wait until the followers have all writes, so that it does not matter which replica leads later.
   await cluster.whenReady(NODES.length);
   const contents = await readCluster(cluster, level);
   await cluster.end(how.end);
   return contents;
 }
 
-/** A cluster whose metadata are in etcd, and leave it as `etcd.json`. */
+/** Fills a cluster that keeps its metadata in etcd, and exports that metadata to `etcd.json`. */
 async function fillWithEtcd(cluster: ProcessCluster, release: Release) {
   if (!hasEtcd()) throw new Error("its metadata in etcd cannot be made");
   const etcd = await startEtcd();
@@ -134,7 +140,7 @@ async function fillWithEtcd(cluster: ProcessCluster, release: Release) {
   }
 }
 
-/** What is kept, and who makes it. */
+/** The data sets that are stored for a release, each with the function that creates it. */
 const SETS: Readonly<Record<string, (cluster: ProcessCluster, release: Release) => Promise<ReleaseContents>>> = {
   "alone-stopped": (cluster, release) => fillAlone(cluster, release, "SIGTERM"),
   "alone-killed": (cluster, release) => fillAlone(cluster, release, "SIGKILL"),
@@ -142,9 +148,9 @@ const SETS: Readonly<Record<string, (cluster: ProcessCluster, release: Release) 
   "cluster-killed": fillWithEtcd,
 };
 
-/** Releases up to 0.2.0 did not list their conditions and reasons, so these are read from the commit's source. */
+/** Stores the commit's surface.txt. Up to 0.2.0, it lacks conditions and reasons, so those are read from the commit's source. */
 function keepSurface(copy: ProgramCopy, file: string): void {
-  // Releases up to 0.5.0 kept the list in the manual.
+  // Releases up to 0.5.0 have surface.txt in docs/reference.
   const own = ["test/releases", "docs/reference"].map((folder) => copy.path(`${folder}/surface.txt`)).find(existsSync);
   const listed = readFileSync(own ?? file, "utf8")
     .trimEnd()
@@ -153,7 +159,7 @@ function keepSurface(copy: ProgramCopy, file: string): void {
   writeFileSync(file, `${[...listed, ...added].sort().join("\n")}\n`);
 }
 
-/** All versions of formats that the commit knows. Its surface has only those that a new node and a new manager write. */
+/** Writes formats.txt, with all format versions that the commit knows. surface.txt has only those that a new cluster writes. */
 function keepFormats(copy: ProgramCopy, target: string): void {
   const page = copy.path("docs/formats/README.md");
   const documented = existsSync(page) ? [...readFormatRows(readFileSync(page, "utf8")).keys()] : [];
@@ -170,7 +176,7 @@ async function main(commit: string, wanted: readonly string[]): Promise<void> {
     await copy.bundle();
     const { program } = copy;
     cpSync(copy.path("examples"), join(target, "examples"), { recursive: true });
-    // The definitions are links into the chart, and a release keeps their contents.
+    // The CRD files are symlinks into the chart, so copy their contents and not the links.
     mkdirSync(join(target, "crds"), { recursive: true });
     for (const name of readdirSync(copy.path("crds")))
       copyFileSync(copy.path(`crds/${name}`), join(target, "crds", name));

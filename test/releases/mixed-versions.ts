@@ -1,6 +1,6 @@
 /**
- * While a cluster is upgraded one process at a time, programs of two versions work together: a released commit's and
- * today's, as managers and as nodes, in both directions.
+ * Tests that a released version and the current one work together in one cluster, as they must during a rolling upgrade. Each
+ * version runs as a manager and as a node, and the nodes forward and replicate in both directions.
  */
 
 import type { Redis } from "ioredis";
@@ -29,13 +29,13 @@ const KEYS = Array.from({ length: 200 }, (_, i) => `key ${i}`);
 const LARGE = "x".repeat(3_000_000);
 const NODES = ["old", "new"] as const;
 export const NAMES = ["a", "b", "c"];
-/** Level 1 cannot be held. */
+/** The releases for which a rollback is tested. The first release is excluded, because feature level 1 cannot be pinned. */
 const ROLLED_BACK = RELEASES.slice(1);
 
-/** Each node asks for what the other one leads: reads, writes, transactions, watches, waiting for data, large values. */
+/** Checks that each node forwards to the other: reads, writes, transactions, WATCH, blocking pops and large values. */
 async function checkForwarding(cluster: ProcessCluster, round: string): Promise<void> {
   const [one, other] = NODES.map((name) => cluster.client(name)) as [Redis, Redis];
-  // Two slots of each leader.
+  // Pick two keys in slots that each node leads.
   const keys = (await Promise.all(NODES.map((name) => keysLedBy(cluster, name)))).flatMap((led) => led.slice(0, 2));
   expect(keys.length).toBeGreaterThanOrEqual(round === "all new" ? 2 : 4);
   try {
@@ -47,7 +47,7 @@ async function checkForwarding(cluster: ProcessCluster, round: string): Promise<
       expect(await reader.mget(KEYS)).toEqual(KEYS.map((key) => `${key}, ${round}`));
       for (const key of keys) await checkKey(writer, reader, `{${key}} ${round}`);
     }
-    // Both versions lead, and both follow. A node that has just restarted may not have its leaders back yet.
+    // Each version must both lead and follow. Skip that in the last round, where the restarted node may not lead any slot yet.
     for (const redis of round === "all new" ? [] : [one, other]) {
       expect(await redis.info("replication")).toMatch(/^led_replicas:[1-9]/m);
       expect(await redis.info("replication")).toMatch(/^following:[1-9]/m);
@@ -74,7 +74,7 @@ async function checkKey(writer: Redis, reader: Redis, key: string): Promise<void
   expect(await reader.unlink(`${key} large`, `${key} list`)).toBe(2);
 }
 
-/** What the old node could neither run nor replay is refused by the new one. */
+/** Checks that the new node refuses commands that the old node could neither run nor replay. */
 async function checkNewCommandsWait(cluster: ProcessCluster): Promise<void> {
   const redis = cluster.client("new");
   for (const line of ["EVAL return 0", "XADD s * f v", "PUBLISH channel text", "SELECT 1", "CLIENT TRACKING ON"]) {
@@ -95,21 +95,27 @@ function putFields(cluster: ProcessCluster, fields: Partial<TableSpec>): Promise
   return cluster.putTable("default", { ...LOADED_TABLE, ...fields });
 }
 
-/** A released manager would erase them, and a released node would ignore them or refuse the topology. */
+/**
+ * Checks that the table fields of feature level 3 are refused. An old manager would erase them, and an old node would ignore them
+ * or reject the topology.
+ */
 async function checkNewFieldsWait(cluster: ProcessCluster): Promise<void> {
   for (const [field, value] of Object.entries(LEVEL_THREE_FIELDS))
     await expect(putFields(cluster, { [field]: value })).rejects.toThrow(`${field} needs feature level 3`);
   await checkRangesWait(cluster);
 }
 
-/** Two ranges would pass for two hashed slots at a manager that drops `splitKeys`. */
+/** Checks that a Range table is refused. An old manager would drop `splitKeys`, and treat the two ranges as two hash slots. */
 async function checkRangesWait(cluster: ProcessCluster): Promise<void> {
   const refusal = "distribution needs feature level 3";
   await expect(cluster.putTable("ranges", { slots: 2, splitKeys: ["g"] })).rejects.toThrow(refusal);
   await expect(cluster.ask((client) => client.table("ranges"))).rejects.toMatchObject({ code: "NotFound" });
 }
 
-/** Beside a node before 0.6.0, a combined password works at today's node, and both nodes refuse a deletion by pattern. */
+/**
+ * In a cluster with a node older than 0.6.0, checks that both nodes refuse PKPATTERNMATCHDEL, and that the current node
+ * accepts a combined password (`pika~<login>~<password>`).
+ */
 async function checkLevelSixCommands(cluster: ProcessCluster): Promise<void> {
   const [old, today] = NODES.map((name) => cluster.client(name)) as [Redis, Redis];
   await expect(old.call("PKPATTERNMATCHDEL", "*")).rejects.toThrow(/unknown command|not supported/);
@@ -121,7 +127,10 @@ async function checkLevelSixCommands(cluster: ProcessCluster): Promise<void> {
   expect(await today.exists(KEYS)).toBe(KEYS.length);
 }
 
-/** A node before 0.6.0 would ignore `readFrom`, and could not parse a rule that names the new command. */
+/**
+ * Checks that users that need feature level 6 are refused. A node older than 0.6.0 would ignore `readFrom`, and could not parse
+ * an ACL rule that names PKPATTERNMATCHDEL.
+ */
 async function checkLevelSixUsersWait(cluster: ProcessCluster): Promise<void> {
   for (const fields of [{ rules: "+get ~*", readFrom: "Local" }, { rules: "+pkpatternmatchdel ~*" }] as const) {
     const users = [{ name: "web", passwordHashes: [sha256("pw")], ...fields }];
@@ -129,7 +138,7 @@ async function checkLevelSixUsersWait(cluster: ProcessCluster): Promise<void> {
   }
 }
 
-/** In this environment, a manager raises the level after two healthy seconds. */
+/** Environment variables that make a manager raise the feature level after the cluster has been healthy for only two seconds. */
 export const HASTY_LEVEL = {
   NODE_OPTIONS: `--import=${new URL("../support/processes/hasty-level.ts", import.meta.url)}`,
 };
@@ -142,7 +151,7 @@ function load(cluster: ProcessCluster, tables: readonly string[], steps: readonl
   return underLoad(cluster, steps, { pauseMs: 40, tables });
 }
 
-/** The tables that are written in a cluster of this level. */
+/** Returns the tables that the load writes to in a cluster of this feature level. */
 function tablesAt(level: number): string[] {
   return level >= 3 ? ["default", "consistent"] : ["default"];
 }
@@ -163,8 +172,8 @@ export function restartsWith(cluster: ProcessCluster, program: string): (() => P
 }
 
 /**
- * Checks the JSON edits of the last call, and repeats them in every slot. Restarts between the calls move the leaders, so a
- * follower's replay is read too, whichever release it runs.
+ * Checks the JSON documents that the previous call edited, and then repeats the edits in every slot. Restarts between the calls
+ * move the leaders, so this also reads values that a follower of either version produced by replaying the log.
  */
 async function checkLevelledEdits(cluster: ProcessCluster, level: number, { isFirst = false } = {}): Promise<void> {
   const keys = SLOT_KEYS.map((key) => `{${key}} edited`);
@@ -180,14 +189,14 @@ async function checkLevelledEdits(cluster: ProcessCluster, level: number, { isFi
 }
 
 /**
- * Upgrades under load while the level is held, and rolls back under load. The released program must read all that today's has
- * written. In the end the cluster runs today's program, and its level may rise.
+ * Upgrades under load while the feature level is pinned, and then rolls back under load. The old release must read everything
+ * that the current version wrote. At the end, the cluster runs the current version and its level is no longer pinned.
  */
 async function checkRollback(cluster: ProcessCluster, released: string, level: number): Promise<void> {
   const tables = tablesAt(level);
   const readSamples = async () => {
     const contents = await cluster.at("a", (redis) => readAlone(redis, level));
-    // The load's own lists go on growing.
+    // Leave out the lists of the background load, because they keep growing.
     return comparable(contents).map((table) => ({
       ...table,
       keys: table.keys.filter(({ key }) => !/^w\d+:/.test(key)),
@@ -213,7 +222,9 @@ async function checkRollback(cluster: ProcessCluster, released: string, level: n
   await cluster.bringBack(...NAMES);
 }
 
-/** A cluster of the release is upgraded under load, rises to today's level, and then outlives a node. */
+/**
+ * Upgrades a cluster of the release under load, waits until its feature level rises, and checks that it survives a killed node.
+ */
 async function checkUpgrade(released: string, release: string): Promise<void> {
   const releasedLevel = levelOf(release);
   const cluster = new ProcessCluster();
@@ -228,11 +239,12 @@ async function checkUpgrade(released: string, release: string): Promise<void> {
     await restart();
   });
   const rise = () => expect.poll(level, { timeout: 60_000 }).toBe(MAX_FEATURE_LEVEL);
-  // At level 1 a node's slots wait for its restart, and commands may fail meanwhile.
+  // A cluster at feature level 1 is only upgraded. Its slots are unavailable while their node restarts, so commands may fail.
   if (!ROLLED_BACK.includes(release)) await load(cluster, tables, [...upgrades, rise]);
   else await checkRollback(cluster, released, releasedLevel).then(() => load(cluster, tables, [rise]));
   await cluster.whenReady();
-  // A node that dies before it has confirmed the first lease rules could restart without them, so it cannot be replaced.
+  // Wait until all nodes have confirmed the first lease rules before killing one. A node that dies earlier could restart without
+  // those rules, so it could not be replaced as a leader.
   const leases = async () => (await cluster.ask((client) => client.topology())).leases;
   await expect.poll(leases, { timeout: 60_000 }).toSatisfy((rules) => rules && rules.formerGranters === undefined);
   await putFields(cluster, LEVEL_THREE_FIELDS);
@@ -267,7 +279,7 @@ export function describeMixedVersions(release: string): void {
       const redis = cluster.client("old");
       await Promise.all(SLOT_KEYS.map((key) => redis.rpush(`{${key}} copied`, ...KEYS)));
       redis.disconnect();
-      // Each slot gets its follower by a snapshot now, one way and the other.
+      // Adding a replica now sends a snapshot of each slot, both from the old node to the new one and the other way round.
       await cluster.putTable("default", LOADED_TABLE);
       await cluster.whenReady(NODES.length);
       await checkForwarding(cluster, "old manager");

@@ -1,4 +1,6 @@
-/** The clusters, archives and standbys of released versions that CI has no time for. */
+/**
+ * Tests the clusters, archives and standbys of the releases that CI skips for lack of time. The nightly run includes this file.
+ */
 
 import { describeMixedVersions } from "./mixed-versions.ts";
 import { describeReleasedArchive } from "./released-archives.ts";

@@ -1,4 +1,4 @@
-/** A copy of what a release left, for one test: opened by today's program, compared, changed, and removed at its end. */
+/** Unpacks a release's stored data set into a temporary directory, so that one test can open, compare and change it. */
 
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,13 +11,13 @@ import { type KeyContents, readKey } from "./table-contents.ts";
 
 export class OpenedRelease {
   readonly directory = mkdtempSync(join(tmpdir(), "pika-released-"));
-  /** What the release itself said is in it. */
+  /** The data set's contents, as the release's own program read them when the set was created. */
   readonly contents: ReleaseContents;
   readonly cluster: ProcessCluster;
   /** The release's feature level. */
   readonly level: number;
 
-  /** @param set the name of the archive: `alone-killed` */
+  /** @param set the name of the data set, such as `alone-killed`. */
   constructor(release: string, set: string) {
     this.contents = unpackSet(releasePath(release, `${set}.tar.br`), this.directory);
     this.level = levelOf(release);
@@ -29,23 +29,26 @@ export class OpenedRelease {
   }
 }
 
-/** What has to be the same: a later version may write another payload for DUMP, as long as it takes the old one. */
+/**
+ * Returns the parts of the contents that must be equal across versions. DUMP payloads are left out, because a later version may
+ * write different ones as long as it can restore the old ones.
+ */
 export function comparable({ tables, libraries, users }: ReleaseContents) {
   return Object.entries(tables).map(([name, keys]) => ({
     name,
     keys: keys.map(({ dump: _, ...rest }) => rest),
     libraries: libraries?.[name] ?? [],
-    // ACL LIST names each command that a table's login may not run, and no release before 0.4.0 had COMPACT.
+    // Ignore `-compact`. ACL LIST names each command that a table's login may not run, and COMPACT is new in 0.4.0.
     users: (users?.[name] ?? []).map((line) => line.replace(" -compact", "")),
   }));
 }
 
-/** What has to be the same in a copy of the keys in another table. */
+/** Returns the parts of the keys that must be equal in a copy in another table, without any order that depends on the table. */
 export function unorderedKeys(keys: readonly KeyContents[] = []): Record<string, object> {
   return Object.fromEntries(keys.map(unordered));
 }
 
-/** Another hash seed orders keys, fields and members differently. */
+/** Sorts hash fields and set members, because their order depends on the table's hash seed. */
 function unordered({ key, database, type, expiresMs, value, decoded, fieldExpiries }: KeyContents): [string, object] {
   const parts = [value].flat();
   const elements =
@@ -55,7 +58,7 @@ function unordered({ key, database, type, expiresMs, value, decoded, fieldExpiri
   return [`${database ?? 0} ${key}`, { type, expiresMs, fieldExpiries, decoded, value: sorted }];
 }
 
-/** What is added to a value of each type. */
+/** For each data type, a command that adds something to a value. The key is inserted after the command's name. */
 const ADDITIONS: Readonly<Record<string, readonly [command: string, ...string[]]>> = {
   string: ["APPEND", "more"],
   list: ["RPUSH", "more"],
@@ -67,7 +70,7 @@ const ADDITIONS: Readonly<Record<string, readonly [command: string, ...string[]]
   "MBbloom--": ["BF.ADD", "more"],
 };
 
-/** Adds to each value, and restores each payload of DUMP. @throws Error where one gives another value. */
+/** Modifies every key, and runs RESTORE on each stored DUMP payload. @throws Error if a payload restores to a different value. */
 export async function change(redis: Redis, keys: readonly KeyContents[], level: number): Promise<void> {
   for (const { key, database = 0, type, value, dump, fieldExpiries } of keys) {
     await redis.select(database);
@@ -75,7 +78,7 @@ export async function change(redis: Redis, keys: readonly KeyContents[], level: 
     await redis.call(command, [Buffer.from(key, "latin1"), ...rest]);
     await redis.call("RESTORE", ["restored", "0", Buffer.from(dump, "latin1"), "REPLACE"]);
     const restored = await readKey(redis, Buffer.from("restored"), level);
-    // A hash or a set lists its elements in another order once it was restored.
+    // Sort before comparing, because a restored hash or set lists its elements in a different order.
     const sorted = (one: KeyContents["value"]) => JSON.stringify([one].flat().toSorted());
     const hasExpiries = `${restored.fieldExpiries}` === `${fieldExpiries}`;
     if (restored.type !== type || sorted(restored.value) !== sorted(value) || !hasExpiries) {

@@ -1,4 +1,4 @@
-/** The program as a commit had it, in a directory of its own, with the packages of its own lock file. */
+/** Extracts the program of a given commit into a temporary directory, with the packages from that commit's lock file. */
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
@@ -10,7 +10,7 @@ import { canRun } from "../support/not-run.ts";
 import { ROOT } from "../support/processes/program.ts";
 import { providePackages } from "./released-packages.ts";
 
-/** Whether the commit can be had here. Throws under CI=true where it cannot. @param what the tests that want it. */
+/** Whether this clone has the commit. With CI=true, a missing commit throws. @param what names the tests that need the commit. */
 export function hasCommit(commit: string, what: string): boolean {
   const isThere =
     spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT, stdio: "ignore" }).status === 0;
@@ -28,7 +28,7 @@ export async function bundleProgram(root: string, dist: string): Promise<void> {
 export class ProgramCopy {
   readonly #directory = mkdtempSync(join(tmpdir(), "pika-program-"));
 
-  /** @param paths of the commit that are wanted, beside the program. */
+  /** @param paths further files and folders to extract from the commit, in addition to the program. */
   constructor(commit: string, paths: readonly string[] = []) {
     const archive = join(this.#directory, "program.tar");
     // Older releases lack some of the folders.
@@ -41,14 +41,14 @@ export class ProgramCopy {
     symlinkSync(providePackages(commit), join(this.#directory, "node_modules"));
   }
 
-  /** Makes `program` run a bundle without the console's page. It starts several times as fast as the sources. */
+  /** Bundles the sources, without the console's web page. `program` then starts several times as fast. */
   async bundle(): Promise<void> {
     await bundleProgram(this.#directory, this.path("dist"));
-    // The launcher prefers the sources.
+    // Remove the source entry point, because bin/pika would run it instead of the bundle.
     rmSync(this.path("bin/pika-start.ts"));
   }
 
-  /** What is called to run it. */
+  /** The path of this copy's `bin/pika` executable. */
   get program(): string {
     return join(this.#directory, "bin/pika");
   }

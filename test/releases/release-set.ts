@@ -1,7 +1,7 @@
 /**
- * A released commit's data as they are kept: `NAME.tar.br` with the directories that its processes left, and
- * `contents.json`, what the same processes had said is in them (ReleaseContents).
- * Left out is what each start makes anew: the lock of a process and the reserve for a full disk.
+ * Packs and unpacks the stored data sets of a release. `NAME.tar.br` has the directories that the release's processes left
+ * behind. It also has `contents.json`, with the data that those processes returned to clients (`ReleaseContents`).
+ * Files that every start recreates are left out, such as lock files and the space reserved for a full disk.
  */
 
 import { execFileSync } from "node:child_process";
@@ -21,10 +21,10 @@ const PASSWORD_HASH = "f3c861bac0dd0cc0db35cc0d19fb3945dd72fd5d28b62a5e2c1e9a9d3
 
 export const NODES = ["node-0", "node-1", "node-2"];
 
-/** Of an archive before it is compressed. */
+/** The maximum size of a tar archive before compression. */
 const MAX_BYTES = 256 * 1024 * 1024;
 
-/** The tables of a cluster's data: without a password and with one, spread and in one slot, forwarding and redirecting. */
+/** The sample cluster's tables. They cover a password or none, one slot or many, and forwarding or redirecting. */
 const TABLES: Readonly<Record<string, Partial<TableSpec>>> = {
   default: {},
   orders: { slots: 16, replicas: 2, passwordHashes: [PASSWORD_HASH] },
@@ -74,7 +74,7 @@ export function tablesAt(level: number): typeof TABLES {
   };
 }
 
-/** What managers say of the cluster that has to stay as it is. */
+/** The managers' description of the cluster, which must be the same after an upgrade. */
 export interface ClusterFacts {
   readonly cluster: object;
   readonly tables: readonly object[];
@@ -87,11 +87,11 @@ export interface ReleaseContents {
   readonly libraries?: Readonly<Record<string, readonly string[]>>;
   /** ACL LIST of each table. Absent in the sets before 0.3.0. */
   readonly users?: Readonly<Record<string, readonly string[]>>;
-  /** Absent for a node on its own. */
+  /** The managers' description of the cluster. Absent for a standalone node. */
   readonly facts?: ClusterFacts;
 }
 
-/** A connection for all commands of a table of the cluster. */
+/** Connects to a table. For the table that redirects, it connects to the leader of its only slot. */
 export async function connectTable(cluster: ProcessCluster, table: string): Promise<Redis> {
   const user = table === "default" ? {} : { username: table, password: PASSWORD };
   const open = (port: number) => new Redis({ host: "127.0.0.1", port, ...user, maxRetriesPerRequest: 0 });
@@ -106,7 +106,10 @@ export async function connectTable(cluster: ProcessCluster, table: string): Prom
   return open(port);
 }
 
-/** What a running cluster holds, by default in all tables. @param level the feature level of the release that made it. */
+/**
+ * Reads the contents of a running cluster, by default of all tables.
+ * @param level the feature level of the release that created the data.
+ */
 export async function readCluster(
   cluster: ProcessCluster,
   level: number,
@@ -122,14 +125,14 @@ export async function readCluster(
       libraries[name] = await readLibraries(redis, level);
       users[name] = await readUsers(redis, level);
     } catch (error) {
-      // The manager spreads the leaders some time after a start, and a Redirect table then names its new one.
+      // Retry after MOVED. The manager balances the leaders some time after a start, which can move a Redirect table's leader.
       if (triesLeft === 0 || !(error as Error).message.startsWith("MOVED ")) throw error;
       await read(name, triesLeft - 1);
     } finally {
       redis.disconnect();
     }
   };
-  // The tables are read at the same time, and listed in the given order.
+  // Create the entries first, so that they stay in the given order although the tables are read concurrently.
   for (const name of names) tables[name] = [];
   await Promise.all(names.map((name) => read(name, 3)));
   return { tables, libraries, users, facts: await readFacts(cluster) };
@@ -162,12 +165,12 @@ async function readFacts(cluster: ProcessCluster): Promise<ClusterFacts> {
   });
 }
 
-/** @param directory what is to be kept, where no process runs. */
+/** Packs a directory and its expected contents into `file`. No process may be using the directory. */
 export function packSet(directory: string, contents: ReleaseContents, file: string): void {
   writeFileSync(join(directory, "contents.json"), JSON.stringify(contents));
   const left = ["lock", "reserve", "LOCK", "LOG", "LOG.old"].map((name) => `--exclude=${name}`);
   const archive = execFileSync("tar", ["-c", "-C", directory, ...left, "--sort=name", "."], { maxBuffer: MAX_BYTES });
-  // A window over the whole: nodes hold the same data.
+  // Use the largest compression window, because the nodes' directories hold the same data.
   const params = {
     [constants.BROTLI_PARAM_QUALITY]: 9,
     [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS,
@@ -175,7 +178,7 @@ export function packSet(directory: string, contents: ReleaseContents, file: stri
   writeFileSync(file, brotliCompressSync(archive, { params }));
 }
 
-/** Puts a copy into an empty directory. */
+/** Unpacks a data set into an empty directory, and returns its expected contents. */
 export function unpackSet(file: string, directory: string): ReleaseContents {
   mkdirSync(directory, { recursive: true });
   execFileSync("tar", ["-x", "-C", directory], { input: brotliDecompressSync(readFileSync(file)) });

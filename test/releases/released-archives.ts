@@ -1,4 +1,4 @@
-/** The backup archives that released commits made: today's program must verify and restore each of them. */
+/** Checks that the current version can verify and restore the backup archives that releases created. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -70,7 +70,7 @@ async function checkChanges(release: string): Promise<void> {
   const wholly = lines.flatMap((line) => (JSON.parse(line) as { databases?: number[] }).databases ?? []);
   const single = changed.filter((key) => !wholly.includes(Number.parseInt(key, 10)));
   expect([single.length > 0, single.filter((key) => !named.includes(key))]).toEqual([true, []]);
-  // The only thing that is missing is whatever the table got after its archive ended.
+  // Exit code 3 is expected, because the archive ended long ago and cannot show later changes. It must have no gap or damage.
   expect([code, stderr]).toEqual([3, expect.stringContaining("is complete only up to")]);
   expect(stdout).not.toMatch(/^\{"type":"(gap|damage)"/m);
 }

@@ -1,6 +1,6 @@
 /**
- * Clusters whose data and metadata released commits left (test/releases/) go on under today's program: all is there, in its
- * order and behind its passwords, changes are taken, and the next start has them.
+ * Starts the current version on the data and metadata of a released cluster, from test/releases/. All data must be there in the
+ * same order, and the passwords must still apply. New writes must succeed and survive a restart.
  */
 
 import { readFileSync } from "node:fs";
@@ -13,10 +13,10 @@ import { connectTable, NODES, readCluster } from "./release-set.ts";
 import { USER_PASSWORD } from "./sample-level-three.ts";
 import { importKeys } from "./stored-keys.ts";
 
-/** A cluster is started twice, and all its tables are read. */
+/** The timeout is long because each test starts a cluster twice and reads all its tables. */
 const TIMEOUT_MS = 300_000;
 
-/** @param store where the manager finds the metadata; undefined: beside the nodes' directories */
+/** @param store the manager's flags for its metadata store. By default, the metadata is stored next to the nodes' data. */
 async function check({ cluster, contents, level }: OpenedRelease, store?: readonly string[]): Promise<void> {
   const start = async () => {
     await cluster.startManager({ store });

@@ -1,6 +1,6 @@
 /**
- * The samples of 0.5.0 have the forms of feature level 5, and today's program gives them those of level 6.
- * The samples of 0.6.0 have long records and zstd.
+ * Checks that the stored samples of releases contain the storage formats that they are meant to cover. The samples of 0.5.0 have
+ * the formats of feature level 5, which the current version converts to level 6. Those of 0.6.0 have long records and zstd.
  */
 
 import { globSync, readFileSync } from "node:fs";

@@ -6,7 +6,7 @@ import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
 import { planLocalCluster } from "../../operator/cli/local/plan.ts";
 import { releasePath, releasesWith } from "./releases.ts";
 
-/** These examples have no resource of ours. */
+/** These example files contain no PikaCluster or PikaTable. */
 const FOREIGN = ["import-job.yaml", "external-secrets.yaml"];
 
 const examples = releasesWith("examples").flatMap((release) => {
@@ -21,7 +21,7 @@ test.each(examples)("%s: %s is read unchanged", (_release, name, text) => {
   expect(manifest.clusters.length).toBeGreaterThan(0);
 });
 
-/** What each release's README runs on one machine. */
+/** The examples that each release's README runs on a single machine. */
 const LOCAL = ["quickstart.yaml", "more.yaml"];
 
 test.each(examples.filter(([, name]) => LOCAL.includes(name)))("%s: %s runs on one machine", (_release, name, text) => {

@@ -1,4 +1,4 @@
-/** Data directories of nodes on their own, left by released commits, under today's program. */
+/** Checks that the current version opens the data directories that standalone nodes of each release left behind. */
 
 import { watch } from "node:fs";
 import { join } from "node:path";
@@ -28,7 +28,9 @@ test.each(sets)("%s, %s: all is there, takes changes, and is there again", async
   expect(await read()).toEqual(changed);
 });
 
-/** Starts the node and kills it at the given change of its files; whether it served before that. */
+/**
+ * Starts the node, and kills it when its files change for the `change`th time. Returns whether it finished starting before that.
+ */
 async function servesBefore(change: number, { directory, cluster }: OpenedRelease): Promise<boolean> {
   let changes = 0;
   const watcher = watch(join(directory, "alone"), { recursive: true }, () => {

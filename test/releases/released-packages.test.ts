@@ -52,7 +52,7 @@ test("concurrent processes share one installation, which is cached, and a failed
     process.stdout.write(installPackages(${JSON.stringify(files)}, ${JSON.stringify(cache)}));`;
   const results = await Promise.all([1, 2].map(() => run(process.execPath, ["--input-type=module", "-e", script])));
 
-  // Without the archives, only the cache can provide a package.
+  // Delete the tarballs, so that any further installation can only come from the cache.
   for (const version of ["1.0.0", "2.0.0"]) rmSync(join(directory, `store-${version}.tgz`));
   const modules = installPackages(files, cache);
   expect(results).toMatchObject([1, 2].map(() => ({ code: 0, stdout: modules })));

@@ -1,4 +1,4 @@
-/** A quota verifies the sizes in a released database, and samples its records, with either storage engine. */
+/** Checks the size verification and the key sampling that quotas use, on the databases of releases, with both storage engines. */
 
 import { globSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -24,7 +24,7 @@ function sizeOf({ key, value }: StoreEntry): number {
 
 test.each([
   ["a8365fb", "LevelDB", 0],
-  // It still counts a collection that was deleted just before the stop.
+  // This release's stored size still includes a collection that was deleted just before the node stopped.
   ["40b0731", "RocksDB", 46_260],
 ] as const)("the data of %s, in %s", async (release, engineName, driftBytes) => {
   const directory = mkdtempSync(join(tmpdir(), "pika-released-"));

@@ -1,4 +1,7 @@
-/** A standby that a released commit left goes on under today's program: it has its data, follows the release's archive, and is promoted. */
+/**
+ * Starts the current version on a release's stored standby. The standby must keep its data, catch up with the release's archive,
+ * and accept writes after its promotion.
+ */
 
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

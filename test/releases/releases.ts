@@ -1,9 +1,9 @@
-/** The released commits that today's program is held to: each has a directory here, made by make-release.ts. */
+/** The releases that the current version must stay compatible with. make-release.ts creates a directory here for each of them. */
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** The oldest first. */
+/** The commit of each release, oldest first. */
 export const RELEASES: readonly string[] = ["a8365fb", "40b0731", "9e146d74", "b02eef9f", "1636d83f", "f98ead51"];
 
 export const NEWEST_RELEASE: string = RELEASES.at(-1) as string;
@@ -13,7 +13,7 @@ export function outerReleasesWith(name: string): readonly string[] {
   return releasesWith(name).filter((release) => !middleReleasesWith(name).includes(release));
 }
 
-/** The other releases that have this file, which the nightly run opens. */
+/** Returns the releases that have this file, except the oldest and the newest. Only the nightly run tests these. */
 export function middleReleasesWith(name: string): readonly string[] {
   return releasesWith(name).slice(1, -1);
 }

@@ -1,6 +1,7 @@
 /**
- * The backup archive of a release. The base copies have the first part of the sample data, and the log has the second.
- * The named backup `first` lies between them. From level 4 on, a standby is kept too, which stopped at that backup.
+ * Creates the sample backup archive of a release. Its base copies hold the first part of the sample data, and its log holds the
+ * second. The named backup `first` lies between the two parts. From feature level 4 on, this also creates a sample standby, which
+ * is stopped at that backup.
  */
 
 import { rmSync } from "node:fs";
@@ -37,7 +38,9 @@ function check({ code, stdout, stderr }: CommandResult): void {
   if (code !== 0) throw new Error(`pika exited with ${code}:\n${stdout}${stderr}`);
 }
 
-/** Runs a standby until it has what the source's archive has now, and packs its cluster's directory. */
+/**
+ * Runs a standby until it has caught up with the source's archive. Then stops its cluster, and packs its directory into `file`.
+ */
 async function makeStandby(source: LocalClusterProcess, level: number, file: string): Promise<void> {
   const cluster = await LocalClusterProcess.create(STANDBY_CLUSTER, 1);
   cluster.program = source.program;
@@ -49,7 +52,7 @@ async function makeStandby(source: LocalClusterProcess, level: number, file: str
     const redis = new Redis({ port: cluster.clientPort(0), host: "127.0.0.1" });
     const keys = await readTable(redis, level).finally(() => redis.disconnect());
     check(await cluster.down());
-    // The logs of the processes are not data.
+    // Leave the processes' log files out of the stored data set.
     rmSync(join(cluster.dataDir, STANDBY_CLUSTER, "logs"), { recursive: true });
     packSet(cluster.dataDir, { tables: { default: keys } }, file);
   } finally {
@@ -58,7 +61,7 @@ async function makeStandby(source: LocalClusterProcess, level: number, file: str
   }
 }
 
-/** The contents have an entry `TABLE MOMENT` for each table, at the moments `first` and `latest`. */
+/** Writes the sample data. Returns each table's contents at two restore points, as `<table> first` and `<table> latest`. */
 async function fill(cluster: LocalClusterProcess, level: number, standbyFile: string): Promise<ReleaseContents> {
   const tables: Record<string, readonly KeyContents[]> = {};
   const libraries: Record<string, readonly string[]> = {};
@@ -86,7 +89,10 @@ async function fill(cluster: LocalClusterProcess, level: number, standbyFile: st
   return { tables, libraries };
 }
 
-/** Runs a cluster with `program`, whose feature level is `level`, and packs its archive into `file`. The standby goes beside it. */
+/**
+ * Runs a cluster with `program`, whose feature level is `level`, and packs its backup archive into `file`. The sample standby is
+ * packed into standby.tar.br in the same directory.
+ */
 export async function makeArchive(program: string, level: number, file: string): Promise<void> {
   const cluster = await LocalClusterProcess.create("sample", NODE_COUNT);
   cluster.program = program;

@@ -1,12 +1,13 @@
 /**
- * What is written into a release's tables: every type, small enough to lie in its record and so large that it is a tree,
- * with and without an expiry, and what is left of changes and deletions. Two parts: the first is stored whole before the
- * second changes it, so that a killed node has some of it in its database and some in its log alone.
+ * The basic sample data for a release's tables. It has every basic type, both small enough for one record and large enough for a
+ * B+tree, with and without an expiry, and with changed and deleted values.
+ * The data comes in two parts. The first part is flushed to the database before the second part changes it. A killed node
+ * therefore has some of the data in its database, and some only in its binlog.
  */
 
 import type { Redis } from "ioredis";
 
-/** 2099-12-31, in seconds and in ms. */
+/** An expiry time in the far future, 2099-12-31, in seconds. FAR_MS is a time within that second, in ms. */
 export const FAR = 4_102_358_400;
 const FAR_MS = 4_102_358_400_123;
 export const LARGE = 700;
@@ -26,7 +27,7 @@ export async function writeFirst(redis: Redis): Promise<void> {
   );
 }
 
-/** Changes in the middle of large values, new keys, other types under old names. */
+/** Writes the second part: changes inside large values, new keys, and a value of another type under an existing key. */
 export async function writeSecond(redis: Redis): Promise<void> {
   await send(redis, [
     ["LSET", "large-list", "300", "changed"],
@@ -64,7 +65,7 @@ function strings(): Command[] {
   ];
 }
 
-/** One key of each type with so many elements; the hash expires. */
+/** Returns commands that create a list, a hash, a set and a sorted set of `count` elements each. The hash gets an expiry. */
 export function collections(prefix: string, count: number): Command[] {
   const elements = Array.from({ length: count }, (_, i) => `element ${i}`);
   const scores = ["-inf", "-1.5", "0", "-0", "0.1", "3", "1e100"];

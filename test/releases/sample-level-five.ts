@@ -1,6 +1,7 @@
 /**
- * Sample data for feature level 5: write buffers and staged pages. It also has values of some kB, which level 6 stores in other
- * forms. It has the same two parts as sample-data.ts. released-forms.test.ts checks that the kept data have these forms.
+ * Sample data for the storage formats of feature level 5: write buffers and staged pages. It also has values of a few kB,
+ * which level 6 stores differently. Like sample-data.ts, it has two parts. released-forms.test.ts checks that the stored data
+ * sets contain these formats.
  */
 
 import type { Redis } from "ioredis";
@@ -8,7 +9,9 @@ import { type Command, FAR, send } from "./sample-data.ts";
 
 const element = (number: number) => `element ${number} `.padEnd(60, ".");
 
-/** Each collection is a tree of a few pages at level 5, and one record at level 6. */
+/**
+ * Returns commands that create values of about 6 kB. Each collection is a small B+tree at feature level 5, and one record at 6.
+ */
 export function mediumValues(prefix: string): Command[] {
   const elements = Array.from({ length: 100 }, (_, i) => element(i));
   return [
@@ -29,7 +32,7 @@ export async function writeFirstAtLevelFive(redis: Redis): Promise<void> {
   ]);
 }
 
-/** A replay of these writes must fold no tree. */
+/** Changes the medium values. Replaying these writes at a later version must not convert their trees to single records. */
 export async function writeSecondAtLevelFive(redis: Redis): Promise<void> {
   await send(redis, [
     ["LSET", "medium-list", "50", "changed"],
@@ -40,7 +43,7 @@ export async function writeSecondAtLevelFive(redis: Redis): Promise<void> {
   ]);
 }
 
-/** The two names lie in different slots, so the log gets the value's pages in two pieces. The table needs one leader. */
+/** Renames a large list to a key in another slot, which logs its pages in two pieces. All slots must have the same leader. */
 export async function writeStagedPages(redis: Redis): Promise<void> {
   await send(redis, [
     ["RPUSH", "{a}staged-list", ...Array.from({ length: 300 }, (_, i) => element(i).repeat(16))],
@@ -48,7 +51,10 @@ export async function writeStagedPages(redis: Redis): Promise<void> {
   ]);
 }
 
-/** A hash gets write buffers from 4 MiB on, so only a few samples have one. Commands with many fields would make no buffer. */
+/**
+ * Writes a hash that is stored with write buffers. That requires at least 4 MiB, so only a few data sets include it. Each HSET
+ * has only 50 fields, because a command with many fields would bypass the buffers.
+ */
 export async function writeBufferedHash(redis: Redis, part: "first" | "second"): Promise<void> {
   const [first, end] = part === "first" ? [0, 22_000] : [21_900, 22_100];
   for (let at = first; at < end; at += 50) {

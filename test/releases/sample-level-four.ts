@@ -1,6 +1,6 @@
 /**
- * Sample data that need feature level 4: JSON documents and Bloom filters. It has the same two parts as sample-data.ts.
- * The second part ends with writes whose effect level 5 changes, so that replays of them are tested.
+ * Sample data that needs feature level 4: JSON documents and Bloom filters. Like sample-data.ts, it has two parts. The second
+ * part ends with JSON edits whose results differ at level 5, to test that they are replayed with their original semantics.
  */
 
 import type { Redis } from "ioredis";
@@ -8,13 +8,13 @@ import { type Command, FAR, LARGE, send } from "./sample-data.ts";
 
 const items = (first: number, count: number) => Array.from({ length: count }, (_, i) => `item ${first + i}`);
 
-/** Some of these are in each sample filter, and some in none. */
+/** The items that are looked up in each sample Bloom filter. Some were added to the filters, and the others never were. */
 export const FILTER_PROBES: readonly string[] = items(0, 2 * LARGE);
 
 export const EDITED_KEY = "edited-document";
 const BEFORE_EDITS = '{"tasks":[{"done":true},{"done":false},{}],"ids":[9223372036854775808]}';
 
-/** What `writeLevelledEdits` leaves, by the feature level of its entries. */
+/** The document that `writeLevelledEdits` produces, by the feature level at which its commands ran. */
 export const EDITED_AT_LEVEL: Readonly<Record<number, string>> = {
   4: '{"tasks":[{"done":true},{}],"ids":[9.223372036854778e18],"vector":[1.0996094]}',
   5: '{"tasks":[{"done":true}],"ids":[9223372036854777857],"vector":[1.1]}',

@@ -1,6 +1,7 @@
 /**
- * Sample data for feature level 6: long records, whose heads have changes or none. It has the same two parts as sample-data.ts.
- * released-forms.test.ts checks that the kept data have these forms.
+ * Sample data for feature level 6: long records, which consist of a body and a head with the latest changes. Some of the heads
+ * have changes, and some have none. Like sample-data.ts, it has two parts. released-forms.test.ts checks that the stored data
+ * sets contain these formats.
  */
 
 import type { Redis } from "ioredis";
@@ -20,7 +21,10 @@ export async function writeFirstAtLevelSix(redis: Redis): Promise<void> {
   ]);
 }
 
-/** Small changes go into a head, and a large one makes a new body. The second part of level 5 changes the collections. */
+/**
+ * Changes the long strings and the document. A small change is stored in the record's head, and a large one rewrites its body.
+ * Collections are already covered by `writeSecondAtLevelFive`.
+ */
 export async function writeSecondAtLevelSix(redis: Redis): Promise<void> {
   await send(redis, [
     ["APPEND", "long-appended", "more"],

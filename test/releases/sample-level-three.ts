@@ -1,6 +1,6 @@
 /**
- * Sample data that need feature level 3: hashes whose fields expire, and users of ACL SETUSER.
- * It has the same two parts as sample-data.ts.
+ * Sample data that needs feature level 3: hashes with expiring fields, and users created by ACL SETUSER. Like sample-data.ts,
+ * it has two parts.
  */
 
 import type { Redis } from "ioredis";
@@ -9,7 +9,7 @@ import { type Command, FAR, LARGE, send } from "./sample-data.ts";
 /** The password of every sample user. */
 export const USER_PASSWORD = "a user's password";
 
-/** Each third field never expires, and the others expire at different times. */
+/** Returns commands that create a hash in which every third field never expires, and the others expire at two different times. */
 function hashWithExpiries(key: string, count: number): Command[] {
   const fields = Array.from({ length: count }, (_, i) => `field ${i}`);
   const expire = (remainder: number): Command => {

@@ -1,12 +1,12 @@
 /**
- * Sample data that need feature level 2: streams with consumer groups, bitmaps, HyperLogLogs, geo indexes, Pika's own
- * commands, numbered databases, scripts and function libraries. It has the same two parts as sample-data.ts.
+ * Sample data that needs feature level 2: streams with consumer groups, bitmaps, HyperLogLogs, geo indexes, Pika's own commands,
+ * numbered databases, scripts and function libraries. Like sample-data.ts, it has two parts.
  */
 
 import type { Redis } from "ioredis";
 import { type Command, collections, FAR, LARGE, send } from "./sample-data.ts";
 
-/** Each library has a function of the same name, which returns its version. */
+/** Returns the code of a function library. Its only function is named like the library, and returns `version`. */
 function library(name: string, version: number): string {
   const flags = "flags={'no-writes'}, description='for tests'";
   return `#!lua name=${name}\nredis.register_function{function_name='${name}', callback=function() return ${version} end, ${flags}}`;
@@ -16,7 +16,7 @@ function range(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i);
 }
 
-/** Two groups with pending entries, an idle consumer, and a deleted entry that is still pending. */
+/** Returns commands that create a stream with two groups, pending entries, an idle consumer, and a deleted pending entry. */
 function stream(key: string, count: number): Command[] {
   return [
     ...range(count).map((i): Command => ["XADD", key, `${1000 + i}-${i % 3}`, "n", `${i}`, `field ${i % 4}`, ""]),

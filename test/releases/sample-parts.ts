@@ -1,4 +1,4 @@
-/** The two parts of the sample data, as far as a feature level can store them. */
+/** Writes the two parts of the sample data, limited to the features that a given feature level supports. */
 
 import type { Redis } from "ioredis";
 import { writeFirst, writeSecond } from "./sample-data.ts";

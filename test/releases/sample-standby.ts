@@ -1,6 +1,7 @@
 /**
- * A release's standby of the table `orders` of its sample archive. It stopped at the moment `first`, so the rest of the
- * archive is still to be applied. A standby's `url` cannot change, so the archive is reached through a link with a fixed path.
+ * The sample standby of a release, which follows the table `orders` in the sample archive. It was stopped at the backup `first`,
+ * so it has yet to apply the rest of the archive. A standby's `url` is immutable, so it reaches the archive through a symlink
+ * with a fixed path.
  */
 
 import { closeSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -23,7 +24,7 @@ metadata: {name: default}
 spec: {clusterRef: {name: ${STANDBY_CLUSTER}}, replicas: 1, replicaOf: {url: "file://${SOURCE_LINK}", table: orders}}
 `;
 
-/** Makes the directory the standby's source, and returns what undoes that. It waits while another run uses the link. */
+/** Points the standby's symlink at the archive, and returns a function that removes it. Waits while another run uses the link. */
 export async function linkSource(archiveDirectory: string): Promise<() => void> {
   writeFileSync(LOCK_FILE, "");
   const lock = await waitFor(() => tryLock(LOCK_FILE), { timeoutMs: 90_000, what: `the lock ${LOCK_FILE}` });

@@ -1,13 +1,14 @@
 /**
- * Values on both sides of every limit between stored forms (docs/formats/inline-collections.md), and edits that keep their sizes.
- * A collection is a window over numbered elements. Each edit adds the next element, and removes the oldest.
+ * Test values just below and just above every size limit between storage formats (docs/formats/inline-collections.md),
+ * with edits that keep their sizes. A collection is a sliding window over numbered elements: each edit adds the next
+ * element and removes the oldest.
  */
 
 import type { Words } from "../support/clients/resp-client.ts";
 import { FAR } from "./sample-data.ts";
 
 interface Collection {
-  /** The bytes that an inline element takes beside its text and the text's length. */
+  /** The bytes that an element takes in an inline collection, in addition to its text and the text's length prefix. */
   readonly overheadBytes: number;
   add(key: string, texts: readonly string[]): Words[];
   remove(key: string, text: string): Words;
@@ -42,15 +43,25 @@ const COLLECTIONS: Readonly<Record<string, Collection>> = {
 };
 
 const COUNTS = [1, 160, 161, 224, 225, 256, 257];
-/** Payloads. A record is long from a payload of 2,047 bytes on. The limits for folding count a tree's size, which is a little larger. */
+/**
+ * The payload sizes to test. A payload of 2,047 bytes or more makes a long record. The limits for converting a tree back to a
+ * record apply to the tree's size, which is a little larger than the payload.
+ */
 const BYTES = [2046, 2047, 2048, 2049, 11_000, 11_265, 14_000, 14_337, 16_384, 16_385];
-/** A collection with a given payload has this many elements, so the length of each takes two bytes. */
+/**
+ * The element count of the collections that are sized by BYTES. Each element is then long enough for a two-byte length prefix.
+ */
 const FEW = 8;
-/** A tree gets write buffers from 4 MiB on, if its leaves have 8 elements on average and the commands have few elements. */
+/**
+ * The size of the values that test write buffers. A tree gets write buffers once it reaches 4 MiB, provided that its leaves
+ * average at least 8 elements and each command writes only a few.
+ */
 const LARGE = { count: 22_000, textBytes: 220 };
 const BATCH = 50;
 
-/** A `rising` collection is one element larger in the middle of an edit, and a `falling` one is one smaller. */
+/**
+ * How a collection is edited. `rising` adds an element before it removes one, so it briefly grows. `falling` does the reverse.
+ */
 type Editing = "unedited" | "rising" | "falling";
 
 export interface SizedValue {
@@ -80,7 +91,7 @@ function createCollection(
   };
 }
 
-/** Each edit also sets or removes the expiry, which changes the length of the record's header. */
+/** Creates a string value. Each edit overwrites a few bytes and toggles the expiry, which changes the record header's length. */
 function createString(key: string, editing: Editing, sizeBytes: number): SizedValue {
   let round = editing === "rising" ? 0 : 1;
   return {

@@ -1,8 +1,8 @@
-/** The metadata that managers keep in etcd, as a file that etcd can be given again. */
+/** Exports the managers' metadata from etcd, and imports it into another etcd. */
 
 import { askEtcd } from "../support/managers/etcd.ts";
 
-/** Key and value in base64, as etcd's JSON gateway has them. */
+/** An etcd key and its value, both in base64 as etcd's JSON gateway returns them. */
 interface StoredKey {
   readonly key: string;
   readonly value: string;
@@ -10,7 +10,7 @@ interface StoredKey {
 
 const ALL = Buffer.from("\0").toString("base64");
 
-/** All that lasts: what hangs on a lease, who leads and where managers are, ended with them. */
+/** Returns all keys without a lease. Leased keys, such as the managers' leader and addresses, end with their processes. */
 export async function exportKeys(url: string): Promise<readonly StoredKey[]> {
   const answer = await askEtcd(`${url}/v3/kv/range`, { body: { key: ALL, range_end: ALL } });
   const { kvs = [] } = JSON.parse(answer) as { kvs?: readonly (StoredKey & { readonly lease?: string })[] };

@@ -21,7 +21,7 @@ test.each(releasesWith("surface.txt"))("nothing has left that %s had", (release)
 
 test("a data command has feature level 1 exactly if the first release had it", () => {
   const released = readFileSync(releasePath("a8365fb", "surface.txt"), "utf8");
-  // That release knew these by name, and refused them, or did nothing for them on the node that was asked.
+  // The first release listed these commands, but either refused them or did nothing on the node that received them.
   const refused = ["move", "swapdb", "function|flush"];
   for (const { name, level } of dataCommands) {
     const wasListed = released.includes(`\ncommand ${name.replace("|", " ")} arity `);

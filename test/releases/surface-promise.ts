@@ -1,12 +1,12 @@
 /**
- * What a list of the surface (test/releases/surface.txt) promises to those who wrote programs against it: each line
- * stays, and nothing that was enough is too little.
- * Three kinds of lines may change: a command may take more arguments or fewer than before, as long as it takes what it
- * took; a format may have a newer version, since data of a release are opened by other tests; what had to be given
- * needn't be.
+ * The compatibility rules for test/releases/surface.txt, which lists the public interface. Every line of a release must remain,
+ * and no new required field may make previously valid input invalid. There are three exceptions:
+ * - A command's arity may change if the command still accepts every argument count that it accepted before.
+ * - A format may get a newer version, because other tests check that the data of releases can be opened.
+ * - A required field may become optional.
  */
 
-/** Lines of `released` that are gone, and lines of `today` that newly say `needs`. */
+/** Returns the incompatible changes: lines of `released` that are gone, and lines of `today` that make a field newly required. */
 export function brokenPromises(released: string, today: string): readonly string[] {
   const before = linesOf(released);
   const now = linesOf(today);
@@ -23,7 +23,7 @@ function isNeed(line: string): boolean {
   return / needs \S+$/.test(line);
 }
 
-/** Whether the same thing stands in `now` with a number that includes the one of `line`. */
+/** Whether `now` lists the same command or format as `line`, with an arity or a version that is compatible with the old one. */
 function isWider(line: string, now: ReadonlySet<string>): boolean {
   const [, what = "", number = ""] = /^(command .+ arity|format \S+) (-?\d+)$/.exec(line) ?? [];
   if (what === "") return false;
@@ -32,11 +32,11 @@ function isWider(line: string, now: ReadonlySet<string>): boolean {
     .filter((other) => other.startsWith(`${what} `))
     .map((other) => Number(other.slice(what.length)));
   if (!what.startsWith("format")) return found.some((current) => current < 0 && -current <= Math.abs(old));
-  // Two lines are the oldest and the newest version that a protocol speaks.
+  // A protocol has two lines, for the oldest and the newest version that it supports. The old version must lie between them.
   return Math.max(...found) >= old && (found.length === 1 || Math.min(...found) <= old);
 }
 
-/** Whether the object that a needed field is in could be written before: without the field it was whole. */
+/** Whether the parent object of a newly required field already existed in the release, where it was valid without that field. */
 function hadRoom(line: string, before: ReadonlySet<string>): boolean {
   const [, owner = "", path = ""] = /^(.+) needs (\S+)$/.exec(line) ?? [];
   const parent = path.includes(".") ? path.slice(0, path.lastIndexOf(".")) : "";

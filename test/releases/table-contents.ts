@@ -1,32 +1,33 @@
 /**
- * All that clients can read of a table, in a form that can be kept and compared whole: keys in the order of SCAN, values in
- * the order in which they are listed, times of expiry as points in time. Strings have one character a byte.
+ * Reads everything that clients can see of a table, in a form that can be stored as JSON and compared. Keys are in SCAN
+ * order, elements are in the order of the replies, and expiries are absolute times. Strings are latin1, with one
+ * character for each byte.
  */
 
 import type { Redis } from "ioredis";
 import { FILTER_PROBES } from "./sample-level-four.ts";
 
-/** A key and what it holds. */
+/** A key with its value and expiries. */
 export interface KeyContents {
   readonly key: string;
-  /** Absent for database 0. */
+  /** The number of the key's database. Absent for database 0. */
   readonly database?: number;
   readonly type: string;
-  /** In ms since 1970; -1 for never. */
+  /** The expiry as a Unix time in ms, or -1 if the key does not expire. */
   readonly expiresMs: number;
-  /** The string, or what lists the whole value: LRANGE, HGETALL, SMEMBERS, ZRANGE WITHSCORES, XINFO STREAM FULL, JSON.GET. */
+  /** The whole value, as returned by GET, LRANGE, HGETALL, SMEMBERS, ZRANGE WITHSCORES, XINFO STREAM FULL or JSON.GET. */
   readonly value: string | readonly string[];
-  /** The value by HSCAN, SSCAN or ZSCAN; empty for others. */
+  /** The elements as returned by HSCAN, SSCAN or ZSCAN. Empty for other types. */
   readonly scanned: readonly string[];
-  /** What BITCOUNT, PFCOUNT or GEOSEARCH gives, for the keys that are named so. */
+  /** The reply of BITCOUNT, PFCOUNT or GEOSEARCH, for a key whose name ends in `-bitmap`, `-hll` or `-geo`. */
   readonly decoded?: string;
-  /** `FIELD=TIME` for each field of a hash that expires, sorted. Absent if there is none. */
+  /** A sorted list with `FIELD=TIME` for each hash field that has an expiry. Absent if no field has one. */
   readonly fieldExpiries?: readonly string[];
-  /** What DUMP gives. */
+  /** The payload that DUMP returns. */
   readonly dump: string;
 }
 
-/** What lists a value, without the key, and what scans it. */
+/** For each data type, the command that reads a whole value (without the key argument), and the command that scans it. */
 const READERS: Readonly<Record<string, readonly [list: readonly string[], scan: string]>> = {
   string: [["GET"], ""],
   list: [["LRANGE", "0", "-1"], ""],
@@ -38,14 +39,14 @@ const READERS: Readonly<Record<string, readonly [list: readonly string[], scan: 
 const SCAN_COUNT = "100";
 const DATABASES = 16;
 
-/** What reads a value whose encoding TYPE does not show, by the end of the key's name. */
+/** The commands that read bitmaps, HyperLogLogs and geo indexes. TYPE does not reveal these, so the key's suffix selects them. */
 const DECODERS: Readonly<Record<string, readonly [command: string, ...string[]]>> = {
   "-bitmap": ["BITCOUNT"],
   "-hll": ["PFCOUNT"],
   "-geo": ["GEOSEARCH", "FROMLONLAT", "0", "0", "BYRADIUS", "21000", "km", "ASC", "COUNT", "20", "WITHCOORD"],
 };
 
-/** Everything in the table of the connection. @param level the feature level: level 1 has only database 0. */
+/** Reads all keys in all databases of the connection's table. At feature level 1, only database 0 exists. */
 export async function readTable(redis: Redis, level: number): Promise<readonly KeyContents[]> {
   const contents: KeyContents[] = [];
   for (let database = 0; database < (level === 1 ? 1 : DATABASES); database++) {
@@ -103,16 +104,16 @@ async function readValue(redis: Redis, key: Buffer, type: string): Promise<KeyCo
   return textOf(await redis.callBuffer(command, [key, ...rest]));
 }
 
-/** A Bloom filter cannot be listed: its figures, and a digit for each probe that says whether it is found. */
+/** Describes a Bloom filter, whose items cannot be listed. Returns BF.INFO, and a 0 or 1 for each of FILTER_PROBES. */
 async function readFilter(redis: Redis, key: Buffer): Promise<string[]> {
   const found = (await redis.call("BF.MEXISTS", [key, ...FILTER_PROBES])) as number[];
   return [JSON.stringify(await redis.call("BF.INFO", [key])), found.join("")];
 }
 
-/** Fields of XINFO that are computed when they are read: the size of the index, and a group's lag. */
+/** The fields of XINFO that are computed on each read and not stored. `readStream` blanks them out. */
 const COMPUTED = new Set(["radix-tree-keys", "radix-tree-nodes", "lag"]);
 
-/** The entries, the groups, the consumers and what is pending, as one text for each field of the reply. */
+/** Reads a stream's entries, groups, consumers and pending entries. Returns each element of XINFO's reply as a JSON string. */
 async function readStream(redis: Redis, key: Buffer): Promise<string[]> {
   const stored = (_: string, part: unknown) =>
     Array.isArray(part) ? part.map((item, i) => (COMPUTED.has(part[i - 1]) ? "" : item)) : part;

@@ -1,10 +1,12 @@
-/** Digests of Redis's five basic types that are equal on any server. Unlike `readTable`, this reads each value only once. */
+/**
+ * Computes digests of values of Redis's five basic types, for comparing servers. Unlike `readTable`, it reads each value once.
+ */
 
 import { hash } from "node:crypto";
 import { present } from "../../node/base/assert.ts";
 import type { RespClient } from "../support/clients/resp-client.ts";
 
-/** A digest of each key's type, value and expiries. */
+/** Maps each key to a digest of its type, value and expiries. */
 export type Digests = Record<string, string>;
 
 const READERS: Readonly<Record<string, (client: RespClient, key: string) => Promise<unknown>>> = {

@@ -1,6 +1,6 @@
 /**
- * The keys of one shape in a table, and in a Redis that gets the same writes.
- * A failover may lose writes that no follower has, so a batch is repeated until WAIT confirms it. Redis then gets it once.
+ * Writes the keys of one data shape to a table, and sends the same writes to a Redis for comparison. A failover may lose writes
+ * that no follower has, so each batch is repeated until WAIT confirms it. The Redis then gets the batch once.
  */
 
 import assert from "node:assert/strict";
@@ -16,14 +16,14 @@ export interface MirroredKeysOptions {
   readonly keys: readonly string[];
   readonly commands: ShapeCommands;
   readonly seed: number;
-  /** Connects to the table, at another node each time. */
+  /** Opens a connection to the table, through a different node each time. */
   readonly connect: () => Promise<RespClient>;
   readonly redis: RespClient;
 }
 
 export class MirroredKeys {
   writeCount = 0;
-  /** Why batches were repeated. */
+  /** The error message of each failed attempt to send a batch. */
   readonly failures: string[] = [];
   readonly #options: MirroredKeysOptions;
   readonly #random: Prng;
@@ -40,7 +40,7 @@ export class MirroredKeys {
       await this.#send(keys.slice(at, at + BATCH_KEYS).flatMap((key, i) => commands.fill(key, at + i)));
   }
 
-  /** A batch writes no key twice, because only a key's last write can be repeated. */
+  /** Writes a batch of random keys. No key appears twice, because only the last write to a key is safe to repeat. */
   async writeBatch(): Promise<void> {
     const { keys, commands } = this.#options;
     const drawn = new Set(

@@ -1,4 +1,4 @@
-/** Tables that hold every data shape, and a Redis that gets the same writes. */
+/** Fills tables with every data shape of the benchmarks, and mirrors all writes to a Redis for comparison. */
 
 import assert from "node:assert/strict";
 import { present } from "../../node/base/assert.ts";
@@ -12,20 +12,20 @@ import { MirroredKeys } from "./mirrored-keys.ts";
 import { SHAPE_COMMANDS } from "./shape-commands.ts";
 
 const SHAPES = parseShapes(DEFAULT_SHAPES);
-/** Each shape of each table takes at least so many writes between two steps. */
+/** The minimum number of writes that each shape of each table gets between two steps. */
 const STEP_WRITES = 1000;
 
 export interface MirroredTablesOptions {
   readonly tables: readonly string[];
-  /** Of all tables together. Redis holds as much in memory. */
+  /** The total size of all tables. The Redis holds the same amount in memory. */
   readonly megabytes: number;
-  /** Connects to the table, at another node each time. */
+  /** Opens a connection to the table, through a different node each time. */
   readonly connect: (table: string) => Promise<RespClient>;
   readonly redis: RedisServer;
 }
 
 export class MirroredTables {
-  /** For each wait of a run of this size. */
+  /** The timeout for each wait. It grows with the size of the data. */
   readonly timeoutMs: number;
   readonly #options: MirroredTablesOptions;
   readonly #mirrors: MirroredKeys[] = [];
@@ -55,7 +55,7 @@ export class MirroredTables {
     this.report(`filled ${megabytes} MB`);
   }
 
-  /** Takes the steps under writes. Every shape also gets writes before the first step, and after each. */
+  /** Runs the steps while writing continuously. Every shape also gets writes before the first step and after each step. */
   async writeDuring(steps: readonly (() => Promise<void>)[]): Promise<void> {
     let isDone = false;
     const runSteps = async () => {

@@ -1,10 +1,10 @@
 /**
- * The quickstart's cluster holds all data shapes at several times its cache, and takes writes through a failover and a scale-out.
- * It must then pass `pika verify`, and equal a redis-server that got the same writes.
+ * Fills the quickstart's cluster with all data shapes, to several times the size of its cache, and keeps writing through a
+ * failover and a scale-out. The cluster must then pass `pika verify`, and equal a redis-server that got the same writes.
  *
- *   node test/shapes/run.ts [--megabytes 400]
+ * Usage: node test/shapes/run.ts [--megabytes 400]
  *
- * The size is that of both tables together, and Redis holds it in memory. Each node's cache gets a twelfth of it.
+ * `--megabytes` is the total size of both tables, which Redis must hold in memory. Each node's cache is a twelfth of that.
  */
 
 import assert from "node:assert/strict";
@@ -75,7 +75,9 @@ async function scaleOut(): Promise<void> {
   mirror.report(`node-${NODE_COUNT} has its share of the replicas`);
 }
 
-/** The cluster's processes are detached, so an interrupted run must end them. */
+/**
+ * Rejects on SIGINT or SIGTERM, so that the cleanup runs. The cluster's processes are detached and would otherwise keep running.
+ */
 function rejectOnSignal(): Promise<never> {
   return new Promise((_, reject) => {
     for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => reject(new Error(`stopped by ${signal}`)));

@@ -1,6 +1,6 @@
 /**
- * Commands for the data shapes of test/bench/shapes. The benchmark's own commands depend on the clock, and cannot be repeated.
- * These give the same value on any server, also if a write whose outcome is unknown is sent again.
+ * Commands for the data shapes of test/bench/shapes. The benchmark's own commands depend on the clock and are not idempotent. The
+ * commands here produce the same value on any server, even if a write with an unknown outcome is sent again.
  */
 
 import { createHash } from "node:crypto";
@@ -8,7 +8,7 @@ import type { Words } from "../support/clients/resp-client.ts";
 
 export interface ShapeCommands {
   fill(key: string, number: number): Words[];
-  /** @param serial grows with each write of the key. */
+  /** @param serial a number that increases with each write to the key. */
   write(key: string, serial: number): Words[];
   /** Reads the whole value, in an order that is the same on any server. */
   read(key: string): Words[];

@@ -1,6 +1,7 @@
 /**
- * Transfers between accounts, by EXEC and by a script, beside commands whose effect depends on chance or on the storage's layout.
- * It ignores errors, so it also runs while its table fails or is read-only.
+ * A workload of transfers between accounts, made with MULTI/EXEC and with a script. It also sends SPOP and XADD MAXLEN
+ * ~, whose effects depend on randomness or on the storage layout. It ignores errors, so it keeps running while its table
+ * is down or read-only.
  */
 
 import { Redis } from "ioredis";
@@ -24,7 +25,7 @@ export function connect(url: string): Redis {
 export class Bank {
   /** The numbers of the transfers that were acknowledged. */
   readonly acknowledged: number[] = [];
-  /** In a table that is not `Together`, a hash tag keeps the keys of a transfer in one slot. */
+  /** The prefix of the transfers' keys. Unless the table is `Together`, it must be a hash tag, to keep those keys in one slot. */
   readonly #prefix: string;
   #next = 0;
   #running: Promise<void> | undefined;
@@ -39,7 +40,7 @@ export class Bank {
     this.#running = this.#run(connect(url));
   }
 
-  /** Resolves after that many more acknowledged transfers. */
+  /** Resolves after `count` more transfers have been acknowledged. */
   async work(count = 50): Promise<void> {
     const goal = this.acknowledged.length + count;
     await waitFor(() => this.acknowledged.length >= goal, { timeoutMs: 120_000, what: "more transfers" });
@@ -50,7 +51,7 @@ export class Bank {
     await this.#running;
   }
 
-  /** Expects that the accounts add up, and are exactly what the table's transfers make of them. Returns these transfers. */
+  /** Checks that each account's balance matches the transfers recorded in the table. Returns the numbers of those transfers. */
   async audit(url: string): Promise<Set<number>> {
     const redis = connect(url);
     try {

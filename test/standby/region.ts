@@ -1,4 +1,4 @@
-/** A local cluster that stands for one region. Regions share only a bucket. */
+/** A local cluster that simulates one region. Regions share nothing but an S3 bucket. */
 
 import { expect } from "vitest";
 import type { StandbyStatus } from "../../node/meta/api/standby-api.ts";
@@ -10,7 +10,7 @@ export const PATIENCE_MS = 120_000;
 
 export interface RegionShape {
   readonly nodeCount: number;
-  /** `spec.backup` without its tables. */
+  /** The archive's location, as in `spec.backup`. */
   readonly archive: { readonly url: string; readonly endpoint?: string; readonly region?: string };
   readonly config?: object;
   readonly detectionSeconds?: number;
@@ -18,7 +18,7 @@ export interface RegionShape {
 
 export class Region {
   readonly cluster: LocalClusterProcess;
-  /** The specs by name. `apply` makes them hold. */
+  /** The spec of each table, by name. Changes take effect at the next `up` or `apply`. */
   readonly tables = new Map<string, object>();
   readonly #shape: RegionShape;
 
@@ -31,7 +31,7 @@ export class Region {
     return new Region(await LocalClusterProcess.create(name, shape.nodeCount), shape);
   }
 
-  /** What `replicaOf` says to follow a table of this region. */
+  /** Returns the `spec.replicaOf` with which a standby follows a table of this region. */
   sourceOf(table: string, more: object = {}): object {
     return { ...this.#shape.archive, table, ...more };
   }
@@ -57,7 +57,7 @@ export class Region {
     return (await manager.table(table).finally(() => manager.close())).standby;
   }
 
-  /** Resolves when the standby has all that its source has acknowledged by this time. */
+  /** Resolves when the standby has applied every write that its source acknowledged up to `timeMs`. */
   async reach(table: string, timeMs = Date.now()): Promise<void> {
     const isThere = (status?: StandbyStatus) => status?.state === "Following" && (status.reachedMs ?? 0) >= timeMs;
     await eventually(() => this.standbyOf(table), isThere, PATIENCE_MS);
@@ -79,7 +79,7 @@ export class Region {
 
   #write(): string {
     const { nodeCount, archive, config, detectionSeconds = 30 } = this.#shape;
-    // A busy machine must not pass for a failed node. A killed process is noticed at once all the same.
+    // Use a long detection time, so that a busy machine causes no failover. A killed process is still detected immediately.
     const spec = { nodes: { replicas: nodeCount, config }, manager: { replicas: 1 }, failover: { detectionSeconds } };
     const manifest = this.cluster.manifestOf({ ...spec, backup: archive }, Object.fromEntries(this.tables));
     return this.cluster.write("cluster.yaml", manifest);
@@ -90,7 +90,7 @@ export function expectSuccess(result: CommandResult): void {
   expect(result.code, result.stdout + result.stderr).toBe(0);
 }
 
-/** Whether the process exists. */
+/** Sends a signal, and returns whether the process exists. */
 function signal(pid: number, name: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, name);

@@ -12,7 +12,7 @@ import { Bank, connect } from "./bank.ts";
 import { expectSuccess, PATIENCE_MS, Region, type RegionShape } from "./region.ts";
 
 const RELEASE = "9e146d74";
-/** No primary loses an acknowledged write in a failover, so none may be missing after a planned switch. */
+/** Every source table is configured to lose no acknowledged write in a failover, so none may be missing after a switchover. */
 const TABLES = {
   together: { prefix: "", shape: { slots: 8, leaders: "Together" }, primary: { consistency: "Consistent" } },
   spread: { prefix: "{bank}", shape: { slots: 8 }, primary: { minInSyncReplicas: 1, replicas: 3 } },
@@ -36,7 +36,7 @@ async function createRegion(name: string, shape: Omit<RegionShape, "archive">): 
   return created;
 }
 
-/** The application and the bank on one table. */
+/** Starts both workloads, `Application` and `Bank`, on one table. */
 async function startLoad(url: string, bank: Bank, firstRound = 0) {
   const application = new Application({ urls: [url], databases: [0, 3] }, { firstRound, pauseMs: 100 });
   if (firstRound === 0) await application.fill();
@@ -66,7 +66,7 @@ async function writeMegabytes(url: string, name: string, count: number): Promise
   redis.disconnect();
 }
 
-/** Restores the moment at which the table was promoted into a new table, and compares the two. */
+/** Restores the source's archive into a new table, at the time that the promoted standby had reached, and compares the two. */
 async function expectEqualToRestore(region: Region, table: string, source: object): Promise<void> {
   const reachedMs = (await region.standbyOf(table))?.reachedMs as number;
   const clone = `${table}-restored`;
@@ -145,7 +145,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     await west.destroy();
     await Promise.all(loads.map((load) => load.stop()));
     for (const [name, bank] of banks) {
-      // The source was lost under writers, so the logs of its slots may end at different times.
+      // The source was destroyed while clients wrote, so the archived logs of its slots may end at different times.
       const { code, stdout, stderr } = await east.cluster.pika("promote", name, "--yes");
       expect(code, stdout + stderr).toBe(stdout.includes("ends earlier") ? 3 : 0);
       east.change(name, { replicaOf: west.sourceOf(name, { promote: {} }) });
@@ -172,7 +172,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     const repairs = (cause: string) => west.cluster.log("replicator-bank").includes(`"${cause}"`);
 
     const thawFollower = east.cluster.pause(follower);
-    // A killed follower loses what its socket had taken.
+    // The paused follower is killed below, so that it loses the writes that are waiting in its socket buffer.
     const followerPid = east.cluster.pidOf(follower) as number;
     await call(url, "SET", "doomed", "1").catch(async (error) => {
       thawFollower();
@@ -190,7 +190,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
       if ((await east.holdersOf("bank"))[0] !== follower) throw new Error(result.stdout + result.stderr);
       return true;
     };
-    // Until the new leader serves, it would still fetch the old one's log.
+    // Keep the old leader paused until the new one serves. Before that, the new leader would still fetch the old one's log.
     await waitFor(failOver, { timeoutMs: PATIENCE_MS, what: "the failover" }).then(load.work).finally(thawLeader);
     await west.reach("bank");
     expect(await call(url, "GET", "doomed")).toBeNull();

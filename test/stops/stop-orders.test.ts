@@ -1,4 +1,7 @@
-/** Every order in which the processes of a cluster can get SIGTERM under writers, and the other ends of a table's log. */
+/**
+ * Checks that the archive has every acknowledged write, in whichever order a cluster's processes get SIGTERM while clients write.
+ * Also covers deleting a table, and turning off its archiving.
+ */
 
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { NODES, StoppingCluster } from "../support/backup/stopping-cluster.ts";
