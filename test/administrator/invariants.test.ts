@@ -20,7 +20,7 @@ test.each<[Partial<StartFacts>, boolean]>([
   expect(missing === undefined).toBe(hasConsent);
 });
 
-/** Each character is the value of one key, and a dash is a missing key. */
+/** Builds the contents of a database from a string. Each character is the value of one key, and a dash is a missing key. */
 function contentsOf(values: string): Contents {
   const entries = [...values].map(
     (value, index) => [`0 key:${index}`, { type: "string", value, expiresAtMs: Number.POSITIVE_INFINITY }] as const,

@@ -1,4 +1,4 @@
-/** The three invariants, and the rules that apply them to what a step has observed. Nothing here talks to a process. */
+/** The test's three invariants, and the pure functions that check a step's observations against them. */
 
 import { type Contents, listDifferences } from "../migration/checker.ts";
 import { DATABASES, databaseOf, listSome, selectKeys } from "./keys.ts";
@@ -25,24 +25,28 @@ export function demandSuccess(code: number | string): void {
 }
 
 export interface StartFacts {
-  /** The target has keys in the databases of the import. */
+  /** Whether the target has keys in the databases that the import writes to. */
   readonly hasKeys: boolean;
   readonly deletesExtra: boolean;
   readonly overwrites: boolean;
-  /** Who writes to those databases, if the import's user can see that. */
+  /**
+   * A description of another client that writes to the target's databases, if the import's user is able to detect that client.
+   */
   readonly usedBy?: string | undefined;
   readonly resume?: ResumeFacts | undefined;
 }
 
 interface ResumeFacts {
-  /** The source is another database, or a server that has none of the target's keys. */
+  /**
+   * Whether the source has changed since the stopped import: to another database, or to a server with none of the target's keys.
+   */
   readonly hasOtherSource: boolean;
   readonly wasUsedMeanwhile: boolean;
-  /** The stopped import could record the state of the target's logs, and that record is still valid. */
+  /** Whether the stopped import has saved the target's log positions, and these can still reveal later writes to the target. */
   readonly hasReading: boolean;
 }
 
-/** Returns why a following import must not begin, or undefined if it has consent to delete the target's keys. */
+/** Returns why `pika import --follow` must refuse to start, or undefined if it has consent to delete the target's keys. */
 export function findMissingConsent(facts: StartFacts): string | undefined {
   const { hasKeys, deletesExtra, overwrites, usedBy, resume } = facts;
   if (!hasKeys || overwrites) return undefined;
@@ -55,21 +59,22 @@ export function findMissingConsent(facts: StartFacts): string | undefined {
 export interface MirrorFacts {
   /** The source's keys, under their names in the target. */
   readonly wanted: Contents;
-  /** The target before and after `finish`. */
+  /** The target's contents before `pika import finish`. `after` holds the contents afterwards. */
   readonly before: Contents;
   readonly after: Contents;
-  /** Whether somebody else has written this key in the target during the run. */
+  /** Whether another client has written this key in the target during the import. */
   isForeign(name: string): boolean;
   /** Whether the key has changed in the source during the run, so that the import had a reason to copy it again. */
   isChanged(name: string): boolean;
 }
 
-/** A sample of a hundred keys misses a difference in this share of them less than once in 10¹⁵ times. */
+/** If at least this fraction of the keys differs, the chance that a sample of 100 keys shows no difference is below 10⁻¹⁵. */
 const EVIDENT_SHARE = 0.3;
 
 /**
- * Judges a `finish` that has exited with 0. Only the writes of others to the target may remain, and only if neither the counts
- * nor the sample showed them. The sample is not visible from outside, but a repaired key proves that it showed a difference.
+ * Checks the target after `pika import finish` has exited with 0. The target may differ from the source only by other clients'
+ * writes, and only if neither the key counts nor the import's sample revealed those writes.
+ * The test cannot see the sample, but a repaired key proves that the sample showed a difference.
  */
 export function demandMirror({ wanted, before, after, isForeign, isChanged }: MirrorFacts): void {
   const listDiffering = (found: Contents) =>
@@ -95,7 +100,10 @@ function countLasting(contents: Contents, database: number): number {
   return entries.filter(({ expiresAtMs }) => expiresAtMs === Number.POSITIVE_INFINITY).length;
 }
 
-/** What a copy that deletes nothing must leave in its target. */
+/**
+ * Returns the expected contents of a target after a copy that deletes nothing.
+ * `replaces` lets copied keys overwrite existing ones.
+ */
 export function merge(copied: Contents, existing: Contents, replaces: boolean): Contents {
   return new Map(replaces ? [...existing, ...copied] : [...copied, ...existing]);
 }

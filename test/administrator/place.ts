@@ -1,4 +1,4 @@
-/** A Redis or a table: the test's connection to it, and what the model knows about it. */
+/** A place is a Redis server or a Pika table. This class holds the test's connection to a place, and the model's state for it. */
 
 import { type Contents, readContents } from "../migration/checker.ts";
 import { RespClient, type Words } from "../support/clients/resp-client.ts";
@@ -9,7 +9,7 @@ import type { Writer } from "./writer.ts";
 
 /** Every login has this password. */
 export const PASSWORD = "secret";
-/** An empty Redis uses about half of this. */
+/** The `maxmemory` of a Redis with limited memory. An empty Redis uses about half of this. */
 export const SMALL_MAXMEMORY = "2mb";
 
 export class Place {
@@ -17,13 +17,13 @@ export class Place {
   readonly isTable: boolean;
   readonly isApproximate: boolean;
   readonly limit: string | undefined;
-  /** All keys at the last audit, including work keys and brief ones. */
+  /** All keys that the last `audit` found, including the temporary keys of imports and the short-lived keys of applications. */
   listed: readonly string[] = [];
-  /** The application that keeps writing here. */
+  /** The application that is continuously writing to this place, if any. */
   writer: Writer | undefined;
-  /** The last step that has certainly written here. */
+  /** The number of the last step that has certainly written to this place. */
   writtenStep = 0;
-  /** The last step that may have written here. */
+  /** The number of the last step that may have written to this place. */
   touchedStep = 0;
   /** The keys that the next audit must find. */
   #protected: readonly string[] = [];
@@ -39,22 +39,24 @@ export class Place {
     this.#port = port;
   }
 
-  /** The applications' keys at the last audit. */
+  /** Returns the applications' keys in these databases, as of the last `audit`. */
   keysIn(databases = DATABASES): string[] {
     return this.listed.filter((name) => isData(name) && databases.includes(databaseOf(name)));
   }
 
-  /** Whether the key may change at any moment. */
+  /** Whether the key belongs to the running application, and so may change at any moment. */
   isLive(name: string): boolean {
     return familyOf(name) === this.writer?.family;
   }
 
-  /** Allows the present step to delete these keys. */
+  /** Allows the current step to delete the keys for which `mayGo` returns true. */
   release(mayGo: (name: string) => boolean): void {
     this.#protected = this.#protected.filter((name) => !mayGo(name));
   }
 
-  /** Returns the protected keys that have disappeared, and protects all that exist now. */
+  /**
+   * Lists all keys, and returns those that have disappeared without `release`. The next audit expects the keys that exist now.
+   */
   async audit(): Promise<string[]> {
     const list = async (database: number) =>
       ((await this.send(database, [["KEYS", "*"]]))[0] as string[]).map((key) => `${database} ${key}`);
@@ -67,7 +69,7 @@ export class Place {
   }
 
   async read(): Promise<Contents> {
-    // Redis counts the reader's buffers, and would evict keys for them.
+    // Lift `maxmemory` during the read. Redis counts the reading client's buffers against it, and would evict keys.
     const isLifted = !this.isTable && this.limit !== undefined;
     if (isLifted) await this.send(0, [["CONFIG", "SET", "maxmemory", 0]]);
     const url = `redis://${this.#loginOf("owner")}:${PASSWORD}@127.0.0.1:${this.#port}`;
@@ -80,7 +82,8 @@ export class Place {
   async admit(user: User, host = "127.0.0.1"): Promise<string> {
     const login = this.#loginOf(user);
     const rules = `reset on >${PASSWORD} ~* &* +@all ${RIGHTS[user].rules}`.split(" ");
-    // Setting the rules again would invalidate the tracked keys of a running import.
+    // Create each user only once.
+    // Another ACL SETUSER would invalidate the keys that a running import watches with CLIENT TRACKING.
     if (user !== "owner" && (await this.send(0, [["ACL", "GETUSER", login]]))[0] === null) {
       await this.send(0, [["ACL", "SETUSER", login, ...rules]]);
       if (user !== "disabled") (await this.connect(user)).close();
@@ -88,7 +91,10 @@ export class Place {
     return `redis://${login}@${host}:${this.#port}`;
   }
 
-  /** @throws ReplyError */
+  /**
+   * Runs the commands in this database, and returns their replies.
+   * @throws ReplyError if a reply is an error.
+   */
   async send(database: number, commands: readonly Words[]): Promise<unknown[]> {
     if (!this.#client?.isOpen) this.#client = await this.connect();
     return (await this.#client.askAll([["SELECT", database], ...commands])).slice(1);

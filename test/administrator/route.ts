@@ -1,4 +1,4 @@
-/** The two URLs of an import, and which keys they cover. */
+/** The source and the target of an import, and the keys that their URLs cover. */
 
 import type { Contents } from "../migration/checker.ts";
 import { DATABASES, databaseOf, keyOf } from "./keys.ts";
@@ -21,12 +21,12 @@ export class Route {
     this.target = target;
   }
 
-  /** Whether each database is copied to the one with its number. */
+  /** Whether neither URL names a database, so that each database is copied to the one with the same number. */
   get isWhole(): boolean {
     return this.source.database === undefined && this.target.database === undefined;
   }
 
-  /** Whether the manual promises exit code 0 for these ends, as long as nobody else uses them. */
+  /** Whether the manual promises exit code 0 for this source and target, provided that no other client uses them. */
   get isSound(): boolean {
     const { source, target } = this;
     const hasRights = (side: "source" | "target") => (RIGHTS[this[side].user] as Rights).enoughFor.includes(side);
@@ -50,13 +50,16 @@ export class Route {
   readonly nameInTarget = (name: string): string =>
     this.isWhole ? name : `${this.target.database ?? 0} ${keyOf(name)}`;
 
-  /** Whether an application has written to the import's databases at this end during the whole step. */
+  /** Whether an application has written to the import's databases on this side throughout the step, without a pause. */
   hasSteadyWriter(side: "source" | "target"): boolean {
     const { writer } = this[side].place;
     return writer?.wasSteady === true && this.databasesOf(side).includes(writer.database);
   }
 
-  /** The keys that a complete copy has. A source's URL without a database asks for all, even if the target's names one. */
+  /**
+   * Returns the keys that a complete copy must have.
+   * A source URL without a database covers all, even if the target URL names one.
+   */
   async readWanted(): Promise<Contents> {
     const { place, database } = this.source;
     const isAsked = (name: string) => this.isAtRest(name) && (database === undefined || databaseOf(name) === database);

@@ -1,7 +1,7 @@
 /**
- * `make test-long PART=administrator ARGS="[flags] [seed…]"`: plays an administrator and the applications around.
+ * `make test-long PART=administrator ARGS="[flags] [seed…]"`: simulates an administrator's commands and the applications' writes.
  *
- * --count 40       how many seeds run if none is named. They begin at TEST_SEED, or else at a new seed
+ * --count 40       how many seeds to run if none is named. The first is TEST_SEED, or else a random seed
  * --jobs 4         how many seeds run at once
  * --commit HASH    tests that commit's program. --program path/bin/pika tests another checkout or an installed release
  * --patience 120   the seconds after which a command counts as stuck

@@ -5,9 +5,9 @@ import { PIKA } from "../support/processes/program.ts";
 import { describeResult, playSeeds } from "./seeds.ts";
 
 /**
- * Seed 128 makes a planned switch and restores. Release 0.5.0 fails the others: it finishes although the target has lost
- * keys (2), and lets a second import delete the keys of the first (12).
- * A change to the steps or their weights gives these seeds other steps, so choose them again then.
+ * Seed 128 makes a planned switch to a standby, and restores a backup. The other seeds find bugs of release 0.5.0: with seed 2,
+ * an import finishes although the target has lost keys, and with seed 12, a second import deletes the keys of the first.
+ * Changing the steps or their weights changes what these seeds do, so choose new seeds after such a change.
  */
 const SEEDS = [128, 2, 12];
 

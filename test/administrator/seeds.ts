@@ -1,4 +1,7 @@
-/** Plays seeds. Each step is drawn from those that the model allows, so a seed repeats as long as its commands end alike. */
+/**
+ * Runs seeds. Each step is drawn from those that the model's state allows, so a seed repeats only if its
+ * commands end the same way.
+ */
 
 import { present } from "../../node/base/assert.ts";
 import { Dice } from "../swarm/plan/dice.ts";
@@ -13,11 +16,11 @@ import { miscount } from "./steps/miscounts.ts";
 import { World } from "./world.ts";
 
 export interface SeedsOptions {
-  /** The launcher of the program under test. */
+  /** The path of the `pika` executable under test. */
   readonly program: string;
   /** How many seeds run at once. */
   readonly jobs: number;
-  /** A command that takes longer fails its seed. */
+  /** The timeout for one command. A command that takes longer fails its seed. */
   readonly patienceMs: number;
   readonly onResult?: (result: SeedResult) => void;
 }
@@ -30,12 +33,15 @@ export interface SeedResult {
 
 const STEPS = { ...APPLICATION_STEPS, ...FOLLOWING_STEPS, ...COPY_STEPS, ...ARCHIVE_STEPS };
 const STEP_COUNT = 12;
-/** This many seeds share a cluster, except for those with a backup. */
+/** Up to this many seeds share one cluster. A seed with a backup gets a cluster of its own. */
 const BATCH_SEEDS = 40;
 
 const diceFor = (seed: number, purpose: string): Dice => new Dice(seed).fork()(purpose);
 
-/** Factors for the weights of steps. With the same weights in all seeds, long sequences of one kind would be rare. */
+/**
+ * Draws a seed's multipliers for the step weights.
+ * With the same weights in all seeds, long runs of one kind of step would be rare.
+ */
 function drawEmphasis(seed: number, { hasBackup }: Setup): Readonly<Record<string, number>> {
   if (hasBackup) return Object.fromEntries(Object.keys(FOLLOWING_STEPS).map((name) => [name, 0.25]));
   return diceFor(seed, "emphasis").maybe(
@@ -51,7 +57,7 @@ export async function playSeeds(seeds: readonly number[], options: SeedsOptions)
   return results;
 }
 
-/** @param flags those of run.ts that chose the program. */
+/** @param flags the flags of run.ts that selected the program under test, for the command that repeats the seed. */
 export function describeResult({ seed, trace, failure }: SeedResult, flags: readonly string[] = []): string {
   const repeat = `To repeat it: make test-long PART=administrator ARGS="${[...flags, seed].join(" ")}"`;
   const lines = failure === undefined ? ["passed", ...trace] : ["FAILED", ...trace, failure, repeat];
@@ -89,7 +95,7 @@ async function playSeed(
     return { seed, trace: world.trace, failure: undefined };
   } catch (error) {
     const lines = [error instanceof Violation ? error.message : (error as Error).stack];
-    // A command that hangs may have done its harm already.
+    // Check for lost keys after other errors too, because a command that hangs may already have deleted some.
     if (!(error instanceof Violation)) await world?.audit().catch((found: Error) => lines.push(found.message));
     if (world) lines.push("The last command printed:", world.lastOutput.trimEnd().replace(/^/gm, "  | "));
     return { seed, trace: world?.trace ?? [], failure: lines.join("\n") };

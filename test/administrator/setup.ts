@@ -1,13 +1,13 @@
-/** The servers, settings and data that a seed begins with, and the rights that its users can have. */
+/** The servers, settings and data that a seed starts with, and the ACL rights that its users can have. */
 
 import type { Dice } from "../swarm/plan/dice.ts";
 
 export interface Rights {
-  /** ACL rules, applied to a user who may do everything. */
+  /** ACL rules that are applied on top of full rights. */
   readonly rules: string;
-  /** The ends of an import at which the manual says that these rights are enough. */
+  /** The sides of an import for which these rights are sufficient, according to the manual. */
   readonly enoughFor: readonly ("source" | "target")[];
-  /** Whether the user can certainly see that other clients write. */
+  /** Whether a user with these rights can always detect the writes of other clients. */
   readonly canWatch: boolean;
 }
 
@@ -32,7 +32,7 @@ export type User = keyof typeof RIGHTS;
 export interface DataShape {
   readonly keyCount: number;
   readonly valueBytes: number;
-  /** These keys expire long after the run. */
+  /** The fraction of keys that have a TTL. The TTL ends long after the test. */
   readonly expiringShare: number;
   readonly hasSecondDatabase: boolean;
 }
@@ -42,21 +42,24 @@ export interface PlaceSetup {
   readonly kind: "redis" | "table";
   /** Options of redis-server, or fields of a PikaTable's spec. */
   readonly settings: Readonly<Record<string, unknown>>;
-  /** The eviction policy of a place that is too small for the larger data. Only copies write to such a place. */
+  /**
+   * If set, the server or table has a small memory limit or quota, with this eviction policy.
+   * Only imports and restores write to it.
+   */
   readonly limit?: string;
   readonly data?: DataShape;
 }
 
 export interface Setup {
-  /** Such a seed edits the manifests, so it needs its own cluster. */
+  /** Whether the seed uses a backup. Such a seed edits the manifests, so it needs its own cluster. */
   readonly hasBackup: boolean;
   readonly places: readonly PlaceSetup[];
 }
 
 const SMALL = { keyCount: 40, valueBytes: 20 };
-/** These data exceed the limit of a small place. */
+/** A data set that is larger than `SMALL_MAXMEMORY` and `SMALL_QUOTA`. */
 const HEAVY = { keyCount: 120, valueBytes: 40_000 };
-/** The largest sample of an import has 2,000 keys. */
+/** A data set with more keys than an import's largest sample, which has 2,000. */
 const MANY = { keyCount: 2200, valueBytes: 20 };
 
 const SETTINGS = {
@@ -70,12 +73,12 @@ const SETTINGS = {
     { distribution: "Range", splitKeys: ["m"] },
   ],
 };
-/** An approximate table cannot order its keys. */
+/** The table settings that work with `keyCount: Approximate`, which rules out ordered keys. */
 const UNORDERED = SETTINGS.table.filter((settings) => !("orderedKeys" in settings || "splitKeys" in settings));
 
 /**
- * Most data are small, because they would otherwise take most of a seed's time.
- * @param mayApproximate whether the program has `keyCount: Approximate`. Every third seed then uses it.
+ * Draws a seed's servers, tables and data. Most data sets are small, because large ones would take most of a seed's time.
+ * @param mayApproximate whether the program supports `keyCount: Approximate`. Every third seed then uses it.
  */
 export function drawSetup(seed: number, dice: Dice, mayApproximate: boolean): Setup {
   const hasBackup = dice.chance(0.2);

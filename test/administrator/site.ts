@@ -11,12 +11,15 @@ import { PASSWORD } from "./place.ts";
 import { isApproximate, type Setup } from "./setup.ts";
 
 export const SMALL_QUOTA = "1Mi";
-/** The cache of a cluster with approximate tables. Writes to the table BALLAST push their keys out of it. */
+/**
+ * The cache size of a cluster with approximate tables.
+ * It is small, so that writes to the table BALLAST evict the other tables' keys.
+ */
 export const SMALL_CACHE_BYTES = 4 * 1024 * 1024;
 export const BALLAST = "ballast";
 const START_MS = 150_000;
 
-/** Whether the program is a release before 0.`minor`.0. */
+/** Whether the program's version is older than `0.<minor>.0`. */
 export function isBefore(program: string, minor: number): boolean {
   const version = execFileSync(program, ["--version"], { encoding: "utf8" });
   return Number(/^0\.(\d+)\./.exec(version)?.[1]) < minor;
@@ -24,9 +27,9 @@ export function isBefore(program: string, minor: number): boolean {
 
 export class Site {
   readonly cluster: LocalProcesses;
-  /** The specs by name. */
+  /** The spec of each table, by name. */
   readonly tables = new Map<string, object>();
-  /** `spec.backup.tables`. The cluster has no backup if this is empty. */
+  /** The tables in `spec.backup.tables`. If the set is empty, the cluster has no backup. */
   readonly archived = new Set<string>();
   readonly #nodeCount: number;
 
@@ -35,7 +38,7 @@ export class Site {
     this.#nodeCount = nodeCount;
   }
 
-  /** Starts a cluster with the tables of these seeds. In its directory, the manual's commands work as they are printed. */
+  /** Starts a cluster with the tables of these seeds. The manual's commands can be run unchanged in the cluster's directory. */
   static async start(program: string, setups: readonly Setup[]): Promise<Site> {
     const hasBackup = setups.some((setup) => setup.hasBackup);
     const nodeCount = hasBackup ? 1 : 2;
@@ -51,7 +54,7 @@ export class Site {
       if (hasBackup) site.archived.add(name);
     }
     if (setups.some(({ places }) => places.some(isApproximate))) site.edit(BALLAST, { slots: 1 });
-    // In the foreground, the cluster also ends when Ctrl-C ends the test.
+    // Run `pika up` in the foreground, so that Ctrl-C ends the cluster together with the test.
     const supervisor = cluster.start(site.write());
     const isReady = () => cluster.findRecord()?.phase === "ready";
     await waitFor(() => supervisor.hasEnded || isReady(), { timeoutMs: START_MS }).catch(() => undefined);
@@ -64,12 +67,14 @@ export class Site {
     return `file://${join(this.cluster.dataDir, "archive")}`;
   }
 
-  /** Returns at once for a release before 0.6.0, whose archiver does not log when it stops archiving a table. */
+  /**
+   * Waits until the archiver has stopped archiving the table. Returns at once for releases before 0.6.0, which do not log that.
+   */
   async untilUnarchived(table: string): Promise<void> {
     if (!isBefore(this.cluster.program, 6)) await this.cluster.untilUnarchived(table);
   }
 
-  /** Adds the table if it is new. A field that is undefined is removed. */
+  /** Merges the fields into the table's spec, and adds the table if it is new. A field whose value is undefined is removed. */
   edit(table: string, fields: object): void {
     const usual = { replicas: this.#nodeCount, passwordSecretRef: { name: "login", key: "password" } };
     this.tables.set(table, { ...usual, ...this.tables.get(table), ...fields });

@@ -1,4 +1,4 @@
-/** The state of one seed: its places, the model of its imports and backups, and the administrator's shell. */
+/** The state of one seed: its Redis servers and tables, the model of its imports and backups, and the administrator's shell. */
 
 import { join } from "node:path";
 import type { Contents } from "../migration/checker.ts";
@@ -15,19 +15,19 @@ import type { Site } from "./site.ts";
 
 /** Something that the administrator or an application can do. */
 export interface Step {
-  /** How likely the step is now, in proportion to the others. It is 0 if the step is impossible. */
+  /** Returns the step's current probability, relative to the other steps. Returns 0 if the step is impossible. */
   weight(world: World): number;
-  /** @throws Violation */
+  /** @throws Violation if the step breaks an invariant. */
   run(world: World, dice: Dice): Promise<void>;
 }
 
-/** A following import that has begun to copy. */
+/** A run of `pika import --follow` that has begun to copy. */
 export interface Job {
   readonly route: Route;
   readonly stateFile: string;
   readonly deletesExtra: boolean;
   readonly process: PikaProcess;
-  /** The keys and families that were written during the run: by others in the target, and in the source. */
+  /** The keys and key prefixes that other clients wrote in the target during the import. `changed` has those of the source. */
   readonly foreign: Set<string>;
   readonly changed: Set<string>;
   state: "running" | "stopped" | "finished";
@@ -35,19 +35,19 @@ export interface Job {
   hasReading: boolean;
 }
 
-/** A state of a table that the archive has. */
+/** A table's contents at the time of a named backup. */
 export interface Moment {
   readonly place: Place;
   readonly backup: string;
   readonly contents: Contents;
-  /** The family of keys that an application was writing, whose values are unknown. */
+  /** The prefix of the keys that an application was writing during the backup. The values of those keys are unknown. */
   readonly liveFamily: string | undefined;
 }
 
 export interface Standby {
   readonly name: string;
   readonly source: Place;
-  /** Its source has left the backup, or was created again. */
+  /** Whether the standby's source table has been removed from the backup, or recreated. */
   isCutOff: boolean;
   isPromoted: boolean;
 }
@@ -56,10 +56,10 @@ export class World {
   readonly seed: number;
   readonly site: Site;
   readonly places: Place[] = [];
-  /** By their state files. */
+  /** The runs of `pika import --follow`, by the name of their state file. */
   readonly jobs = new Map<string, Job>();
   readonly moments: Moment[] = [];
-  /** The step at which each table left the backup. */
+  /** The number of the step in which each table was removed from `spec.backup.tables`. */
   readonly unarchivedSteps = new Map<Place, number>();
   standby: Standby | undefined;
   step = 0;
@@ -83,7 +83,7 @@ export class World {
     return this.#commands.at(-1)?.lastOutput ?? "";
   }
 
-  /** The running imports that have the place at this end. */
+  /** Returns the running imports that have `place` as their source or their target, depending on `side`. */
   jobsAt(side: "source" | "target", place: Place): Job[] {
     return this.running.filter(({ route }) => route[side].place === place);
   }
@@ -101,7 +101,7 @@ export class World {
     this.trace.push(`${String(this.step).padStart(3)} ${seconds.padStart(5)} s  ${text}`);
   }
 
-  /** Records that somebody other than a following import has written these keys or families. */
+  /** Records that a client other than `pika import --follow` has written these keys or key prefixes. */
   noteWrites(place: Place, names: readonly string[]): void {
     place.touchedStep = this.step;
     if (names.length > 0) place.writtenStep = this.step;
@@ -109,7 +109,10 @@ export class World {
     for (const { changed } of this.jobsAt("source", place)) for (const name of names) changed.add(keyOf(name));
   }
 
-  /** Starts a command line in the cluster's directory. Signals reach its last command, which replaces the shell. */
+  /**
+   * Starts a shell command line in the cluster's directory.
+   * The shell execs the line's last command, so signals reach that command.
+   */
   start(line: string): PikaProcess {
     const { dataDir } = this.site.cluster;
     const environment = {
@@ -129,7 +132,7 @@ export class World {
     await waitFor(() => command.hasEnded || isReached(), { timeoutMs: this.#patienceMs, what: "the command" });
   }
 
-  /** Returns the exit code, or the signal. */
+  /** Sends the signal, if any, and waits for the command to end. Returns its exit code, or the signal that killed it. */
   async end(command: PikaProcess, signal?: NodeJS.Signals): Promise<number | string> {
     if (signal !== undefined) command.signal(signal);
     await this.watch(command, () => false);
@@ -143,7 +146,9 @@ export class World {
     return this.end(this.start(line));
   }
 
-  /** Accounts for what the running imports and applications may do during the next step. */
+  /**
+   * Starts the next step. Marks the keys that running imports may delete, and the places that they and applications may write to.
+   */
   beginStep(): void {
     this.step++;
     for (const job of this.running) {
@@ -157,7 +162,7 @@ export class World {
     }
   }
 
-  /** Checks that every place serves, and has lost no key that the step has not released. */
+  /** Checks that every server and table answers, and has lost no key that the step was not allowed to delete. */
   async audit(): Promise<void> {
     for (const place of this.places) {
       if (place.writer?.wasSteady === false) this.note(`  the application at ${place.name} has paused`);

@@ -1,22 +1,25 @@
-/** An application that keeps writing at a slow pace, and knows whether a starved machine has made it pause. */
+/** An application that keeps writing at a slow pace. It tracks whether an overloaded test machine has made it pause. */
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import type { RespClient, Words } from "../support/clients/resp-client.ts";
 import { BRIEF } from "./keys.ts";
 
 interface Workload {
-  /** This many rounds run at once before the paced ones, so that their keys exist. */
+  /** The number of rounds that are sent in one batch at the start, so that the workload's keys exist. */
   readonly firstRounds: number;
-  /** It changes neither the number of keys nor any key twice in a row. Such workloads are drawn more often. */
+  /**
+   * Whether the writes are hard to detect, because they keep the key count and never change one key twice in a row.
+   * Such workloads are drawn more often.
+   */
   readonly isSubtle?: boolean;
   round(family: string, index: number): Words[];
 }
 
 const clock = new SystemClock({ keepsAlive: true });
 const PAUSE_MS = 50;
-/** A sweep returns to a key only after several seconds. */
+/** The number of keys that the "in order" workloads cycle through. Each key is then written only once in several seconds. */
 const SWEPT_KEYS = 120;
-/** The manual promises to watch for 500 ms, so a guard may miss a writer that pauses for about that long. */
+/** A writer that pauses for this long counts as idle. An import watches for writes for 500 ms, so it may miss such a writer. */
 const STEADY_GAP_MS = 450;
 
 export const WORKLOADS: Readonly<Record<string, Workload>> = {
@@ -65,7 +68,7 @@ export class Writer {
     this.database = database;
   }
 
-  /** Whether it has written without a pause since `beginWatch`. */
+  /** Whether the application has written without a pause since `beginWatch`. */
   get wasSteady(): boolean {
     return Math.max(this.#longestGapMs, clock.monotonicMs() - this.#lastSentMs) < STEADY_GAP_MS;
   }
@@ -81,7 +84,7 @@ export class Writer {
     this.#ended = this.#keepWriting(workload).catch((error: unknown) => error);
   }
 
-  /** @throws the error that ended its writes early. */
+  /** @throws the error that stopped the writes early, if there was one. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     const error = await this.#ended;

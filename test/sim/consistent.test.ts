@@ -1,4 +1,4 @@
-/** Consistent tables in simulated clusters (test/sim/cluster/consistent). Every second seed is a storm. */
+/** Tests consistent tables in simulated clusters (test/sim/cluster/consistent). Every second seed mixes all kinds of faults. */
 
 import { expect, test } from "vitest";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";

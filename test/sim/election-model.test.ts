@@ -1,4 +1,6 @@
-/** Random walks through the model of elections and voter changes: its rules hold, and none of them is needless. */
+/**
+ * Runs random walks through the model of elections and voter changes, to check that its rules are safe and that each is needed.
+ */
 
 import { expect, test } from "vitest";
 import { budget, seedOr } from "../support/random-budget.ts";
@@ -6,7 +8,7 @@ import { BUGS, type Bug, walkModel } from "./election-model.ts";
 
 const first = seedOr(1);
 const SEARCHED_WALKS = 200_000;
-/** The search for a rare bug begins at the seed that found it last time. */
+/** For bugs that are rarely hit, the seed that found the bug last time. The search starts at that seed. */
 const KNOWN_SEEDS: Partial<Record<Bug, number>> = {
   "hear-topology-after-promise": 13_774,
   "promise-to-old-topology": 1191,

@@ -1,15 +1,15 @@
 /**
- * A model of how one group of a consistent table elects leaders while the manager changes its voters. It has one log, and no
- * clocks, snapshots or transactions. Random walks through it are evidence, not a proof.
+ * A model of how one consensus group elects leaders while the manager changes its voters.
+ * The model has one log, and no clocks, snapshots or transactions. Random walks through the model are evidence, not a proof.
  *
  * The rules
- * 1. A node counts the voters of the topology on its disk. Topologies arrive late, and some never do.
- * 2. A node refuses a candidate if its own topology is newer and has other voters.
- * 3. A candidate with a majority's promises takes the best of their logs, and opens its term with an entry.
- * 4. A leader reports its voters as established when a majority of them has acknowledged, in the leader's term, that it has
- *    their topology and the log up to where the leader adopted them.
- * 5. The manager changes one voter at a time, after such a report about the present voters. The new topology records
- *    the term of that report, and a leader of an earlier term steps down when it keeps that topology.
+ * 1. A node takes the set of voters from the topology on its disk. Topologies arrive late, and some never arrive.
+ * 2. A node refuses a candidate if the node's topology is newer than the candidate's and has different voters.
+ * 3. A candidate with the votes (promises) of a majority adopts the best of their logs, and starts its term with a new entry.
+ * 4. A leader reports its voters as established once a majority of them has acknowledged two things in the leader's term: the
+ *    topology with these voters, and the log up to the index at which the leader adopted that topology.
+ * 5. The manager changes one voter at a time, and only after such a report about the current voters.
+ * 6. The new topology records the term of that report. A leader of an earlier term steps down when it stores that topology.
  */
 
 import { present } from "../../node/base/assert.ts";
@@ -52,7 +52,7 @@ interface Topology {
 
 interface Candidacy {
   readonly kind: "candidate";
-  /** The log of each node at its promise. */
+  /** The log that each voter had when it voted for this candidate, by node id. */
   readonly promises: Map<number, readonly Entry[]>;
 }
 
@@ -60,7 +60,7 @@ interface Leadership {
   readonly kind: "leader";
   readonly openingLength: number;
   adopted: Topology & { readonly length: number };
-  /** By node: the length of the log and the epoch that it has acknowledged. */
+  /** The log length that each node has acknowledged, by node id. `epochs` holds the acknowledged epochs. */
   readonly lengths: Map<number, number>;
   readonly epochs: Map<number, number>;
 }
@@ -91,13 +91,13 @@ function isMajority({ voters }: Topology, has: (id: number) => boolean): boolean
 class Model {
   violation: string | undefined;
   readonly trace: string[] = [];
-  /** With the term in which each entry was first committed. */
+  /** The committed entries, each with the term in which it was first committed. */
   readonly committed: { readonly entry: Entry; term: number }[] = [];
   readonly topologies: Topology[];
   readonly #bug: Bug | undefined;
   readonly #random: Prng;
   readonly #nodes: Node[];
-  /** The epoch of the last report that voters are established. Its leader may have been replaced since. */
+  /** The epoch for which a leader last reported its voters as established. That leader may have been replaced since. */
   #reportedEpoch = -1;
   #reportedTerm = 0;
 
@@ -109,7 +109,7 @@ class Model {
     this.#nodes = Array.from({ length: NODE_COUNT }, (_, id) => ({ id, term: 0, log: [], kept, role: undefined }));
   }
 
-  /** One node acts for a while, and reaches only some others. */
+  /** Runs the random walk. In each stretch of steps, one node acts and can reach only a random subset of the others. */
   walk(): void {
     const calmSteps = this.#pick([6, 12, 25, 50]);
     let [node, reach, informed] = [this.#pick(this.#nodes), this.#nodes, this.#nodes];
@@ -219,7 +219,7 @@ class Model {
     };
   }
 
-  /** The follower cuts what differs, and takes some of what it lacks. */
+  /** Replicates to one follower, which truncates its conflicting entries and then appends some of the entries that it lacks. */
   #replicate(node: Node, { lengths, epochs }: Leadership, follower: Node): void {
     if (follower.term <= node.term || this.#bug === "hear-topology-after-promise")
       epochs.set(follower.id, follower.kept.epoch);

@@ -1,4 +1,4 @@
-/** Steps of `make sim PART=large` at a small size. Every event that has no walk over the replicas is audited. */
+/** Runs steps of `make sim PART=large` on a small cluster, with the audit of cluster/replica-walks.ts enabled for every event. */
 
 import { expect, test } from "vitest";
 import { hangLimitMs, seedOr } from "../support/random-budget.ts";

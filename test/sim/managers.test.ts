@@ -1,6 +1,4 @@
-/**
- * Three managers and four nodes in virtual time. Each seed is one run; a failing one is printed by the test's name.
- */
+/** Simulates three managers and four nodes in virtual time. Each seed is one test, and appears in that test's name. */
 
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
@@ -38,7 +36,7 @@ class Run {
     return list[this.world.random.nextBelow(list.length)];
   }
 
-  /** Lets time pass while nodes talk to whoever believes that it leads. */
+  /** Advances the time while each node talks to a random manager among those that believe they are the leader. */
   async pass(durationMs: number): Promise<void> {
     for (let at = 0; at < durationMs; at += 100) {
       for (const node of this.nodes) {
@@ -71,7 +69,7 @@ class Run {
     this.managers[index] = new SimulatedManager(this.world);
   }
 
-  /** Somebody wants something of a manager that believes that it leads, standing still or not. */
+  /** Sends a new cluster or table spec to a manager that believes it is the leader, even if that manager is paused. */
   changeDesiredState(): void {
     const { random } = this.world;
     const session = this.pick(this.leaders)?.session;
@@ -105,7 +103,8 @@ describe("managers under faults", () => {
         run.step();
         await run.pass(100 * (1 + run.world.random.nextBelow(8)));
       }
-      // The storm is over: one leads, everybody has its topology, and all that can be led is led.
+      // End the faults. One manager must then lead, all nodes must have its topology, and each slot with a
+      // replica must have a leader.
       run.world.lossShare = 0;
       for (const manager of run.managers) manager.resume();
       await run.pass(15_000);

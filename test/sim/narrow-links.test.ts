@@ -1,4 +1,4 @@
-/** The stories of cluster/narrow-links.ts. Consecutive seeds take turns with the kinds of load. */
+/** Runs the stories of cluster/narrow-links.ts. Consecutive seeds cycle through the kinds of load. */
 
 import { expect, test } from "vitest";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";

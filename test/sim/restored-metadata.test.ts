@@ -1,6 +1,7 @@
 /**
- * Tables come and go, disks are lost, managers change; at some moment an older copy of the metadata is put back under the
- * nodes, which go on, are restarted or down for a while, while tables are declared again. Each seed is one run.
+ * Tests the recovery from restored metadata. Tables are created and deleted, disks are lost, and the leading manager changes.
+ * At some point, the metadata store is restored from an older copy.
+ * Meanwhile the nodes keep running, restart or are down for a while, and tables are declared again. Each seed is one run.
  */
 
 import { describe, expect, test } from "vitest";
@@ -45,7 +46,7 @@ class Run {
     await this.world.pass(1000);
   }
 
-  /** Some nodes are down for a while, not all. */
+  /** Marks a random subset of the nodes as down. At least one node stays up. */
   takeDown(): void {
     const { nodes, random } = this.world;
     for (const node of nodes) node.isDown = random.nextBelow(4) === 0;
@@ -71,7 +72,7 @@ class Run {
     await this.world.session.deleteTable(name, { owner: "o", generation: this.#generation++ });
   }
 
-  /** Only where others have all that is on it: what a last disk had is gone with or without a copy. */
+  /** Wipes the node's disk, unless it holds the last complete replica of a slot. No recovery could bring such data back. */
   async loseDisk(node: HistoryNode): Promise<void> {
     for (const [id, slots] of this.state.assignments) {
       for (const [index, { replicas }] of slots.entries()) {
@@ -80,7 +81,8 @@ class Run {
       }
     }
     node.wipe();
-    // Its name is free once the old one was silent for long enough; until then replicas would be placed on that.
+    // The new node can take the old node's name only after the old one has been silent for long enough.
+    // Wait for that, because until then the manager would place replicas on the old node.
     await this.world.pass(8000);
   }
 
@@ -96,7 +98,7 @@ class Run {
     return (answerStatus({ session, state: this.state, ...times }).body as StatusReply).notes;
   }
 
-  /** What the nodes know that knows most. */
+  /** The newest topology that any node has. */
   get newest(): Topology | undefined {
     const known = this.world.nodes.flatMap(({ topology }) => (topology === undefined ? [] : [topology]));
     return known.toSorted((a, b) => b.epoch - a.epoch)[0];
@@ -107,7 +109,7 @@ class Run {
     return held?.replica === id && held.isWhole;
   }
 
-  /** Slots whose data a node has that a topology names, by table and number. */
+  /** Returns the slots that have a complete replica on a node that the topology assigns them to, as `<table id>/<slot>`. */
   listWhole({ assignments }: Topology): string[] {
     return [...assignments].flatMap(([id, slots]) =>
       slots.flatMap(({ replicas }, index) => {
@@ -117,7 +119,9 @@ class Run {
     );
   }
 
-  /** Each table that was there has its id, and its leaders have all data again. */
+  /**
+   * Checks that each table from before the restore has its old id again, and that the leaders of the `whole` slots have all data.
+   */
   expectBack({ tables }: Topology, whole: readonly string[]): void {
     for (const key of whole) {
       const [id, index] = key.split("/").map(Number) as [TableId, number];
@@ -125,7 +129,7 @@ class Run {
       if (this.deleted.has(hashSeed)) continue;
       const table = this.state.tables.get(id)?.table;
       expect(table?.hashSeed, `table ${name}`).toBe(hashSeed);
-      // The other name where nobody who knew the table was there for long.
+      // A table is recovered as `<name>-lost-<id>` if all nodes that knew it were down while a new table took its name.
       expect([name, `${name}-lost-${id}`]).toContain(table?.name);
       const slot = this.state.assignments.get(id)?.[index];
       const leader = slot?.replicas[slot.leader];
@@ -156,7 +160,7 @@ describe("after the metadata store is restored from an older copy", () => {
         for (const node of world.nodes) node.isDown = false;
         await world.pass(12_000);
         if (before) run.expectBack(before, whole);
-        // What was deleted after the copy is not there again.
+        // Tables that were deleted after the metadata was copied must not reappear.
         for (const { table } of run.state.tables.values()) expect(run.deleted.has(table.hashSeed)).toBe(false);
         for (const node of world.nodes) expect(node.topology?.epoch).toBe(run.state.epoch);
       }
@@ -174,7 +178,7 @@ test("a table that only a late node has is recovered as NAME-lost-ID if a new ta
   const old = findTable(run.state, "alpha")?.table;
   await world.restore();
   const [late, ...others] = world.nodes;
-  // Nobody who knows the table is there.
+  // Wipe the other nodes, so that only the late node, which does not contact the manager yet, knows the old table.
   for (const node of others) node.wipe();
   await run.declareTable("alpha");
   await world.pass(20_000, others);
@@ -216,7 +220,8 @@ test("30 tables that are declared again at once regain their original ids, even 
   const { world } = run;
   await run.start();
   world.copy();
-  // More than one a second: the next manager's ids begin among theirs.
+  // A new manager's table ids start from the clock, at one id per second.
+  // Create tables faster than that, so that the ids collide.
   const names = Array.from({ length: 30 }, (_, i) => `t${i}`);
   for (const name of names) await run.declareTable(name);
   await world.pass(2000);
@@ -235,7 +240,7 @@ test("30 tables that are declared again at once regain their original ids, even 
 test("reused table ids never expose another table's data, and restoring the copy again recovers the tables", async () => {
   const run = new Run(4);
   const { world } = run;
-  // Before numbers follow the time they grow by one, as those of 0.1.0 do.
+  // Set the clock before NUMBERS_BEGIN_MS. Epochs and ids then simply count up, as in release 0.1.0, so a restore reuses them.
   world.clock.jumpWall(-3 * 365 * 24 * 3600 * 1000);
   await run.start();
   world.copy();
@@ -251,13 +256,13 @@ test("reused table ids never expose another table's data, and restoring the copy
   expect(findTable(run.state, "beta")?.table.id).toBe(
     [...before.tables.values()].find(({ name }) => name === "alpha")?.id,
   );
-  // The worst of them: the very epoch that the nodes have is another topology.
+  // Set up the worst case: the manager reaches the same epoch as the nodes, but with a different topology.
   for (let i = 0; run.state.epoch < before.epoch; i++) {
     const spec = { nodes: NODE_COUNT, adminPasswordHashes: [String(i % 10).repeat(64)] };
     await world.session.putCluster({ owner: "o", generation: 2 + i, spec });
   }
   expect(run.state.epoch).toBe(before.epoch);
-  // Today's managers take over.
+  // Set the clock back to the present, and elect a manager that derives epochs and ids from it.
   world.clock.jumpWall(3 * 365 * 24 * 3600 * 1000);
   await world.elect();
   await world.pass(12_000);

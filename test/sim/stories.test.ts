@@ -1,4 +1,4 @@
-/** More seeds of simulated clusters than cluster.test.ts has time for, and stories that no seed draws. */
+/** Runs more seeds of the cluster simulation than cluster.test.ts has time for, and the stories that run only by name. */
 
 import { expect, test } from "vitest";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";

@@ -1,17 +1,21 @@
 /**
- * The deaths of an operator that a sweep must reach, and which of them share a run. A successor knows nothing but what is
- * stored, so it is as good a victim as the first operator, and one cluster serves for several deaths in each phase.
+ * Lists the crash points (deaths) of the operator that the kill sweep must cover, and distributes them over test runs.
+ * A restarted operator knows only the stored state, so killing it tests as much as killing the first operator.
+ * One cluster can therefore serve for several crashes in each phase.
  */
 
 export interface Death {
-  /** The write's name. */
+  /** The name of the write at which the operator dies, such as `call putTable orders`. */
   readonly write: string;
-  /** The first time that it is sent in a phase, by any operator, is 1. */
+  /**
+   * The number of the write among the phase's writes of the same name, starting at 1.
+   * The count continues across operator restarts.
+   */
   readonly occurrence: number;
   readonly when: "before" | "after";
 }
 
-/** Each write of a phase, before and after it. */
+/** Returns two crash points for each write of a phase: one before the write and one after it. */
 export function deathsAt(writes: readonly string[]): Death[] {
   const counts = new Map<string, number>();
   return writes.flatMap((write) => {
@@ -22,21 +26,26 @@ export function deathsAt(writes: readonly string[]): Death[] {
 }
 
 /**
- * A status in between, which is written at most once a second; an eviction or a deletion once more, until the cache shows
- * the first; a step at the manager once more, because a move changed the epoch: another run may not have it.
+ * Whether the write depends on timing, so that another run may not send it. Such writes are:
+ * - an intermediate status, because a status is written at most once a second;
+ * - a repeated eviction or deletion, which is sent until the operator's cache shows the first one;
+ * - a repeated drain or retire request to the manager, after a move has changed the epoch.
  */
 export function comesByChance({ write, occurrence }: Death): boolean {
   return write.endsWith("/status") || (occurrence > 1 && /^delete |drain|retire|\/eviction$/.test(write));
 }
 
-/** A successor may repeat a write of the dead operator, and that would be taken for the write's next occurrence. */
+/**
+ * Whether the crash point needs a run without other crashes in its phase. After an earlier crash, the new operator may repeat a
+ * write, and the repetition would be mistaken for the write's next occurrence.
+ */
 function needsOwnRun(death: Death): boolean {
   return death.occurrence > 1 && !comesByChance(death);
 }
 
 /**
- * Deals the deaths of phases that follow each other to as few runs as it takes: for each run, those of each phase.
- * Deaths that share a run lie as far apart as they can.
+ * Distributes the crash points of consecutive phases over as few runs as possible.
+ * Crash points that share a run are as far apart as possible. The result is indexed by run and then by phase.
  */
 export function dealDeaths(phases: readonly (readonly Death[])[], mostInPhase: number): Death[][][] {
   const parted = phases.map((deaths) => ({

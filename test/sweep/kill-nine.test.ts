@@ -1,7 +1,7 @@
 /**
- * A node that is killed with SIGKILL at random moments, many times, while several connections write: nothing that was
- * acknowledged is lost, nothing is there twice or in part, under fsync `always` and `everysec`.
- * In a table with approximate counts, no overwritten value comes back either, and the counts become exact.
+ * Kills a node with SIGKILL many times at random moments while several connections write, with fsync `always` and `everysec`.
+ * No acknowledged write may be lost, applied twice or applied in part.
+ * In a table with approximate counts, no overwritten value may reappear, and the counts must become exact.
  */
 
 import { expect, onTestFinished, test } from "vitest";
@@ -14,7 +14,7 @@ import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const KILLS = budget(6);
-/** A life is long enough for some flushes of the database at times, and short enough for many kills. */
+/** The longest random delay before a kill. It sometimes lets the database flush, and is short enough to allow many kills. */
 const LONGEST_LIFE_MS = 1200;
 const SEED = seedOr(20_260_101);
 

@@ -1,8 +1,11 @@
 /**
- * The operator is killed at each of its writes: right before it, and after it was carried out and before its answer came.
- * Another one goes on, and the end is that of a run in which nobody died. `make test-long PART=kill-sweep` runs it and prints what it
- * counted. KILL_SWEEP_PARALLEL says how many clusters are made at once, KILL_SWEEP_DEATHS how many operators die in one
- * phase of a run at most, and KILL_SWEEP_VERBOSE=1 prints each phase.
+ * Kills the operator at each of its writes: once right before the write, and once after the write but before its response.
+ * A new operator continues, and must reach the same final state as a run without kills.
+ * `make test-long PART=kill-sweep` runs this test and prints its counts.
+ *
+ *   KILL_SWEEP_PARALLEL    how many clusters run at once
+ *   KILL_SWEEP_DEATHS      the most kills in one phase of a run
+ *   KILL_SWEEP_VERBOSE=1   prints each phase
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -42,7 +45,7 @@ function notify(line: string): void {
 class Sweep {
   readonly recordings = new Map<Scenario, readonly PhaseRecord[]>();
   readonly reached = new Map<Death, Phase>();
-  /** The deaths that did not happen, because an operator came to the end of the phase without that write. */
+  /** The crash points that were not reached, because the operator finished the phase without sending that write. */
   readonly missed = new Map<Death, Phase>();
   readonly faults: { readonly phase: Phase; readonly text: string }[] = [];
   readonly #ground: OperatorGround;
@@ -51,10 +54,12 @@ class Sweep {
     this.#ground = ground;
   }
 
-  /** The n-th run of the sequels follows the n-th run of a cluster's life. */
+  /**
+   * Runs all crash points of the scenarios. To share clusters, the n-th run of the `SEQUELS` continues the n-th run of `LIFE`.
+   */
   async run(chosen: readonly Scenario[]): Promise<this> {
     const scenarios = [...new Set([LIFE, ...chosen])];
-    // A run without a kill mostly waits for the operator to rest, so all are recorded at once.
+    // A run without kills mostly waits for the operator to become idle, so record all scenarios concurrently.
     const recorded = await Promise.all(scenarios.map((scenario) => recordScenario(this.#ground, scenario)));
     for (const [index, scenario] of scenarios.entries()) this.recordings.set(scenario, recorded[index] ?? []);
     for (const { phase, writes } of recorded.flat()) notify(`${phase.name}: ${writes.join(", ")}`);
@@ -65,7 +70,8 @@ class Sweep {
       deaths: new Map([...(lives[index]?.deaths ?? []), ...(sequels[index]?.deaths ?? [])]),
     }));
     await this.#runAll(joined);
-    // A successor may take another way to the end than the first operator, so what it left out is tried with no death before.
+    // A restarted operator may reach the final state through other writes than the first operator.
+    // Retry each missed crash point in a run of its own, without an earlier crash.
     const again = this.unsent.map(([death, phase]) => {
       const all = [...life, ...(others.find((records) => records.some((one) => one.phase === phase)) ?? [])];
       const records = all.slice(0, all.findIndex((one) => one.phase === phase) + 1);
@@ -103,8 +109,8 @@ class Sweep {
 }
 
 /**
- * On a busy machine the first recording may hold a write that was repeated after a conflict. So an unsent write is a fault
- * only if a second recording has it too.
+ * Returns a failure for each unsent write that a second recording contains too.
+ * On a busy machine, the first recording alone may contain a write that was only a retry after a conflict.
  */
 function faultsOf(unsent: Sweep["unsent"], second: readonly PhaseRecord[]): string[] {
   const isRecorded = ([death, phase]: readonly [Death, Phase]): boolean => {
@@ -126,7 +132,7 @@ describe.runIf(hasControlPlane())("an operator that is killed at each write", ()
     swept ??= new Sweep(ground).run(SCENARIOS.filter((_, index) => task.suite?.tasks[index]?.mode !== "skip"));
     const sweep = await swept;
     const isOwn = (phase: Phase): boolean => scenario.phases.includes(phase);
-    // A fault before a sequel has kept its run from getting there.
+    // Include the failures in the phases of `LIFE`, because such a failure keeps a run from reaching this scenario.
     const faults = sweep.faults
       .filter(({ phase }) => isOwn(phase) || LIFE.phases.includes(phase))
       .map(({ text }) => text);

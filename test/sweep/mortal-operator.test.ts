@@ -6,7 +6,9 @@ import { MortalOperator } from "./mortal-operator.ts";
 
 const PATH = "/api/v1/namespaces/team/secrets/demo";
 
-/** An operator that dies at its first write, and what it sends by; `send` is what the API server does. */
+/**
+ * Starts a fake operator that dies before or after its first write. `send` plays the API server, and `write` sends that write.
+ */
 async function mortal(send: () => Promise<never>, ...moments: ("before" | "after")[]) {
   let transport: Transport | undefined;
   const start = ({ wrapTransport, wrapManager }: OperatorWraps) => {

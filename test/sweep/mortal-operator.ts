@@ -1,8 +1,10 @@
 /**
- * An operator that dies at the first of some chosen writes. What it writes to the API server and what it sends managers is noted in order
- * by name (`apply …/configmaps/demo-manager`, `call putTable orders`) and occurrence; at the chosen one it is cut off from
- * both: right before it, or after it was carried out, or refused, and before its answer came. Reads, its Lease and events are no writes:
- * it lets its Lease go when it is stopped, so that the next one need not wait for it to run out.
+ * An operator that crashes at a chosen write. Its writes to the API server and its calls to the managers are recorded in order,
+ * by name (`apply …/configmaps/demo-manager`, `call putTable orders`) and occurrence.
+ * At a crash point, the operator is cut off from both: either right before the write, or after the write was executed or refused
+ * but before the response arrives.
+ * Reads, Lease updates and events do not count as writes. A crashed operator still releases its Lease when it is stopped, so that
+ * the next operator need not wait for the Lease to expire.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
@@ -12,9 +14,9 @@ import { isDryRun } from "../kube/control-plane/dry-run.ts";
 import type { OperatorPlace, RunningOperator } from "../kube/ground/operator-ground.ts";
 import type { Death } from "./deaths.ts";
 
-/** Of one phase. Operators that follow each other in it share this. */
+/** The writes and crash points of one phase. All operators that run one after another in the phase share this state. */
 interface Course {
-  /** The deaths that are still to come. */
+  /** The crash points that have not been reached yet. */
   readonly awaited: Set<Death>;
   readonly counts: Map<string, number>;
   readonly writes: string[];
@@ -22,7 +24,7 @@ interface Course {
 
 const READS: ReadonlySet<string> = new Set(["get", "list", "watch"]);
 const MANAGER_READS: ReadonlySet<string> = new Set(["status", "cluster", "nodes", "node", "tables", "restartSafety"]);
-/** Of a node: another in every run. */
+/** Matches a node id. Node ids differ in every run, so they are left out of the names of writes. */
 const NODE_ID = /^[0-9a-f]{32}$/;
 const NO_WRITES: ReadonlySet<string> = new Set(["leases", "events"]);
 
@@ -51,7 +53,7 @@ export class MortalOperator {
     return this.#isDead;
   }
 
-  /** It sent the write of its death, or is about to: it is dead, or will be when the answer comes. */
+  /** Whether the operator has reached a crash point. If so, it is dead, or will be when the response to that write arrives. */
   get isDoomed(): boolean {
     return this.#isDoomed;
   }
@@ -61,7 +63,7 @@ export class MortalOperator {
     return this.#course.writes;
   }
 
-  /** The deaths since `expect` that have not come. */
+  /** The crash points of the last `expect` that have not been reached yet. */
   get awaited(): readonly Death[] {
     return [...this.#course.awaited];
   }
@@ -70,12 +72,12 @@ export class MortalOperator {
     return this.#running?.polls() ?? 0;
   }
 
-  /** Counts writes from here on, and dies at the first of these that comes. */
+  /** Starts a new count of writes. The operator will crash at the first of these crash points that it reaches. */
   expect(deaths: readonly Death[]): void {
     this.#course = courseTo(deaths);
   }
 
-  /** It counts on, and dies at the next of the deaths that are left. */
+  /** Starts a new operator that continues this one's count of writes, and crashes at the next remaining crash point. */
   startSuccessor(): Promise<MortalOperator> {
     return MortalOperator.start(this.#place, this.#course);
   }
@@ -84,7 +86,7 @@ export class MortalOperator {
     await this.#running?.stop();
   }
 
-  /** Counts a write, and gives the death that comes with it. */
+  /** Records a write, and returns the crash point that it triggers, if any. */
   #notes(write: string): Death | undefined {
     const { awaited, counts, writes } = this.#course;
     const occurrence = (counts.get(write) ?? 0) + 1;
@@ -103,7 +105,8 @@ export class MortalOperator {
     if (death?.when === "before") this.#isDead = true;
     this.#refuseIfDead();
     const answer = send();
-    // A refusal is an answer: a budget that changed meanwhile is deleted at the next try only.
+    // Ignore the error, so that the operator also crashes after a write that the API server has refused.
+    // That happens, for example, when it deletes a PodDisruptionBudget that has just changed.
     await answer.catch(() => {});
     if (death) this.#isDead = true;
     this.#refuseIfDead();

@@ -1,6 +1,6 @@
 /**
- * The operator on a real API server, and names: of children that are somebody else's, of a cluster that is made again while
- * an earlier one of the name is still going, and of a namespace that is deleted in the middle.
+ * Tests the operator on a real API server with name collisions and deletions: foreign objects that have its children's names, a
+ * cluster that is recreated while the old one is being deleted, and a namespace that is deleted during a cluster's creation.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -31,7 +31,7 @@ interface Foreign extends KubeObject {
 
 const selector = { matchLabels: { app: "theirs" } };
 const template = { metadata: { labels: { app: "theirs" } }, spec: { containers: [{ name: "c", image: "i" }] } };
-/** Objects of other people, by names that the operator wants, in the order in which it does. */
+/** Foreign objects whose names the operator needs for its own children, in the order in which it creates those children. */
 const FOREIGN: readonly (readonly [apiVersion: string, kind: string, plural: string, name: string, fields: object])[] =
   [
     ["v1", "Secret", "secrets", "demo-secret", { data: { secret: "dGhlaXJz" } }],
@@ -70,7 +70,7 @@ describe.runIf(hasControlPlane())("name collisions and deletions", () => {
   test("foreign objects with the children's names are reported and left alone, and block the cluster until deleted", async () => {
     const place = await ground.place();
     for (const [apiVersion, kind, plural, name, fields] of FOREIGN) {
-      // Our labels make them ours no more than their names do.
+      // Give the foreign object our label too. Neither the label nor the name may make the operator adopt the object.
       const metadata = { name, labels: { "pika.io/cluster": "demo" } };
       await place.api.post(place.path(apiVersion, plural), { apiVersion, kind, metadata, ...fields });
     }
@@ -109,7 +109,7 @@ describe.runIf(hasControlPlane())("name collisions and deletions", () => {
       await place.ready("pikatables", "default");
       const before = { uid: await uidOf(place), status: (await place.custom("pikaclusters", "demo")).status };
       await place.api.delete(place.path(API, "pikaclusters", "demo"), { propagationPolicy });
-      // While it is there, and going, its name is taken: whoever makes it again tries until it is not.
+      // The name stays taken while the old cluster is being deleted, so retry until the apply creates a new object.
       const isMade = () =>
         place
           .apply([cluster()])
@@ -122,7 +122,7 @@ describe.runIf(hasControlPlane())("name collisions and deletions", () => {
       const again = await place.ready("pikaclusters", "demo");
       expect(again.status?.clusterID).toBe(before.status?.clusterID);
       await place.ready("pikatables", "default");
-      // All of it is the new one's.
+      // Every child must be owned by the new cluster alone.
       for (const [apiVersion, plural] of [
         ["apps/v1", "statefulsets"],
         ["v1", "services"],

@@ -1,6 +1,6 @@
 /**
- * The operator on a real API server, when it is not alone or does not know what is: two that both lead, a Lease that is
- * deleted, one that is installed again elsewhere, one that starts with old lists.
+ * Tests concurrent and stale operators on a real API server: two operators that both lead, a deleted Lease, an operator that is
+ * reinstalled in another namespace, and an operator that starts with stale lists.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -38,7 +38,10 @@ interface Owned {
   readonly metadata: KubeObject["metadata"] & { readonly ownerReferences?: readonly object[] };
 }
 
-/** Statuses, events and budgets follow what managers say of the moment: on a busy machine a node is late now and then. */
+/**
+ * Whether the write changes a child object. Statuses, events and PodDisruptionBudgets do not count: they follow the managers'
+ * live reports, which change whenever a node's heartbeat is late on a busy machine.
+ */
 function isOfChild(write: string): boolean {
   return !/\/status$|\/events$|poddisruptionbudgets/.test(write);
 }
@@ -108,7 +111,8 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       deceived.attempts.slice(before).filter(({ write, refusal }) => refusal === "" && isOfChild(write));
     await edit(place, { ...renews("localhost/pika:next"), nodes: { replicas: 2 } });
     await place.ready("pikaclusters", "demo");
-    // The old one polls, and finds that the manager was sent something newer than it knows: that it says, and is refused.
+    // The old operator polls, and finds that the manager has a newer spec than its own cache.
+    // It tries to report that, and the API server refuses the write with a conflict.
     const pollsBefore = old.polls();
     const isRefused = () => deceived.attempts.slice(before).some(({ refusal }) => refusal === "409");
     await waitFor(() => old.polls() >= pollsBefore + 2 && isRefused(), { timeoutMs: LONG_MS, what: "it to speak up" });
@@ -119,7 +123,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     expect((await nodesOf(place)).map(({ spec }) => spec.containers[0]?.image)).toEqual(
       Array(2).fill("localhost/pika:next"),
     );
-    // It learns what is, then whose the Lease is.
+    // Let the old operator see the current objects again, and then find that it has lost the Lease.
     deceived.isFrozen = false;
     deceived.lies = false;
     await waitFor(() => !old.operator.runtime.isLeading, { timeoutMs: LONG_MS, what: "the old one to stand back" });
@@ -154,7 +158,8 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
       const areNew = ready.every(({ spec }) => spec.containers[0]?.image === "localhost/pika:next");
       return areNew && ready.length === 3 && status?.observedGeneration === metadata.generation;
     };
-    // Where both evict within moments, a budget counts the next pod of that name as leaving, for two minutes at most.
+    // If both operators evict a pod at almost the same time, the PodDisruptionBudget counts the replacement pod as disrupted for
+    // up to two minutes. The timeout allows for that.
     await waitFor(isDone, { timeoutMs: 280_000, what: "three new nodes" });
     expect(least).toBeGreaterThanOrEqual(2);
     await place.ready("pikaclusters", "demo");
@@ -194,7 +199,8 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     await place.apply([cluster(2), table]);
     await place.ready("pikaclusters", "demo");
     await place.ready("pikatables", "default");
-    // Its Lease is let go nowhere but in its head.
+    // Fake the responses to Lease updates.
+    // The stopping operator then believes that it has released the Lease, but still holds it.
     deceived.lies = true;
     await died.stop();
     const pods = await uidsOf(place);
@@ -225,7 +231,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
     await waitFor(isSetGone, { timeoutMs: LONG_MS, what: "Kubernetes to collect the StatefulSets" });
     const made = () =>
       deceived.attempts.slice(wrote).filter(({ write, refusal }) => refusal === "" && isOfChild(write));
-    // It sees that all is gone, and reads what its watch did not report.
+    // The operator sees that the children are gone, and must GET the PikaCluster, whose deletion its frozen watch did not report.
     const hasAsked = () => deceived.asked.slice(asked).filter((path) => path.endsWith("/pikaclusters/demo")).length > 1;
     await waitFor(() => hasAsked() || made().length > 0, { timeoutMs: LONG_MS, what: "it to poll" });
     expect(made()).toEqual([]);
@@ -235,7 +241,7 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
   }, 300_000);
 
   describe("an operator that starts with stale lists", () => {
-    /** All lists of the namespace that an operator asks for, as they are now. */
+    /** Returns the current response to each list request that an operator makes in the namespace, by path. */
     const lists = async (place: OperatorPlace): Promise<ReadonlyMap<string, string>> => {
       const kinds = [
         [API, "pikaclusters"],

@@ -1,6 +1,6 @@
 /**
- * What the operator writes while there is nothing to do: nothing, in minutes in which everything is listed again and again,
- * and on a clock that runs fast, in which all of its own intervals pass: resyncs of the controllers, whole lists.
+ * Checks that an idle operator writes nothing for minutes. In one case, the operator has to relist all objects repeatedly.
+ * In the other, its clock runs fast, so that all its periodic work comes due: controller resyncs and full lists.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -15,9 +15,12 @@ import { restingPlace } from "./resting-place.ts";
 const clock = new SystemClock();
 const WATCHED_MS = 130_000;
 const LIST_EVERY_MS = 30_000;
-/** 130 s are 43 minutes. */
+/** The speed-up of the operator's clock. The test's 130 s then cover 43 minutes. */
 const HASTE = 20;
-/** Each reconcile of the refused cluster asks the API server for its missing Secrets. A timeout would rightly change its status. */
+/**
+ * Timeouts that run in real time despite the fast clock. Each reconcile of the cluster `refused` requests its missing Secrets
+ * from the API server, and a timeout of that request would correctly change the cluster's status.
+ */
 const SPARED_MS = [API_TIMEOUT_MS, RECONCILE_TIMEOUT_MS];
 
 describe.runIf(hasControlPlane())("over several idle minutes, the operator", () => {
@@ -27,7 +30,7 @@ describe.runIf(hasControlPlane())("over several idle minutes, the operator", () 
   }, 60_000);
   afterAll(() => ground?.close(), 60_000);
 
-  // Both at once: they wait.
+  // Both cases mostly wait, so they run concurrently.
   test.concurrent.each([
     ["keeps relisting all objects", true, undefined],
     ["runs its periodic resyncs", false, new HastyClock(HASTE, SPARED_MS)],
@@ -35,7 +38,8 @@ describe.runIf(hasControlPlane())("over several idle minutes, the operator", () 
     "writes nothing while it %s",
     async (what, isListed, ownClock) => {
       const { place, operator, deception, reconciles, listAgain } = await restingPlace(ground, ownClock);
-      // What waits in vain is called stalled after its deadline, once.
+      // Two tables can never become ready, and get one status write (Stalled) at their deadline.
+      // Start counting writes after that.
       const stalled = { type: "Stalled", status: "True" };
       if (ownClock) for (const table of ["wide", "lonely"]) await place.until("pikatables", table, stalled);
       const [written, reconcilesBefore, lists] = [operator.writes().length, await reconciles(), deception.listCount];

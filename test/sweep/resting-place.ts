@@ -1,4 +1,6 @@
-/** Clusters and tables that are as they should be, or cannot be: for tests that count what an operator does at rest. */
+/**
+ * Sets up clusters and tables that are either ready or can never become ready, for tests that count an idle operator's writes.
+ */
 
 import type { Clock } from "../../node/base/clock.ts";
 import { Deception } from "../kube/ground/deceived-operator.ts";
@@ -36,11 +38,11 @@ export interface RestingPlace {
   readonly deception: Deception;
   /** The number of reconciles of each controller. */
   reconciles(): Promise<Readonly<Record<"pikacluster" | "pikatable", number>>>;
-  /** Waits until everything was listed again. */
+  /** Expires all watches, and waits until the operator has relisted every kind of object. */
   listAgain(): Promise<void>;
 }
 
-/** Resolves when all is at rest: nothing was written in the time of three polls. */
+/** Starts an operator with the test's clusters and tables. Resolves once the operator has written nothing for three polls. */
 export async function restingPlace(ground: OperatorGround, fastClock?: Clock): Promise<RestingPlace> {
   const place = await ground.place({ isPatient: true });
   const data = { k: Buffer.from("secret").toString("base64") };
@@ -64,7 +66,8 @@ export async function restingPlace(ground: OperatorGround, fastClock?: Clock): P
   await place.apply(manifests());
   await place.ready("pikaclusters", "demo");
   for (const table of ["default", "locked"]) await place.ready("pikatables", table);
-  // On a fast clock, the deadline of these two may have passed already.
+  // On a fast clock, the tables `wide` and `lonely` may already be past their deadline, at which Ready
+  // turns from Unknown to False.
   const status = fastClock ? "False" : "Unknown";
   await place.until("pikatables", "wide", { type: "Ready", status, reason: "InsufficientCapacity" });
   await place.until("pikatables", "lonely", { type: "Ready", status, reason: "ClusterNotFound" });

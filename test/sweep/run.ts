@@ -1,7 +1,7 @@
 /**
- * Runs of a scenario: one that is not disturbed, which records the writes and the end of each phase, and those with
- * deaths, in which another operator goes on with what the dead one left. Such a run must end each phase as the undisturbed one
- * did, with the identity, the secrets and the volumes that were there when the operator died.
+ * Runs a scenario of the kill sweep. An undisturbed run records the operator's writes and the final state of each phase.
+ * In the other runs, the operator crashes and a new operator continues.
+ * Each phase must then end in the recorded state, and keep the cluster id, the Secrets and the volumes that existed at the crash.
  */
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
@@ -19,18 +19,18 @@ export interface PhaseRecord {
 }
 
 export interface DeathReport {
-  /** The deaths whose writes were not sent: statuses in between come by chance. */
+  /** The crash points whose writes were never sent. For example, intermediate status writes depend on timing. */
   readonly missed: readonly Death[];
-  /** What was wrong, if anything. */
+  /** The failures of the phase. Empty if the phase passed. */
   readonly faults: readonly string[];
 }
 
 const clock = new SystemClock();
-/** A deadline, on a machine that has much else to do: only a fault costs that long. */
+/** The deadline for each wait. It is generous enough for a busy machine, so only a failing run reaches it. */
 const END_MS = 300_000;
-/** The interval at which the test polls a cluster: many runs share a machine. */
+/** The interval at which the test polls a cluster. It is long because many runs share one machine. */
 const POLL_EVERY_MS = 400;
-/** The manager is asked so often by an operator at rest: then it was not only between two writes. */
+/** An operator counts as idle, and not merely between two writes, once it has polled the manager this often without a write. */
 const QUIET_POLLS = 2;
 
 async function eventually<T>(what: string, ask: () => Promise<T | undefined>): Promise<T> {
@@ -43,7 +43,10 @@ async function eventually<T>(what: string, ask: () => Promise<T | undefined>): P
   }
 }
 
-/** Nobody dies. A sequel is recorded behind the phases that it follows, and only its own are returned. */
+/**
+ * Runs the scenario without crashes, and returns a record of each of its phases.
+ * Unless the scenario creates its own cluster, the phases of `LIFE` run first. Their records are not returned.
+ */
 export async function recordScenario(ground: OperatorGround, scenario: Scenario): Promise<readonly PhaseRecord[]> {
   const place = await ground.place({ hasVolumes: true });
   try {
@@ -63,7 +66,7 @@ export async function recordScenario(ground: OperatorGround, scenario: Scenario)
   }
 }
 
-/** No write in the time of some polls, or of some seconds where there is nothing to poll. */
+/** Waits until the operator has written nothing for `QUIET_POLLS` polls, or for 12 s in case no cluster is left to poll. */
 async function becomeQuiet(operator: MortalOperator, phase: Phase): Promise<void> {
   const isAnyLeft = !phase.name.startsWith("delete");
   let { polls, writes } = { polls: operator.polls, writes: operator.writes.length };
@@ -78,7 +81,9 @@ async function becomeQuiet(operator: MortalOperator, phase: Phase): Promise<void
   });
 }
 
-/** Reports on each phase up to the first that has a fault. */
+/**
+ * Runs the recorded phases with these crash points. Returns a report for each phase, and stops after the first phase that fails.
+ */
 export async function runWithDeaths(
   ground: OperatorGround,
   records: readonly PhaseRecord[],
@@ -124,10 +129,11 @@ class Run {
       await eventually("the same end", async () => {
         if (this.#operator?.isDead) faults.push(...(await this.#replace(phase)));
         if (faults.length > 0) return true;
-        // Reading the whole state takes fifteen requests, so a cheaper question comes first.
+        // Reading the whole state takes fifteen requests, so check the cheaper `isDone` first.
         if (!(await phase.isDone(this.#place))) return undefined;
         const isSame = (await compare()).length === 0;
-        // One that died meanwhile is replaced first, though the end is reached without it.
+        // If the operator has crashed meanwhile, keep polling until it is replaced, even though the
+        // final state is already reached.
         return (isSame && !this.#operator?.isDoomed) || undefined;
       });
     } catch (error) {
@@ -141,7 +147,7 @@ class Run {
     return { missed, faults };
   }
 
-  /** Another operator takes over, with nothing but what there is. */
+  /** Replaces the crashed operator with a new one that has no in-memory state. Returns the failures found at the crash. */
   async #replace(phase: Phase): Promise<string[]> {
     await this.#operator?.stop();
     const faults = phase.loses ? [] : this.#compare(phase, await this.#reader.kept());
@@ -149,7 +155,10 @@ class Run {
     return faults;
   }
 
-  /** What was there is there still; what there is now is expected from here on. */
+  /**
+   * Returns a failure for each Secret, volume or cluster id that has changed since the last call, unless the phase may lose it.
+   * `found` becomes the baseline for the next call.
+   */
   #compare({ loses = [] }: Phase, found: Kept): string[] {
     const before = this.#expected ?? { clusterId: undefined, secrets: {}, volumes: {} };
     const faults: string[] = [];

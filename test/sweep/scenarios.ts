@@ -1,27 +1,30 @@
 /**
- * What is done to a cluster in the sweep of kills. Each phase is a deed of a person and when its end is reached; the
- * cluster is the least that goes through all the operator's writes: one node, one manager, one etcd member.
+ * The scenarios of the kill sweep. Each phase consists of a user's action and a test for its completion.
+ * The cluster is the smallest one that exercises all of the operator's writes: one node, one manager and one etcd member.
  */
 
 import { GROWING_CLASS } from "../kube/ground/fake-volumes.ts";
 import { conditionOf, type Manifest, type OperatorPlace } from "../kube/ground/operator-ground.ts";
 
-/** All of a kind, or one volume by its name. */
+/** Something that a phase may destroy: the cluster id, all Secrets, all volumes, or one volume by its name. */
 type Loss = "clusterId" | "secrets" | "volumes" | `data-${string}`;
 
 export interface Phase {
   readonly name: string;
   act(place: OperatorPlace): Promise<void>;
-  /** Whether the end is reached, as far as an undisturbed operator's next reconciles do not change it. */
+  /** Whether the phase has reached a state that further reconciles of an undisturbed operator would not change. */
   isDone(place: OperatorPlace): Promise<boolean>;
-  /** What of the first creation is gone for good at its end. */
+  /** The parts of the existing cluster that this phase is expected to destroy permanently. */
   readonly loses?: readonly Loss[];
 }
 
 export interface Scenario {
   readonly name: string;
   readonly phases: readonly Phase[];
-  /** Whether its first phase creates a cluster, so that it does not follow `LIFE`. */
+  /**
+   * Whether the scenario's first phase creates a cluster.
+   * If not, the scenario runs after `LIFE`, on the cluster that `LIFE` leaves.
+   */
   readonly hasOwnCluster?: boolean;
 }
 
@@ -120,7 +123,7 @@ const TABLES: readonly Phase[] = [
   },
 ];
 
-/** A PikaCluster goes; its PikaTable stays, and waits for another one. */
+/** Returns a phase that deletes the PikaCluster. The PikaTable stays, and waits for a new cluster. */
 function deletion(name: string, loses: NonNullable<Phase["loses"]>): Phase {
   return {
     name,
@@ -136,7 +139,7 @@ function deletion(name: string, loses: NonNullable<Phase["loses"]>): Phase {
   };
 }
 
-/** Its tables wait for a manager. */
+/** Suspends the cluster. The phase is done when all pods are gone and the table reports `Suspended`. */
 const SUSPEND: Phase = {
   ...editing("suspend", { suspend: true }),
   isDone: async (place) => {
@@ -146,7 +149,7 @@ const SUSPEND: Phase = {
   },
 };
 
-/** A cluster is Ready while its replicas still move. */
+/** Adds a node. The phase also waits for `Balanced`, because a cluster is Ready while its replicas are still moving. */
 const SCALE_OUT: Phase = {
   ...editing("scale out", { nodes: { replicas: 2 } }),
   isDone: async (place) =>
@@ -156,7 +159,7 @@ const SCALE_OUT: Phase = {
 
 const GOING_VOLUME = "data-demo-nodes-1";
 
-/** The volume goes with its node, which takes more writes than to keep it. */
+/** Removes a node with `onScaleIn: Delete`, because deleting the volume takes more operator writes than retaining it. */
 const SCALE_IN: Phase = {
   ...editing("scale in of a node with data", { nodes: { replicas: 1, storage: { onScaleIn: "Delete" } } }),
   loses: [GOING_VOLUME],
@@ -168,7 +171,9 @@ const SCALE_IN: Phase = {
 
 const again = (name: string): Phase => ({ ...CREATE, name, act: (place) => place.apply([cluster()]) });
 
-/** Every run goes through these, one after another, since each death needs a cluster that is made for it. */
+/**
+ * The phases that create, delete and recreate a cluster. Every run starts with them, since each run needs a cluster of its own.
+ */
 export const LIFE: Scenario = {
   name: "create and delete",
   phases: [
@@ -181,10 +186,10 @@ export const LIFE: Scenario = {
   ],
 };
 
-/** A run may go on with one of these, on the new cluster that it has by then. The longest comes first. */
+/** The scenarios with which a run can continue after `LIFE`, on the last cluster that `LIFE` created. The longest comes first. */
 export const SEQUELS: readonly Scenario[] = [
   {
-    // These have about as many writes each, so they share the clusters that are made for their deaths.
+    // These phases have similar numbers of writes, and so need similar numbers of runs. As one scenario, they share those runs.
     name: "suspension, volumes and scale",
     phases: [
       SUSPEND,
@@ -214,7 +219,10 @@ function replacing(storageClassName: string, size: string): object {
 
 const NEW_CLASS = `${GROWING_CLASS}-fast`;
 
-/** The table has one replica, so it is ready at the end only if no volume was deleted before its node was drained. */
+/**
+ * Replaces volumes. The table has only one replica, so it ends up ready only if each node was drained
+ * before its volume was deleted.
+ */
 export const REPLACEMENT: Scenario = {
   name: "replace volumes",
   hasOwnCluster: true,

@@ -1,6 +1,6 @@
 /**
- * Operators that die after each single write, one after another: what they leave is what one that lives makes. Each is
- * cut off from the API server once its first write was answered, or right before the server receives it.
+ * Runs a series of operators that each crash at their first write. Together they must achieve the same as one healthy operator.
+ * Each operator is cut off from the API server either after the response to that write, or right before the write is sent.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -12,7 +12,7 @@ import { waitFor } from "../support/wait-for.ts";
 
 type Place = Awaited<ReturnType<OperatorGround["place"]>>;
 
-/** More lives than this are a circle. */
+/** If the cluster is not ready after this many operators, they are assumed to be stuck in a loop. */
 const MAX_LIVES = 150;
 
 const cluster: Manifest = {
@@ -43,10 +43,10 @@ describe.runIf(hasControlPlane())("operators that are killed at each write", () 
       return isPresent && conditionOf(object, "Ready")?.status === "True";
     });
   };
-  /** One operator after another until all is ready; how many there were. */
+  /** Runs one short-lived operator after another until the cluster and the table are ready. Returns the number of operators. */
   const runLives = async (place: Place): Promise<number> => {
     for (let count = 1; count <= MAX_LIVES; count++) {
-      // Every fourth dies before its write, which then was never made.
+      // Every fourth operator crashes before its write, so that write is never sent.
       const life = new ShortLife(count % 4 === 0);
       const running = await place.operator({ wrapTransport: life.wrapTransport });
       await waitFor(async () => life.isOver || (await isDone(place)), { timeoutMs: 30_000, what: "a write" });

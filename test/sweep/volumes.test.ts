@@ -1,6 +1,6 @@
 /**
- * A replacement of volumes, and its revert, in which every operator dies at its first or second write. Each phase must end as it
- * does without a death. `make test-long PART=kill-sweep` runs it.
+ * Replaces volumes, and reverts a replacement, while every operator crashes at its first or second write.
+ * Each phase must end in the same state as without crashes. `make test-long PART=kill-sweep` runs this test.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -25,7 +25,7 @@ describe.runIf(hasControlPlane())("a replacement of volumes", () => {
     "reaches the same final state if the operator is killed %s each of its API writes",
     { timeout: TIMEOUT_MS },
     async (moment) => {
-      // A disturbed run may repeat a write more often than the recording did.
+      // List each write twice, because a run with crashes may repeat a write more often than the recorded run did.
       const deathsOf = (writes: readonly string[]) =>
         deathsAt([...writes, ...writes]).filter(({ when }) => when === moment);
       const deaths = new Map(records.slice(1).map(({ phase, writes }) => [phase, deathsOf(writes)]));
@@ -33,7 +33,8 @@ describe.runIf(hasControlPlane())("a replacement of volumes", () => {
         const killCount = (deaths.get(phase)?.length ?? 0) - missed.length;
         process.stdout.write(`${phase.name}: ${killCount} kills ${moment} a write, ${faults.length} faults\n`);
         expect(faults, phase.name).toEqual([]);
-        // Statuses and budgets follow passing states, which a run may not observe.
+        // Writes to PikaTables and PodDisruptionBudgets may be missing.
+        // They reflect transient states, which a run may never observe.
         const unsent = missed.filter(
           ({ write, occurrence }) => occurrence === 1 && !/pikatables|apply poddisruption/.test(write),
         );

@@ -1,7 +1,7 @@
 /**
- * Nodes of a cluster are killed with SIGKILL at random, again and again, while clients write through all of them.
- * Every append that was acknowledged is there at the end, once and in its place; one that was refused is not; replicas agree.
- * The one exception is what a failover may lose (docs/operations/failover.md): in the table without `minInSyncReplicas`,
+ * Repeatedly kills random nodes of a cluster with SIGKILL while clients append to lists through all nodes.
+ * In the end, every acknowledged append must be present once and in order, and no refused one. All replicas must agree.
+ * The one exception is the loss that a failover allows (docs/operations/failover.md): in the table without `minInSyncReplicas`,
  * an acknowledged append may be in a lost-writes file instead.
  */
 
@@ -20,7 +20,7 @@ const SEED = seedOr(20_260_102);
 let cluster: LocalClusterProcess;
 let manifest: string;
 const writers: ListWriter[] = [];
-/** Those of the writers whose table has `minInSyncReplicas`. */
+/** The writers whose table has `minInSyncReplicas`. */
 const guarded = new Set<ListWriter>();
 
 const dataDirectories = () => NODES.map((node) => cluster.dataOf(`node-${node}`));
@@ -46,7 +46,8 @@ spec: {clusterRef: {name: survive}, slots: 4, replicas: 3, minInSyncReplicas: 1}
 `,
   );
   for (const node of NODES) {
-    // Two at each node: one of many small appends, one whose lists become trees and fill the cache.
+    // Each node gets two writers for the default table. One appends small values.
+    // The other appends large values, so that its lists are stored as B+trees and fill the cache.
     writers.push(new ListWriter({ name: `small${node}`, port: cluster.clientPort(node) }));
     writers.push(new ListWriter({ name: `large${node}`, port: cluster.clientPort(node), padding: "x".repeat(2000) }));
     const writer = new ListWriter({
@@ -83,7 +84,7 @@ test(`acknowledged writes survive when random nodes are killed at random times (
     await (writers[random.nextBelow(writers.length)] as ListWriter).advanced(100 + random.nextBelow(400));
     const node = random.nextBelow(NODES.length);
     await cluster.kill(`node-${node}`);
-    // Sometimes the next one dies before this one is back.
+    // One time in three, do not wait, so that the next node is killed before this one is back.
     if (random.nextBelow(3) > 0) await cluster.ready();
   }
   await cluster.ready();
@@ -106,7 +107,7 @@ test(`acknowledged writes survive when random nodes are killed at random times (
 });
 
 test("acknowledged writes survive when all nodes are killed at once", async () => {
-  // Followers that have restarted do not take over, so only what earlier failovers have lost may be missing.
+  // A follower that has restarted does not take over. Only the writes that earlier failovers have lost may therefore be missing.
   const setAsideBefore = readLostWrites(dataDirectories());
   for (const writer of writers) writer.start();
   for (const writer of writers) await writer.advanced(100);

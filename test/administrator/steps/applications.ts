@@ -1,4 +1,4 @@
-/** What the applications do. They know nothing of the administrator's work, and write to sources and targets alike. */
+/** The steps of the applications. Applications are unaware of the administrator's work, and write to both sources and targets. */
 
 import type { Words } from "../../support/clients/resp-client.ts";
 import type { Dice } from "../../swarm/plan/dice.ts";
@@ -19,7 +19,7 @@ const CREATORS: readonly ((key: string, value: string) => Words)[] = [
   (key) => ["ZADD", key, 1.5, key],
 ];
 
-/** The commands for each key, by its name. */
+/** The commands that write each key, by the key's name in the model (`<database> <key>`). */
 type Writes = ReadonlyMap<string, readonly Words[]>;
 
 export function drawKeys(dice: Dice, family: string, shape: DataShape): Writes {
@@ -47,7 +47,7 @@ export async function stopWriter(world: World, place: Place): Promise<void> {
   place.writer = undefined;
 }
 
-/** A write matters most at a place that the administrator is working on. */
+/** Returns how likely an application is to write to the place. Places that an import or a backup involves are preferred. */
 function weighPlace(world: World, place: Place): number {
   const open = [...world.jobs.values()].filter(({ state }) => state !== "finished");
   if (world.unarchivedSteps.has(place) || open.some(({ route }) => route.target.place === place)) return 10;
@@ -76,7 +76,10 @@ async function writeOnce(world: World, dice: Dice): Promise<void> {
   await write(world, place, writes);
 }
 
-/** Servers announce an expiry as they announce a write, and a guard must not refuse because of one. */
+/**
+ * Writes keys that expire soon. Servers notify clients of an expiry as they do of a write, and an import must not mistake the
+ * expiry for another client's write.
+ */
 async function leaveSessions(world: World, dice: Dice): Promise<void> {
   const place = drawPlace(dice, listWritable(world), (one) => weighPlace(world, one));
   const keys = Array.from({ length: 60 }, (_, index) => `${BRIEF}:session${world.step}-${index}`);

@@ -22,7 +22,7 @@ async function apply(world: World, table: string, fields: object): Promise<void>
   demandSuccess(await world.run(`${APPLY} --wait`));
 }
 
-/** The archived tables whose contents the model knows. */
+/** Returns the archived tables whose contents the model knows. */
 const listArchived = (world: World): Place[] =>
   world.places.filter((place) => world.site.archived.has(place.name) && canBe("source", world, place));
 
@@ -50,7 +50,7 @@ async function stopClients(world: World, place: Place): Promise<void> {
     await stop(world, job, "SIGINT");
 }
 
-/** Takes a table out of the backup, or adds the one that is out again. */
+/** Removes a table from `spec.backup.tables`. If a table has already been removed, adds that one back instead. */
 async function editArchived(world: World, dice: Dice): Promise<void> {
   const { site, unarchivedSteps, standby } = world;
   const [place = dice.pick(world.moments).place] = unarchivedSteps.keys();
@@ -64,7 +64,10 @@ async function editArchived(world: World, dice: Dice): Promise<void> {
   if (!site.archived.has(place.name)) await site.untilUnarchived(place.name);
 }
 
-/** The manual's runbook, one that backs up whatever is archived, and the bare command. */
+/**
+ * Returns three ways to restore in place: the manual's runbook, a backup of all tables
+ * before `--recreate`, and `--recreate` alone.
+ */
 function listRunbooks(table: string, backup: string): string[] {
   const recreate = `${APPLY} --recreate ${table} --wait`;
   return [
@@ -101,7 +104,7 @@ async function restoreInPlace(world: World, dice: Dice): Promise<void> {
   await demandMoment(place, moment);
   place.release(() => true);
   place.touchedStep = world.step;
-  // Later steps may undo the restore with the runbook's backup.
+  // Record the backup that the runbook has just made, so that a later step can use it to undo this restore.
   if (leftStep === undefined && runbook.includes(backup)) world.moments.push(before);
   if (leftStep !== undefined) world.unarchivedSteps.set(place, world.step);
   for (const job of world.jobs.values()) if (job.route.target.place === place) job.hasReading = false;
@@ -111,7 +114,7 @@ async function restoreInPlace(world: World, dice: Dice): Promise<void> {
 
 async function addStandby(world: World, dice: Dice): Promise<void> {
   const [name, source] = [`standby-${world.seed}`, drawArchived(world, dice)];
-  // The backup waits until the archive has the present table, and not only an earlier one of that name.
+  // Creating a backup waits until the archive has the current table, and not just an earlier table of the same name.
   await backUp(world, source);
   const keyCount = source.isApproximate ? "Approximate" : undefined;
   await apply(world, name, { replicaOf: { url: world.site.archiveUrl, table: source.name }, keyCount });
@@ -142,7 +145,7 @@ async function promote(world: World, dice: Dice): Promise<void> {
   if (way === "switch") await apply(world, source.name, { readOnly: undefined });
 }
 
-/** The manifest of the promoted table still has `replicaOf`. The audit checks that the table keeps its keys. */
+/** Promotes or recreates a promoted table, whose manifest still has `replicaOf`. The table must keep its keys. */
 async function repeatAfterPromotion(world: World, dice: Dice): Promise<void> {
   const { name } = present(world.standby, "a standby");
   world.site.write();

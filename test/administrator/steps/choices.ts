@@ -1,4 +1,4 @@
-/** The choices that several steps make. Most are sensible, and some are an administrator's mistakes. */
+/** Random choices that several steps share. Most choices are sensible, and some are an administrator's mistakes. */
 
 import { present } from "../../../node/base/assert.ts";
 import type { Dice } from "../../swarm/plan/dice.ts";
@@ -7,7 +7,7 @@ import { Route } from "../route.ts";
 import { RIGHTS, type User } from "../setup.ts";
 import type { World } from "../world.ts";
 
-/** The databases that the URLs of the source and the target end with. */
+/** Pairs of database numbers for the source URL and the target URL. A missing number means that the URL names no database. */
 const NAMED_DATABASES: readonly (readonly (number | undefined)[])[] = [
   [0],
   [0],
@@ -33,13 +33,15 @@ export function drawSignal(dice: Dice): NodeJS.Signals {
   return dice.pick(["SIGINT", "SIGINT", "SIGTERM", "SIGKILL"]);
 }
 
-/** The model has no chains of running imports, so no place is a source and a target at once. */
+/**
+ * Whether the place can be a new import's source or target. The model has no chained imports, so no place may be both at once.
+ */
 export function canBe(side: "source" | "target", world: World, place: Place): boolean {
   if (side === "target") return world.jobsAt("source", place).length === 0;
   return place.limit === undefined && world.jobsAt("target", place).length === 0;
 }
 
-/** Prefers a source with keys, and a target that is a table or that somebody uses. */
+/** Draws an import's source and target. Prefers a source with keys, and a target that is a table or is in use. */
 export function drawRoute(world: World, dice: Dice): Route {
   const list = (side: "source" | "target") => world.places.filter((place) => canBe(side, world, place));
   const source = drawPlace(dice, list("source"), (place) => {
@@ -58,7 +60,7 @@ export function drawRoute(world: World, dice: Dice): Route {
   );
 }
 
-/** The flags whose values are true, or else given. */
+/** Formats command-line flags. A value of true gives `--name`, false omits the flag, and any other value gives `--name value`. */
 export function formatFlags(flags: Readonly<Record<string, string | number | boolean>>): string {
   const given = Object.entries(flags).filter(([, value]) => value !== false);
   return given.map(([name, value]) => (value === true ? `--${name}` : `--${name} ${value}`)).join(" ");

@@ -1,4 +1,7 @@
-/** The administrator runs a plain `pika import` or `pika restore`, which delete nothing, or empties a place for one. */
+/**
+ * The administrator runs a plain `pika import` or `pika restore`, neither of which deletes keys, or
+ * empties a target with FLUSHALL.
+ */
 
 import type { Contents } from "../../migration/checker.ts";
 import type { Dice } from "../../swarm/plan/dice.ts";
@@ -16,15 +19,15 @@ interface Copy {
   /** Whether the manual promises exit code 0. */
   readonly isPromised: boolean;
   readonly isWholeRestore?: boolean;
-  /** False for a key that an application changes meanwhile. */
+  /** Returns false for a key that an application may change during the copy. */
   isAtRest(name: string): boolean;
 }
 
-/** Runs the command, at times as a dry run, or with an interruption after its first keys and a second run. */
+/** Runs the command and checks the target. Some runs are dry runs, and some are interrupted after the first keys and repeated. */
 async function copy(world: World, dice: Dice, job: Copy): Promise<void> {
   const { line, target, copied, replaces, isPromised, isAtRest } = job;
   const [isDryRun, isInterrupted] = [dice.chance(0.08), dice.chance(0.3) && isPromised];
-  // A following import may still be applying the last changes of its source.
+  // The target's contents are unknown while an `import --follow` may still be applying its source's changes to it.
   const followers = world.jobsAt("target", target);
   const isKnown = followers.every(({ changed }) => changed.size === 0);
   const before = await target.read();
@@ -34,7 +37,7 @@ async function copy(world: World, dice: Dice, job: Copy): Promise<void> {
   if (isInterrupted) await world.watch(command, async () => (await countKeys()) > keyCount);
   const signal = isInterrupted && !isDryRun && !command.hasEnded ? drawSignal(dice) : undefined;
   let code = await world.end(command, signal);
-  // The signal may come after the last step of a restore, which then refuses its own result as a target with keys.
+  // The signal may arrive after a restore's last step. Without `--once`, the second run would refuse the target for having keys.
   if (signal !== undefined && code !== 0) code = await world.run(job.isWholeRestore ? `${line} --once` : line);
   if (isPromised) demandSuccess(code);
   if (!isDryRun) {
@@ -44,7 +47,7 @@ async function copy(world: World, dice: Dice, job: Copy): Promise<void> {
     if (!isWritten) target.writtenStep = writtenStep;
   }
   if (code !== 0 || !isKnown || (isDryRun && target.limit !== undefined)) return;
-  // A cache may evict its older keys.
+  // A target with a memory limit may evict its older keys, so check only the copied keys there.
   const isChecked = (name: string) => isAtRest(name) && (target.limit === undefined || copied.has(name));
   const wanted = isDryRun ? before : merge(copied, before, replaces);
   demandEqual(selectKeys(wanted, isChecked), selectKeys(await target.read(), isChecked));
@@ -80,7 +83,8 @@ async function restore(world: World, dice: Dice): Promise<void> {
   const isEmpty = target.listed.length === 0;
   const user = drawUser(dice, target);
   const isFit = user === "owner" && target.limit === undefined;
-  // The restore of a whole table closes a target without keys, and leaves it closed if it fails.
+  // A whole-table restore closes an empty target to clients, and leaves it closed if the restore fails.
+  // Where that can happen, choose a whole-table restore only if it is expected to succeed.
   const mayClose = target.keysIn().length === 0 || target.limit !== undefined;
   const isWhole = dice.chance(isEmpty ? 0.8 : 0.3) && (!mayClose || (isFit && target.writer === undefined));
   const [selection, isSelected] = isWhole ? ["", () => true] : dice.pick(Object.entries(SELECTIONS));

@@ -13,21 +13,21 @@ interface Request extends Pick<Job, "route" | "stateFile" | "deletesExtra"> {
   readonly overwrites: boolean;
 }
 
-/** A stopping import waits this long for its reading of the target (docs/formats/import-state.md). */
+/** How long a stopping import waits to read the log positions of its target (docs/formats/import-state.md). */
 const READING_MS = 5000;
 
-// The manual tells the administrator to watch for these two lines.
+// These functions match the two lines of the import's output that the manual tells the administrator to wait for.
 const hasBegun = ({ output }: PikaProcess): boolean => /^full pass \d/m.test(output);
 const isInSync = ({ output }: PikaProcess): boolean => /^in sync/m.test(output);
 
-/** The running imports that write to a database of this route. */
+/** Returns the running imports that write to one of this route's target databases. */
 function listRivals(world: World, route: Route): Job[] {
   const overlaps = (job: Job) =>
     job.route.databasesOf("target").some((one) => route.databasesOf("target").includes(one));
   return world.jobsAt("target", route.target.place).filter(overlaps);
 }
 
-/** The share of the target's keys that the source has too. */
+/** Returns the fraction of the target's keys that also exist in the source. */
 function measureShared(route: Route): number {
   const inSource = new Set(route.keysOf("source").map(route.nameInTarget));
   const keys = route.keysOf("target");
@@ -49,7 +49,7 @@ function observeStart(world: World, request: Request): StartFacts {
   return { ...facts, resume: { hasOtherSource, wasUsedMeanwhile, hasReading: earlier.hasReading } };
 }
 
-/** Whether the manual promises that this import begins. */
+/** Whether the manual promises that this import will start copying. */
 function mustBegin(world: World, { route, stateFile, deletesExtra, overwrites }: Request): boolean {
   const { place } = route.target;
   const earlier = world.jobs.get(stateFile);
@@ -102,7 +102,7 @@ async function begin(world: World, dice: Dice, request: Request): Promise<void> 
   if (isPromised && process.hasEnded) demandSuccess(await world.end(process));
   if (isCutShort || process.hasEnded) await stop(world, job, drawSignal(dice));
   else world.note("  is in sync");
-  // The administrator has given the target to the new import, so neither run can be relied on.
+  // Two imports now write to the same target, so the model cannot predict the result of either. Kill and forget them.
   for (const one of rivals.length > 0 ? [...rivals, job] : []) {
     await stop(world, one, "SIGKILL");
     world.jobs.delete(one.stateFile);
@@ -136,7 +136,7 @@ function listRepeatable(world: World, state: Job["state"]): Job[] {
   return [...world.jobs.values()].filter((job) => job.state === state && isFree(job.route));
 }
 
-/** Runs an earlier command again, at times with another address, database or server as its source. */
+/** Runs an earlier import command again, sometimes with a different host name, database or server as its source. */
 function repeat(world: World, dice: Dice, { route, stateFile, deletesExtra }: Job): Promise<void> {
   const { source, target } = route;
   const others = world.places.filter((place) => place !== target.place && canBe("source", world, place));
@@ -162,7 +162,7 @@ export async function finish(world: World, job: Job): Promise<void> {
     throw new Violation("complete", `finish has ended with ${code} while an application writes to the source`);
   if (route.isSound && foreign.size === 0 && source.place.writer === undefined) demandSuccess(code);
   if (code !== 0 && code !== 3) {
-    // A refused finish may leave a full pass running, which the model cannot follow.
+    // A refused `finish` may leave the import copying all keys again. The model cannot track that, so kill the import.
     if (process.hasEnded || !route.isSound || foreign.size > 0) await stop(world, job, "SIGKILL");
     return;
   }

@@ -1,4 +1,4 @@
-/** An application overwrites uncached keys just before a step, so that the step meets counts that are really too high. */
+/** Overwrites uncached keys of approximate tables just before a step, so that the step sees key counts that are too high. */
 
 import { BRIEF } from "../keys.ts";
 import { Place } from "../place.ts";
@@ -12,8 +12,8 @@ const VALUE_BYTES = 1000;
 const MAX_ROUNDS = 5;
 
 /**
- * Leaves the keys of each approximate table as they are, and its counts too high until the next sweep.
- * It spares the targets of unfinished imports, whose promises end once another client has written there.
+ * Inflates the key counts of each approximate table until its next sweep, without changing which keys the table has.
+ * Skips the targets of unfinished imports, because another client's write there would void the import's guarantees.
  */
 export async function miscount(world: World): Promise<void> {
   const targets = [...world.jobs.values()]
@@ -39,7 +39,7 @@ export async function miscount(world: World): Promise<void> {
   }
 }
 
-/** Pushes the tables' keys out of the caches with those of another table. */
+/** Evicts all tables' keys from the caches by writing many keys to the table BALLAST. */
 async function emptyCaches(world: World): Promise<void> {
   const ballast = new Place({ name: BALLAST, kind: "table", settings: {} }, world.site.cluster.clientPort(0));
   const length = (2 * SMALL_CACHE_BYTES) / VALUE_BYTES;

@@ -14,7 +14,7 @@ import type { SimulatedWorld } from "./world.ts";
 export interface Command {
   readonly slot: number;
   readonly node: NodeProcess;
-  /** Undefined for a read. */
+  /** The unique text that a write appends to its key. Undefined for a read. */
   readonly token: string | undefined;
   readonly sentMs: number;
   repliedMs: number;
@@ -37,7 +37,7 @@ export class Clients {
   readonly commands: Command[] = [];
   lastAcknowledged: Command | undefined;
   readonly #world: SimulatedWorld;
-  /** By slot and reply: the term in which that was last read. */
+  /** The term in which a leader last returned each read reply. The key is `<slot> <reply>`. */
   readonly #readTerms = new Map<string, number>();
   readonly #keys: readonly string[];
   readonly #bySlot: Command[][];
@@ -48,7 +48,7 @@ export class Clients {
     this.#bySlot = this.#keys.map(() => []);
   }
 
-  /** Notes what the node executes as a leader. */
+  /** Wraps the slots that the node leads, to record where and in which term each command is executed. */
   watch({ machine, agent }: NodeProcess): void {
     machine.data.watch.onLead = ({ shard }) => {
       shard.execute = (command, argv, reply) => {
@@ -96,8 +96,8 @@ export class Clients {
   }
 
   /**
-   * Checks a slot's history against its last read. Gives the acknowledged writes that the leader of a later term lacked.
-   * Such a write can come back: a successor that has written nothing fetches it when it leads again.
+   * Checks a slot's history against the slot's final read. Returns the acknowledged writes that a later term's leader lacked.
+   * Such a write can reappear: a successor that has written nothing fetches the write when it becomes the leader again.
    */
   judge({ slot, reply: value = "" }: Command): Command[] {
     const world = this.#world;

@@ -1,4 +1,4 @@
-/** A whole simulated cluster under load: how it begins, and what must hold once its faults have stopped. */
+/** A whole simulated cluster under load. Starts the cluster, and runs the final checks once the faults have stopped. */
 
 import { present } from "../../../node/base/assert.ts";
 import { every, type Timer } from "../../../node/base/clock.ts";
@@ -25,15 +25,17 @@ export interface Shape {
   readonly minInSyncReplicas: number;
   readonly fsync: FsyncPolicy;
   readonly leaders: "Spread" | "Together";
-  /** Nodes compare their clocks as if they ran on so many machines. Absent: each has its own. */
+  /** The number of distinct clocks that the nodes share when they compare their times. By default, each node has its own. */
   readonly clocks?: number;
-  /** The nodes are dealt out to so many zones. Absent: they have none. */
+  /** The number of zones, to which the nodes are assigned round-robin. By default, nodes have no zone. */
   readonly zones?: number;
-  /** Absent: `DETECTION_MS`. */
+  /** The failure detection time. Defaults to `DETECTION_MS`. */
   readonly detectionMs?: number;
-  /** Absent: the product's default. */
+  /** `placement.maxConcurrentMoves`. If absent, the product's default applies. */
   readonly maxConcurrentMoves?: number | undefined;
-  /** See replica-walks.ts. */
+  /**
+   * If set, replicas are checked only after events that change them, and one in this many events is audited (replica-walks.ts).
+   */
   readonly auditEvery?: number;
   readonly planeOptions?: Partial<DataPlaneOptions>;
 }
@@ -60,7 +62,7 @@ export class Cluster {
   readonly clients: Clients;
   readonly invariants: Invariants;
   readonly machines: Machine[] = [];
-  /** When disks have lost what was written to them. */
+  /** A record of each time that a machine's disk lost written data. */
   readonly forgotten: { readonly machine: Machine; readonly atMs: number }[] = [];
   protected readonly walks: ReplicaWalks;
   readonly #detectionMs: number;
@@ -91,7 +93,7 @@ export class Cluster {
     return this.invariants.newest;
   }
 
-  /** Those of the first table. */
+  /** The slot assignments of the first table. */
   get slots(): readonly SlotAssignment[] {
     return this.newest?.assignments.values().next().value ?? [];
   }
@@ -156,7 +158,7 @@ export class Cluster {
     this.put("/v1/tables/default", tableSpec({ slots, replicas, minInSyncReplicas, leaders }));
   }
 
-  /** Ends a fault after so long, or when all faults stop. */
+  /** Calls `repair` once to end a fault: after `durationMs`, or earlier if the run stops all its faults. */
   repairAfter(durationMs: number, repair: () => void): void {
     const once = () => this.#repairs.delete(once) && repair();
     this.#repairs.add(once);
@@ -167,7 +169,10 @@ export class Cluster {
     return this.world.reach(limitMs, () => this.#findUnsettled());
   }
 
-  /** Stops the faults and the load, and judges the run. Gives the number of acknowledged writes that were rightly lost. */
+  /**
+   * Stops the faults and the load, and runs the final checks.
+   * Returns how many acknowledged writes were lost within the guarantees.
+   */
   async finish(): Promise<number> {
     const { world, clients } = this;
     await this.calmDown();
@@ -182,7 +187,9 @@ export class Cluster {
     return lost.length;
   }
 
-  /** Stops the faults and the load, does what is left to a person, and waits until the cluster has converged. */
+  /**
+   * Stops the faults and the load, applies the remedies that need an administrator, and waits until the cluster has converged.
+   */
   protected async calmDown(): Promise<void> {
     const { world } = this;
     world.note("the faults stop");
@@ -198,7 +205,9 @@ export class Cluster {
     this.managers.order("PUT", path, { owner: "simulation", generation: ++this.#generation, spec });
   }
 
-  /** A person's orders may have been lost. */
+  /**
+   * Repeats the administrator's requests that a fault may have dropped, and undoes those that keep the cluster from converging.
+   */
   protected resumeOrders(): void {
     const { managers } = this;
     const state = managers.session?.state;
@@ -289,7 +298,7 @@ export class Cluster {
     await this.world.reach(CONVERGE_MS, () => (openCount > 0 ? "a digest is missing" : undefined));
   }
 
-  /** See "What a failover can lose" in docs/operations/failover.md. */
+  /** Fails the run unless the loss of this write is allowed by "What a failover can lose" in docs/operations/failover.md. */
   #judgeLoss(write: Command, lastValue: string): void {
     const { token = "", slot, executed } = write;
     const { machine, replica, epoch, atMs } = present(executed, "the execution of an acknowledged write");
@@ -305,13 +314,13 @@ export class Cluster {
       [...data.disk.files.files].some(([path, { synced }]) => path.includes("/lost-writes/") && synced.includes(token)),
     );
     if (lastValue.includes(token)) return;
-    // A replica that was removed has passed the write on, to a disk that may have forgotten it later.
+    // A replica that was moved away has copied the write to another disk, and that disk may have lost it later.
     const isPassedOn = !this.slots[slot]?.replicas.some(({ id }) => id === replica);
     if (isSetAside || forgotten.some((one) => isPassedOn || one.machine === machine)) return;
     this.world.fail(`not set aside: ${text}`);
   }
 
-  /** An automatic failover loses only the last writes of the old leader. The limits are those of the manual. */
+  /** Checks that a lost write was one of the old leader's last writes, within the loss window that the manual states. */
   #judgeWindow({ slot, executed }: Command, text: string): void {
     const { machine, term, atMs } = present(executed, "the execution of an acknowledged write");
     const lastMs = Math.max(
@@ -333,7 +342,10 @@ export class Cluster {
   }
 }
 
-/** A digest flushes first, and an entry for an expiry can arrive meanwhile. It would then not be the digest of its index. */
+/**
+ * Returns a replica's digest with the applied index that it belongs to. Computing a digest flushes the replica first, and an
+ * expiry entry can be applied during that flush. The function therefore retries until the index stays the same.
+ */
 async function digestAtRest(replica: SlotReplica): Promise<{ index: number; digest: string }> {
   for (;;) {
     await replica.applyAll();

@@ -1,6 +1,6 @@
 /**
- * A client that writes rising numbers to one key at a slot's leader, and notes when each was acknowledged.
- * So any value that is read later shows how old it is, or how many seconds of writes are lost.
+ * A client that writes increasing numbers to one key at a slot's leader, and records when each write was acknowledged.
+ * A number that is read later then shows how stale the read is, or how many seconds of writes were lost.
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -16,7 +16,7 @@ import type { NodeProcess } from "./machine.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 const DIGITS = 8;
-/** Like a pool of connections, the client waits while so many writes have no reply. */
+/** Like a connection pool, the client sends no more writes while this many have no reply. */
 const MAX_OPEN_WRITES = 64;
 
 export interface CounterPlace {
@@ -30,7 +30,7 @@ export interface CounterPlace {
 
 export class Counter {
   readonly place: CounterPlace;
-  /** The term in which it writes. */
+  /** The leader's term when the counter was created. The counter writes only in this term. */
   readonly term: number | undefined;
   readonly #world: SimulatedWorld;
   readonly #acknowledged: { readonly value: number; readonly atMs: number }[] = [];
@@ -51,7 +51,10 @@ export class Counter {
     return node?.plane?.replicas.find(this.place.table, this.place.slot);
   }
 
-  /** Writes only in the first leader's term, because a write in a later term would hide a loss. */
+  /**
+   * Writes the next number, but only in the original leader's term.
+   * A write in a later term would overwrite the evidence of a loss.
+   */
   write(): void {
     const { leader, key, valueBytes } = this.place;
     leader.process.soon(async () => {
@@ -69,7 +72,10 @@ export class Counter {
     });
   }
 
-  /** Reads as a user with `readFrom: Local` does. Returns the value's age, or undefined if the leader would have to answer. */
+  /**
+   * Reads the key at a follower, as a user with `readFrom: Local` does.
+   * Returns how stale the value is, or undefined if the follower would forward the read to the leader.
+   */
   readAgeMs(node: NodeProcess): number | undefined {
     const reply = new ReplyWriter(testMemory);
     const reader = { session: { missCount: 0 }, wake() {} };

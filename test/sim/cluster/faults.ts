@@ -1,4 +1,4 @@
-/** All that the simulation does to a cluster. Each fault arranges its own end. */
+/** The faults that the simulation injects into a cluster. Each lasting fault schedules its own repair. */
 
 import { every } from "../../../node/base/clock.ts";
 import { GRANT_MS, isBarred } from "../../../node/meta/lease-rules.ts";
@@ -30,7 +30,7 @@ function kill(cluster: Cluster, machine: Machine, durationMs: number): void {
   startAfter(cluster, machine, durationMs);
 }
 
-/** The process stops right after one of its events, which is often in the middle of a turn. */
+/** Returns a fault that pauses a node's process right after it has executed a command, often in the middle of a turn. */
 function standStill(isSuspended: boolean): Fault {
   return async (cluster, { node }, durationMs) => {
     await cluster.world.pass(100, () => cluster.clients.commands.at(-1)?.executed?.machine.node === node);
@@ -39,7 +39,7 @@ function standStill(isSuspended: boolean): Fault {
   };
 }
 
-/** Sets a number of the surroundings for a while. */
+/** Returns a fault that switches a setting on, and switches it off again after the fault's duration. */
 function setting(set: (cluster: Cluster, machine: Machine, isOn: boolean) => unknown): Fault {
   return (cluster, machine, durationMs) => {
     set(cluster, machine, true);
@@ -47,7 +47,9 @@ function setting(set: (cluster: Cluster, machine: Machine, isOn: boolean) => unk
   };
 }
 
-/** A fence lasts milliseconds, so commands must come as often to meet it. */
+/**
+ * Sends a command every 2 ms for 100 ms. A slot is fenced for only milliseconds, so the normal load would rarely hit the fence.
+ */
 function burst(cluster: Cluster): void {
   const timer = every(cluster.world.clock, 2, () => cluster.sendCommand());
   cluster.repairAfter(100, () => timer.cancel());
@@ -98,7 +100,7 @@ export const FAULTS = {
   cutFromManagers: (cluster, { host }, durationMs) => separate(cluster, [[host], MANAGER_HOSTS], durationMs),
   partition: (cluster, { host }, durationMs) =>
     separate(cluster, [[host, cluster.world.pick(hostsOf(cluster))], hostsOf(cluster)], durationMs),
-  /** Single directions are cut one after the other, and come back in another order. */
+  /** Cuts random links in one direction, one after the other, and repairs them in a different order. */
   swizzle: async (cluster, _, durationMs) => {
     const { world, network } = cluster;
     const hosts = hostsOf(cluster);
@@ -107,7 +109,10 @@ export const FAULTS = {
       await world.pass(world.random.nextBelow(50));
     }
   },
-  /** The node looks dead and hears of no bar, but still gets one peer's grants. That peer restarts once it has promised. */
+  /**
+   * Firewalls a node so that it looks dead and never learns that its lease is revoked, but still gets lease votes from one peer.
+   * That peer restarts as soon as it has stored the revocation.
+   */
   firewall: async (cluster, { host, id }, durationMs) => {
     const { world, network, machines } = cluster;
     const granter = world.pick(machines.filter((other) => other.host !== host));

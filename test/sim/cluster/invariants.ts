@@ -1,12 +1,13 @@
 /**
- * What is checked after every event of a node.
- * 1. Once a replica could serve a slot, none can in an older term, and no other process in the same.
- * 2. A term and an index name one entry. Its checksum covers the whole log before it.
- * 3. A replica whose copy was not finished does not serve, unless a person has accepted the loss.
- * 4. A leader steps down for a successor only when that has had every entry.
+ * The invariants that are checked after every event of a node.
+ * 1. Once a replica may serve a slot, no replica may serve it in an older term, and no other process in the same term.
+ * 2. A term and an index identify one log entry. The entry's checksum covers the whole log before it.
+ * 3. A replica with an unfinished snapshot copy does not serve, unless an administrator has accepted the data loss.
+ * 4. In a hand-over, the leader steps down only after its successor has received every entry.
  * 5. Epochs only grow, and the rules of `History` and `ReplicaWatch` hold.
- * 6. Slots that lead together stay so, unless they have lost their leader's disk.
- * 7. A follower that streams has a prefix of its leader's log, and the leader counts only on entries that the follower has had.
+ * 6. The slots of a `Together` table keep a common leader, unless that leader's disk is lost.
+ * 7. The log of a streaming follower is a prefix of its leader's log.
+ * 8. A leader counts an entry as replicated to a follower only if that follower has received it.
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
@@ -20,13 +21,13 @@ import type { NodeProcess } from "./machine.ts";
 import type { ReplicaWalks } from "./replica-walks.ts";
 import type { SimulatedWorld } from "./world.ts";
 
-/** The streams are checked at one in so many walks, because that reads the logs. */
+/** The replication streams are checked in only one of this many passes over the replicas, because that check reads the logs. */
 const STREAMS_EVERY = 16;
 
 export class Invariants {
   /** The newest topology that any node has. */
   newest: Topology | undefined;
-  /** When slots got a leader on another node. */
+  /** A record of each time that another replica became a slot's leader. */
   readonly promotions: {
     readonly table: TableId;
     readonly slot: number;
@@ -36,14 +37,14 @@ export class Invariants {
   readonly #world: SimulatedWorld;
   readonly #walks: ReplicaWalks;
   readonly #history = new History();
-  /** By `slotKey`. */
+  /** The latest node that was allowed to serve each slot, and its term, by `slotKey`. */
   readonly #leaders = new Map<number, { readonly term: number; readonly node: NodeProcess }>();
   /** The checksum of each entry, by `slotKey`, and then by term and index. */
   readonly #entries = new Map<number, Map<number, number>>();
-  /** By replica id. */
+  /** The highest log index that each replica has ever had, by replica id. */
   readonly #highestIndexes = new Map<number, number>();
   readonly #copying = new Set<SlotReplica>();
-  /** The last epoch in which the slots had to be together. */
+  /** The last epoch in which the slots of a `Together` table were required to have a common leader. */
   #togetherEpoch = 0;
 
   constructor(world: SimulatedWorld, walks: ReplicaWalks) {
@@ -140,7 +141,8 @@ export class Invariants {
       const stream = peering?.replication.follower.streamOf(table, slot);
       const leader = this.#leaders.get(slotKey(table, slot))?.node;
       const led = leader?.process.isAlive ? leader.plane?.replicas.find(table, slot) : undefined;
-      // A candidate's replica is still in the old leader's term while its stream fetches for the next one.
+      // Skip a candidate that is fetching entries: its stream is already in the next term, while its replica is
+      // still in the old one.
       if (stream?.state !== "streaming" || led?.role !== "leader" || led.term !== stream.term) continue;
       if (last.index > led.last.index || (led.positionAt(last.index) ?? last).crc !== last.crc)
         this.#world.fail(`diverged stream: ${machine.host} has index ${last.index} of slot ${slot}`);

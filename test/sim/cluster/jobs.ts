@@ -11,13 +11,13 @@ export interface Job {
   readonly count: number;
   readonly mutant?: string | undefined;
   readonly story?: string | undefined;
-  /** Takes the place of a story. */
+  /** If set, the job runs this large-cluster simulation instead of `story`. */
   readonly large?: LargeRun | undefined;
-  /** The trace goes to standard error. */
+  /** Whether to print the trace to standard error. */
   readonly isTraced?: boolean;
 }
 
-/** A run leaves little behind, so a large heap that is collected rarely and in one go saves most of the collector's work. */
+/** Little memory survives a seed, so a large heap with rare, non-incremental collections saves most of the garbage collection. */
 const NODE_FLAGS = [
   "--min-semi-space-size=128",
   "--max-semi-space-size=128",
@@ -25,16 +25,16 @@ const NODE_FLAGS = [
   "--external-memory-accounted-in-global-limit",
   "--no-incremental-marking",
   "--single-threaded-gc",
-  // Each run recreates all its objects, and compiled code would be dropped with those of the last one.
+  // Each seed recreates all objects. Without these flags, V8 would drop compiled code together with the previous seed's objects.
   "--no-flush-bytecode",
   "--retain-maps-for-n-gc=1000",
   "--invocation-count-for-maglev=50",
 ];
 
-/** A hundred nodes have ten thousand links, each with its buffers. */
+/** A cluster of 100 nodes needs a larger heap, because it has 10,000 peer links with their buffers. */
 const LARGE_HEAP_FLAGS = ["--initial-old-space-size=4000", "--max-old-space-size=8000"];
 
-/** The process ends when the caller stops reading. */
+/** Runs the job in a child process, and yields each seed's result. The child is killed when the caller stops iterating. */
 export async function* runJob(job: Job): AsyncGenerator<SeedResult> {
   const stacks = job.count === 1 ? [] : ["--stack-trace-limit=0"];
   const heap = (job.large?.nodes ?? 0) > 30 ? LARGE_HEAP_FLAGS : [];

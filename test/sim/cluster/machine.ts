@@ -1,4 +1,6 @@
-/** A node's machine. Its processes are put together, started and stopped as in node/node.ts, without the HTTP port. */
+/**
+ * The simulated machine of a node. Assembles, starts and stops the node's process as node/node.ts does, without the HTTP port.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
@@ -28,7 +30,7 @@ import { Process, type SimulatedWorld } from "./world.ts";
 
 const SECRET = "simulated";
 const ROLES_WAIT_MS = 10_000;
-/** How long a node that stops waits for the replies to its clients (node/clients/connection/listener.ts). */
+/** How long a stopping node waits for its clients' open commands to finish, as in node/clients/connection/listener.ts. */
 const DRAIN_MS = 2000;
 
 interface Surroundings {
@@ -42,13 +44,13 @@ interface Surroundings {
     readonly planeOptions?: Partial<DataPlaneOptions>;
   };
   readonly planeOptions?: Partial<DataPlaneOptions>;
-  /** Opens a process's client port. Without it, clients use the process's calls directly. */
+  /** Opens the client port of a node's process. If absent, the simulated clients call `NodeProcess.calls` directly. */
   serveClients?(node: NodeProcess): Promise<void>;
-  /** A process has recovered its data, and is about to take part. */
+  /** Called when a node's process has recovered its data, before the process connects to its peers. */
   watch(node: NodeProcess): void;
 }
 
-/** It has one disk and one node id. Where the disk is lost, another machine takes its host name. */
+/** A machine has one disk and one node id. If the disk is lost, a new `Machine` takes over the host name. */
 export class Machine {
   readonly host: string;
   readonly id: NodeId;
@@ -59,12 +61,14 @@ export class Machine {
   kept: Topology | undefined;
   node: NodeProcess | undefined;
   maxDiskMs = 5;
-  /** The kernel's counters for its disk. They are unknown unless a story sets them. */
+  /** Returns the kernel's I/O counters for the machine's disk. Returns undefined unless a story replaces this function. */
   readCounters: ReadCounters = () => undefined;
-  /** When its processes ended while most peers still reached them. */
+  /** The times at which the machine's process ended while most peers could still reach it. */
   readonly suddenEndsMs: number[] = [];
   bootCount = 0;
-  /** A person puts the file `restored` into its data directory before the next start. */
+  /**
+   * Whether to create the file `restored` in the data directory before the next start, as an administrator does after a restore.
+   */
   isRestored = false;
 
   constructor(around: Surroundings, host: string) {
@@ -120,14 +124,14 @@ export class NodeProcess {
   readonly machine: Machine;
   readonly process: Process;
   readonly agent: ManagerAgent;
-  /** Only the stories of stalled and slow disks start it, and report calls to it. */
+  /** The disk speed meter. Only the stories about stalled and slow disks start it and report disk calls to it. */
   readonly meter: DiskMeter;
   plane: DataPlane | undefined;
   calls: Calls | undefined;
   peering: Peering | undefined;
   takesClients = false;
   isStopping = false;
-  /** Commands of its clients that have no reply yet. */
+  /** The number of client commands on this node that have no reply yet. */
   openCount = 0;
   readonly #leadership: LeadershipCalls;
   readonly #joined = Promise.withResolvers<ClusterId>();
@@ -234,7 +238,7 @@ export class NodeProcess {
       executors: plane.executors,
       topology: routes,
       fatal: this.#fatal,
-      // The cursors that a process gives its clients must differ from those of the last one.
+      // A new seed makes the SCAN cursors of this process differ from those of the node's previous process.
       ...(around.serveClients && { seed: around.world.random.nextUint32() }),
     });
     const onLostWrites = () => around.world.count("tails set aside");

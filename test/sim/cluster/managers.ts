@@ -1,4 +1,6 @@
-/** The managers of a simulated cluster, and HTTP to their routes. A request still arrives when its caller has given up. */
+/**
+ * The managers of a simulated cluster, and simulated HTTP calls to them. A request is delivered even after its caller gives up.
+ */
 
 import { assert, present } from "../../../node/base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
@@ -34,13 +36,13 @@ interface Call extends Request {
 
 export class Managers {
   readonly running = new Map<string, SimulatedManager>();
-  /** The share of requests that take seconds. */
+  /** The fraction of requests that are delayed by up to 5 s. */
   lateShare = 0;
-  /** Hosts whose requests and replies are dropped, while their pulse can be taken. */
+  /** Hosts whose requests to the managers, and the replies, are dropped. These hosts still answer liveness probes. */
   readonly unheard = new Set<string>();
-  /** Called in the event in which the leading manager gets a request. */
+  /** Called synchronously when the leading manager receives a request. */
   onRequest: ((request: Request) => void) | undefined;
-  /** Called in the event in which a node gets a reply. */
+  /** Called synchronously when a node receives a manager's reply. */
   onReply: ((request: Request, replyBytes: number) => void) | undefined;
   /** The heartbeats that have reached a leading manager. */
   readonly #heartbeats: { readonly nodeId: string; readonly atMs: number; readonly session: LeaderSession }[] = [];
@@ -68,7 +70,8 @@ export class Managers {
     const manager: SimulatedManager = new SimulatedManager(world, {
       url: SCHEME + host,
       clock: new Process(world, host),
-      // A longer grant from before the first leases would hide what fences do in a short run.
+      // `grantMs` is the lease that a manager grants until lease votes are enabled.
+      // The longer default would outlast much of a short run, and hide bugs in fencing.
       options: { heartbeatMs: 500, grantMs: GRANT_MS, aliveMs: 2000 },
       deps: {
         logger: world.loggerOf(host),
@@ -88,7 +91,7 @@ export class Managers {
     this.running.set(host, manager);
   }
 
-  /** Whether the manager that led at `decidedMs` had the node's heartbeats without a gap from `fromMs` to `untilMs`. */
+  /** Whether the manager that led at `decidedMs` received the node's heartbeats without a gap from `fromMs` to `untilMs`. */
   hasWatched(
     nodeId: string,
     { fromMs, untilMs, decidedMs }: Record<"fromMs" | "untilMs" | "decidedMs", number>,
@@ -100,7 +103,7 @@ export class Managers {
     return true;
   }
 
-  /** A call of a person or of the operator. It is not made while no manager leads. */
+  /** Sends an administrator's or the operator's request to the leading manager. Drops the request if no manager leads. */
   order(method: string, path: string, body: object): void {
     const host = this.leadingHost;
     if (host === undefined) return;

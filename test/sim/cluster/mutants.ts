@@ -1,33 +1,36 @@
-/** Bugs that the simulation must find. They are planted in the product's source while it is loaded. */
+/** Mutants: deliberate bugs that the simulation must find. Each is patched into the product's source as that source is loaded. */
 
 import { present } from "../../../node/base/assert.ts";
 import { FLAG_ABSENT } from "../../../node/engine/cache/cache-entry.ts";
 import { type Patch, patchSources, replaceSources } from "../../support/runner/source-patches.ts";
 
 interface Mutant extends Patch {
-  /** For a bug that the product guards against in two files. */
+  /** A second patch, for a bug that the product guards against in two files. */
   readonly also?: Patch;
-  /** The checks that count as finding it. A mutant that only crashes proves nothing. */
+  /** Matches the failures that count as finding the mutant. A mutant that merely crashes proves nothing about the checks. */
   readonly foundBy: RegExp;
-  /** The story in which it is looked for, where that is not one of the usual ones. */
+  /** The story to run for this mutant. If absent, each seed chooses its story. */
   readonly story?: string;
 }
 
 const LOSS = /^(lost (write|commit)|changed commit|vanished read|stale read)/;
 const TORN = /^(half a transaction|broken pipeline|vanished read)/;
 
-/** The product's own assertion would stop the node first. Without it, the mutant still proves that the simulation's check works. */
+/**
+ * Returns an edit that removes one of the product's assertions.
+ * The assertion would otherwise stop the node before the simulation's own check could find the mutant.
+ */
 function withoutAssertion(statement: string): Patch["edits"][number] {
   return [statement, ""];
 }
 
-/** The sender and the receiver of a warming both use this file. */
+/** The file that decides which cached records a warming may transfer. Both the sender and the receiver use it. */
 const PORTABLE_RECORDS = "node/engine/warming/portable-records.ts";
 
 /**
- * Removes one of the conditions under which a node accepts a record from another node's cache.
- * `isInDoubt` has no mutant, because no wrong record gets through without it: the keys of a failed batch stay dirty, and a slot
- * that was reverted replays them before the database is reopened. warm-intake.test.ts tests that condition.
+ * Returns a mutant that removes one of the conditions under which a node accepts a record from another node's cache.
+ * The condition `isInDoubt` has no mutant, because no wrong record gets through without it. The keys of a failed batch stay
+ * dirty, and a reverted slot replays them before the database is reopened. warm-intake.test.ts tests that condition instead.
  */
 function inIntake(...edits: Patch["edits"]): Mutant {
   const file = "node/engine/warming/warm-intake.ts";
@@ -67,7 +70,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     file: "operator/manager/failover/core/failover.ts",
     edits: [
       ["!== REPLICA_COPYING", "!== undefined"],
-      // A copy that has lost its leader is reported as catching up.
+      // A replica that loses its leader during a snapshot copy is reported as catching up, so the readiness check must go too.
       ["this.#isReady(slot, replica)", "true"],
     ],
     foundBy: /^unfinished copy/,
@@ -351,7 +354,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^second cache entry/,
   },
   "warm-tree": { ...inIntake(["!isRecordTree(buf, start) && ", ""]), file: PORTABLE_RECORDS },
-  // The check for expired records also covers a hash whose last field has expired.
+  // This mutant must also weaken the check for expired records, which would reject a hash whose last field has expired.
   "warm-field-expiries": {
     ...inIntake(
       ["{ isRecordExpired }", "{ hasFieldExpiries, isRecordExpired }"],
@@ -364,8 +367,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
 };
 
 /**
- * The mutant's sources, by URL.
- * @throws unless each of its patterns is in its file exactly once.
+ * Returns the patched source files of a mutant, by URL.
+ * @throws unless each of the mutant's patterns occurs exactly once in its file.
  */
 export function mutate(name: string): ReadonlyMap<string, string> {
   const mutant = present(MUTANTS[name], `a mutant named ${name}`);

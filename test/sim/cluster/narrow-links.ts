@@ -1,4 +1,7 @@
-/** Stories about a leader's link that is narrow or long. They check waits and round trips, which virtual time makes exact. */
+/**
+ * Stories in which a leader's link has low bandwidth (narrow) or high latency (long).
+ * The stories check waiting times and round trips, which are exact in virtual time.
+ */
 
 import { Argv } from "../../../node/base/argv.ts";
 import { present } from "../../../node/base/assert.ts";
@@ -17,9 +20,11 @@ const SLOTS = 8;
 const KEYS = findSlotKeys(SLOTS);
 const TRIP_MS = 60;
 const BULK_BYTES = 20_000_000;
-/** TCP's slow start, which the simulation lacks, takes about ten of the 30 round trips that a real link may need. */
+/** A real link may need 30 round trips. About ten of those are for TCP's slow start, which the simulation does not model. */
 const MAX_TRIPS = 20;
-/** The longest wait of a quiet table while the links learn that they are narrow, and afterwards. */
+/**
+ * The longest allowed wait for a quiet table's write: while the links are still adapting to the low bandwidth, and afterwards.
+ */
 const MAX_WAIT_MS = { learning: 2500, later: 400 };
 const LEARNING_MS = 4000;
 
@@ -27,7 +32,7 @@ export function shapeOfNarrowLinks(): Partial<Shape> {
   return { nodes: 3, slots: 2, leaders: "Together", fsync: "no", planeOptions: { segmentBytes: 8 * 1024 * 1024 } };
 }
 
-/** A busy table offers 2 MB/s on a link of 10 Mbit/s. Quiet tables of each kind get no error, and wait only briefly. */
+/** A busy table writes 2 MB/s over a 10 Mbit/s link. Writes to quiet tables of each kind must succeed after only a brief wait. */
 export async function crowdedLink(cluster: Cluster, seed: number): Promise<void> {
   const { world } = cluster;
   const quiet = { consistent: { consistency: "Consistent" }, waiting: { minInSyncReplicas: 1 }, plain: {} } as const;
@@ -59,11 +64,14 @@ export async function crowdedLink(cluster: Cluster, seed: number): Promise<void>
   await finishWithoutFailover(cluster);
 }
 
-/** 20 MB cross links of 60 ms in few round trips. Then the links become narrow while their windows are full. */
+/**
+ * Checks that 20 MB take few round trips on links with a round-trip time of 60 ms.
+ * The bandwidth then drops while the links' send windows are full, which must not cause a failover.
+ */
 export async function longLink(cluster: Cluster, seed: number): Promise<void> {
   const { world, network } = cluster;
   const isForwarded = seed % 2 === 0;
-  // A failover needs both peers to miss the leader, so both must have its data in flight.
+  // A failover happens only if both peers report the leader as silent, so the leader must be sending data to both of them.
   const leader = await createTables(cluster, { leaders: "Together", replicas: isForwarded ? 1 : 3 });
   const other = cluster.machines.find(({ node }) => node !== leader)?.node;
   const client = isForwarded ? present(other, "another node") : leader;
@@ -96,7 +104,7 @@ export async function longLink(cluster: Cluster, seed: number): Promise<void> {
   await finishWithoutFailover(cluster);
 }
 
-/** Creates the table `busy` and the others, stops the usual clients, and returns the leader of `busy`. */
+/** Creates the table `busy` and the tables in `others`, stops the default load, and returns the leader of `busy`. */
 async function createTables(
   cluster: Cluster,
   busy: Partial<TableSpec>,
@@ -142,7 +150,7 @@ async function send({ world }: Cluster, node: NodeProcess, calls: readonly SlotC
   node.openCount--;
 }
 
-/** Writes to a slot of a quiet table that the node leads, and waits until both followers have the write. */
+/** Writes to a slot of a quiet table that the node leads. Fails the run unless both followers get the write in time. */
 async function writeQuiet(
   cluster: Cluster,
   node: NodeProcess,

@@ -1,7 +1,7 @@
 /**
- * TCP between simulated hosts, below the product's own links. A packet that is lost or meets a cut is sent again, so it is
- * late and packets of other connections pass it. What a connection carries is lost when that is reset.
- * Bandwidth is unlimited, except where a story calls `limit`.
+ * Simulated TCP between hosts. The product's own peer links run on top of it.
+ * A packet that is lost or hits a network cut is retransmitted, so it arrives late, and packets of other connections overtake it.
+ * Resetting a connection loses its data in flight. Bandwidth is unlimited unless a story calls `limit`.
  */
 
 import { EventEmitter } from "node:events";
@@ -14,24 +14,24 @@ import type { Process, SimulatedWorld } from "./world.ts";
 const RESEND_MS = 200;
 const PROBE_TIMEOUT_MS = 900;
 const LONG_DELAY_MS = 1;
-/** Node's `writableHighWaterMark`. */
+/** The `writableHighWaterMark` of a Node.js socket. */
 const HIGH_WATER_BYTES = 64 * 1024;
-/** What a lifted limit still holds passes at this rate. */
+/** After a bandwidth limit is lifted, the bytes that are still queued are sent at this rate. */
 const UNLIMITED_BYTES_PER_SECOND = 1e12;
 
 export class Network {
   /** Hosts without power. */
   readonly dark = new Set<string>();
-  /** Hosts that refuse connections, and can still make their own. */
+  /** Hosts that refuse incoming connections, but can still open outgoing ones. */
   readonly walled = new Set<string>();
   readonly sockets = new Set<Socket>();
-  /** By host: what takes a client's connection. */
+  /** The function that accepts a client's connection, by host. */
   readonly clientPorts = new Map<string, (socket: EventEmitter) => void>();
   lossShare = 0;
   maxDelayMs = 2;
-  /** Whether what was written at once may arrive in parts, of which a reset loses the later ones. */
+  /** Whether the bytes of one socket write may arrive in several parts. A reset can then lose the later parts. */
   splitsWrites = false;
-  /** What the kernels of both ends hold for one direction of a connection over a limited link. */
+  /** The combined size of the kernel's send and receive buffers, for one direction of a connection with limited bandwidth. */
   socketBufferBytes = 1024 * 1024;
   /** The latency that every packet has, besides its random delay. */
   minDelayMs = 0.1;
@@ -44,7 +44,7 @@ export class Network {
     this.#world = world;
   }
 
-  /** Cuts one direction until the returned function is called. */
+  /** Blocks the packets from the host `from` to the host `to`, until the returned function is called. */
   cut(from: string, to: string): () => void {
     const cut = { from, to };
     this.#cuts.add(cut);
@@ -52,8 +52,8 @@ export class Network {
   }
 
   /**
-   * Limits what a host sends to `to`, or to all its peers together, until the returned function is called.
-   * Requests to the managers are small, and pass as before.
+   * Limits the bandwidth from the host `from` to the host `to`, until the returned function is called.
+   * Without `to`, all of the host's peers share the limit. Requests to the managers are small, and are not limited.
    */
   limit(from: string, bytesPerSecond: number, to = ""): () => void {
     const key = `${from}>${to}`;
@@ -76,7 +76,7 @@ export class Network {
     else clock.after(this.minDelayMs + random.nextFloat() * this.maxDelayMs, arrive);
   }
 
-  /** How many of the bytes that wait arrive now. */
+  /** Returns how many of the waiting bytes arrive now: all of them, or a random part if `splitsWrites` is set. */
   arriving(waitingBytes: number): number {
     return this.splitsWrites
       ? Math.min(waitingBytes, 1 + this.#world.random.nextBelow(2 * waitingBytes))
@@ -87,7 +87,7 @@ export class Network {
     return this.#servers.get(host)?.owner.isAlive === true && !this.walled.has(host);
   }
 
-  /** Stands in for `GET /pulse` at a peer. It draws no random number, so probes do not change what a seed does. */
+  /** Simulates the liveness probe `GET /pulse` at a peer. Uses no random numbers, so probes do not change a seed's course. */
   async probeStall(from: Process, host: string): Promise<Stall> {
     const isReached = !this.#isCut(from.host, host) && !this.#isCut(host, from.host) && this.isListening(host);
     const stall = isReached ? this.#servers.get(host)?.owner.stall : undefined;
@@ -95,7 +95,7 @@ export class Network {
     return stall ?? NO_STALL;
   }
 
-  /** Stands in for the function of node:net. Only the client port passes options before its listener. */
+  /** Replaces `createServer` of node:net. Only the client port passes options first, so its listener is the second argument. */
   readonly createServer = (accept: (socket: Socket) => void, acceptClient?: (socket: EventEmitter) => void) => {
     const owner = present(this.#world.current, "a process that listens");
     return Object.assign(new EventEmitter(), {
@@ -112,7 +112,7 @@ export class Network {
     });
   };
 
-  /** Stands in for the function of node:net. */
+  /** Replaces `connect` of node:net. */
   readonly connect = ({ host }: { readonly host: string }): Socket => {
     const owner = present(this.#world.current, "a process that dials");
     const socket = new Socket(this, owner, host);
@@ -141,18 +141,18 @@ const REFUSED = new Error("ECONNREFUSED");
 
 type Packet = Buffer | "connect" | "close";
 
-/** What links use of a socket. Its buffer fills only on a limited link. */
+/** The subset of `net.Socket` that peer links use. The write buffer fills up only if the bandwidth is limited. */
 class Socket extends EventEmitter implements Sender {
   readonly owner: Process;
   readonly dialledHost: string;
   writableNeedDrain = false;
   other: Socket | undefined;
   readonly #network: Network;
-  /** Bytes that wait for a limited link. */
+  /** The bytes that are waiting to be sent over a link with limited bandwidth. */
   #queued: Buffer[] = [];
   #isOnWire = false;
   #closesAfterQueue = false;
-  /** Bytes that were written to a limited link, and that the peer has not read. */
+  /** The number of bytes that were written to a link with limited bandwidth, and that the peer has not read yet. */
   #heldBytes = 0;
   #unsent: Packet[] = [];
   readonly #flying: { packet: Packet; hasArrived: boolean }[] = [];
@@ -207,7 +207,7 @@ class Socket extends EventEmitter implements Sender {
 
   send(packet: Packet): void {
     if (this.other === undefined) return;
-    // On a long link, later packets must not arrive together with an earlier one.
+    // On a high-latency link, each packet travels separately. Batching would let later packets arrive as early as the first.
     if (this.#network.minDelayMs >= LONG_DELAY_MS || this.#flying.length > 0) this.#fly(this.other, packet);
     else if (this.#unsent.push(packet) === 1) this.#carry(this.other);
   }
@@ -254,7 +254,7 @@ class Socket extends EventEmitter implements Sender {
     this.owner.soon(() => this.#network.sockets.has(this) && this.emit("drain"));
   }
 
-  /** Carries a packet by itself. It is read when all earlier ones have arrived too. */
+  /** Sends one packet separately, with its own delay. The receiver reads it only after all earlier packets have arrived. */
   #fly(other: Socket, packet: Packet): void {
     const flight = { packet, hasArrived: false };
     this.#flying.push(flight);

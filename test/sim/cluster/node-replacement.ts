@@ -1,4 +1,4 @@
-/** The story of `failover.replaceAfterSeconds`. It runs on asynchronous and on consistent tables. */
+/** The story that tests `failover.replaceAfterSeconds`, the automatic replacement of a node. It runs on both kinds of table. */
 
 import { present } from "../../../node/base/assert.ts";
 import { REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
@@ -9,7 +9,7 @@ import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 
 const AFTER_MS = 10_000;
-/** Detection, an election of a manager, and its wait for the nodes. */
+/** Extra time for failure detection, the election of a manager, and the new manager's wait for the nodes. */
 const SLACK_MS = 25_000;
 const UNTIL_THE_END_MS = 36_000_000;
 
@@ -49,7 +49,10 @@ function setManagersAhead({ managers }: Cluster): void {
   }
 }
 
-/** A node stays down, perhaps beside another fault. It then returns, gets an empty disk, or a person cancels the replacement. */
+/**
+ * A node stays down until its replacement begins, sometimes during a second fault.
+ * Then the node returns with its data, or returns with an empty disk, or an administrator cancels the replacement.
+ */
 export async function replacedNode(cluster: Cluster): Promise<void> {
   const { world, machines } = cluster;
   await enable(cluster);

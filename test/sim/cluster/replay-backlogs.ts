@@ -1,4 +1,4 @@
-/** Stories of a follower that appends its log promptly, and applies it far too slowly. */
+/** Stories about a follower that appends log entries promptly, but applies them far too slowly. */
 
 import { present } from "../../../node/base/assert.ts";
 import { every } from "../../../node/base/clock.ts";
@@ -13,10 +13,10 @@ import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 
 const UNTIL_THE_END_MS = 36_000_000;
-/** The clients write several times as fast as this, so that the backlog soon takes about a minute. */
+/** The slow follower's replay rate. Clients write several times as fast, so its backlog soon needs about a minute to replay. */
 const SLOW_ENTRIES_PER_SECOND = 1;
 const BUILD_UP_MS = 6000;
-/** The detection time, and a second for everything else. */
+/** The time within which writes must resume: the failure detection time, plus one second for the failover. */
 const RESUMED_MS = DETECTION_MS + 1000;
 
 function logOn(cluster: Cluster, { node }: Machine, slot: number) {
@@ -24,7 +24,9 @@ function logOn(cluster: Cluster, { node }: Machine, slot: number) {
   return present(node?.plane?.replicas.find(table, slot), "a replica");
 }
 
-/** Slows a follower of slot 0 until the manager reports its backlog. The slot's other followers come last in the result. */
+/**
+ * Slows a follower of slot 0, and checks that the manager reports its backlog. Returns the leader, that follower and the others.
+ */
 async function buildBacklog(cluster: Cluster): Promise<[leader: Machine, slow: Machine, ...others: Machine[]]> {
   const { world, machines, managers } = cluster;
   const slot = present(cluster.slots[0], "a slot");
@@ -46,7 +48,7 @@ async function buildBacklog(cluster: Cluster): Promise<[leader: Machine, slow: M
   return [leader, slow, ...followers.filter((one) => one !== slow)];
 }
 
-/** A client of the machine gets a write to each slot acknowledged within the limit. */
+/** Checks that a write to each slot, sent through this machine, is acknowledged within `limitMs`. Failed writes are retried. */
 async function expectWrites(cluster: Cluster, { node, host }: Machine, limitMs: number): Promise<void> {
   const send = (slot: number) => ({ slot, write: cluster.write(present(node, "a running node"), slot) });
   let open = cluster.slots.map((_, slot) => send(slot));
@@ -56,7 +58,10 @@ async function expectWrites(cluster: Cluster, { node, host }: Machine, limitMs: 
   });
 }
 
-/** Three replicas, of an asynchronous or a consistent table. However the leader goes, the prompt follower takes over. */
+/**
+ * A table with three replicas, one of them slow, loses its leader in one of several ways.
+ * The follower without a backlog must take over. The table may be asynchronous or consistent.
+ */
 export async function slowFollower(cluster: Cluster): Promise<void> {
   const { world } = cluster;
   const [leader, slow, other] = await buildBacklog(cluster);
@@ -83,7 +88,7 @@ export async function slowFollower(cluster: Cluster): Promise<void> {
     const isLeading = () => cluster.slots.some((slot) => cluster.leaderOf(slot) === leader);
     await world.reach(RESUMED_MS, () => (isLeading() ? "the stopping node still leads" : undefined));
   } else await FAULTS[event](cluster, leader, UNTIL_THE_END_MS);
-  // A write that is forwarded to a hanging leader waits for its own timeout.
+  // A write that is forwarded to the paused leader would hang until it times out, so wait for the failover first.
   if (event === "pause") await world.pass(DETECTION_MS + 500);
   await expectWrites(cluster, prompt, event === "pause" ? 1000 : RESUMED_MS);
   watch.cancel();
@@ -92,7 +97,7 @@ export async function slowFollower(cluster: Cluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A restarted node follows slowly. Leader balancing gives it no slot, although it leads none. */
+/** A restarted node replays slowly. Leader balancing must give it no slot until it has caught up, although it leads none. */
 export async function slowReturn(cluster: Cluster): Promise<void> {
   const { world } = cluster;
   const slow = present(cluster.leaderOf(cluster.slots[0]), "a leader");
@@ -112,7 +117,9 @@ export async function slowReturn(cluster: Cluster): Promise<void> {
   await cluster.finish();
 }
 
-/** Two replicas. The slow follower has to take over, and gives the slots back as soon as the former leader has restarted. */
+/**
+ * With only two replicas, the slow follower has to take over. It must hand the slots back once the former leader has restarted.
+ */
 export async function slowSuccessor(cluster: Cluster): Promise<void> {
   const { world } = cluster;
   const [leader] = await buildBacklog(cluster);

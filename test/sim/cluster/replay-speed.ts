@@ -5,10 +5,10 @@ import type { SlotHost } from "../../../node/shard/replica/slot-host.ts";
 import type { SlotShard } from "../../../node/shard/slot-shard.ts";
 
 export class ReplaySpeed {
-  /** For all replicas of the machine together. A story may change it at any time. */
+  /** The limit for all replicas of the machine together. A story may change it at any time. */
   entriesPerSecond = Number.POSITIVE_INFINITY;
 
-  /** Applies the limit to a process's replicas, also to those that it creates later. */
+  /** Applies the limit to a process's replicas, including those that the process creates later. */
   watch(host: SlotHost, clock: Clock): void {
     const slowed = new WeakSet<SlotShard>();
     let busyUntilMs = 0;
@@ -35,9 +35,9 @@ export class ReplaySpeed {
       const isFree = this.entriesPerSecond === Number.POSITIVE_INFINITY || !mayMiss || entry.index === paidIndex;
       const waitMs = isFree ? 0 : reserveMs();
       paidIndex = entry.index;
-      // A timer takes at least 1 ms, so shorter waits add up first.
+      // A timer takes at least 1 ms, so shorter waits are accumulated until they reach that.
       if (waitMs < 1) return replay(entry, mayMiss, mayBeLong);
-      // The replay asks at once what its miss waits for.
+      // Fake a cache miss. The replay then calls `data.loaded()` at once to wait for the disk, and gets the delay instead.
       const { data } = shard;
       const { loaded } = data;
       data.loaded = () => {

@@ -1,7 +1,8 @@
 /**
- * Decides after which events the invariants walk a node's replicas. A small cluster does so after every event. In a large one
- * nearly all events are heartbeats, so the walk follows only an event that called one of the methods that change a replica.
- * An audit guards that list: it fails the run if something that the invariants read has changed in any other event.
+ * Decides after which events the invariants are checked on all of a node's replicas. Such a pass is called a walk.
+ * A small cluster walks after every event. In a large cluster nearly all events are heartbeats, so a walk follows only an event
+ * that called one of the hooked methods that change a replica.
+ * An audit checks that the list of hooks is complete: it fails the run if any other event changes state that the invariants read.
  */
 
 import { LogWriter } from "../../../node/binlog/writer.ts";
@@ -16,7 +17,7 @@ const ROLES = ["recovering", "leader", "follower"];
 let changeCount = 0;
 let isHooked = false;
 
-/** The present event may have changed a replica of its process. */
+/** Records that the current event may have changed a replica of its process. */
 export function noteReplicaChange(): void {
   changeCount++;
 }
@@ -52,7 +53,7 @@ function hookChanges(): void {
   };
 }
 
-/** A checksum of what the invariants read of the node's replicas. */
+/** Returns a checksum of the replica state that the invariants read on this node. */
 function summarize({ machine }: NodeProcess): number {
   let sum = 0;
   const add = (value: number) => {
@@ -77,30 +78,32 @@ export class ReplicaWalks {
   readonly #demanded = new Set<NodeProcess>();
   #seenCount = 0;
 
-  /** @param auditEvery one in so many events is audited. Undefined: every event has a walk. */
+  /** @param auditEvery one in this many events is audited. If undefined, the replicas are checked after every event. */
   constructor(world: SimulatedWorld, auditEvery: number | undefined) {
     this.#world = world;
     this.#auditEvery = auditEvery;
     if (auditEvery !== undefined) hookChanges();
   }
 
-  /** The node's next event has a walk, because what its replicas are compared with has changed. */
+  /**
+   * Forces a check of the node's replicas after its next event. Call it when the state that they are compared with has changed.
+   */
   demand(node: NodeProcess): void {
     this.#demanded.add(node);
   }
 
-  /** Returns a function to call after each event of the node. It says whether to walk. */
+  /** Returns a function to call after each event of the node. That function returns whether the replicas must be checked. */
   watch(node: NodeProcess): () => boolean {
     const auditEvery = this.#auditEvery;
     if (auditEvery === undefined) return () => true;
     const { lease } = node.machine.data.host;
     let wasHeld = false;
-    /** Set before an event that is audited. */
+    /** The checksum of the replicas before an audited event. Undefined if the next event is not audited. */
     let summary: number | undefined;
     let eventCount = 0;
     this.demand(node);
     return () => {
-      // The last event of a clean stop has closed its replicas.
+      // After the last event of a clean stop, the replicas are closed and cannot be checked.
       if (!node.process.isAlive) return false;
       const { isHeld } = lease;
       const isDue = this.#demanded.delete(node) || changeCount !== this.#seenCount || isHeld !== wasHeld;

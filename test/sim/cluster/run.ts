@@ -1,6 +1,7 @@
 /**
- * `make sim`, its parts `named` and `ladder`, and `make sim-mutants` (docs/TESTING.md#simulation).
- * STORY=consistent/kill selects one story. FULL_RATE_NODES=1 lets every seed skip requests on idle links, as a large cluster does.
+ * The entry point of `make sim`, of its parts `named` and `ladder`, and of `make sim-mutants` (docs/TESTING.md#simulation).
+ * STORY=consistent/kill selects one story.
+ * FULL_RATE_NODES=1 makes the nodes of every seed skip requests on idle links, as those of a large cluster do.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";
@@ -63,7 +64,7 @@ async function simulate(): Promise<boolean> {
   return sum.failed === 0;
 }
 
-/** The stories of consistent tables, from the easiest on. `STORY` names the one to begin with. */
+/** Runs the stories of consistent tables, from the easiest to the hardest. `STORY` names the one to begin with. */
 async function climb(): Promise<boolean> {
   const { LADDER } = await import("./consistent/scenarios.ts");
   return await runEach(LADDER.slice(Math.max(0, LADDER.indexOf(story ?? ""))));
@@ -74,11 +75,11 @@ async function runNamed(): Promise<boolean> {
   return await runEach(OTHER_STORIES.map(({ name }) => name));
 }
 
-/** Runs a few seeds of each story, and stops at a story of which every seed fails. */
+/** Runs a few seeds of each story, and returns whether all passed. Stops early if every seed of a story fails. */
 async function runEach(stories: readonly string[]): Promise<boolean> {
   let isPassed = true;
   for (const rung of stories) {
-    // Two virtual hours take as long as hundreds of other seeds.
+    // This story simulates two hours, so one of its seeds takes as long as hundreds of others.
     const count = rung === "managersDownForHours" ? 1 : readCount("SEEDS", 6);
     const results = await Array.fromAsync(runJob({ first, count, mutant, story: rung }));
     const failed = results.filter(({ failure }) => failure !== undefined);
@@ -90,7 +91,7 @@ async function runEach(stories: readonly string[]): Promise<boolean> {
   return isPassed;
 }
 
-/** The first of these seeds that finds the mutant. A seed that also fails without the mutant has not found it. */
+/** Returns the first seed in the range that finds the mutant. A seed does not count if it also fails without the mutant. */
 async function search(name: string, range: { first: number; count: number }): Promise<number | undefined> {
   const story = MUTANTS[name]?.story;
   for await (const { seed, failure } of runJob({ ...range, mutant: name, story })) {
@@ -104,8 +105,9 @@ async function search(name: string, range: { first: number; count: number }): Pr
 }
 
 /**
- * Tries the seed that found each mutant last time, and searches if that seed no longer finds it: a change of the product or of the
- * simulation changes what a seed does. New seeds are saved for the next run, except under CI=true.
+ * Returns whether every mutant is found. For each mutant, first tries the seed that found it last time.
+ * A code change can alter what that seed does, so other seeds are searched if it no longer finds the mutant.
+ * Newly found seeds are saved for the next run, except with CI=true.
  */
 async function findMutants(): Promise<boolean> {
   const seeds: Record<string, number> = JSON.parse(readFileSync(SEEDS_FILE, "utf8"));

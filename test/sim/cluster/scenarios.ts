@@ -1,4 +1,7 @@
-/** The stories that a seed chooses from. Storms mix all faults; the others have few, and so can demand more. */
+/**
+ * The stories (scenarios) that a seed chooses from. A storm mixes faults of all kinds.
+ * The other stories inject few faults, so they can check stricter guarantees.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import { every } from "../../../node/base/clock.ts";
@@ -23,9 +26,9 @@ import type { SimulatedWorld } from "./world.ts";
 type FaultName = keyof typeof FAULTS;
 type Story = (cluster: Cluster, seed: number) => Promise<void>;
 
-/** Detection, the last grant, and two heartbeats to the manager. */
+/** The time limit for a failover: failure detection, the expiry of the last lease vote, and two heartbeats to the manager. */
 const REPLACED_MS = DETECTION_MS + GRANT_MS + 1000;
-/** A node that has just registered is not missed for so long. */
+/** The grace period after a node registers, during which its silence does not count as a failure. */
 const EXCUSED_MS = 3000;
 const HOUR_MS = 3_600_000;
 const UNTIL_THE_END_MS = 10 * HOUR_MS;
@@ -51,7 +54,10 @@ async function finishUnnoticed(cluster: Cluster): Promise<void> {
   if (failed) cluster.world.fail(`error reply: ${failed.reply?.trim()} at ${failed.repliedMs.toFixed(2)}`);
 }
 
-/** Each storm has only some kinds of faults, so that these meet each other often. Some come right at a new epoch. */
+/**
+ * Injects ten overlapping faults, some of them right after the topology changes.
+ * Each storm draws from only a few kinds of fault, so that those kinds often coincide.
+ */
 async function storm(cluster: Cluster): Promise<void> {
   const { world, invariants } = cluster;
   const kinds = Array.from({ length: 5 }, () => world.pick(Object.keys(FAULTS) as FaultName[]));
@@ -98,7 +104,10 @@ async function managersDownForHours(cluster: Cluster): Promise<void> {
   await serveWithoutManagers(cluster, 2 * HOUR_MS);
 }
 
-/** The wanted number of nodes changes at any moment. As the operator does, it drains the highest and takes drains back. */
+/**
+ * Changes the desired number of nodes at random times, as an autoscaler would.
+ * Like the operator, the story drains the highest-numbered nodes to scale in, and cancels drains to scale out again.
+ */
 async function autoscaler(cluster: Cluster): Promise<void> {
   const { world, machines, invariants } = cluster;
   let wanted = machines.length;
@@ -124,8 +133,8 @@ async function autoscaler(cluster: Cluster): Promise<void> {
 }
 
 /**
- * One leader after the other loses its unsynced log and is back at once, with or without managers.
- * Whoever leads next must first fetch all that the other nodes have.
+ * Leaders lose their unsynced log in a power cut, one after the other, and restart at once. Sometimes the managers are down.
+ * The next leader must first fetch every entry that the other nodes have.
  */
 async function quickRestarts(cluster: Cluster): Promise<void> {
   const { world, machines } = cluster;
@@ -166,14 +175,17 @@ async function oneDeath(cluster: Cluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A leader that goes on running must have lost its lease before it is replaced. */
+/** A leader is partitioned or firewalled, but keeps running. Its lease must have expired before another node replaces it. */
 async function hiddenLeader(cluster: Cluster): Promise<void> {
   await inflict(cluster, cluster.world.pick(["firewall", "partition"]), { durationMs: 4000 });
   await cluster.world.pass(3500);
   await cluster.finish();
 }
 
-/** A leader is cut off from its only follower, and dies later. The follower may take over only if it lacks next to nothing. */
+/**
+ * A leader is cut off from its only follower, and dies later.
+ * The follower may take over only if the writes that it lacks are within the loss window.
+ */
 async function cutThenDeath(cluster: Cluster): Promise<void> {
   const { world, clients, network } = cluster;
   await world.pass(EXCUSED_MS);
@@ -200,7 +212,7 @@ async function cutThenDeath(cluster: Cluster): Promise<void> {
   await cluster.finish();
 }
 
-/** Of three replicas, two have a write. One of these dies, and the other loses power and returns, perhaps twice. */
+/** Two of three replicas have a write. One of the two dies, and the other loses power and restarts, sometimes twice. */
 async function powerCutBesideDeath(cluster: Cluster): Promise<void> {
   const { world, clients, network } = cluster;
   await world.pass(EXCUSED_MS);
@@ -252,7 +264,10 @@ async function deathDuringCopy(cluster: Cluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A node is drained, and one party to a move dies at one of its stages. No write is lost that a failover may not lose. */
+/**
+ * A node is drained. At a random stage of a slot's move, the source, the target, another node or the managers die.
+ * The move must lose no more writes than a failover is allowed to lose.
+ */
 async function deathDuringMove(cluster: Cluster): Promise<void> {
   const { world, machines, shape } = cluster;
   const source = present(cluster.leaderOf(cluster.slots[0]), "a leader");
@@ -287,7 +302,10 @@ async function deathDuringMove(cluster: Cluster): Promise<void> {
   if (cluster.slots.some((slot) => replicaOn(slot, source.id))) world.fail("late: the drained node holds a replica");
 }
 
-/** Transactions over slots meet deaths in the middle of their messages, snapshots of single slots, hand-overs and moves. */
+/**
+ * Runs multi-slot transactions while leaders die in the middle of sending them.
+ * Snapshots of single slots, hand-overs and moves happen at the same time.
+ */
 async function transactions(cluster: Cluster): Promise<void> {
   const { world, shape, network } = cluster;
   const clients = new Transactions(world, shape.slots);
@@ -317,7 +335,10 @@ async function transactions(cluster: Cluster): Promise<void> {
   await finishTransactions(cluster, clients);
 }
 
-/** The leader dies when a follower has installed the first of its snapshots, with transactions that any other one lacks. */
+/**
+ * A follower catches up by one snapshot per slot, and the leader dies when only the first snapshot is installed.
+ * That snapshot contains transactions that no other follower has.
+ */
 async function deathAmidSnapshots(cluster: Cluster): Promise<void> {
   const { world, network, shape } = cluster;
   const clients = new Transactions(world, shape.slots);
@@ -345,7 +366,7 @@ async function deathAmidSnapshots(cluster: Cluster): Promise<void> {
   await finishTransactions(cluster, clients);
 }
 
-/** A table is spread and gathered again under transactions, and one node dies at one of the epochs. */
+/** A table changes from `Together` to `Spread` and back while transactions run. A leader dies at a random step of the change. */
 async function deathAmidSpreading(cluster: Cluster): Promise<void> {
   const { world, network, shape, invariants } = cluster;
   const clients = new Transactions(world, shape.slots);
@@ -385,7 +406,9 @@ async function finishTransactions(cluster: Cluster, clients: Transactions): Prom
   if (lost && shape.minInSyncReplicas > 0 && shape.fsync === "always") world.fail(`lost write: ${lost}`);
 }
 
-/** A leader dies during a hand-over, and restarts without managers. Its stored topology does not show that it was replaced. */
+/**
+ * A leader dies during a hand-over, and restarts while the managers are down. Its stored topology still shows it as the leader.
+ */
 async function restartAfterHandOver(cluster: Cluster): Promise<void> {
   const { world } = cluster;
   const machine = present(cluster.leaderOf(cluster.slots[0]), "a leader");
@@ -412,7 +435,7 @@ const STORIES = [
   deathDuringMove,
 ];
 
-/** These take longer, and run only where they are named. */
+/** These stories take longer than the others, so they run only when requested by name. */
 const TRANSACTION_STORIES: readonly Story[] = [transactions, deathAmidSnapshots, deathAmidSpreading];
 export const OTHER_STORIES = [
   wrongClock,
@@ -436,17 +459,17 @@ export const OTHER_STORIES = [
   ...TRANSACTION_STORIES,
 ];
 
-/** What a story needs of its cluster. The seed chooses the rest. */
+/** The cluster settings that particular stories require. The seed chooses all other settings. */
 const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<Shape>>([
   [crowdedLink, shapeOfNarrowLinks],
   [longLink, shapeOfNarrowLinks],
   [stopOfEverything, shapeOfStop],
   [slowMachines, shapeOfSlowMachines],
-  // Simulated clocks drift by up to 1 %, which over hours would be a reason to hand over.
+  // Use one shared clock. Simulated clocks drift by up to 1 %, and after hours that skew would trigger hand-overs.
   [managersDownForHours, () => ({ clocks: 1 })],
   [wrongClock, (nodes) => ({ nodes: Math.max(3, nodes) })],
   [fullDisk, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3 })],
-  // With three nodes there is no spare one.
+  // Some seeds have only three nodes, and therefore no spare node for the replacement.
   [replacedNode, (_, seed) => ({ nodes: 3 + (seed % 3), replicas: 3 })],
   [quickRestarts, () => ({ nodes: 3, replicas: 3, minInSyncReplicas: 0, fsync: "no", leaders: "Spread" })],
   [slowFollower, () => ({ nodes: 3, replicas: 3 })],
@@ -456,12 +479,12 @@ const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<
   [powerCutBesideDeath, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
 ]);
 
-/** Megabytes of writes cost several times a storm's CPU, so `slowMachines` takes the place of only one storm in twenty. */
+/** Chooses a seed's story. `slowMachines` costs several times the CPU of a storm, so it replaces only one storm in twenty. */
 function drawStory(seed: number): Story | undefined {
   return seed % (4 * STORIES.length) === 8 ? slowMachines : STORIES[seed % STORIES.length];
 }
 
-/** @param story without it the seed chooses. */
+/** @param story the name of the story to run. If absent, the seed chooses one. */
 export function chooseScenario(
   world: SimulatedWorld,
   seed: number,

@@ -1,4 +1,4 @@
-/** Runs one seed. It takes over this process's sockets, `setImmediate` and `Math.random`, so it needs a process of its own. */
+/** Runs one seed. This module replaces node:net, `setImmediate` and `Math.random` globally, so it needs a process of its own. */
 
 import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
@@ -12,7 +12,7 @@ import { type Figure, SimulatedWorld } from "./world.ts";
 
 export interface SeedResult {
   readonly seed: number;
-  /** It begins with the name of the check and a colon. */
+  /** Why the seed failed, as `<name of the check>: <details>`. Undefined if the seed passed. */
   readonly failure: string | undefined;
   readonly trace: number;
   readonly counts: Readonly<Record<string, number>>;
@@ -21,13 +21,15 @@ export interface SeedResult {
   readonly cpuMs: number;
 }
 
-/** The seeds that draw the story of warm hand-overs. It costs several times a storm's CPU, and replaces one storm in twenty. */
+/**
+ * Selects the seeds that run the warming story. That story costs several times a storm's CPU, so it replaces one storm in twenty.
+ */
 const WARMING = { every: 44, remainder: 41 };
 
 const realSetImmediate = setImmediate;
 const memory = process.memoryUsage();
 
-/** Node's own keeps a combined signal that has a listener for ever, and with it the whole run. */
+/** Replaces `AbortSignal.any`. The original never frees a combined signal that has a listener, which would leak the whole run. */
 function combineSignals(signals: Iterable<AbortSignal>): AbortSignal {
   const combined = new AbortController();
   for (const signal of signals) {
@@ -43,7 +45,7 @@ async function setStage(
   story: string | LargeRun | undefined,
 ): Promise<{ cluster: Cluster; name: string; play: () => Promise<void> }> {
   if (typeof story === "object") return setLargeStage(world, story);
-  // Only these stories need the client port, which takes long to load.
+  // Import these stories lazily, because only they need the client port, whose modules take long to load.
   if (story === "cuts") return (await import("./cuts/stories.ts")).setCutStage(world, seed);
   if (story === "ordered") return (await import("./ordered/story.ts")).setOrderedStage(world, seed);
   if (story === "approximate") return (await import("./warming/approximate-story.ts")).setApproximateStage(world, seed);

@@ -6,7 +6,10 @@ export function slotOfKey(key: string, slotCount: number): number {
   return slotOf(Buffer.from(key), 0, key.length, hashLayout(slotCount));
 }
 
-/** One short key for each slot, by slot. Empty for a count that only a Range table can have, since no hash reaches all its slots. */
+/**
+ * Returns one short key for each slot, indexed by slot.
+ * Returns an empty array if `slotCount` is not a power of two, because only a Range table can have such a count.
+ */
 export function findSlotKeys(slotCount: number): string[] {
   if (!Number.isInteger(Math.log2(slotCount))) return [];
   const keys = new Map<number, string>();

@@ -1,11 +1,11 @@
 /**
- * A busy table beside a quiet one, on links and followers whose speeds the seed draws. Then something happens to their leader.
- * The story checks the manual's promises that a prompt link or disk would keep by itself:
- * - A follower's read is at most a second old, and a follower that is not slowed does serve reads.
+ * A busy table and a quiet table share a leader, with random link and follower speeds. Then that leader fails or hands over.
+ * The story checks those guarantees of the manual that only slow links and disks put at risk:
+ * - A read at a follower is at most one second stale, and a follower that is not slowed does serve reads.
  * - A follower that lacks seconds of writes does not report that it is in sync.
- * - A failover loses at most the loss window, and nothing that a reachable follower has, which WAIT relies on.
- * - The quiet table gets a new leader, and so does a busy one that waits for followers, unless a follower is slow.
- * - A hand-over or a clean stop loses nothing, and neither does a table that waits for followers.
+ * - A failover loses at most the loss window. It loses no write that a reachable follower has, which WAIT relies on.
+ * - Unless a follower is slow, the quiet table gets a new leader. So does the busy table, if its writes wait for followers.
+ * - A hand-over or a clean stop loses no write. A table whose writes wait for followers never loses one.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -31,13 +31,16 @@ const UNTIL_THE_END_MS = 3_600_000;
 const TEN_MEGABITS = 1_250_000;
 const SLOTS = 8;
 const WRITE_EVERY_MS = 100;
-/** The load goes on for so long after the ending, which is enough for a failover. */
+/** How long the load continues after the leader's fault or hand-over. This is long enough for a failover. */
 const LAST_LOAD_MS = 3000;
 const MAX_READ_AGE_MS = 1000;
-/** A follower's own limit, the delay of its evidence, and its next report. */
+/**
+ * The largest lag at which a follower may still be shown as in sync.
+ * It covers the follower's own lag limit, the delay until the follower learns of its lag, and the wait for its next report.
+ */
 const MAX_IN_SYNC_LAG_MS = 4000;
 
-/** The seconds of writes that each ending may lose in an asynchronous table. */
+/** The span of writes that an asynchronous table may lose, for each way in which its leader goes. Undefined allows no loss. */
 const WINDOWS_MS = {
   cutFromPeers: DETECTION_MS + CUT_OFF_WINDOW_MS,
   kill: DOWN_WINDOW_MS,
@@ -129,11 +132,11 @@ export async function slowMachines(cluster: Cluster): Promise<void> {
     if (windowMs !== undefined && kept.some((position) => position.crc !== crc))
       world.fail(`not fetched: ${counter.name} lacks index ${index}, which a follower had`);
   }
-  // These are reported last, so that a run also shows the writes that they can cost.
+  // Report the collected violations last, so that a run first shows any lost writes that they have caused.
   if (faults[0] !== undefined) world.fail(faults[0]);
 }
 
-/** Creates the tables, and a counter in each of their slots that one machine leads. */
+/** Creates the tables, picks a machine, and creates a `Counter` for each slot that this machine leads. */
 async function createCounters(
   cluster: Cluster,
   kinds: ReadonlyMap<string, Kind>,
@@ -159,7 +162,10 @@ async function createCounters(
   return { leader: machine, counters };
 }
 
-/** A throttled process, like a pod with 50m of CPU, runs for 5 ms of each 100, and so reads its sockets slowly. */
+/**
+ * Limits the replay speed of the follower `slow`. With `isThrottled`, its process also runs for only 5 ms in every 100 ms, like a
+ * pod with a CPU limit of 50m, and therefore reads its sockets slowly.
+ */
 function slowDown(
   cluster: Cluster,
   { leader, slow, ...plan }: { leader: Machine; slow: Machine; replayPerSecond: number; isThrottled: boolean },
@@ -177,14 +183,16 @@ function slowDown(
   cluster.repairAfter(UNTIL_THE_END_MS, cluster.network.limit(leader.host, TEN_MEGABITS / 2, slow.host));
 }
 
-/** Adds what it finds to `faults`. The followers on the `prompt` machines must be fresh and in sync. */
+/**
+ * Polls the followers, and appends violations to `faults`. Followers on the `prompt` machines must serve reads and be in sync.
+ */
 function watchFollowers(
   cluster: Cluster,
   counters: readonly Counter[],
   { prompt, faults }: { prompt: readonly Machine[]; faults: string[] },
 ): Timer {
   const { world, machines, managers } = cluster;
-  /** By counter: the recent ends of the leader's log. */
+  /** Samples of the leader's last log index over time, by counter. */
   const ends = new Map<Counter, { readonly index: number; readonly atMs: number }[]>();
   const check = (counter: Counter, machine: Machine): void => {
     const { node, host } = machine;
@@ -213,13 +221,16 @@ function watchFollowers(
   });
 }
 
-/** A follower that is cut off cannot know what it lacks. The manager judges it by its silence instead. */
+/**
+ * Whether the follower has heard from its leader in the last 500 ms.
+ * A follower that is cut off cannot know that it lags, so the manager relies on the silence between the two instead.
+ */
 function hearsLeader({ node }: Machine, { place }: Counter): boolean {
   const heardMs = node?.peering?.replication.grants.heardMs(place.leader.machine.id) ?? Number.NEGATIVE_INFINITY;
   return (node?.process.monotonicMs() ?? 0) - heardMs < 500;
 }
 
-/** The end of the longest log among the slot's followers. */
+/** Returns the last position of the longest log among the slot's followers. */
 function findHeldIndex({ machines }: Cluster, counter: Counter) {
   const others = machines.filter(({ node }) => node !== counter.place.leader);
   return others.flatMap(({ node }) => counter.replicaOn(node)?.last ?? []).sort((a, b) => b.index - a.index)[0];

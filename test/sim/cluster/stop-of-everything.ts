@@ -1,6 +1,7 @@
 /**
- * Everything stops, and one leader does not return. Its followers take over if they provably have all its writes. If it has
- * served again since its stop, its slots must wait for it. No acknowledged write is lost in either case.
+ * The whole cluster stops, and restarts without one of its leaders. The followers take over if they provably have all of that
+ * leader's writes. If the leader has served again since its clean stop, its slots must wait for it.
+ * No acknowledged write may be lost in either case.
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -14,13 +15,13 @@ import { MANAGER_HOSTS } from "./managers.ts";
 import { Transactions } from "./transactions.ts";
 
 const NEVER_MS = 36_000_000;
-/** The election of a manager, its wait for silent nodes, and a failover. */
+/** The time limit for a takeover: the election of a manager, the new manager's wait for silent nodes, and a failover. */
 const TAKEN_OVER_MS = 14_000;
 
-/** What happens between the last writes and the start without `absent`. */
+/** One way for the cluster to go down. `play` returns the leader that will be missing when the cluster restarts. */
 interface Course {
   readonly shape: (nodes: number) => Partial<Shape>;
-  /** Whether the slots must be served without a person afterwards. */
+  /** Whether the missing leader's slots must recover without an administrator. */
   readonly isHealed: boolean;
   readonly play: (cluster: Cluster) => Promise<Machine>;
 }
@@ -42,7 +43,9 @@ async function untilStopped({ world }: Cluster, machines: readonly Machine[]): P
   await world.reach(40_000, () => (machines.some(({ node }) => node) ? "a node has not stopped" : undefined));
 }
 
-/** The managers end before the nodes, amid their hand-overs, or after them as under `pika down`. */
+/**
+ * Stops all nodes cleanly. The managers are killed before the nodes stop, during their hand-overs, or last, as in `pika down`.
+ */
 async function stopAll(cluster: Cluster): Promise<void> {
   const { world, machines } = cluster;
   const managersEnd = world.pick(["before", "amid", "after"]);
@@ -58,7 +61,7 @@ async function stopAll(cluster: Cluster): Promise<void> {
   killManagers(cluster);
 }
 
-/** The leader takes writes for each of its slots, and dies. */
+/** Sends a write to each slot that `leader` leads, and then kills the leader. */
 async function writeAndDie(cluster: Cluster, leader: Machine): Promise<void> {
   const { world, clients } = cluster;
   const led = cluster.slots.flatMap((slot, index) => (cluster.leaderOf(slot) === leader ? [index] : []));
@@ -68,7 +71,7 @@ async function writeAndDie(cluster: Cluster, leader: Machine): Promise<void> {
   leader.crash("kill");
 }
 
-/** Gives a function that brings back the machine's stop records, as if they could not have been removed. */
+/** Saves the machine's stop records. The returned function restores them, as if the node had failed to delete them. */
 function saveRecords({ data }: Machine): () => void {
   const saved = [...data.disk.files.files].filter(([path]) => path.includes("/stop-record."));
   return () => {
@@ -167,7 +170,7 @@ function courseOf(seed: number): [name: string, course: Course] {
   return present(courses[seed % courses.length], "a course");
 }
 
-/** What the seed's course needs of its cluster. */
+/** Returns the cluster settings that the seed's entry of `COURSES` requires. */
 export function shapeOfStop(nodes: number, seed: number): Partial<Shape> {
   return courseOf(seed)[1].shape(nodes);
 }
@@ -182,7 +185,7 @@ export async function stopOfEverything(cluster: Cluster, seed: number): Promise<
   });
   world.note(name);
   await world.pass(300);
-  // The only writes of a leader that serves again are those that the course makes.
+  // Stop the background load, so that a restarted leader gets only the writes that `play` sends.
   if (!isHealed) cluster.sendCommandsEvery(NEVER_MS);
   const absent = await play(cluster);
   load.cancel();
@@ -210,7 +213,7 @@ export async function stopOfEverything(cluster: Cluster, seed: number): Promise<
   if (lacking !== undefined) world.fail(`lost write: ${lacking}`);
   absent.start();
   await cluster.finish();
-  // A power cut may take the writes of the other leaders.
+  // After a power cut, check only the missing leader's slots. The other leaders may have lost their own unsynced writes.
   const judged = clients.commands.filter(({ slot }) => name !== "followersLostPower" || itsSlots.includes(slot));
   const lastValueOf = (slot: number) => clients.commands.findLast((one) => one.slot === slot)?.reply;
   const lost = judged.find((one) => one.token && hasSucceeded(one) && !lastValueOf(one.slot)?.includes(one.token));

@@ -1,6 +1,6 @@
 /**
- * Clients of a table whose slots lead together. A transaction appends one token to keys of several slots, and another reads
- * all keys. Each token names its slots, so every read shows whether it sees a part of a transaction.
+ * Clients of a `Together` table. A write transaction appends one token to keys in several slots, and a read transaction reads all
+ * keys. Each token lists its slots, so every read can tell whether it sees only a part of a transaction.
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -13,10 +13,10 @@ import type { SimulatedWorld } from "./world.ts";
 const MAX_OPEN = 40;
 
 export class Transactions {
-  /** The tokens of those that were acknowledged. */
+  /** The tokens of the acknowledged transactions. */
   readonly acknowledged: string[] = [];
   lastRead: string | undefined;
-  /** While it is true, CROSSSLOT is a right answer. */
+  /** Whether the table may be `Spread` at the moment, in which case a CROSSSLOT error is a valid reply. */
   mayBeSpread = false;
   readonly #world: SimulatedWorld;
   readonly #keys: string[] = [];

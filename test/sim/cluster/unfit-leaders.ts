@@ -1,4 +1,4 @@
-/** Stories of nodes with a wrong clock or a full, stalled or slow disk. They run on asynchronous and on consistent tables. */
+/** Stories about nodes with a wrong clock or a full, stalled or slow disk. All but `slowDisk` also run on consistent tables. */
 
 import { Argv } from "../../../node/base/argv.ts";
 import { present } from "../../../node/base/assert.ts";
@@ -13,15 +13,15 @@ import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 
 const UNTIL_THE_END_MS = 36_000_000;
-/** All nodes have been ready for long enough to be handed slots. */
+/** After this time, every node has been ready for long enough to be chosen for a hand-over. */
 const WARM_UP_MS = 2500;
-/** The node's verdict, a heartbeat, a plan and the hand-over. */
+/** The time for a node to find that it is unfit and report that in a heartbeat, and for the manager to hand over its slots. */
 const RELIEVED_MS = 4000;
 const REPLACED_MS = 6000;
-/** The 5 s that a disk call may take, and the failover or election. */
+/** The time limit for replacing a stalled leader: the 5 s that a disk call may take, plus the failover or election. */
 const STALL_REPLACED_MS = 9000;
 
-/** Sends a command whose key is the prefix with a suffix that puts it into the slot. */
+/** Sends a command to the slot, and returns the reply. The key is `prefix` plus a suffix that makes it hash to that slot. */
 async function ask(
   { cluster, machine: { node } }: { cluster: Cluster; machine: Machine },
   slot: number,
@@ -56,7 +56,7 @@ function replicasOfFirst(cluster: Cluster): [leader: Machine, follower: Machine]
   return [leader, cluster.world.pick(cluster.machines.filter((one) => one !== leader && replicaOn(slot, one.id)))];
 }
 
-/** A lock of five minutes is held while a clock goes ten minutes ahead, and while the lock's leader dies. */
+/** A lock key with a TTL of five minutes must not expire when a node's clock jumps ten minutes ahead, or when its leader dies. */
 export async function wrongClock(cluster: Cluster): Promise<void> {
   const { world } = cluster;
   const lock = ["set", "lock", "1", "nx", "px", "300000"];
@@ -83,7 +83,7 @@ export async function wrongClock(cluster: Cluster): Promise<void> {
   }
   const dead = present(cluster.leaderOf(cluster.slots[0]), "a leader");
   if (dead !== follower) {
-    // Without writes all followers are equal.
+    // Stop the writes, so that all followers have the same log and are equally good successors.
     cluster.sendCommandsEvery(UNTIL_THE_END_MS);
     await world.pass(600);
     FAULTS.kill(cluster, dead, UNTIL_THE_END_MS);
@@ -99,7 +99,7 @@ export async function wrongClock(cluster: Cluster): Promise<void> {
     world.fail("early expiry: a slot's time is ahead");
 }
 
-/** A leader's disk fills, to its watermark or to the last byte. Then another node dies, or all disks fill. */
+/** A leader's disk fills up, either to its watermark or to the last byte. Then another node dies, or all disks fill up. */
 export async function fullDisk(cluster: Cluster): Promise<void> {
   const { world, machines } = cluster;
   const fill = ({ node, data }: Machine, isToLastByte: boolean) => {
@@ -168,7 +168,9 @@ export async function stalledDisk(cluster: Cluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A leader's disk is at its cap for a while, and then degrades. */
+/**
+ * A leader's disk first runs at its IOPS limit, which must not move any slot. Then the disk degrades, and the slots must move.
+ */
 export async function slowDisk(cluster: Cluster): Promise<void> {
   const { world, machines } = cluster;
   const [leader] = replicasOfFirst(cluster);
@@ -188,7 +190,7 @@ export async function slowDisk(cluster: Cluster): Promise<void> {
   reads = { iops: 50, latencyMs: 600 };
   const { meter, process } = present(leader.node, "a running node");
   await world.reach(65_000, () => (meter.speed.isSlow ? undefined : "the disk does not count as slow"));
-  // As with `fsync: always`, each turn now ends in a long sync.
+  // End each event-loop iteration with a long sync, as a slow disk does with `fsync: always`.
   const isLeading = () => cluster.slots.some((slot) => cluster.leaderOf(slot) === leader);
   for (let turn = 0; turn < 11 && isLeading(); turn++) {
     process.block("sync");

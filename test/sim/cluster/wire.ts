@@ -1,22 +1,22 @@
-/** A narrow link. The connections that have something to send share its bandwidth equally, as those of TCP do. */
+/** A link with limited bandwidth. The connections that have data to send share the bandwidth equally, as TCP connections do. */
 
 import type { Clock } from "../../../node/base/clock.ts";
 
-/** A connection sends for about so long at a time. A smaller value is more exact, and costs more events. */
+/** The time slice for which one connection sends. A smaller value is more exact, but costs more simulated events. */
 const TURN_MS = 5;
 const PACKET_BYTES = 1500;
 
 export interface Sender {
-  /** How many of the bytes that wait, at most `maxBytes`, the sender takes for its turn. */
+  /** Returns how many of its queued bytes the sender will send in this time slice, at most `maxBytes`. */
   claim(maxBytes: number): number;
-  /** The claimed bytes have passed the link. Returns whether more wait. */
+  /** Called when the claimed bytes have crossed the link. Returns whether the sender has more bytes queued. */
   pass(sizeBytes: number): boolean;
 }
 
 export class Wire {
   bytesPerSecond: number;
   readonly #clock: Clock;
-  /** The first one is sending. */
+  /** The round-robin queue of senders. The first one is sending. */
   readonly #senders: Sender[] = [];
 
   constructor(clock: Clock, bytesPerSecond: number) {
@@ -24,7 +24,7 @@ export class Wire {
     this.bytesPerSecond = bytesPerSecond;
   }
 
-  /** Call it when a sender that had nothing to send has something. */
+  /** Adds a sender to the queue. Call it when an idle sender gets data to send. */
   join(sender: Sender): void {
     if (this.#senders.push(sender) === 1) this.#send(sender);
   }

@@ -1,6 +1,6 @@
 /** A process that runs the seeds of one job, and prints a line of JSON for each. */
 
-// Checking the managers' messages is a tenth of a run. Compiled schemas do the same in far less time.
+// Validating the managers' messages takes a tenth of a run's time. Compiled schemas do the same work much faster.
 import "zod/compile";
 import type { Job } from "./jobs.ts";
 import { plant } from "./mutants.ts";

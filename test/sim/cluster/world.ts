@@ -1,6 +1,7 @@
 /**
- * Time, chance and processes of one simulated run. An event is one timer with all the promises that it settles, and belongs
- * to one process. So a process can be paused or killed between any two events, also in the middle of a turn.
+ * The virtual time, the random numbers and the processes of one simulated run.
+ * An event is one timer callback together with all the promises that it settles. Each event belongs to one process.
+ * A process can be paused or killed between any two events, even in the middle of one of its event-loop iterations.
  */
 
 import { crc32 } from "node:zlib";
@@ -14,21 +15,24 @@ import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { MemoryMetadata } from "../../support/managers/memory-metadata-store.ts";
 import type { World } from "../../support/managers/simulated-managers.ts";
 
-/** What the wall clock of every process shows when a run begins. */
+/** The wall-clock time of every process at the start of a run. */
 export const WALL_START_MS = 1_700_000_000_000;
 
-/** Something that a story has measured. Lower is better. */
+/** A measurement of a story. Lower values are better: `floor` is the worst acceptable value, and `goal` the desired one. */
 export interface Figure {
   readonly name: string;
   readonly value: number;
   readonly unit: string;
   readonly floor?: number;
   readonly goal?: number;
-  /** A run fails above this value. Absent: above the floor. */
+  /** The run fails if the value exceeds this limit. Defaults to `floor`. */
   readonly limit?: number;
 }
 
-/** A quarter of the seeds, odd and even ones, let a cluster of any size behave like a large one. */
+/**
+ * In a quarter of the seeds, makes a small cluster skip requests on idle links, as normally only a large cluster does.
+ * The chosen seeds include both odd and even ones.
+ */
 function chooseFullRateNodes(seed: number): number | undefined {
   if (process.env.FULL_RATE_NODES) return Number(process.env.FULL_RATE_NODES);
   return [0, 6, 11].includes(seed % 12) ? 1 : undefined;
@@ -38,20 +42,20 @@ export class SimulatedWorld implements World {
   readonly clock = new VirtualClock();
   readonly data = new MemoryMetadata(this.clock);
   readonly random: Prng;
-  /** Clusters above this size skip requests on idle links. Undefined: the product's own limit. */
+  /** A cluster with more nodes than this skips requests on idle links. If undefined, the product's own threshold applies. */
   readonly fullRateNodes: number | undefined;
   lossShare = 0;
   isCalm = true;
-  /** What the wall clock of a process shows at the time 0. */
+  /** The wall-clock time of a process at virtual time 0. */
   wallStartMs = WALL_START_MS;
-  /** The process whose event runs. */
+  /** The process that the current event belongs to. */
   current: Process | undefined;
   /** A checksum of all lines of the trace. */
   trace = 0;
   readonly counts: Record<string, number> = {};
   readonly figures: Figure[] = [];
   failure: string | undefined;
-  /** Called once when the present event ends, before the checks. */
+  /** A callback that runs once at the end of the current event, before the invariants are checked. */
   atEndOfEvent: (() => void) | undefined;
   readonly #print: ((line: string) => void) | undefined;
 
@@ -81,7 +85,7 @@ export class SimulatedWorld implements World {
     this.counts[what] = (this.counts[what] ?? 0) + 1;
   }
 
-  /** Ends the run after this event. It does not throw, because the product might catch that. */
+  /** Fails the run at the end of the current event. Does not throw, because the product's code might catch the error. */
   fail(reason: string): void {
     this.failure ??= reason;
   }
@@ -92,14 +96,14 @@ export class SimulatedWorld implements World {
     return logger;
   }
 
-  /** Runs events for so long, or until `isOver`, which is asked after each. */
+  /** Runs events for `durationMs` of virtual time, or until `isOver` returns true. `isOver` is called after each event. */
   async pass(durationMs: number, isOver?: () => boolean): Promise<void> {
     let isDue = false;
     const timer = this.clock.after(durationMs, () => {
       isDue = true;
     });
     for (;;) {
-      // A tick that a promise asks for comes when no promise is left to run.
+      // Drain the microtask queue: a `nextTick` callback that is scheduled from a promise runs only after all pending promises.
       await new Promise(process.nextTick);
       this.atEndOfEvent?.();
       this.atEndOfEvent = undefined;
@@ -111,7 +115,10 @@ export class SimulatedWorld implements World {
     }
   }
 
-  /** @param missing says what is still waited for. The run fails with that after `limitMs`. */
+  /**
+   * Runs events until `missing` returns undefined, and fails the run if that takes longer than `limitMs`.
+   * @param missing returns a description of the unmet condition, which becomes the failure message.
+   */
   async reach(limitMs: number, missing: () => string | undefined): Promise<void> {
     const untilMs = this.nowMs + limitMs;
     for (let what = missing(); what !== undefined; what = missing()) {
@@ -121,10 +128,10 @@ export class SimulatedWorld implements World {
   }
 }
 
-/** What blocks the thread of a process. */
+/** The kind of operation that is blocking a process's thread. */
 export type StallCause = "command" | "sync" | "read";
 
-/** A process and its clocks, which run up to 1 % faster than those of another. */
+/** A simulated process with its own clocks. The clocks of two processes drift apart by up to 1 %. */
 export class Process implements Clock {
   readonly host: string;
   isAlive = true;
@@ -147,7 +154,7 @@ export class Process implements Clock {
     return this.isAlive && this.#pause === undefined;
   }
 
-  /** What its liveness probe reports. Undefined: the probe gets no answer. */
+  /** The answer to a liveness probe of this process, or undefined if the probe gets no answer. */
   get stall(): Stall | undefined {
     if (this.isRunning) return NO_STALL;
     if (!this.isAlive || this.#pause?.cause === undefined) return undefined;
@@ -182,23 +189,23 @@ export class Process implements Clock {
     };
   }
 
-  /** Makes `run` an event of its own, as `setImmediate` does. */
+  /** Schedules `run` as a separate event, as `setImmediate` does. */
   soon(run: () => void): void {
     this.#world.clock.after(0.01, () => this.enter(run));
   }
 
-  /** Gives the present event to this process, or keeps `run` until the process goes on. */
+  /** Calls `run` in the current event, as this process. If the process is paused, `run` is queued until it resumes. */
   enter(run: () => void): void {
     if (this.#pause === undefined && this.#waiting.length === 0) this.#run(run);
     else this.#waiting.push(run);
   }
 
-  /** @param isSuspended the monotonic clock stands still, too. */
+  /** @param isSuspended whether the process's monotonic clock also stops during the pause. */
   pause(isSuspended: boolean): void {
     this.#pause ??= { sinceMs: this.#world.nowMs, isSuspended };
   }
 
-  /** As `pause`, but the liveness probe still answers. */
+  /** Blocks the process's thread. Unlike after `pause`, the process still answers liveness probes. */
   block(cause: StallCause): void {
     this.#pause ??= { sinceMs: this.#world.nowMs, isSuspended: false, cause };
   }

@@ -1,8 +1,8 @@
 /**
- * Judges a standby by its slots' data and the source's history alone. It uses no mark, hash or code of the replicator.
- * 1. While a moment is reported, the slots can reach it, or a later one, with what they have staged.
- * 2. A promoted table equals the source at the reported moment, and is as new as was reported and requested.
- * 3. A shortfall has a real cause.
+ * Checks a standby using only its slots' data and the source's history, and none of the replicator's marks, hashes or code.
+ * 1. If the replicator reports a point in time as reached, the slots can reach that point or a later one with their staged data.
+ * 2. A promoted table equals the source at the reported time, and is at least as new as was reported and requested.
+ * 3. If a promotion reports writes that it could not apply (a shortfall), a real fault has caused that.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -10,14 +10,14 @@ import type { Promotion, StandbyReport } from "../../../node/meta/api/standby-ap
 import { type ModelSlot, RETIMING_STEPS } from "./model-slot.ts";
 import type { ModelSource } from "./model-source.ts";
 
-/** The time in which a replicator must notice that a slot has fallen back. */
+/** The time within which a replicator must notice that a slot has lost data in a failover. */
 const NOTICE_MS = 20_000;
-/** The search for a moment doubles with each slot. */
+/** `checkPromise` tries every combination of the slots' states, which doubles with each slot. Larger tables skip that check. */
 const MAX_SEARCHED_SLOTS = 8;
 
 interface Request {
   readonly promotion: Promotion;
-  /** The time that it names. */
+  /** The point in time that the request names, directly or through a backup. Undefined for a promotion to the latest state. */
   readonly exactMs: number | undefined;
   readonly archivedMs: number;
 }
@@ -48,7 +48,7 @@ export class Checker {
     this.#requests.push({ promotion, exactMs: promotion.timeMs ?? backups.get(promotion.backup ?? ""), archivedMs });
   }
 
-  /** @param fail changes a slot's leader, and returns whether the design allows it to lose data. */
+  /** @param fail performs the failover of a slot, and returns whether the slot has lost data in a way that the design allows. */
   watchFailover(fail: () => boolean): void {
     const nowMs = this.#clock.monotonicMs();
     const wasSealed = this.#slots.every(({ state }) => state.sealed !== undefined);
@@ -59,7 +59,9 @@ export class Checker {
     this.checkPromise();
   }
 
-  /** A report of the process that has the highest claim, when it is sent. */
+  /**
+   * Checks a report at the moment when it is sent. Call it only for the active replicator, which has the highest claim number.
+   */
   noteReport({ isFilled, reachedMs }: StandbyReport): void {
     if (isFilled === undefined || this.#clock.monotonicMs() < this.#excusedUntilMs) return;
     if (isFilled && this.#slots.some(({ state }) => state.data === undefined)) this.fail("filled with an empty slot");
@@ -112,7 +114,10 @@ export class Checker {
     if (!this.#requests.some(isMet)) this.fail("the promoted table is not at a requested moment, and has no shortfall");
   }
 
-  /** Such a promotion may drop a staged cut, and never does without the archive. */
+  /**
+   * Whether a promotion to a specific time or backup was requested.
+   * Such a promotion may discard staged data, and always needs the archive.
+   */
   #hasExactRequest(): boolean {
     return this.#requests.some(({ exactMs }) => exactMs !== undefined);
   }

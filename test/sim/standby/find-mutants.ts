@@ -1,4 +1,6 @@
-/** `make sim PART=standby-mutants`: plants each bug of mutants.ts, or the one in MUTANT, and fails unless its check finds it. */
+/**
+ * `make sim PART=standby-mutants`: patches in each bug of mutants.ts, or only the one in MUTANT, and fails unless it is detected.
+ */
 
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";

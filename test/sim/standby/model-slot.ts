@@ -1,4 +1,4 @@
-/** A standby's slot with one follower. A failover goes back to any state that the follower may have. */
+/** A model of a standby's slot with one follower. A failover rolls the slot back to any state that the follower might have. */
 
 import { assert, present } from "../../../node/base/assert.ts";
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -22,14 +22,14 @@ interface State {
   readonly cut?: CutMark;
   readonly part?: { cut: CutMark; after: SourcePosition; last: SourcePosition; entries: SourcePosition[] } | undefined;
   readonly sealed?: CutMark;
-  /** The steps of `retime` that are done. Each counts one key. */
+  /** The number of completed `retime` steps. Each step counts one key. */
   readonly retimed?: number;
 }
 
 interface Change {
   readonly state: State;
   readonly acknowledgedMs: number;
-  /** Why the design allows a failover to lose it although the replicator has gone on. */
+  /** The reason, if any, why a failover is allowed to lose this change even though the replicator has moved on. */
   excuse: "copy" | "slow follower" | "follower down" | undefined;
 }
 
@@ -45,7 +45,7 @@ const CONFIRM_POLL_MS = 100;
 
 export class ModelSlot implements StandbySlot {
   follower: "live" | "stuck" | "down" = "live";
-  /** The answer to every `stage` and `stageCopy`. */
+  /** If set, every call of `stage` and `stageCopy` is refused with this code. */
   refusal: StandbyRefusal | undefined;
   leaderlessUntilMs = 0;
   readonly #clock: Clock;
@@ -68,25 +68,27 @@ export class ModelSlot implements StandbySlot {
     return this.#changes.at(-1)?.state ?? this.#onFollower;
   }
 
-  /** The data as they are, and as they would be after the staged part. */
+  /** The slot's current data and, if entries or a copy are staged, the data after applying them. */
   get possibleData(): (number | undefined)[] {
     const { data, part } = this.state;
     if (this.#copy?.cut !== undefined) return [data, Number.parseInt(this.#copy.hex, 16)];
     return part === undefined ? [data] : [data, this.#due().reduce(execute, data ?? 0)];
   }
 
-  /** Whether the follower has the seal, or was down when it should have confirmed it. */
+  /**
+   * Whether the slot is sealed (closed for promotion) on the follower too, or the follower was down when it had to confirm that.
+   */
   get isSafelySealed(): boolean {
     this.#replicate();
     return this.#onFollower.sealed !== undefined || this.#changes.some(({ excuse }) => excuse === "follower down");
   }
 
-  /** Whether the leader has the seal, and has waited in vain for the follower to confirm it. */
+  /** Whether the leader has sealed the slot, and has timed out waiting for the follower to confirm that. */
   get isSealedWithoutSlowFollower(): boolean {
     return this.#changes.some(({ state, excuse }) => state.sealed !== undefined && excuse === "slow follower");
   }
 
-  /** Returns whether it has lost something that no replicator could have protected. */
+  /** Fails over to the follower. Returns whether the slot has lost data that no replicator could have protected. */
   failOver(): boolean {
     this.#replicate();
     const lost = this.#changes.splice(this.#random.nextBelow(this.#changes.length + 1));
@@ -95,7 +97,7 @@ export class ModelSlot implements StandbySlot {
     return isExcused;
   }
 
-  /** As after `pika accept-loss`. */
+  /** Empties the slot, as `pika accept-loss` does. */
   empty(): void {
     this.#restart({ claim: 0 });
   }
@@ -283,7 +285,7 @@ export class ModelSlot implements StandbySlot {
     this.#stream = undefined;
     this.#copy = undefined;
     this.#term++;
-    // A hand-over takes no time that a caller would notice.
+    // Half of the leader changes are hand-overs, which leave the slot without a leader for no noticeable time.
     this.leaderlessUntilMs = this.#clock.monotonicMs() + this.#random.nextBelow(2) * this.#random.nextBelow(2000);
   }
 }

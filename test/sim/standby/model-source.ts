@@ -1,4 +1,4 @@
-/** A source table with its archive: transactions over slots, lost writes, gaps and outages of the store. */
+/** A model of a standby's source table and its archive, with multi-slot transactions, lost writes, log gaps and store outages. */
 
 import type { StoredBase } from "../../../backup/archive/core/chain.ts";
 import type {
@@ -19,24 +19,27 @@ import type { SourcePosition } from "../../../node/meta/tables/standby.ts";
 import { MAX_PIECE_BYTES } from "../../../node/shard/standby/standby-slot.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
 
-/** A slot's data are one number, which depends on every entry and on their order. */
+/** Applies a log entry to a slot's data. The data is modelled as one number, a hash of all entries in their order. */
 export function execute(data: number, { crc }: SourcePosition): number {
   return (Math.imul(data ^ (data >>> 15), 0x2c1b3c6d) + crc) >>> 0;
 }
 
 interface Entry extends SourcePosition {
   readonly timeMs: number;
-  /** After this entry. */
+  /** The slot's data after this entry is applied. */
   readonly data: number;
 }
 
 export interface Span {
   readonly fromMs: number;
-  /** Exclusive. */
+  /** The end of the span, exclusive. */
   untilMs: number;
 }
 
-/** `damaged` answers everything but the reading of entries. `deaf` also ignores a call's signal. */
+/**
+ * The state of the object store. With `damaged`, only reading log entries fails.
+ * With `deaf`, calls hang and ignore their abort signal.
+ */
 export type StoreState = "up" | "failing" | "hanging" | "deaf" | "damaged";
 
 export class ModelSource {
@@ -46,20 +49,20 @@ export class ModelSource {
   archivedMs = 0;
   /** How long each batch of a copy takes. */
   batchMs = 100;
-  /** How long each request takes at least. */
+  /** Extra latency that is added to every request. */
   latencyMs = 0;
-  /** What the plans say that they leave out. */
+  /** The `leftOut` message that plans return: the reason why the archive's newest writes cannot be applied. */
   leftOut: string | undefined;
-  /** By name. */
+  /** The time of each named backup, by name. */
   readonly backups = new Map<string, number>();
   readonly counts = { Fill: 0, Gap: 0, LostWrites: 0, opened: 0 };
   readonly #clock: Clock;
   readonly #random: Prng;
-  /** By slot and index. Index 0 is the empty slot. */
+  /** The log entries, by slot and then by index. The entry at index 0 stands for the empty slot. */
   readonly #logs: Entry[][];
-  /** By slot: the index of its base copy. The archive has no log up to it. */
+  /** The log index of each slot's base copy. The archive has no log entries up to that index. */
   readonly #bases: number[];
-  /** Every state that the source has had, with the time for which it had it. */
+  /** Every state that the source's data has had, with the time span during which it had that state. */
   readonly #spans = new Map<string, Span>();
   #term = 1;
 
@@ -72,17 +75,17 @@ export class ModelSource {
     this.#openSpan(0);
   }
 
-  /** When the source had these data, on any branch of its history. */
+  /** Returns the time span during which the source had this data. States that a failover has rolled back count too. */
   findSpan(data: readonly (number | undefined)[]): Span | undefined {
     return this.#spans.get(data.join());
   }
 
-  /** On the branch that has survived. */
+  /** Returns each slot's data at this time, without the writes that a failover has lost. */
   dataAt(timeMs: number): number[] {
     return this.#logs.map((_, slot) => this.#entryAt(slot, timeMs).data);
   }
 
-  /** One transaction. It is dated after all that is archived. */
+  /** Writes one transaction to these slots. Its timestamp is later than everything that is already archived. */
   write(slots: Iterable<number>): void {
     const timeMs = this.#clock.wallMs() + 1;
     this.#closeSpan(timeMs);
@@ -98,7 +101,7 @@ export class ModelSource {
     this.archivedMs = this.#clock.wallMs();
   }
 
-  /** A failover loses the writes after this time. */
+  /** Simulates a failover of the source that loses all writes after `timeMs`. */
   loseAfter(timeMs: number): void {
     this.#closeSpan(this.#clock.wallMs() + 1);
     this.#term++;
@@ -109,12 +112,12 @@ export class ModelSource {
     this.#openSpan(timeMs);
   }
 
-  /** The slot gets a new base copy, and its log up to there is deleted. */
+  /** Gives the slot a new base copy, and deletes its archived log up to that copy. */
   cutLog(slot: number): void {
     this.#bases[slot] = this.#entryAt(slot, this.archivedMs).index;
   }
 
-  /** The ports of one process. */
+  /** Returns the interfaces through which one replicator process reads the archive. */
   connect(
     clock: Clock,
     onPlan: (goal: Goal) => (plan: Plan) => void,

@@ -1,12 +1,12 @@
-/** Bugs that `make sim PART=standby-mutants` plants in a standby's code, each of which a check must find. */
+/** Bugs that `make sim PART=standby-mutants` patches into the standby's code. A test must detect each of them. */
 
 import { present } from "../../../node/base/assert.ts";
 import { type Patch, patchSources } from "../../support/runner/source-patches.ts";
 
 interface Mutant extends Patch {
-  /** The simulation has model slots, so a bug in a node needs the test of the real parts. */
+  /** The test that must detect the bug. The simulation only models the slots, so a bug in a node needs real-parts.test.ts. */
   readonly finder: "simulation" | "real parts";
-  /** The finder's output must match it. */
+  /** The pattern that a line of the failing test's output must match. */
   readonly foundBy: RegExp;
 }
 

@@ -1,4 +1,4 @@
-/** Loaded before a check by find-mutants.ts. */
+/** Patches in the bug that MUTANT names. find-mutants.ts preloads this file into the test's process. */
 
 import { replaceSources } from "../../support/runner/source-patches.ts";
 import { mutate } from "./mutants.ts";

@@ -1,4 +1,6 @@
-/** Runs seeds of the standby's simulation, from FIRST to FIRST + SEEDS - 1. It names those that fail, and then exits with 1. */
+/**
+ * Runs the seeds FIRST to FIRST + SEEDS - 1 of the standby simulation. Prints the seeds that fail, and exits with 1 if any do.
+ */
 
 import { messageOf } from "../../../node/base/errors.ts";
 import { runStory } from "./story.ts";

@@ -3,9 +3,9 @@ import { seeds } from "../../support/random-budget.ts";
 import { MUTANTS, mutate } from "./mutants.ts";
 import { runStory } from "./story.ts";
 
-/** In this story the store answers a probe after 41 s, and then never again. */
+/** With this seed, the object store answers a probe after 41 s, and then never again. */
 const LATE_ANSWER_SEED = 70_020;
-/** In this story the store is lost before the replicator has found its source. */
+/** With this seed, the object store is lost before the replicator has found its source table. */
 const UNKNOWN_SOURCE_SEED = 59_768_114;
 
 test.each([...seeds({ first: 1, count: 30 }), LATE_ANSWER_SEED, UNKNOWN_SOURCE_SEED])(

@@ -1,4 +1,6 @@
-/** One seed of the standby's simulation: faults of every kind, a promotion at any moment, and then calm until it is done. */
+/**
+ * One seed of the standby simulation: faults of every kind, a promotion at a random time, and then no faults until it completes.
+ */
 
 import { present } from "../../../node/base/assert.ts";
 import type { Promotion } from "../../../node/meta/api/standby-api.ts";
@@ -6,15 +8,18 @@ import type { StoreState } from "./model-source.ts";
 import { StandbyWorld } from "./world.ts";
 
 const OUTAGES: readonly StoreState[] = ["failing", "hanging", "deaf", "damaged"];
-/** For the promotion after the last fault, including a displaced process's patience and a user's changes of `promote`. */
+/**
+ * The time limit for the promotion after the last fault.
+ * It allows for a displaced replicator's wait before it takes over again, and for the user's edits of `promote`.
+ */
 const CALM_MS = 180_000;
 
-/** @throws at the first violation, and if the promotion does not end. */
+/** @throws at the first violation, or if the promotion does not finish in time. */
 export async function runStory(seed: number): Promise<StandbyWorld> {
   const world = new StandbyWorld({ seed, slotCount: present([1, 2, 3, 3, 5][seed % 5], "a slot count") });
   const { random, source } = world;
   const pick = <T>(items: readonly T[]): T => present(items[random.nextBelow(items.length)], "an item");
-  // Half of the seeds have only faults that must lose nothing, so that the checker is never lenient in them.
+  // Half of the seeds use only faults that must lose no data, so that the checker excuses nothing in those seeds.
   const isLossy = random.nextBelow(2) === 0;
   let isStoreLost = false;
   const faults = listFaults(world, isLossy);
@@ -93,7 +98,7 @@ function followAdvice(world: StandbyWorld): undefined {
   const reason = world.report?.problem?.reason;
   const { timeMs, backup, acceptsLoss } = world.spec.promote ?? {};
   const isBlocked = reason === "PromotionPassed" || reason === "WaitingForArchive" || reason === "ArchiveUnreadable";
-  // A standby that has never found its source has no slots yet, and nothing but the store can help it.
+  // A standby that has never found its source has no slots yet, so the only remedy is to bring the object store back.
   const lacksSource = reason === "ArchiveUnreadable" && !world.isSourceKnown;
   if (reason === "NeverFilled" || lacksSource) world.setStore("up");
   else if (reason === "SlotsApart" && !acceptsLoss) world.promote({ acceptsLoss: true });

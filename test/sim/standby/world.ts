@@ -1,4 +1,4 @@
-/** Real replicators between a model source, model slots and a model manager, on a virtual clock. */
+/** Runs real replicators against models of the source, the slots and the manager, on a virtual clock. */
 
 import type { StandbyManager } from "../../../backup/standby/ports.ts";
 import { Replicator } from "../../../backup/standby/replicator.ts";
@@ -27,7 +27,7 @@ const STEP_MS = 100;
 export interface Process {
   readonly replicator: Replicator;
   state: "running" | "killed" | "ended";
-  /** Calls that it has sent are still carried out. */
+  /** Kills the process. Calls that it has already sent are still executed. */
   kill(): void;
 }
 
@@ -39,15 +39,15 @@ export class StandbyWorld {
   readonly checker: Checker;
   readonly processes: Process[] = [];
   spec: StandbySpec = { url: "s3://bucket", table: "orders", delaySeconds: 0 };
-  /** What `pika promote` asks. */
+  /** The point in time that `pika promote` asks the replicator to check before it promotes the table. */
   check: PromotionMoment | undefined;
   isSourceUp = true;
   isManagerUp = true;
   /** The share of calls to slots whose request or reply is lost. */
   lossRate = 0;
-  /** It is called when a process sends a call to a slot. */
+  /** Called when a replicator process sends a call to a slot. */
   onCall: (call: { process: Process; slot: number; method: string }) => void = () => {};
-  /** The last one that the manager has taken. */
+  /** The last report that the manager has accepted. */
   report: StandbyReport | undefined;
   promoted: StandbyReport["promoted"];
   isSourceKnown = false;
@@ -98,7 +98,7 @@ export class StandbyWorld {
   start(signal: AbortSignal = new AbortController().signal): Process {
     const clock = new ProcessClock(this.clock);
     let heard: StandbySpec | undefined;
-    /** The request whose moment the last plan did not find. */
+    /** The promotion request, as JSON, if the last plan could not reach the time or backup that it names. */
     let unfound: string | undefined;
     const ports = this.source.connect(clock, (goal) => {
       const wanted = heard?.promote;
@@ -140,7 +140,7 @@ export class StandbyWorld {
     return process;
   }
 
-  /** @throws at a violation. */
+  /** Advances the virtual time. @throws if the checker has found a violation. */
   async pass(timeMs: number): Promise<void> {
     await this.clock.advanceAsync(timeMs);
     if (this.checker.violations.length > 0) throw new Error(this.checker.violations[0]);
@@ -176,7 +176,10 @@ export class StandbyWorld {
     };
   }
 
-  /** The methods of a slot or a stager, as a process with this clock calls them over a network. */
+  /**
+   * Wraps a slot or a `CopyStager` in a proxy that adds network delay and loss to each call.
+   * @param clock the clock of the calling process.
+   */
   #link<T extends object>(target: T, clock: Clock, onCall: (method: string) => void): T {
     const travel = async (travelClock: Clock): Promise<void> => {
       await delay(travelClock, 1 + this.random.nextBelow(15));

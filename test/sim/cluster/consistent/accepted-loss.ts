@@ -1,4 +1,4 @@
-/** Two of three voters acknowledge writes and die, a person accepts the loss, and the two return. */
+/** Two of three voters acknowledge writes and die. An administrator accepts the data loss, and then the two voters return. */
 
 import { present } from "../../../../node/base/assert.ts";
 import { DETECTION_MS } from "../cluster.ts";
@@ -7,14 +7,14 @@ import { type Exchange, isSuccess } from "./clients.ts";
 import type { ConsistentCluster } from "./cluster.ts";
 
 const SETTLE_MS = 2 * DETECTION_MS + 10_000;
-/** Enough to fill segments of the log. */
+/** Enough writes to fill whole segments of the binlog. */
 const WRITE_COUNT = 40;
 
 function nodeOn({ node }: Machine): NodeProcess {
   return present(node, "a running node");
 }
 
-/** The tokens of slot 0's key, once a read succeeds. */
+/** Reads the key of slot 0, with retries, and returns the tokens in its value. */
 async function readTokens({ world, users }: ConsistentCluster, machine: Machine): Promise<string[]> {
   for (let attempt = 0; attempt < 5; attempt++) {
     const read: Exchange = users.read(nodeOn(machine), 0);
@@ -31,7 +31,7 @@ function hasSaved({ data }: Machine, token: string): boolean {
   );
 }
 
-/** @param voters those of slot 0, its leader first. */
+/** @param voters the voters of slot 0, with the leader first. */
 export async function acceptedLoss(cluster: ConsistentCluster, voters: [Machine, Machine, Machine]): Promise<void> {
   const { world, users } = cluster;
   const [leader, follower, survivor] = voters;

@@ -1,4 +1,4 @@
-/** Stories about whether a consistent table serves: without managers, with a blocked leader, and without a majority. */
+/** Stories about the availability of a consistent table: without managers, with a blocked leader, and without a majority. */
 
 import { FAULTS } from "../faults.ts";
 import { BESIDE, isSuccess } from "./clients.ts";
@@ -16,7 +16,7 @@ import {
   votersOfFirst,
 } from "./story-steps.ts";
 
-/** The replicas replace their leader by themselves, and every node finds the new one. */
+/** While the managers are down, the replicas must elect a new leader by themselves, and every node must find that leader. */
 export async function noManagers(cluster: ConsistentCluster): Promise<void> {
   const { world } = cluster;
   await inflict(cluster, world.pick(["killManagers", "storeDown"]));
@@ -34,7 +34,7 @@ export async function noManagers(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A write blocks its leader, and then the followers that replay it. Nobody is replaced, and no client gets an error. */
+/** A long write blocks the leader, and then the followers that replay it. That must cause no election and no error reply. */
 export async function longCommand(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   const [leader, ...followers] = votersOfFirst(cluster);
@@ -51,7 +51,10 @@ export async function longCommand(cluster: ConsistentCluster): Promise<void> {
   if (world.counts.elections !== elections) world.fail("needless election: a blocked node was not waited for");
 }
 
-/** A leader hangs in a sync, or in a command for too long, and is replaced. The asynchronous table waits for it without an error. */
+/**
+ * A leader hangs in a sync, or for too long in a command, and the consistent table must elect another.
+ * During a hanging sync, the clients of the asynchronous table must wait for that node without getting an error.
+ */
 export async function stalledLeader(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   const [machine] = votersOfFirst(cluster);
@@ -79,7 +82,7 @@ export async function stalledLeader(cluster: ConsistentCluster): Promise<void> {
   if (failed && name === "stalledSync") world.fail(`error reply: ${failed.reply?.trim()} in the table ${BESIDE}`);
 }
 
-/** One voter of three is left. It answers in time, and never with a success. */
+/** Only one of three voters is left. That voter must answer its clients in time, and always with an error. */
 export async function noMajority(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   const voters = votersOfFirst(cluster);
@@ -98,7 +101,7 @@ export async function noMajority(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** Two voters of three lose their disks. The slot waits until a person accepts the loss. */
+/** Two of three voters lose their disks. The slot must refuse writes until an administrator accepts the data loss. */
 export async function lostMajority(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   const voters = votersOfFirst(cluster);

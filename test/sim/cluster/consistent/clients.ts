@@ -32,10 +32,10 @@ export interface Exchange {
 }
 
 interface Request {
-  /** Several make a transaction. The first argument of each is a key. */
+  /** The commands to send. Several commands are sent as one transaction. The first argument of each command is a key. */
   readonly commands: readonly (readonly string[])[];
   readonly table?: string;
-  /** Sends it on a connection that has others in flight. */
+  /** Sends the call in a pipeline with other calls. If absent, the call is sent by itself. */
   readonly ask?: (call: SlotCall) => Promise<Buffer>;
   readonly onSuccess?: (reply: string) => void;
   readonly onRefused?: () => void;
@@ -57,7 +57,7 @@ export function isSuccess({ reply }: Exchange): boolean {
   return reply !== undefined && !reply.startsWith("-");
 }
 
-/** A missing value is empty. */
+/** Returns the bulk strings in a RESP reply. A nil becomes an empty string. */
 function valuesIn(reply: string): string[] {
   return [...reply.matchAll(/\$(?:-1|\d+\r\n(.*))\r\n/g)].map(([, value = ""]) => value);
 }
@@ -75,7 +75,7 @@ export class ConsistentClients {
   readonly #tags: readonly string[];
   readonly #expiring: Expiring[] = [];
   readonly #acknowledgedMs = new Map<Write, number>();
-  /** The value of each key, once `judge` has read it. */
+  /** The final value of each key. `judge` fills this map. */
   readonly #last = new Map<string, string>();
 
   /** @param fail called when a reply violates the table's guarantees. */
@@ -87,7 +87,7 @@ export class ConsistentClients {
     this.#tags = findSlotKeys(shape.slots).map((key) => `{${key}}`);
   }
 
-  /** Notes which leader executes each single write. */
+  /** Wraps the shard to record which leader executes each write, and in which term. */
   watch(node: NodeProcess, shard: SlotShard): void {
     shard.execute = (command, argv, reply) => {
       const outcome = SlotShard.prototype.execute.call(shard, command, argv, reply);
@@ -142,7 +142,7 @@ export class ConsistentClients {
     }
   }
 
-  /** A transaction that only reads one key and writes another. Its write must not outlive what it read. */
+  /** Sends a transaction that copies one key to another. If a failover loses the source's value, it must lose the copy too. */
   copy(node: NodeProcess, slot: number): void {
     const source = this.#keyOf(slot);
     const target = this.#world.pick(this.#copiesOf(slot));
@@ -164,7 +164,7 @@ export class ConsistentClients {
     return this.#send(node, { commands: [["set", key, "alive", "px", String(lifeMs)]], onSuccess });
   }
 
-  /** Reads the key that was set last. */
+  /** Reads the key of the latest `setExpiring`, and checks that it has neither expired early nor reappeared. */
   readExpiring(node: NodeProcess): Exchange | undefined {
     const expiring = this.#expiring.at(-1);
     if (expiring === undefined) return undefined;
@@ -175,13 +175,13 @@ export class ConsistentClients {
       if (isThere && expiring.stage === "sent") expiring.stage = "set";
       if (isThere || stage === "sent") return;
       expiring.stage = "gone";
-      // The nodes' clocks are up to 1 % of the run's time apart.
+      // The factor 1.02 allows for the nodes' clocks, which drift by up to 1 % of the elapsed time.
       if (!this.hasClockJumped && 1.02 * this.#world.nowMs < expiresMs) this.#fail(`lost write: ${key} is gone early`);
     };
     return this.#send(node, { commands: [["get", key]], onSuccess });
   }
 
-  /** Reads all that was written, and judges the history. No other command may be in flight. */
+  /** Reads the final value of every key, and checks the history against these values. No other command may be in flight. */
   async judge(node: NodeProcess, limitMs: number): Promise<void> {
     const slots = [...this.#tags.keys()];
     const last = this.#last;
@@ -200,7 +200,7 @@ export class ConsistentClients {
     else this.#history.judge(last);
   }
 
-  /** After `judge`: when the oldest acknowledged write that is lost was acknowledged. Infinity if none is lost. */
+  /** The time at which the oldest lost write was acknowledged, or Infinity if no write is lost. Valid only after `judge`. */
   get firstLossMs(): number {
     const isLost = ({ keys, token }: Write) => keys.some((key) => !this.#last.get(key)?.includes(token));
     return Math.min(...[...this.#acknowledgedMs].filter(([write]) => isLost(write)).map(([, atMs]) => atMs));
@@ -218,7 +218,7 @@ export class ConsistentClients {
     return [this.#keyOf(slot), `${this.#tags[slot]}second`];
   }
 
-  /** The slots that one transaction may use with this one. */
+  /** Returns the slots that can be in one transaction with `slot`: all slots in a `Together` table, and otherwise only `slot`. */
   #slotsWith(slot: number): number[] {
     return this.#shape.leaders === "Together" ? [...this.#tags.keys()] : [slot];
   }
@@ -249,7 +249,7 @@ export class ConsistentClients {
     });
   }
 
-  /** A read after READONLY may be stale, and shows only what is committed. */
+  /** Reads from a follower, as after READONLY. The value may be stale, but must contain only committed writes. */
   #readAtFollower({ calls, process }: NodeProcess, slot: number): void {
     const key = this.#keyOf(slot);
     process.soon(() => {

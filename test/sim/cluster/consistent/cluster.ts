@@ -1,4 +1,4 @@
-/** A simulated cluster whose table `default` is consistent, or changes its mode. An asynchronous table is beside it. */
+/** A simulated cluster with two tables. `default` is consistent or changes its mode, and `beside` is always asynchronous. */
 
 import { present } from "../../../../node/base/assert.ts";
 import type { Consistency, SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
@@ -12,14 +12,14 @@ import { BESIDE, ConsistentClients, countBesideSlots } from "./clients.ts";
 import { ConsistentInvariants } from "./invariants.ts";
 
 export interface ConsistentShape extends Shape {
-  /** The mode in which the table begins. */
+  /** The table's consistency mode at the start of the run. */
   readonly consistency: Consistency;
 }
 
 export class ConsistentCluster extends Cluster {
   readonly checks: ConsistentInvariants;
   readonly users: ConsistentClients;
-  /** A disk was wiped or restored. A second one could take a majority's disks. */
+  /** Whether a disk was already wiped or restored. A run does that only once, because twice could destroy a majority's data. */
   hasLostDisk = false;
   #consistency: Consistency;
   #replicas: number;
@@ -36,7 +36,7 @@ export class ConsistentCluster extends Cluster {
     return this.checks.newest;
   }
 
-  /** The processes that a client may use now. */
+  /** The node processes that currently accept clients. */
   get serving(): NodeProcess[] {
     return this.machines.flatMap(({ node }) => (node?.takesClients && node.calls?.tables.named(BESIDE) ? node : []));
   }
@@ -46,7 +46,7 @@ export class ConsistentCluster extends Cluster {
     return table === undefined ? undefined : machine?.node?.plane?.replicas.find(table, slot);
   }
 
-  /** The machine that leads the slot in the highest term, whatever the topology has recorded. */
+  /** Returns the machine that leads the slot in the highest term, even if the topology does not show that yet. */
   electedOf(slot: number): Machine | undefined {
     const termOn = (machine: Machine) => this.replicaOn(machine, slot)?.term ?? 0;
     const leaders = this.machines.filter((machine) => this.replicaOn(machine, slot)?.role === "leader");
@@ -104,7 +104,7 @@ export class ConsistentCluster extends Cluster {
     return 0;
   }
 
-  /** Ends the trace of a run that has failed. */
+  /** Appends the state of all replicas, the topology and the manager to the trace of a failed run. */
   noteReplicas(): void {
     for (const machine of this.machines) {
       for (const slot of this.slots.keys()) {
@@ -135,7 +135,7 @@ export class ConsistentCluster extends Cluster {
     if (table?.consistency !== this.#consistency || table.replicas !== this.#replicas) this.putTable(this.#replicas);
   }
 
-  /** A consistent table gets no help. An asynchronous one may have lost its leader's disk. */
+  /** Accepts the data loss of asynchronous slots whose leader's disk is lost. Consistent slots must recover by themselves. */
   protected override acceptLosses(): void {
     for (const [table, slots] of this.newest?.assignments ?? []) {
       for (const [index, slot] of slots.entries()) {

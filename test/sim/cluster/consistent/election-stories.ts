@@ -13,7 +13,7 @@ import {
   votersOfFirst,
 } from "./story-steps.ts";
 
-/** A leader whose clock is ahead says that a key has expired, and dies. The key must stay gone. */
+/** A leader whose clock is ahead answers that a key has expired, and then dies. The key must not reappear on the next leader. */
 export async function expiry(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   const [leader, follower] = votersOfFirst(cluster);
@@ -29,7 +29,7 @@ export async function expiry(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A leader is cut off from its followers and the managers, and does not know it yet. Its clients go on reading. */
+/** A leader is cut off from its followers and the managers, and has not noticed yet. Its clients must get no stale reads. */
 export async function hiddenLeader(cluster: ConsistentCluster): Promise<void> {
   const { world, users, network } = cluster;
   const [leader, ...followers] = votersOfFirst(cluster);
@@ -38,7 +38,7 @@ export async function hiddenLeader(cluster: ConsistentCluster): Promise<void> {
   cutLinks(cluster, [leader, followers], 3000);
   for (const follower of followers) cutLinks(cluster, [follower, [leader]], 3000);
   FAULTS.cutFromManagers(cluster, leader, 3000);
-  // A follower whose link breaks has lost its leader at once.
+  // In most seeds, also reset the connections, so that the followers notice the loss of their leader at once.
   const isBreaking = world.pick([true, true, false]);
   for (const socket of network.sockets)
     if (isBreaking && socket.dialledHost === leader.host && followers.some(({ host }) => host === socket.owner.host))
@@ -64,7 +64,10 @@ export async function slowSyncs(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A leader dies with entries that only it has, wins again, and dies before its new term is open. */
+/**
+ * A leader dies with entries that no follower has. The next leader, which may be the same node, dies right after its election,
+ * before it has committed the first entry of its term.
+ */
 export async function unopenedTerm(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   const [leader, ...followers] = votersOfFirst(cluster);
@@ -80,7 +83,7 @@ export async function unopenedTerm(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** Right after a voter has promised a term, it or its candidate dies. No log has an entry of that term yet. */
+/** A voter or the candidate dies right after the voter has cast its vote (promise). No log has an entry of the new term yet. */
 export async function deathAtPromise(cluster: ConsistentCluster): Promise<void> {
   const { world, checks } = cluster;
   cluster.sendCommandsEvery(200);
@@ -98,7 +101,7 @@ export async function deathAtPromise(cluster: ConsistentCluster): Promise<void> 
   await cluster.finish();
 }
 
-/** Leaders die one after the other with entries that only some followers have, in some slots. */
+/** Several leaders die in a row. Each leaves entries that have reached only some followers, and only in some slots. */
 export async function tornTails(cluster: ConsistentCluster): Promise<void> {
   const { world, network } = cluster;
   network.splitsWrites = true;
@@ -113,7 +116,7 @@ export async function tornTails(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A leader's power fails while a turn that wrote several slots is on its way to the followers. */
+/** A leader loses power while the writes of one event-loop iteration, to several slots, are in flight to its followers. */
 export async function tornTurns(cluster: ConsistentCluster): Promise<void> {
   const { world, network, users, shape } = cluster;
   network.splitsWrites = true;
@@ -124,7 +127,7 @@ export async function tornTurns(cluster: ConsistentCluster): Promise<void> {
     for (let sent = 0; node !== undefined && sent < 4; sent++)
       users[world.pick(["transact", "pipeline", "copy"] as const)](node, world.random.nextBelow(shape.slots));
     await world.pass(world.random.nextFloat() * 2);
-    // The leader may still hear that a part of the turn has arrived.
+    // Cut only the outgoing links, so that the leader can still get acknowledgements for the entries that have arrived.
     cutLinks(cluster, [machine, cluster.machines], 40);
     await world.pass(world.pick([0, 30, 30]));
     world.note(`FAULT powerCut ${machine.host}`);
@@ -134,7 +137,10 @@ export async function tornTurns(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** A leader's power fails while a write and a copy of its key are in flight. Nothing overwrites the copy later. */
+/**
+ * A leader loses power while a write to a key and a COPY of that key are in flight to its followers.
+ * No later command overwrites the copy, so the final check sees if the copy has survived without the write.
+ */
 export async function tornCopy(cluster: ConsistentCluster): Promise<void> {
   const { world, network, users } = cluster;
   network.splitsWrites = true;
@@ -142,7 +148,8 @@ export async function tornCopy(cluster: ConsistentCluster): Promise<void> {
   for (const source of cluster.slots.keys()) {
     await cluster.converge();
     const machine = pickLeader(cluster);
-    // Slots are sent in the order of their first writes, so the copy can arrive without its source.
+    // Slots are replicated in the order of their first writes.
+    // Write the other slots first, so that the copy can arrive before the write to its source key.
     for (const slot of cluster.slots.keys()) if (slot !== source) users.write(nodeOn(machine), slot);
     users.write(nodeOn(machine), source);
     users.copy(nodeOn(machine), source);

@@ -1,4 +1,4 @@
-/** The faults of ../faults.ts that suit a consistent table, and those that only it must survive. */
+/** The faults of ../faults.ts, adapted to a consistent table, and further faults that only a consistent table must survive. */
 
 import { TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { FAULTS } from "../faults.ts";
@@ -19,7 +19,7 @@ function atReply(fault: Fault): Fault {
   };
 }
 
-/** The fault comes while the machine has entries that are not committed. */
+/** Sends a few commands right before `fault`, so that it hits the machine while entries are uncommitted. */
 function amidWrites(fault: Fault): Fault {
   return async (cluster, machine, durationMs) => {
     const { world, users, shape } = cluster;
@@ -43,7 +43,7 @@ function standStill(isSuspended: boolean): Fault {
   });
 }
 
-/** The thread is blocked, and the liveness probe says so. */
+/** Returns a fault that blocks a node's thread. The node's liveness probe still answers, and reports the stall. */
 function stall(cause: StallCause): Fault {
   return amidWrites((cluster, { node }, durationMs) => {
     node?.process.block(cause);
@@ -51,7 +51,7 @@ function stall(cause: StallCause): Fault {
   });
 }
 
-/** What a snapshot of the volume holds: all that the running process has written. */
+/** Copies a disk as a volume snapshot would. The copy includes the writes that are not synced yet. */
 async function copyDisk({ files, store }: TestDisk): Promise<TestDisk> {
   const copy = new TestDisk();
   for (const [path, file] of files.takeOver().files)
@@ -81,7 +81,7 @@ function restore(isDeclared: boolean): Fault {
     cluster.hasLostDisk = true;
     const { kept } = machine;
     const disk = await copyDisk(machine.data.disk);
-    // An election in between gives the node a promise to forget.
+    // Sometimes force an election after the snapshot. The node then casts a vote that its restored volume does not contain.
     if (world.pick([true, false])) await FAULTS.kill(cluster, cluster.electedOf(0) ?? machine, 300);
     await world.pass(world.pick([300, 2000]));
     await FAULTS.powerCut(cluster, machine, durationMs);
@@ -107,7 +107,7 @@ export const CONSISTENT_FAULTS = {
   stalledSync: stall("sync"),
   isolate: amidWrites(FAULTS.isolate),
   cutFromPeers: amidWrites(FAULTS.cutFromPeers),
-  /** The machine hears some peers and they do not hear it, or the other way round. */
+  /** Cuts the links between the machine and some of its peers in one direction only, either outgoing or incoming. */
   oneWayCut: (cluster, { host }, durationMs) => {
     const { world, network } = cluster;
     const isMute = world.pick([true, false]);
@@ -118,7 +118,7 @@ export const CONSISTENT_FAULTS = {
     cluster.users.hasClockJumped = true;
     FAULTS.clockJump(cluster, machine);
   },
-  /** SAVE, while entries are not committed. */
+  /** Runs SAVE on the node while it has uncommitted entries. */
   save: amidWrites((_, { node }) =>
     node?.process.soon(() => void (node.takesClients && !node.isStopping && node.plane?.save())),
   ),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AppendHistory } from "./history.ts";
 
-/** The name of the first check that fails. */
+/** Checks a history against the final values in `last`. Returns the name of the first check that fails, or undefined. */
 function verdictOn(play: (history: AppendHistory) => void, last: Record<string, string>): string | undefined {
   const failures: string[] = [];
   const history = new AppendHistory((reason) => failures.push(reason));

@@ -8,15 +8,15 @@
 
 export interface Write {
   readonly token: string;
-  /** More than one for a transaction. */
+  /** The keys that the write appends to. A transaction can have several. */
   readonly keys: readonly string[];
   /** For each key, the greatest length that any client had seen in a reply when this write was sent. */
   readonly floors: readonly number[];
-  /** The write before it in its pipeline. */
+  /** The previous write of the same pipeline. */
   readonly previous: Write | undefined;
-  /** The lengths that it was answered with. Undefined while its outcome is unknown. */
+  /** The new length of each key according to the reply, or "refused". Undefined while the outcome is unknown. */
   outcome?: readonly number[] | "refused";
-  /** The leader and term that executed it. */
+  /** The host and the term of the leader that executed the write. */
   executedBy?: string;
 }
 
@@ -30,11 +30,11 @@ function tokensOf(value: string): string[] {
 }
 
 export class AppendHistory {
-  /** By token. */
+  /** All writes, by token. */
   readonly writes = new Map<string, Write>();
   readonly #fail: (reason: string) => void;
   readonly #floors = new Map<string, number>();
-  /** The longest value that was read of each key. */
+  /** The longest value that a read has returned, by key. */
   readonly #longest = new Map<string, string>();
 
   constructor(fail: (reason: string) => void) {
@@ -61,7 +61,9 @@ export class AppendHistory {
     }
   }
 
-  /** The values are those of one moment. */
+  /**
+   * Checks the reply to a read. `values` must have been read atomically, so they must show each transaction whole or not at all.
+   */
   endRead({ keys, floors }: Read, values: readonly string[]): void {
     for (const [at, key] of keys.entries()) {
       const [value = "", floor = 0] = [values[at], floors[at]];
@@ -77,7 +79,9 @@ export class AppendHistory {
     }
   }
 
-  /** The key had this value at some time, so its later values must begin with it. */
+  /**
+   * Records a committed value of the key. Writes only append, so of any two committed values one must be a prefix of the other.
+   */
   noteCommitted(key: string, value: string): void {
     const longest = this.#longest.get(key) ?? "";
     if (value.startsWith(longest)) this.#longest.set(key, value);
@@ -88,7 +92,7 @@ export class AppendHistory {
     }
   }
 
-  /** @param last the value of each key when no command is left. */
+  /** @param last the final value of each key, read after all commands have finished. */
   judge(last: ReadonlyMap<string, string>): void {
     for (const [key, value] of last) {
       const tokens = tokensOf(value);
@@ -115,7 +119,11 @@ export class AppendHistory {
     }
   }
 
-  /** A write that came back unexecuted may be sent to the next leader, and so outlive an earlier one whose outcome is unknown. */
+  /**
+   * Checks that a pipeline's writes took effect in order.
+   * If one leader executed two writes, the later one must not survive alone.
+   * Across leaders that is allowed: a refused write may be retried at the next leader, after an earlier write has been lost.
+   */
   #judgePipeline(write: Write, startsOf: (write: Write) => readonly number[]): void {
     for (let earlier = write.previous; earlier !== undefined; earlier = earlier.previous) {
       const [[start = -1], [laterStart = -1]] = [startsOf(earlier), startsOf(write)];

@@ -1,10 +1,10 @@
 /**
- * What is checked of a consistent table after every event of a node.
- * 1. No database is past its replica's commit index.
- * 2. An entry that any replica counts as committed is the same in every replica that does, and every later leader has it.
- * 3. One process leads a slot in a term, and a term and an index name one entry.
- * 4. An epoch changes at most one voter of a slot, and all slots of a table have the same mark.
- * 5. A replica promises a term to one candidate, and its term never falls below that, even after a restart.
+ * The invariants of a consistent table, which are checked after every event of a node.
+ * 1. A replica's database holds no entry beyond the replica's commit index.
+ * 2. All replicas that count an index as committed have the same entry there, and every later leader has that entry.
+ * 3. At most one process leads a slot in a term, and a term and an index identify one entry.
+ * 4. An epoch changes at most one voter of a slot, and all slots of a table have the same `consensus` state.
+ * 5. A replica votes for only one candidate in a term. Its own term never falls below that term, even after a restart.
  * 6. The rules of `History` and `ReplicaWatch` hold.
  */
 
@@ -21,14 +21,14 @@ import type { ReplicaWalks } from "../replica-walks.ts";
 import type { SimulatedWorld } from "../world.ts";
 
 interface Committed {
-  /** It covers the whole log up to the entry. */
+  /** The entry's checksum, which covers the whole log up to the entry. */
   readonly crc: number;
-  /** The term of the replica that first counted it as committed. */
+  /** The term of the replica that first counted the entry as committed. */
   readonly term: number;
   readonly host: string;
 }
 
-/** What was last seen of a replica in one process. */
+/** A replica's state at the previous check, within one process. */
 interface Seen {
   commitIndex: number;
   term: number;
@@ -43,19 +43,24 @@ function slotsIn(topology: Topology | undefined): readonly SlotAssignment[] {
 export class ConsistentInvariants {
   /** The newest topology that any node has. */
   newest: Topology | undefined;
-  /** Why the table may have lost data within its promises. From then on, nothing is checked that a loss would break. */
+  /**
+   * The reason why the table is allowed to have lost data, if any. Once it is set, the checks that a loss would break are off.
+   */
   excuse: string | undefined;
   readonly promiseCounts = new Map<Machine, number>();
   readonly #world: SimulatedWorld;
   readonly #walks: ReplicaWalks;
   readonly #history = new History();
-  /** By slot and index. */
+  /** The committed entries, by slot and then by log index. */
   readonly #committed: (Committed | undefined)[][] = [];
-  /** By slot and term. */
+  /** The process that led each slot in each term. The key is `<slot> <term>`. */
   readonly #leaders = new Map<string, NodeProcess>();
-  /** By slot, then by term and index. */
+  /** The checksum of each log entry, by slot and then by term and index. */
   readonly #entries: Map<number, number>[] = [];
-  /** The last promise of each replica, by disk and replica id. A restored volume is another disk, and may have forgotten it. */
+  /**
+   * The last vote (promise) of each replica, by disk and replica id.
+   * A restored volume counts as a new disk, so it may lack a vote.
+   */
   readonly #promises = new Map<TestDisk, Map<number, Promised>>();
 
   constructor(world: SimulatedWorld, walks: ReplicaWalks) {
@@ -137,7 +142,8 @@ export class ConsistentInvariants {
     if ((earlier.consensus === undefined) !== (slot.consensus === undefined)) this.#world.count("changes of mode");
     if (slot.consensus === undefined && leaderOf(earlier) !== leaderOf(slot) && !isHandedOver)
       this.excuse ??= "a failover while it was asynchronous";
-    // Joining leaps the term once, and a failover before the first election leaps it again.
+    // The manager raises the term by `TERM_LEAP` when the table starts to become consistent.
+    // A further leap therefore reveals a failover before the table's first election.
     const leapCount = Math.floor((slot.term - earlier.term) / TERM_LEAP);
     if (slot.consensus === "joining" && !slot.acceptsLoss && leapCount > Number(earlier.consensus === undefined))
       this.excuse ??= "a failover before its first election";
@@ -148,7 +154,7 @@ export class ConsistentInvariants {
     if (changedCount > epochCount) this.#world.fail(`voters: ${changedCount} change in epoch ${this.newest?.epoch}`);
   }
 
-  /** A promise counts from the moment at which the replica may report it to the candidate. */
+  /** Checks that no replica votes for two candidates in one term. A vote (promise) counts once the replica may send it. */
   #watchPromises(node: NodeProcess, promises: Map<number, Promised>): void {
     const { machine } = node;
     machine.data.watch.onPromise = (replica, made) => {
@@ -202,7 +208,7 @@ export class ConsistentInvariants {
     const top = Math.min(commitIndex, replica.last.index);
     this.#committed[slot] ??= [];
     const committed = this.#committed[slot];
-    // One entry that is known vouches for all before it.
+    // Stop at the first entry that is already recorded, because its checksum covers all earlier entries.
     for (let index = top; index > seen.commitIndex; index--) {
       const crc = replica.positionAt(index)?.crc;
       const known = committed[index];

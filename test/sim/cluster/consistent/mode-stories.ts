@@ -15,7 +15,10 @@ import {
   votersOfFirst,
 } from "./story-steps.ts";
 
-/** @param kinds one of these faults comes at each change of the table's mark. */
+/**
+ * Returns a story that switches the table's consistency mode twice.
+ * @param kinds one of these faults is injected during each switch. If the list is empty, no client may get an error.
+ */
 export function changingModes(kinds: readonly FaultName[]): Story {
   return async (cluster) => {
     const { world } = cluster;
@@ -33,7 +36,7 @@ export function changingModes(kinds: readonly FaultName[]): Story {
   };
 }
 
-/** Orders the other mode, and returns soon after the manager has taken so many steps of the change. */
+/** Requests the other consistency mode, and returns shortly after the manager has taken `stepCount` steps of the change. */
 async function reachStepOfChange(cluster: ConsistentCluster, stepCount: number): Promise<void> {
   const { world, managers } = cluster;
   const isJoining = cluster.slots[0]?.consensus === undefined;
@@ -46,7 +49,7 @@ async function reachStepOfChange(cluster: ConsistentCluster, stepCount: number):
   cluster.sendCommandsEvery(200);
 }
 
-/** The table serves again without those that have just died, and loses at most what an asynchronous table may lose. */
+/** Checks that the table serves again without the `dead` machine, and has lost no more than an asynchronous table may lose. */
 async function finishWithoutTheDead(cluster: ConsistentCluster, dead: Machine | undefined): Promise<void> {
   const { world, users, shape } = cluster;
   const keptUntilMs = shape.minInSyncReplicas > 0 ? Number.POSITIVE_INFINITY : world.nowMs - LOSS_WINDOW_MS;
@@ -60,7 +63,7 @@ async function finishWithoutTheDead(cluster: ConsistentCluster, dead: Machine | 
   if (users.firstLossMs < keptUntilMs) world.fail(`lost write: one that was acknowledged at ${users.firstLossMs}`);
 }
 
-/** A leader dies before the first election of its table, which needs its promise. */
+/** The leader dies while its table is becoming consistent, before the first election. That election needs the leader's vote. */
 export async function joiningWithoutLeader(cluster: ConsistentCluster): Promise<void> {
   const [leader] = votersOfFirst(cluster);
   await reachStepOfChange(cluster, 1);
@@ -69,7 +72,7 @@ export async function joiningWithoutLeader(cluster: ConsistentCluster): Promise<
   await finishWithoutTheDead(cluster, leader);
 }
 
-/** In any step of a change of mode, a leader, a follower, the leading manager, or a node and that manager die. */
+/** At a random step of a mode change, kills the leader, a follower, the leading manager, or both a node and that manager. */
 export async function modesAmidDeaths(cluster: ConsistentCluster): Promise<void> {
   const { world, managers } = cluster;
   const [leader, follower] = votersOfFirst(cluster);

@@ -1,4 +1,6 @@
-/** The stories of consistent tables, as a ladder: no faults, one kind of fault, stories with an aim, and all faults at once. */
+/**
+ * The stories of consistent tables, from easy to hard: no faults, one kind of fault, targeted scenarios, and all faults at once.
+ */
 
 import { present } from "../../../../node/base/assert.ts";
 import { replacedNode } from "../node-replacement.ts";
@@ -22,7 +24,7 @@ import { changingModes, joiningWithoutLeader, modesAmidDeaths } from "./mode-sto
 import { type FaultName, finishUnnoticed, inflict, inflictSome, type Story, votersOfFirst } from "./story-steps.ts";
 import { movesAmidFaults, onlyLearner, outdatedVoters, unawareVoters } from "./voter-stories.ts";
 
-/** As a story, it lets the seed choose among all. `consistent/kill` names one. */
+/** `STORY=consistent` lets the seed choose among all stories of this file. `STORY=consistent/kill` selects one. */
 export const FAMILY = "consistent";
 const NODE_FAULTS: readonly FaultName[] = ["kill", "killAtReply", "stop", "pause", "suspend", "clockJump", "slowDisk"];
 const LINK_FAULTS: readonly FaultName[] = [
@@ -53,7 +55,7 @@ function only(...kinds: FaultName[]): Story {
   };
 }
 
-/** Changes that a person orders, one after the other. No client may get an error. */
+/** Returns a story in which an administrator requests two planned changes in a row. No client may get an error. */
 function planned(...kinds: FaultName[]): Story {
   return async (cluster) => {
     for (let count = 0; count < 2; count++) {
@@ -70,7 +72,7 @@ async function calm(cluster: ConsistentCluster): Promise<void> {
   await finishUnnoticed(cluster);
 }
 
-/** Each storm has only some kinds of faults, so that these meet each other often. */
+/** Injects ten overlapping faults. Each storm draws from only a few kinds of fault, so that those kinds often coincide. */
 async function storm(cluster: ConsistentCluster): Promise<void> {
   const { world } = cluster;
   const kinds = [NODE_FAULTS, LINK_FAULTS, LINK_FAULTS, MANAGER_FAULTS, DISK_FAULTS, DISK_FAULTS, CHANGES, CHANGES];
@@ -132,14 +134,14 @@ const STORIES: Readonly<Record<string, Story>> = {
   storm,
 };
 
-/** What a story needs of its cluster. The seed chooses the rest. */
+/** The cluster settings that particular stories require. The seed chooses all other settings. */
 const NEEDED_SHAPES: Readonly<Record<string, Partial<ConsistentShape>>> = {
   tornTurns: { leaders: "Together", slots: 4 },
   tornCopy: { leaders: "Together", slots: 2 },
-  // With three clocks or more, a node whose clock is far off uses the median time.
+  // Use only two clocks. With three or more, a node whose clock is far off would use the median time instead.
   expiry: { clocks: 2 },
   hiddenLeader: { nodes: 5 },
-  // Each node then leads a slot of the asynchronous table.
+  // With three nodes and four slots, each node leads a slot of the asynchronous table.
   stalledLeader: { nodes: 3, slots: 4 },
   joiningWithoutLeader: { consistency: "Asynchronous" },
   slowFollower: { nodes: 3 },
@@ -155,7 +157,7 @@ export function chooseConsistentScenario(
   seed: number,
   story: string,
 ): { readonly shape: ConsistentShape; readonly name: string; readonly play: Story } {
-  // Every second seed is a storm.
+  // Even seeds run the storm, and odd seeds cycle through all stories.
   const chosen = story === FAMILY ? (seed % 2 === 0 ? LADDER.at(-1) : LADDER[(seed >> 1) % LADDER.length]) : story;
   const name = chosen?.slice(FAMILY.length + 1) ?? "";
   const play = present(STORIES[name], `one of the stories ${LADDER.join(", ")}`);

@@ -12,18 +12,21 @@ export type FaultName = keyof typeof CONSISTENT_FAULTS;
 export type Story = (cluster: ConsistentCluster) => Promise<void>;
 
 export const UNTIL_THE_END_MS = 36_000_000;
-/** Detection, the last lease vote, and an election that has to be repeated. */
+/** The time limit for electing a leader: failure detection, the expiry of the last lease vote, and two election attempts. */
 export const ELECTED_MS = DETECTION_MS + 4000;
-/** The election of a manager, its wait for all nodes, a failover, and an election. */
+/** The time limit for electing a manager, for its wait for all nodes, for a failover, and for the slot's own election. */
 export const FAILED_OVER_MS = 10_000 + ELECTED_MS;
-/** Detection, and a call's wait for a leader, which may begin again at the node that it is forwarded to. */
+/**
+ * The time within which a command gets at least an error. It covers failure detection and the command's wait for a leader.
+ * That wait can start again on the node to which the command is forwarded.
+ */
 export const REFUSED_MS = 2 * DETECTION_MS + 10_000;
 
 export function pickLeader(cluster: ConsistentCluster): Machine {
   return cluster.electedOf(cluster.world.random.nextBelow(cluster.shape.slots)) ?? cluster.world.pick(cluster.machines);
 }
 
-/** The voters of slot 0, its leader first. */
+/** Returns the voters of slot 0, with the leader first. */
 export function votersOfFirst(cluster: ConsistentCluster): [Machine, Machine, Machine] {
   const leader = present(cluster.electedOf(0), "a leader");
   const voters = votersOf(present(cluster.slots[0], "a slot")).map(({ node }) => cluster.machineOf(node));
@@ -34,7 +37,7 @@ export function nodeOn({ node }: Machine): NodeProcess {
   return present(node, "a running node");
 }
 
-/** Cuts only the direction from the one machine to the others. */
+/** Cuts the links from the machine `from` to the `others`. The opposite direction still works. */
 export function cutLinks(cluster: ConsistentCluster, [from, others]: [Machine, Machine[]], durationMs: number): void {
   for (const { host } of others) cluster.repairAfter(durationMs, cluster.network.cut(from.host, host));
 }
@@ -49,7 +52,7 @@ export async function inflict(
   await CONSISTENT_FAULTS[name](cluster, machine, durationMs);
 }
 
-/** Faults of these kinds overlap each other. Some come right at a new epoch or a new leader. */
+/** Injects `count` overlapping faults of these kinds. Some come right after a change of the topology or of the leader. */
 export async function inflictSome(
   cluster: ConsistentCluster,
   kinds: readonly FaultName[],
@@ -77,7 +80,7 @@ export async function awaitReply(cluster: ConsistentCluster, exchange: Exchange 
   await cluster.world.pass(REFUSED_MS, () => exchange?.reply !== undefined);
 }
 
-/** Each of the nodes takes a write to each slot within the time of an election. */
+/** Checks that a write to each slot succeeds through each of the nodes within `limitMs`. Failed writes are retried. */
 export async function expectWrites(
   cluster: ConsistentCluster,
   nodes: readonly NodeProcess[],

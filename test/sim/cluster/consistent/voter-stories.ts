@@ -7,7 +7,7 @@ import { MANAGER_HOSTS } from "../managers.ts";
 import type { ConsistentCluster } from "./cluster.ts";
 import { cutLinks, ELECTED_MS, inflict, inflictSome, nodeOn, UNTIL_THE_END_MS, votersOfFirst } from "./story-steps.ts";
 
-/** A leader reaches only a learner, and dies. What only these two have was never committed. */
+/** A leader can reach only a learner, and then dies. An entry that only these two have must not count as committed. */
 export async function onlyLearner(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
   cluster.putTable(4);
@@ -24,7 +24,7 @@ export async function onlyLearner(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** Until the faults stop, these machines reach only each other. */
+/** Isolates the machines from all other nodes and the managers until the faults stop. The machines still reach each other. */
 function cutOff(cluster: ConsistentCluster, machines: readonly Machine[]): void {
   const others = cluster.machines.filter((one) => !machines.includes(one)).map(({ host }) => host);
   for (const { host } of machines)
@@ -38,8 +38,8 @@ function areAllVoters({ slots, machines }: ConsistentCluster): boolean {
 }
 
 /**
- * Two of three voters never hear that there are to be five, and are then cut off. They can elect a leader, so the other three
- * nodes must not commit.
+ * The table grows from three to five replicas. Two of the three voters never learn of that, and are then cut off together.
+ * Those two can still elect a leader, so the other three nodes must not commit anything.
  */
 export async function unawareVoters(cluster: ConsistentCluster): Promise<void> {
   const { world, users } = cluster;
@@ -56,7 +56,10 @@ export async function unawareVoters(cluster: ConsistentCluster): Promise<void> {
   await cluster.finish();
 }
 
-/** Two voters are cut off one after the other and replaced. Together they are a majority of voters that are long outdated. */
+/**
+ * Two of three voters are cut off while the table grows to five, the first one before it learns of the new voters.
+ * The two are a majority of the outdated voter set, but must not elect a leader.
+ */
 export async function outdatedVoters(cluster: ConsistentCluster): Promise<void> {
   const { world } = cluster;
   const [, first, second] = votersOfFirst(cluster);

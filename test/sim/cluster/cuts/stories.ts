@@ -1,4 +1,6 @@
-/** Stories of lasting network cuts, and of outages that must not be taken for one. Clients use the nodes' client ports. */
+/**
+ * Stories about lasting network cuts, and about outages that must not be mistaken for a cut. Clients use the nodes' client ports.
+ */
 
 import { present } from "../../../../node/base/assert.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
@@ -15,11 +17,11 @@ const SLOTS = 8;
 const DETECTION_MS = 2000;
 const WAIT_MS = DETECTION_MS + 7000;
 const ISOLATED_MS = 10_000;
-/** Two rounds of heartbeats, and one that an idle link may skip. */
+/** The tolerance for timing checks: two rounds of heartbeats, plus one round that an idle link may skip. */
 const SLACK_MS = 500;
 const AT_ONCE_MS = 20;
 const UNTIL_THE_END_MS = 36_000_000;
-/** All nodes have been ready for long enough to be handed slots, and to be missed. */
+/** After this time, every node is past its startup grace period: it can be handed slots, and its silence counts as a failure. */
 const WARM_UP_MS = 3000;
 
 class CutCluster extends OrderedCluster {
@@ -47,7 +49,10 @@ class CutCluster extends OrderedCluster {
     };
   }
 
-  /** Sends commands on a new connection. The returned function waits for their replies, which must match within `limitMs`. */
+  /**
+   * Sends commands on a new connection.
+   * Returns a function that waits up to `limitMs` for the replies, and throws unless they match.
+   */
   begin({ host, node }: Machine, commands: Commands): (wanted: RegExp, limitMs?: number) => Promise<void> {
     const connection = new Connection(present(node, "a running node"));
     connection.send(commands);
@@ -75,7 +80,7 @@ const OK = /^\["\+?OK"\]$/;
 const DOWN = /CLUSTERDOWN/;
 const hostsOf = (machines: readonly Machine[]) => machines.map(({ host }) => host);
 
-/** Every kind of call that is forwarded to the leader of slot 0. */
+/** Returns an example of every kind of command that a node forwards to the leader of slot 0. */
 function listForwarded(cluster: CutCluster): Commands[] {
   const [key, far] = [cluster.keyOf(0), cluster.keyOf(1)];
   const [list, farList] = [cluster.keyOf(0, "list"), cluster.keyOf(1, "list")];
@@ -117,7 +122,7 @@ async function cutLink(cluster: CutCluster): Promise<void> {
   await cluster.set(asker)(OK, 100);
 }
 
-/** The peer behind a lasting cut dies. Its failover is as invisible to new commands as any other. */
+/** A leader behind a lasting cut dies. New commands must then wait for the failover and succeed, as in any other failover. */
 async function failoverBehindCut(cluster: CutCluster): Promise<void> {
   const [leader, asker] = cluster.roles;
   cluster.separate([leader.host], [asker.host]);
@@ -128,7 +133,9 @@ async function failoverBehindCut(cluster: CutCluster): Promise<void> {
   await cluster.set(asker)(OK, WAIT_MS);
 }
 
-/** The only replica of a slot takes longer to restart than a call waits. A call that is sent late enough still succeeds. */
+/**
+ * The only replica of a slot takes longer to restart than a command waits. A command sent late in the outage must still succeed.
+ */
 async function slowRestart(cluster: CutCluster): Promise<void> {
   const [leader, asker] = cluster.roles;
   FAULTS[cluster.world.pick(["kill", "stop", "powerCut"] as const)](cluster, leader, 15_000);
@@ -136,7 +143,7 @@ async function slowRestart(cluster: CutCluster): Promise<void> {
   await cluster.set(asker)(OK, WAIT_MS);
 }
 
-/** The only replica of a slot does not return. Calls stop waiting for it after a minute. */
+/** The only replica of a slot never returns. After a minute, commands for that slot must fail at once instead of waiting. */
 async function lostPeer(cluster: CutCluster): Promise<void> {
   const [leader, asker] = cluster.roles;
   leader.crash("kill");
@@ -144,7 +151,7 @@ async function lostPeer(cluster: CutCluster): Promise<void> {
   await cluster.set(asker)(DOWN);
 }
 
-/** The slot behind a lasting cut is handed over. Calls wait for the hand-over. */
+/** A leader behind a lasting cut hands over its slots. Commands must wait for the hand-over instead of failing at once. */
 async function handOverBehindCut(cluster: CutCluster): Promise<void> {
   const { world, managers } = cluster;
   const [leader, asker] = cluster.roles;
@@ -158,7 +165,9 @@ async function handOverBehindCut(cluster: CutCluster): Promise<void> {
   await cluster.set(asker)(OK, WAIT_MS);
 }
 
-/** A link breaks just when the peer's thread blocks, so that it cannot be opened again. */
+/**
+ * A link breaks just as the peer's thread blocks, so the link cannot be reopened. Commands must wait for the peer and not fail.
+ */
 async function blockedPeer(cluster: CutCluster): Promise<void> {
   const [leader, asker] = cluster.roles;
   const { process } = present(leader.node, "the leader's process");
@@ -191,7 +200,7 @@ async function isolation(cluster: CutCluster): Promise<void> {
   await cluster.set(roles[0])(OK, WAIT_MS);
 }
 
-/** A node reaches the managers but no peer. After its failover, it can serve no command. */
+/** A node can reach the managers but no peer. Once its slots have failed over, it must report `cluster_state:fail`. */
 async function onlyManagers(cluster: CutCluster): Promise<void> {
   const [leader, ...others] = cluster.roles;
   cluster.separate([leader.host], hostsOf(others));
@@ -200,7 +209,9 @@ async function onlyManagers(cluster: CutCluster): Promise<void> {
   await cluster.expectState(others, "ok");
 }
 
-/** All managers are lost, and then a node's own thread blocks for a long time. */
+/**
+ * All managers become unreachable, and then one node's thread blocks for a long time. No node may report `cluster_state:fail`.
+ */
 async function withoutManagers(cluster: CutCluster): Promise<void> {
   const { world, machines } = cluster;
   const [leader] = cluster.roles;
@@ -218,7 +229,7 @@ async function withoutManagers(cluster: CutCluster): Promise<void> {
   for (const reply of waiting) await reply(OK, WAIT_MS);
 }
 
-/** All other nodes die. The survivor has its lease from the managers, and serves its own slots. */
+/** All nodes but one die. The survivor gets its lease from the managers, and must keep serving its own slots. */
 async function survivor(cluster: CutCluster): Promise<void> {
   const [leader, ...others] = cluster.roles;
   for (const machine of others) FAULTS.kill(cluster, machine, UNTIL_THE_END_MS);
@@ -229,7 +240,7 @@ async function survivor(cluster: CutCluster): Promise<void> {
 
 const CONSISTENT: Partial<OrderedShape> = { consistency: "Consistent" };
 
-/** The stories, each with what it needs of its cluster. Consecutive seeds take them in turn. */
+/** The stories, each with the cluster settings that it requires. Consecutive seeds cycle through this list. */
 const STORIES: readonly (readonly [(cluster: CutCluster) => Promise<void>, Partial<OrderedShape>])[] = [
   [cutLink, {}],
   [cutLink, { ...CONSISTENT, beginsOrdered: true }],

@@ -1,6 +1,6 @@
 /**
- * What virtual time hides: the real CPU time of the manager's work and of a node's handling of a topology, and the bytes that
- * they send and store. It wraps the product's methods, so a process can measure only one run.
+ * Measures the costs that virtual time hides: the real CPU time that the manager works and that a node needs for a new topology,
+ * and the bytes that they send and store. This wraps the product's methods, so a process can measure only one run.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -12,7 +12,7 @@ import type { Cluster } from "../cluster.ts";
 import { runRoute } from "../managers.ts";
 
 const READ_COUNT = 10;
-/** Reading the CPU time takes two system calls, so only one in so many frequent events is timed. */
+/** Reading the CPU time takes two system calls, so only one in this many frequent events is timed. */
 const TIMED_EVERY = 7;
 
 interface Tally {
@@ -21,9 +21,9 @@ interface Tally {
   max: number;
 }
 
-/** The time for which this thread has run. Unlike the wall clock, it leaves out the waits for a busy core. */
+/** Returns the CPU time of this thread. Unlike the wall clock, it excludes the time spent waiting for a core. */
 function cpuMs(): number {
-  // Linux updates a thread's time only every few milliseconds, or when the time of its process is read.
+  // Linux updates a thread's CPU time only every few milliseconds. Reading the process's CPU time forces an update.
   process.cpuUsage();
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;
@@ -71,7 +71,7 @@ export class Costs {
     };
   }
 
-  /** Measures what `pika status` asks for, which includes the diagnosis, and the topology file that a node writes in each epoch. */
+  /** Measures the requests of `pika status`, including the diagnosis, and the topology file that a node writes in each epoch. */
   async measureReads(): Promise<void> {
     const { managers, newest } = this.#cluster;
     const session = present(managers.session, "a leading manager");
@@ -87,7 +87,7 @@ export class Costs {
     }
   }
 
-  /** One line for each cost since the last call. */
+  /** Returns one line of statistics for each cost that was measured since the last call, and resets the statistics. */
   take(): string[] {
     const { history } = this.#cluster.world.data;
     for (const { changes } of history.slice(this.#storedCount)) {
@@ -107,7 +107,7 @@ export class Costs {
     return lines.sort();
   }
 
-  /** Measures the rest of the present event, for a sample of the events. */
+  /** Measures the CPU time from now to the end of the current event. Only one call in `TIMED_EVERY` does so. */
   #timeEvent(name: string): void {
     if (++this.#eventCount % TIMED_EVERY !== 0) return;
     const startMs = cpuMs();

@@ -1,4 +1,4 @@
-/** How `make sim PART=large` prints what it has measured. */
+/** Formats the measurements that `make sim PART=large` prints. */
 
 import type { Figure } from "../world.ts";
 

@@ -5,14 +5,14 @@ import { MESSAGES } from "../../../../node/wire/messages.ts";
 import { type Cluster, CONVERGE_MS } from "../cluster.ts";
 import type { Stage } from "./steps.ts";
 
-/** Long enough for the last writes to be acknowledged and flushed, and for the full rate after a short lease to end. */
+/** Long enough for the last writes to be acknowledged and flushed, and for all links to drop to their idle request rate. */
 const SETTLE_MS = 4000;
-/** A multiple of the periods of rounds, pings and heartbeats to the manager. */
+/** The length of the measurement: a multiple of the intervals of lease vote requests, pings and heartbeats to the manager. */
 const COUNT_MS = 3000;
 const NEVER_MS = 1e9;
 const NAMES = new Map<number, string>(Object.entries(MESSAGES).map(([name, { type }]) => [type, name]));
 
-/** It stops the load for good, so it must be the last step. */
+/** Reports how many messages an idle node sends per second. This step stops the load permanently, so it must run last. */
 export async function idle({ cluster, writers, report }: Stage): Promise<void> {
   await writers.finish(CONVERGE_MS);
   cluster.sendCommandsEvery(NEVER_MS);
@@ -26,7 +26,7 @@ export async function idle({ cluster, writers, report }: Stage): Promise<void> {
   report({ name: "an idle node sends in all", value: total / nodeSeconds, unit });
 }
 
-/** By kind: the messages on peer links, and the requests to managers. */
+/** Counts the messages on peer links and the requests to the managers for `COUNT_MS`, by kind. */
 async function countMessages({ world, managers }: Cluster): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   const count = (kind: string) => counts.set(kind, (counts.get(kind) ?? 0) + 1);

@@ -1,6 +1,7 @@
 /**
- * Rolling updates with `update.maxUnavailable`, against one node at a time. The nodes go in the operator's order and on its
- * conditions, and the manager chooses the batches. A pod's fixed delays are left out: they would only favour batches.
+ * Compares a rolling update with `update.maxUnavailable` to one that restarts one node at a time.
+ * Nodes restart in the operator's order and after the operator's health checks, and the manager chooses the batches.
+ * A pod's fixed startup delays are not simulated. They would only make batches look better.
  */
 
 import { assert, present } from "../../../../node/base/assert.ts";
@@ -20,11 +21,14 @@ interface Stage {
   report(figure: Figure): void;
 }
 
-/** The time for one node at a time is scaled up from this many restarts. */
+/** The duration of a one-at-a-time update is extrapolated from this many restarts. */
 const SAMPLE_COUNT = 5;
 const POLL_MS = 250;
 const DOWN_MS = 500;
-/** Smaller clusters have too few nodes in a zone to reach these. */
+/**
+ * Limits on the duration of a batched update, as a fraction of a one-at-a-time update.
+ * They apply only from `LIMITED_FROM_NODES` nodes on, because a smaller cluster has too few nodes per zone to meet them.
+ */
 const LIMITS = { floor: 0.5, goal: 0.15 };
 const LIMITED_FROM_NODES = 100;
 
@@ -46,7 +50,7 @@ export async function rollingUpdate({ cluster, writers, maxUnavailable, report }
     value: (await writers.takePauseMs(CONVERGE_MS)) / 1000,
     unit: "s",
   });
-  // The final check excuses a lost write only after a failover.
+  // The final check tolerates lost writes after a failover, so make sure here that no failover has happened.
   if (world.counts.failovers !== failovers) world.fail("failover: a rolling update needed one");
   await cluster.converge();
 }
@@ -90,7 +94,7 @@ async function restart({ world, slots }: Cluster, batch: readonly Machine[]): Pr
   );
 }
 
-/** What the operator waits for before it takes the next node. */
+/** Waits for the conditions that the operator requires before it restarts the next node. */
 async function awaitHealth(cluster: Cluster, next: Machine): Promise<void> {
   const { world } = cluster;
   for (const untilMs = world.nowMs + CONVERGE_MS; world.nowMs < untilMs; ) {

@@ -1,14 +1,14 @@
 /**
- * `make sim PART=large`: 100 nodes in three zones with 4,096 slots of three replicas go through the steps of steps.ts.
- * A run fails if a check fails or a pause of writes misses its floor. It also prints the real CPU time and bytes that virtual time hides.
+ * `make sim PART=large`: runs the steps of steps.ts on 100 nodes in three zones, with 4,096 slots of three replicas.
+ * A run fails if a check fails or a measurement exceeds its limit. A run also prints real CPU times and message sizes.
  *
  *   NODES=25 SLOTS=1024         the size; without SLOTS, about 40 slots for each node
- *   CONSISTENT=1                the table is consistent
- *   STEPS="steady zoneSilent"   only these steps
+ *   CONSISTENT=1                makes the table consistent
+ *   STEPS="steady zoneSilent"   runs only these steps
  *   DETECTION=1                 `failover.detectionSeconds`
  *   MOVES=2                     `placement.maxConcurrentMoves`; 16 by default
  *   UNAVAILABLE=10              `update.maxUnavailable`; a third of the nodes by default
- *   FIRST=7 TRACE=1             the seed, and its trace
+ *   FIRST=7 TRACE=1             sets the seed, and prints its trace
  */
 
 import { runJob } from "../jobs.ts";
@@ -16,7 +16,7 @@ import { describeFigure } from "./figures.ts";
 import type { LargeRun } from "./story.ts";
 
 const AUDIT_EVERY = 256;
-/** The product's default of 2 makes the growth take several times as long. */
+/** With the product's default of 2 concurrent moves, the step `growth` would take several times as long. */
 const MAX_CONCURRENT_MOVES = 16;
 const SLOTS_PER_NODE = 41;
 

@@ -1,4 +1,6 @@
-/** What happens to a large cluster. Each step begins and ends with a cluster that has converged, and reports its figures. */
+/**
+ * The steps of the large-cluster simulation. Each step begins and ends with a converged cluster, and reports its measurements.
+ */
 
 import { present } from "../../../../node/base/assert.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
@@ -13,7 +15,7 @@ import type { Writers } from "./writers.ts";
 export interface Stage {
   readonly cluster: Cluster;
   readonly writers: Writers;
-  /** The number of nodes after the growth. */
+  /** The number of nodes after the step `growth`. */
   readonly nodes: number;
   readonly maxUnavailable: number;
   report(figure: Figure): void;
@@ -21,14 +23,18 @@ export interface Stage {
 
 export type Step = (stage: Stage) => Promise<void>;
 
-/** A killed process has its connections closed by the kernel. A silent machine has lost its power, and answers nothing. */
+/**
+ * How a node dies. If it is `killed`, the kernel closes its connections. A `silent` machine has lost power and answers nothing.
+ */
 type Death = "killed" | "silent";
 
 const NODE_LIMITS = { floor: 2, goal: 1 };
 const ZONE_LIMITS = { floor: 10, goal: 5 };
-/** Longer than a lease, so that the pause would show if the survivors lost theirs. */
+/**
+ * How long the dead nodes stay down after the failover. This outlasts a lease, so writes pause again if a survivor loses its own.
+ */
 const OUTAGE_MS = 1000;
-/** A node that has just registered is not missed for so long. */
+/** The grace period after a node registers, during which its silence does not count as a failure. */
 const EXCUSED_MS = 3000;
 const LEAST_SHARE = 0.7;
 const GROWTH_LIMIT_MS = 1_800_000;
@@ -38,7 +44,7 @@ async function lose(stage: Stage, victims: readonly Machine[], death: Death): Pr
   const { world } = cluster;
   const ids = new Set(victims.map(({ id }) => id));
   if (death === "silent") await world.pass(EXCUSED_MS);
-  // A node that has restarted gets its leaders back only after a while.
+  // Wait until the victims lead their share of the slots. A recently restarted node gets its slots back only after a delay.
   await world.reach(CONVERGE_MS, () => {
     const ledCount = cluster.slots.filter(({ replicas, leader }) => ids.has(replicas[leader]?.node as NodeId)).length;
     const share = ledCount / cluster.slots.length / (victims.length / cluster.machines.length);
@@ -64,7 +70,8 @@ function loseNode(death: Death): Step {
     const { cluster } = stage;
     const victim = present(cluster.leaderOf(cluster.world.pick(cluster.slots)), "a leader");
     const name = `pause of writes, ${death === "killed" ? "a node's process is killed" : "a node's machine falls silent"}`;
-    // Silence is a failure only after `failover.detectionSeconds`, whose default alone is as long as the floor.
+    // A silent node counts as failed only after `failover.detectionSeconds`, whose default already equals `NODE_LIMITS.floor`.
+    // The limit for a silent node is therefore the detection time plus `NODE_LIMITS.goal`.
     const limit = death === "killed" ? NODE_LIMITS.floor : (cluster.shape.detectionMs ?? 0) / 1000 + NODE_LIMITS.goal;
     stage.report({ name, value: await lose(stage, [victim], death), unit: "s", limit, ...NODE_LIMITS });
   };
@@ -73,14 +80,15 @@ function loseNode(death: Death): Step {
 function loseZone(death: Death): Step {
   return async (stage) => {
     const { machines } = stage.cluster;
-    // The first zone is the largest. Another one is killed, so that its leaders need not return before the next step.
+    // The first zone, which is the largest, falls silent.
+    // The kill hits the second zone, so that the following step need not wait for the killed zone to get its slots back.
     const victims = machines.filter(({ zone }) => zone === machines[death === "silent" ? 0 : 1]?.zone);
     const name = `pause of writes, ${death === "killed" ? "a zone's processes are killed" : "a zone falls silent"}`;
     stage.report({ name, value: await lose(stage, victims, death), unit: "s", ...ZONE_LIMITS });
   };
 }
 
-/** All managers and nodes are killed at once, and start within a second. */
+/** Kills all managers and nodes at once, and restarts them within a second. */
 async function restart({ cluster, writers, report }: Stage): Promise<void> {
   const { world, managers, machines } = cluster;
   await writers.takePauseMs(CONVERGE_MS);
@@ -124,7 +132,7 @@ function secondsSince({ world }: Cluster, startMs: number): number {
   return (world.nowMs - startMs) / 1000;
 }
 
-/** In the order in which they run. With `growth`, the cluster begins with half of its nodes. */
+/** The steps, in the order in which they run. If `growth` is among them, the cluster starts with half of its nodes. */
 export const STEPS: Readonly<Record<string, Step>> = {
   growth,
   steady: ({ cluster }) => cluster.world.pass(2000),

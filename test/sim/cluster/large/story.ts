@@ -1,4 +1,4 @@
-/** A large cluster in three zones goes through the steps of steps.ts under writers, with all checks of the simulation. */
+/** Runs the steps of steps.ts on a large cluster in three zones, under write load and with all checks of the simulation. */
 
 import { present } from "../../../../node/base/assert.ts";
 import { DEFAULT_DETECTION_MS } from "../../../../node/meta/lease-rules.ts";
@@ -16,22 +16,22 @@ export interface LargeRun {
   readonly nodes: number;
   readonly slots: number;
   readonly consistency: Consistency;
-  /** Names of `STEPS`. Absent: all. */
+  /** The names of the `STEPS` to run. Defaults to all. */
   readonly steps?: readonly string[] | undefined;
-  /** Absent: the product's default. */
+  /** The failure detection time. If absent, the product's default applies. */
   readonly detectionMs?: number | undefined;
-  /** Absent: the product's default. */
+  /** `placement.maxConcurrentMoves`. If absent, the product's default applies. */
   readonly maxConcurrentMoves?: number | undefined;
-  /** For the rolling update. Absent: a third of the nodes. */
+  /** `update.maxUnavailable` for the rolling update. Defaults to a third of the nodes. */
   readonly maxUnavailable?: number | undefined;
-  /** See replica-walks.ts. */
+  /** One in this many events is audited for replica changes that the invariants would miss (replica-walks.ts). */
   readonly auditEvery: number;
-  /** Prints the figures and costs to standard error as they come. */
+  /** Whether to print the measurements and costs to standard error during the run. */
   readonly isReported?: boolean;
 }
 
 const YEAR_MS = 365 * 86_400_000;
-/** Segments and caches that suit a hundred replicas on a node. */
+/** Binlog segment and cache sizes that suit a node with a hundred replicas. */
 const PLANE_OPTIONS = { segmentBytes: 64 * 1024, cacheBytes: 4 * 1024 * 1024 };
 
 export function setLargeStage(
@@ -40,7 +40,8 @@ export function setLargeStage(
 ): { cluster: Cluster; name: string; play: () => Promise<void> } {
   const { nodes, slots, consistency, auditEvery, maxConcurrentMoves } = run;
   const { detectionMs = DEFAULT_DETECTION_MS, maxUnavailable = Math.max(2, Math.ceil(nodes / 3)) } = run;
-  // Before that date the managers skip no epochs, and then send whole topologies instead of deltas.
+  // Start the clock after `NUMBERS_BEGIN_MS`.
+  // With an earlier date, the managers would not derive epochs from the clock, and would send whole topologies instead of deltas.
   world.wallStartMs = NUMBERS_BEGIN_MS + YEAR_MS;
   const unknown = run.steps?.find((name) => !(name in STEPS));
   if (unknown !== undefined)

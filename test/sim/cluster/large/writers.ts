@@ -1,6 +1,6 @@
 /**
- * Writers that repeat a write until it is acknowledged, and measure the longest wait for that. A writer whose own node has died
- * goes to another one at once, so a client's time-out is not part of the wait.
+ * Clients that retry each write until it is acknowledged, and measure the longest wait for an acknowledgement.
+ * If a client's node dies, the client switches to another node at once, so no client timeout is part of the wait.
  */
 
 import { every, type Timer } from "../../../../node/base/clock.ts";
@@ -60,7 +60,7 @@ export class Writers {
     return pauseMs;
   }
 
-  /** Begins no more writes, and waits until all others are acknowledged. It may be called again. */
+  /** Stops starting new writes, and waits until all pending writes are acknowledged. Safe to call more than once. */
   async finish(limitMs: number): Promise<void> {
     this.#isFinishing = true;
     await this.takePauseMs(limitMs);

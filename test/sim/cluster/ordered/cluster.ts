@@ -1,4 +1,4 @@
-/** A simulated cluster whose nodes have their client port, and whose table has ordered keys or gets them. */
+/** A simulated cluster whose nodes serve their client port. Its table has `orderedKeys` from the start, or enables it later. */
 
 import { present } from "../../../../node/base/assert.ts";
 import { delay, every } from "../../../../node/base/clock.ts";
@@ -16,11 +16,11 @@ import { Connection } from "./connection.ts";
 
 export interface OrderedShape extends Shape {
   readonly consistency: Consistency;
-  /** Of a Range table. */
+  /** The split keys of a Range table. Undefined for a hash-partitioned table. */
   readonly splitKeys: readonly string[] | undefined;
   readonly beginsOrdered: boolean;
   readonly cacheBytes: number;
-  /** Without it, expired keys stay in the store. */
+  /** Whether nodes remove expired keys in the background. If false, expired keys stay in the store. */
   readonly hasActiveExpiry: boolean;
 }
 
@@ -28,7 +28,7 @@ export class OrderedCluster extends Cluster implements Testbed {
   declare readonly shape: OrderedShape;
   readonly epochMs = WALL_START_MS;
   isOrdered: boolean;
-  /** When the last fault that was arranged is over. */
+  /** The time at which the last scheduled fault ends. */
   faultsEndMs = 0;
   /** Called with the key of each entry that a node reads from its store. */
   onStoreRead: ((key: Buffer) => void) | undefined;
@@ -43,7 +43,7 @@ export class OrderedCluster extends Cluster implements Testbed {
     return { cacheBytes: this.shape.cacheBytes, segmentBytes: 16 * 1024 };
   }
 
-  /** The processes that a client may use now. */
+  /** The node processes that currently accept clients. */
   get serving(): NodeProcess[] {
     return this.machines.flatMap(({ node }) => (node?.takesClients && node.calls?.tables.named("default") ? node : []));
   }
@@ -53,7 +53,7 @@ export class OrderedCluster extends Cluster implements Testbed {
     every(this.world.clock, 500, () => this.resumeOrders());
   }
 
-  /** The model's client sends all commands. */
+  /** Disables the default load, because `ModelClient` sends all commands. */
   override sendCommandsEvery(): void {}
   override sendCommand(): void {}
 
@@ -191,7 +191,10 @@ export class OrderedCluster extends Cluster implements Testbed {
     return (this.newest?.tables.values().next().value?.orderedKeys === true) === this.isOrdered;
   }
 
-  /** Reads of a range take time, so that writes and flushes come between a miss and its load. */
+  /**
+   * Reports the store's reads to `onStoreRead`.
+   * Also delays range reads, so that writes and flushes can happen during a cache miss.
+   */
   #watchStore({ data, node }: Machine): void {
     const { store } = data.disk;
     const clock = present(node, "a process").process;

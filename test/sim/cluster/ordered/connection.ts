@@ -1,4 +1,4 @@
-/** A client's connection to a simulated node. It takes no time, and breaks when the node's process ends. */
+/** A client's connection to a simulated node. The connection has no latency, and breaks when the node's process ends. */
 
 import { EventEmitter } from "node:events";
 import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
@@ -6,7 +6,7 @@ import { ReplySplitter } from "../../../support/clients/reply-splitter.ts";
 import { encode } from "../../../support/clients/resp-client.ts";
 import type { NodeProcess } from "../machine.ts";
 
-/** What the client port uses of a socket. Its buffer is never full. */
+/** The subset of `net.Socket` that the client port uses. The write buffer never fills up. */
 class AcceptedSocket extends EventEmitter {
   readonly remoteAddress = "127.0.0.1";
   readonly localPort = 1;
@@ -75,7 +75,7 @@ export class Connection {
     node.process.soon(() => around.network.clientPorts.get(host)?.(this.#socket));
   }
 
-  /** Whether it waits for replies that can still come. */
+  /** Whether replies are outstanding and the node is still alive to send them. */
   get isWaiting(): boolean {
     return this.#dueCount > 0 && this.node.process.isAlive;
   }
@@ -87,7 +87,7 @@ export class Connection {
     this.#socket.deliver(Buffer.concat(commands.map(encode)));
   }
 
-  /** The replies to the last `send`; undefined unless all have come. */
+  /** Returns the replies to the last `send`, or undefined until all of them have arrived. */
   replies(): Decoded[] | undefined {
     return this.#dueCount === 0 ? decodeReplies(Buffer.concat(this.#chunks)) : undefined;
   }

@@ -1,4 +1,4 @@
-/** Faults and changes of the spec that come while the model's client goes on. */
+/** Faults and changes of the table's spec that are injected while `ModelClient` keeps sending commands. */
 
 import { every } from "../../../../node/base/clock.ts";
 import type { ModelClient } from "../../../support/ordered-model/model-client.ts";
@@ -8,12 +8,12 @@ import type { OrderedCluster } from "./cluster.ts";
 
 type FaultName = keyof typeof FAULTS;
 
-/** Long enough for a failover. */
+/** A fault of this duration lasts long enough to cause a failover. */
 export const LONG_MS = 4000;
-/** One of these at a time loses no acknowledged write, even in an asynchronous table. */
+/** Faults that lose no acknowledged write, even in an asynchronous table, as long as they do not overlap. */
 const GENTLE_FAULTS: readonly FaultName[] = ["kill", "kill", "stop", "failOver", "handOver", "drain", "resetLinks"];
 const HARSH_FAULTS: readonly FaultName[] = ["powerCut", "isolate"];
-/** The first replica begins its build within this time after the change of the spec. */
+/** The first replica starts to build its ordered index within this time after the spec has changed. */
 const BUILD_START_MS = 1200;
 
 export function pickLeader(cluster: OrderedCluster): Machine {
@@ -29,7 +29,7 @@ export class Disturbances {
     this.#client = client;
   }
 
-  /** Like the other methods, it gives about how long the disturbance lasts. */
+  /** Starts a random disturbance. Like the other methods, returns the disturbance's approximate duration in ms. */
   any(): number {
     const cluster = this.#cluster;
     const { world, shape } = cluster;
@@ -44,7 +44,9 @@ export class Disturbances {
     return this.fault(name, machine, { durationMs, dropsLogs: world.random.nextBelow(2) === 0 });
   }
 
-  /** With `dropsLogs`, a replica that returns or is new needs a snapshot. */
+  /**
+   * Schedules a fault. With `dropsLogs`, the nodes also drop their old log, so that a returning or new replica needs a snapshot.
+   */
   fault(
     name: FaultName,
     machine: Machine,
@@ -57,7 +59,7 @@ export class Disturbances {
     return durationMs;
   }
 
-  /** The build or the removal is under way when it is reversed, or meets a kill or a move. */
+  /** Toggles `orderedKeys`. While the index is being built or removed, `next` toggles it back, kills a node or drains one. */
   switchIndex(machines: readonly Machine[], next: "nothing" | "switch" | "kill" | "drain"): number {
     const cluster = this.#cluster;
     const { world } = cluster;
@@ -84,7 +86,7 @@ export class Disturbances {
   }
 }
 
-/** Acts on the first of the machines that is in the middle of a build, or on any after the time in which one would have begun. */
+/** Calls `act` with the first machine that is building its ordered index, or with a random one after `BUILD_START_MS`. */
 function whenBuilding({ world }: OrderedCluster, machines: readonly Machine[], act: (machine: Machine) => void): void {
   const untilMs = world.nowMs + BUILD_START_MS;
   const timer = every(world.clock, 3, () => {

@@ -1,4 +1,4 @@
-/** The story of ordered keys: a table of any kind, and a client that compares it with a model before, during and after faults. */
+/** The story that tests ordered keys. A client compares a table of a random kind with a model before, during and after faults. */
 
 import { isIndexKind } from "../../../../node/engine/format/key-codec.ts";
 import { TURN } from "../../../../node/engine/ordered/index-builder.ts";
@@ -17,12 +17,12 @@ import { Disturbances, LONG_MS, pickLeader } from "./disturbances.ts";
 const EPISODES = 5;
 const CALM_REQUESTS = 30;
 const FAULTY_REQUESTS = 40;
-/** A node keeps what a scan has read for a few seconds. */
+/** Longer than the few seconds for which a node keeps the data that a scan has read. */
 const KEPT_READS_MS = 3500;
 const BALLAST = "ballast";
 const BALLAST_KEYS = 600;
 
-/** Eight consecutive seeds have all combinations of distribution, leaders and consistency. */
+/** Draws the cluster's settings. Any eight consecutive seeds cover all combinations of distribution, leaders and consistency. */
 function chooseShape(world: SimulatedWorld, seed: number): OrderedShape {
   const splitKeys = seed & 1 ? chooseSplitKeys(world) : undefined;
   const isConsistent = (seed & 4) > 0;
@@ -51,7 +51,7 @@ async function play(cluster: OrderedCluster, seed: number): Promise<void> {
   const { world } = cluster;
   const client = new ModelClient(cluster);
   await client.settle();
-  // Builds and merges then take many steps, even with few keys.
+  // Use tiny batch sizes, so that index builds and merges take many steps even with few keys.
   TURN.entryCount = 8;
   BLOCK.entryCount = 4;
   MERGE_TURN.blockCount = 4;
@@ -64,14 +64,14 @@ async function play(cluster: OrderedCluster, seed: number): Promise<void> {
       if (world.random.nextBelow(8) === 0) await world.pass(world.random.nextBelow(durationMs / 2));
     }
     await client.settle();
-    // A few runs have more keys than one step of a scan takes.
+    // In one run of eight, add more keys than a scan reads in one step.
     if (episode > 0 || world.random.nextBelow(8) > 0) continue;
     TURN.entryCount = MERGE_TURN.blockCount = 256;
     await fill(client, client.scope().pickPrefix(), 5000);
   }
   await client.checkAll();
   await checkCost(cluster, client);
-  // The followers have kept indexes of their own.
+  // Hand the slots over and check again, to verify the indexes that the followers have maintained.
   client.expectFaults();
   cluster.faultsEndMs = world.nowMs + 1100;
   await FAULTS.handOver(cluster, pickLeader(cluster), 1000);
@@ -81,7 +81,10 @@ async function play(cluster: OrderedCluster, seed: number): Promise<void> {
   await cluster.finish();
 }
 
-/** The first disturbance follows from the seed, so that any sixteen seeds have a failover, a move and an interrupted build. */
+/**
+ * Starts the first disturbance, chosen so that any 16 consecutive seeds include a failover, a move
+ * and an interrupted index build.
+ */
 async function disturbFirst(cluster: OrderedCluster, client: ModelClient, seed: number): Promise<number> {
   const disturbances = new Disturbances(cluster, client);
   await fill(client, "user:", 250);
@@ -101,7 +104,10 @@ async function fill(client: ModelClient, prefix: string, count: number): Promise
   await client.run(scope, [setKeys(scope, keys)]);
 }
 
-/** A few keys lie between many others, and all are on disk. No command for those few may read the records of the others. */
+/**
+ * Checks that range commands use the index. A few keys lie between many ballast keys, and all are flushed to disk.
+ * A command that asks for those few keys must not read any ballast record.
+ */
 async function checkCost(cluster: OrderedCluster, client: ModelClient): Promise<void> {
   const { world } = cluster;
   await fill(client, `m:a:${BALLAST}`, BALLAST_KEYS / 2);

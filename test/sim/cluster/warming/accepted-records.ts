@@ -1,4 +1,7 @@
-/** Checks every record that a node accepts from another node's cache, in the turn in which it is cached. It runs in all stories. */
+/**
+ * Compares each record that a node accepts from another node's cache with the node's own database, at the moment when the record
+ * is cached. This check runs in all stories.
+ */
 
 import { present } from "../../../../node/base/assert.ts";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
@@ -11,7 +14,10 @@ import type { Machine } from "../machine.ts";
 
 export const ACCEPTED = "warmed records";
 
-/** The slots that were offered records. An engine hides its cache, so the check is in the prototype, and finds the machine here. */
+/**
+ * The machine of each slot that was offered records.
+ * The engine's cache is private, so the check patches the prototype of `RecordCache`, and needs this map to find the machine.
+ */
 const machines = new WeakMap<SlotSpace, Machine>();
 const caches = new WeakMap<SlotSpace, RecordCache>();
 const { insertWarmed } = RecordCache.prototype;
@@ -34,12 +40,12 @@ RecordCache.prototype.insertWarmed = function (this: RecordCache, entry, place):
   else insertWarmed.call(this, entry, place);
 };
 
-/** Returns the cache that holds the slot's records, once the slot has accepted one. */
+/** Returns the cache that holds the slot's records, or undefined if the slot has not accepted a warmed record yet. */
 export function findCache(space: SlotSpace): RecordCache | undefined {
   return caches.get(space);
 }
 
-/** Call it when a process of the machine has recovered its data. */
+/** Enables the check for the machine's current process. Call it once that process has recovered its data. */
 export function watchAcceptedRecords(machine: Machine): void {
   const { warmIntake } = machine.data.plane.engine;
   const take = warmIntake.take.bind(warmIntake);

@@ -1,4 +1,7 @@
-/** The story of warm hand-overs in a table with `keyCount: Approximate`. Writes are blind, and the counts must become exact. */
+/**
+ * Runs the warming story on a table with `keyCount: Approximate`.
+ * Blind writes, which do not read the old record, make the key counts inexact. The counts must become exact again in the end.
+ */
 
 import { every } from "../../../../node/base/clock.ts";
 import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
@@ -9,7 +12,7 @@ import { DATABASES } from "./load.ts";
 import { setWarmingStage } from "./story.ts";
 
 const POLL_MS = 500;
-/** The load's keys and fields have all expired after this time. */
+/** After this time, all keys and hash fields that the load has given a TTL have expired. */
 const LAST_EXPIRY_MS = 2000;
 
 export function setApproximateStage(world: SimulatedWorld, seed: number) {
@@ -32,7 +35,7 @@ function listSpaces({ machines }: OrderedCluster): SlotSpace[] {
   );
 }
 
-/** Every replica must come to count exactly the keys that KEYS lists. */
+/** Waits until the replicas' key counts are exact, and agree with the number of keys that KEYS lists. */
 async function checkCounts(cluster: OrderedCluster): Promise<void> {
   const { world, shape } = cluster;
   await world.pass(LAST_EXPIRY_MS);

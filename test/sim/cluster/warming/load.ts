@@ -16,7 +16,7 @@ const TREE_BYTES = 17_000;
 
 interface Kind {
   readonly keyCount: number;
-  /** @param text differs in each call. */
+  /** @param text a value that differs in each call. */
   write(key: string, text: string, lifeMs: string): Command[];
 }
 
@@ -35,7 +35,9 @@ const KINDS: Readonly<Record<string, Kind>> = {
   },
 };
 
-/** Returns a command that caches a record of any type. TYPE would read only the head of a long record. */
+/**
+ * Returns a command that loads a key of any type into the cache. TYPE would not do, because it loads only a long record's head.
+ */
 function toRead(key: string): Command {
   return ["OBJECT", "ENCODING", key];
 }
@@ -61,7 +63,7 @@ export class WarmingLoad {
     return this.#sendForEach(prefix, (key, kind) => this.#write(key, kind));
   }
 
-  /** Reads the keys that `fill` writes first, and that the followers have therefore evicted. Only the leaders cache them again. */
+  /** Reads the keys that `fill` writes first. All nodes have evicted those keys by now, and only the leaders cache them again. */
   async readOldest(): Promise<void> {
     await this.#cluster.request([["SELECT", "0"], ...this.#keys.map(({ key }) => toRead(key))]);
   }
@@ -76,7 +78,7 @@ export class WarmingLoad {
       await this.#cluster.request([["SELECT", database], ...keys.flatMap(({ key, kind }) => commandsOf(key, kind))]);
   }
 
-  /** Returns the function that stops the clients. */
+  /** Starts the clients, and returns a function that stops them. */
   start(): () => void {
     const timer = every(this.#cluster.world.clock, SEND_EVERY_MS, () => this.#send());
     return () => timer.cancel();

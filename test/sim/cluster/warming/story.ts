@@ -1,6 +1,7 @@
 /**
- * The story of warm hand-overs. accepted-records.ts checks each record.
- * First comes a planned change of leaders without faults, which must go unnoticed. Then hand-overs meet troubles.
+ * The story that tests cache warming before hand-overs. accepted-records.ts checks each transferred record.
+ * The story begins with a planned change of leaders without faults, which clients must not notice.
+ * Further hand-overs then run during the faults of troubles.ts.
  */
 
 import { present } from "../../../../node/base/assert.ts";
@@ -21,14 +22,17 @@ import { StrayBatches } from "./stray-batches.ts";
 import { TROUBLES } from "./troubles.ts";
 
 const TROUBLES_PER_SEED = 3;
-/** All troubles together must make followers accept this many records. So must a planned change, if it moves every slot. */
+/**
+ * The minimum number of records that followers must accept during all of a seed's faults together.
+ * A planned change of leaders must reach this number too, scaled by the fraction of the slots that it moves.
+ */
 const MIN_ACCEPTED = 20;
-/** These small caches are warm long before any limit, so a hand-over that takes this long has waited for nothing. */
+/** The time limit for a hand-over. The small caches here warm up quickly, so a slower hand-over has waited needlessly. */
 const HAND_OVER_MS = STOP_WARMING_LIMIT_MS / 2;
 const SNAPSHOT_RETRY = "cannot write the snapshot's position to the binlog";
 
 class WarmingCluster extends OrderedCluster {
-  /** Called when a node is offered records of a slot by a real warming. */
+  /** Called when the product's own warming offers a slot's records to a node. Not called for the batches of `StrayBatches`. */
   onWarming: ((slot: number, machine: Machine) => void) | undefined;
   keyCount: StoredKeyCount | undefined;
 
@@ -44,13 +48,14 @@ class WarmingCluster extends OrderedCluster {
     const { violations } = machine.data.watch;
     const { afterEvent } = process;
     process.afterEvent = () => {
-      // A snapshot that ends on a full disk rightly logs this, and waits for room.
+      // Ignore this logged error while the disk is full.
+      // A snapshot that ends on a full disk is expected to log it and wait for space.
       while (Number.isFinite(machine.data.disk.files.freeBytes) && violations[0]?.startsWith(SNAPSHOT_RETRY))
         violations.shift();
       afterEvent();
     };
     const { engine, replicas } = machine.data.plane;
-    // The node's own comparison must raise no false alarm either.
+    // Make the node compare warmed records with its database more often, to test that this check raises no false alarm.
     engine.warmIntake.checkEvery = 10;
     const offer = replicas.warming.offer.bind(replicas.warming);
     replicas.warming.offer = (offered) => {
@@ -77,7 +82,9 @@ const PLANNED_CHANGES = {
     cluster.relieve(leader, true);
     await cluster.awaitRelief(leader, HAND_OVER_MS);
   },
-  /** The node stops, and gets slots back after its restart, unless the table's leaders stay together. */
+  /**
+   * Restarts the leader cleanly. The node must hand over its slots, and get some back afterwards unless the table is `Together`.
+   */
   restart: async (cluster, leader) => {
     const { world, shape } = cluster;
     FAULTS.stop(cluster, leader, 200);
@@ -94,7 +101,7 @@ const PLANNED_CHANGES = {
   },
 } satisfies Record<string, (cluster: WarmingCluster, leader: Machine) => Promise<void>>;
 
-/** Twelve consecutive seeds have each planned change in each kind of table. */
+/** Sets up the warming story. Any twelve consecutive seeds cover each planned change with each kind of table. */
 export function setWarmingStage(world: SimulatedWorld, seed: number, keyCount?: StoredKeyCount) {
   const shape: OrderedShape = {
     nodes: 3,
@@ -125,7 +132,7 @@ async function play(cluster: WarmingCluster, seed: number): Promise<void> {
 
   const strays = new StrayBatches(cluster);
   const names = Object.keys(TROUBLES) as (keyof typeof TROUBLES)[];
-  // Any five consecutive seeds have every trouble. The number of troubles is odd, so each meets every kind of table.
+  // Any five consecutive seeds cover all `TROUBLES`. Their number is odd, so each of them also occurs with every kind of table.
   const first = TROUBLES_PER_SEED * seed;
   for (let count = 0; count < TROUBLES_PER_SEED; count++) {
     const stopStrays = strays.start();
@@ -137,7 +144,9 @@ async function play(cluster: WarmingCluster, seed: number): Promise<void> {
   await cluster.finish();
 }
 
-/** Clients see no error, no slot fails over, and each warmed replica is its slot's next leader. */
+/**
+ * Makes a planned change of leaders. Clients must see no error, no slot may fail over, and each warmed replica must lead next.
+ */
 async function changeLeaders(cluster: WarmingCluster, load: WarmingLoad, seed: number): Promise<void> {
   const { world } = cluster;
   const changes = Object.entries(PLANNED_CHANGES);
@@ -174,7 +183,10 @@ async function changeLeaders(cluster: WarmingCluster, load: WarmingLoad, seed: n
   await cluster.converge();
 }
 
-/** A hand-over begins during the trouble, and must have ended soon after it, unless it was cancelled. */
+/**
+ * Requests a hand-over during one of the `TROUBLES`.
+ * Unless it is cancelled, the hand-over must finish soon after the trouble ends.
+ */
 async function meet(cluster: WarmingCluster, load: WarmingLoad, name: keyof typeof TROUBLES): Promise<void> {
   const { world, machines } = cluster;
   const slot = world.pick(cluster.slots);

@@ -1,7 +1,7 @@
 /**
- * Reads batches from the leaders' caches at any moment, and offers them to the followers at any later moment.
- * A real warming lasts milliseconds here, and so rarely meets a rollback or a flush. The conditions of acceptance must hold for
- * every batch that a leader has read, however long it was under way, so these batches test them far more often.
+ * Reads batches of records from the leaders' caches at random times, and offers them to followers after a random delay.
+ * A real warming takes only milliseconds in the simulation, so it rarely coincides with a rollback or a flush.
+ * A follower's acceptance checks must be correct however long a batch was in flight, and these batches test them far more often.
  */
 
 import { every } from "../../../../node/base/clock.ts";
@@ -13,11 +13,11 @@ import type { OrderedCluster } from "../ordered/cluster.ts";
 const READ_EVERY_MS = 150;
 const RETRY_MS = 40;
 const DELAYS_MS = [0, 0, 30, 300, 1500];
-/** An early batch is given up after this time. It outlasts a failover. */
+/** How long a batch is retried while it is ahead of the follower's applied index. This is longer than a failover. */
 const WAIT_MS = 8000;
 
 export class StrayBatches {
-  /** The records that followers have accepted from these batches. */
+  /** The number of records that followers have accepted from these batches. */
   acceptedCount = 0;
   readonly #cluster: OrderedCluster;
   #batchCount = 0;
@@ -26,7 +26,7 @@ export class StrayBatches {
     this.#cluster = cluster;
   }
 
-  /** Returns the function that stops the batches, including those that are under way. */
+  /** Starts sending batches. Returns a function that stops them, including those in flight. */
   start(): () => void {
     const { world, machines } = this.#cluster;
     const stop = new AbortController();
@@ -66,7 +66,7 @@ export class StrayBatches {
         input: openWarmRecords(batch.records),
         checks: [],
       };
-      // The prototype's method bypasses the story's record of real warmings.
+      // Call the prototype's method to bypass the wrapper in story.ts, which should record only real warmings.
       const take = () => ReplicaWarming.prototype.offer.call(plane.replicas.warming, offer);
       let outcome = take();
       while (outcome === "again") outcome = take();

@@ -1,4 +1,4 @@
-/** What goes wrong, or changes the data wholesale, while caches are being warmed. Each fault ends by itself within its episode. */
+/** Faults and bulk changes of the data that happen while caches are being warmed. Each fault ends before the next one starts. */
 
 import { present } from "../../../../node/base/assert.ts";
 import { FAULTS } from "../faults.ts";
@@ -29,7 +29,7 @@ function flushAndEvict({ node }: Machine): void {
   });
 }
 
-/** Runs the command twice while the clients go on, and then restores the data. */
+/** Returns a trouble that runs a command such as FLUSHDB or SWAPDB twice under load, and then writes all keys again. */
 function remap(...command: string[]): (scene: Scene) => Promise<void> {
   return async ({ cluster, load }) => {
     for (let count = 0; count < 2; count++) {
@@ -51,7 +51,7 @@ export const TROUBLES = {
       await cluster.world.pass(300);
     }
   },
-  /** The leader keeps its expired records, while its followers remove theirs and flush that. */
+  /** The leader keeps its expired records, while the followers remove theirs and flush the removals to disk. */
   expiry: async ({ cluster, load, leader }) => {
     const { plane } = present(leader.node, "a running leader");
     plane?.setActiveExpiry(false);
@@ -66,12 +66,17 @@ export const TROUBLES = {
     load.isWriting = true;
     plane?.setActiveExpiry(true);
   },
-  /** The leader of an asynchronous table goes on writing, and has to truncate that tail later. */
+  /**
+   * Isolates the leader until it is replaced. In an asynchronous table it keeps writing, and must later truncate those entries.
+   */
   truncatedTail: async ({ cluster, leader }) => {
     FAULTS.isolate(cluster, leader, FAILOVER_MS);
     await cluster.world.pass(FAILOVER_MS + 500);
   },
-  /** The follower returns by a snapshot that lacks the newest trees, and so numbers the next ones differently. */
+  /**
+   * A follower catches up from a snapshot that was taken after the newest large values (B+trees) were deleted.
+   * The follower therefore gives later trees other ids than the leader does.
+   */
   snapshot: async ({ cluster, load, follower }) => {
     const { world, machines } = cluster;
     FAULTS.stop(cluster, follower, 2 * FAULT_MS);
@@ -104,7 +109,7 @@ export const TROUBLES = {
     await cluster.world.pass(FAULT_MS);
     disk.files.freeBytes = Number.POSITIVE_INFINITY;
   },
-  /** The follower's database refuses a batch, which appears when the database is reopened. Its log may fail as well. */
+  /** The follower's database reports a batch as failed, but has that batch after it is reopened. Binlog writes may fail too. */
   fullDisk: async ({ cluster, follower }) => {
     const { disk } = follower.data;
     Object.assign(disk.store.faults, { capacityBytes: 0, keepsRefused: true });
@@ -118,7 +123,7 @@ export const TROUBLES = {
     cluster.repairAfter(2 * FAULT_MS, cluster.network.limit(leader.host, NARROW_BYTES_PER_SECOND));
     await cluster.world.pass(2 * FAULT_MS);
   },
-  /** The sender or the receiver ends, or the hand-over is cancelled, as soon as the first batch has been sent. */
+  /** Crashes the sender or the receiver of a warming as soon as the first batch has been sent. */
   crash: (scene) =>
     interrupt(scene, () => {
       const { cluster, leader, follower } = scene;
