@@ -1,6 +1,6 @@
 /**
- * A cluster that looks after itself while clients write: its disks fill, and then it loses a machine for good. Nobody edits it.
- * `make test-long PART=kube-automatic` runs it.
+ * Tests that a cluster recovers without any spec edit while clients write.
+ * First its disks fill up, and then it permanently loses a machine. `make test-long PART=kube-automatic` runs this file.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -17,14 +17,14 @@ const SPEC = {
     replicas: 3,
     maxReplicas: 4,
     storage: { storageClassName: "sized", size: "192Mi", maxSize: MAX_SIZE },
-    // A volume of this class is a tmpfs, whose files count as the container's memory.
+    // A volume of the class `sized` is a tmpfs, whose files count towards the container's memory limit.
     podTemplate: { resources: { limits: { memory: "1Gi" } } },
-    // The defaults are made for volumes of gigabytes.
+    // The defaults of these options suit volumes of several gigabytes, so they are scaled down.
     config: { diskWatermarkBytes: "8Mi", segmentBytes: "2Mi", followerLogBytes: "8Mi", cacheBytes: "16Mi" },
   },
   failover: { replaceAfterSeconds: 15 },
 };
-/** At most 3 MB a second. */
+/** The write load that fills the disks, at up to about 3 MB per second. */
 const FILLING = { writers: 4, restMs: 10, paddingBytes: 8192, seconds: 900 };
 const STEADY = { writers: 4, restMs: 50, seconds: 900 };
 
@@ -33,7 +33,7 @@ describe.runIf(hasCluster("growth and replacement without a person"))("automatic
   let place: StageNamespace;
   let client: ClientPod;
   let steady: RunningLoad;
-  /** The machine of the operator and the client. */
+  /** The machine that runs the operator and the client. The test never kills it. */
   let spared: string | undefined;
   const startMs = performance.now();
 
@@ -96,7 +96,7 @@ describe.runIf(hasCluster("growth and replacement without a person"))("automatic
     expect(await event("NodesAdded")).toEqual([expect.stringMatching(/^3 → 4 nodes .* has used .* %/)]);
     await balanced();
     await volumesAtLimit(4);
-    // The cluster is at both of its limits now, so only the steady writers go on.
+    // The cluster has reached both `maxSize` and `maxReplicas`, so stop filling the disks. The steady writers continue.
     const filled = await stopAndCheck(filling);
 
     const machines = (await place.pods("node")).map(({ spec }) => spec.nodeName ?? "");

@@ -1,6 +1,7 @@
 /**
- * Disasters on a whole Kubernetes, with a real S3 server: a FLUSHALL under transfers between accounts, then the loss of the
- * namespace, and a restore into another one. The tests continue each other. `make test-long PART=kube-backup` runs them.
+ * Tests disaster recovery on a whole Kubernetes with a real S3 server. A FLUSHALL hits a table during bank transfers, its
+ * namespace is deleted, and the table is restored into another namespace. Each test builds on the previous ones.
+ * `make test-long PART=kube-backup` runs this file.
  */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -66,7 +67,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
 
       const transfers = client.transfers<TransferReport>("transfer", LOGIN);
       transfers.catch(() => undefined);
-      // The archiver is replaced under load, and its successor continues the window.
+      // Replace the archiver's pod under load. The new archiver must continue the restorable time window without a gap.
       await bank.wait("transfers", async () => Number(await ledger("llen", "receipts:0")) > 0);
       await bank.kubectl(["delete", "pod", "-l", "app.kubernetes.io/component=archiver"]);
       await bank.wait(
@@ -76,7 +77,7 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       const secondMs = Math.floor(Date.now() / 1000) * 1000;
       expect(await ledger("flushall")).toBe("OK");
       const { times } = await transfers;
-      // The archive is a few seconds behind. A named backup is ready once it has caught up.
+      // The archive lags by a few seconds. A named backup becomes Ready once the archive has caught up, so wait for one.
       await bank.apply(backup("after-the-mistake"));
       await bank.until("after-the-mistake", { status: "True" }, "pikabackups");
       await bank.end();

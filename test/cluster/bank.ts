@@ -2,7 +2,10 @@
 
 export const PASSWORD = "of the bank";
 export const LOGIN = { username: "ledger", password: PASSWORD };
-/** The archiver, restores and replicators get in only by the operator's own rules. */
+/**
+ * A NetworkPolicy setting that admits only the namespace `clients`.
+ * The archiver, restores and replicators must therefore get in through the rules that the operator adds for them.
+ */
 const ONLY_CLIENTS = {
   clients: [{ namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": "clients" } } }],
 };

@@ -1,6 +1,6 @@
 /**
- * The inner certificates on a whole Kubernetes: who gets in where, and their renewal on a running cluster, up to the
- * authority itself. Pods that are mounted a Secret see a change of it after a minute or so.
+ * Tests internal TLS on a whole Kubernetes: which certificates each port accepts, and the renewal of certificates and of the CA
+ * on a running cluster. A pod sees a change to a mounted Secret only after about a minute.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -24,7 +24,10 @@ interface Pod extends KubeObject {
   readonly status: { readonly containerStatuses?: readonly { readonly restartCount: number }[] };
 }
 
-/** Asks for a path, and says the status or why there is none. `material` are PEM texts; none: plain HTTP. */
+/**
+ * A script that requests /version, and prints the HTTP status or the error. `material` has the TLS options as PEM texts.
+ * If it is undefined, the script uses plain HTTP.
+ */
 const ASK = (host: string, port: number, material: object | undefined): string => `
 const material = ${JSON.stringify(material) ?? "undefined"};
 const { get } = require(material ? "node:https" : "node:http");
@@ -35,7 +38,7 @@ const request = get({ host: "${host}", port: ${port}, path: "/version", timeout:
 request.once("timeout", () => request.destroy(new Error("no answer")));
 request.once("error", (error) => { console.log(error.code ?? error.message); process.exit(0); });`;
 
-/** The fingerprint of what a port shows. */
+/** A script that prints the fingerprint of the certificate that a port serves. */
 const PRINT_FINGERPRINT = (host: string, port: number): string => `
 const socket = require("node:tls").connect({ host: "${host}", port: ${port}, rejectUnauthorized: false }, () => {
   console.log(socket.getPeerCertificate().fingerprint256);
@@ -67,7 +70,7 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
     const { X509Certificate } = await import("node:crypto");
     return new X509Certificate((await materialOf(role)).cert ?? "").fingerprint256;
   };
-  /** Each pod by name: its UID and how often its container was started again. */
+  /** Returns each pod's UID and restart counts, by pod name. Any restart changes the result. */
   const livesOf = async (component?: string): Promise<Record<string, string>> => {
     const pods = await stage.cluster.api.list<Pod>(`/api/v1/namespaces/${NAMESPACE}/pods`);
     const own = pods.filter(({ metadata: { labels } }) => {
@@ -80,7 +83,10 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
       ]),
     );
   };
-  /** Writes and reads until it is told to end; gives what went wrong. */
+  /**
+   * Starts a loop of writes and reads.
+   * The returned function stops the loop, and returns the wrong replies and the number of rounds.
+   */
   const useMeanwhile = () => {
     let isOver = false;
     const faults: string[] = [];
@@ -99,7 +105,7 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
       return { faults, count };
     };
   };
-  /** Waits until all ports show what their Secrets hold. */
+  /** Waits until all three pods of the role serve the certificate that is in the role's Secret. */
   const isShown = async (role: "etcd" | "manager", port: number): Promise<void> => {
     const wanted = await fingerprintOf(role);
     for (const index of [0, 1, 2]) {
@@ -117,7 +123,7 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
     };
     await waitFor(isNew, { ...AWHILE, what: "all certificates to be issued again" });
   };
-  /** What hours and days do: makes the operator believe that something was so since long ago. */
+  /** Backdates a timestamp annotation on a Secret, so that the operator treats a waiting period of hours or days as over. */
   const age = async (name: string, annotation: string): Promise<void> => {
     const since = `pika.io/${annotation}=2020-01-01T00:00:00.000Z`;
     await place.kubectl(["annotate", "--overwrite", `secret/${name}`, since]);

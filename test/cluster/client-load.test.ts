@@ -1,4 +1,7 @@
-/** Clients that write through the Service of a cluster cause no write to the Kubernetes API, but for the keys and the storage that they use. */
+/**
+ * Checks that a client write load causes no writes to the Kubernetes API, except for status updates of key
+ * counts and storage usage.
+ */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";
@@ -6,11 +9,14 @@ import { hasCluster } from "../kube/cluster/needs.ts";
 import { Shop } from "../kube/stage/shop.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-/** The operator reconciles an idle cluster every few seconds. */
+/**
+ * How long the test observes the operator.
+ * This covers many reconciles, because an idle cluster is reconciled every few seconds.
+ */
 const WATCHED_MS = 60_000;
-/** What it has to say of the cluster's start is said when it said nothing for so long. */
+/** After this long without a write, the operator is assumed to have finished reporting the cluster's startup. */
 const QUIET_MS = 6000;
-/** A table or cluster that grows gets a status at most every 20 seconds, so a minute can begin and end with one. */
+/** A growing table or cluster gets a status update at most every 20 seconds, so one minute can contain up to four. */
 const MAX_KEY_WRITES = 4;
 
 const clock = new SystemClock();
@@ -22,7 +28,10 @@ describe.runIf(hasCluster())("while clients write", () => {
   });
   afterAll(() => shop?.close());
 
-  /** The operator's writes so far, without its Lease and with those to tables and clusters apart, and its reconciles. */
+  /**
+   * Reads the operator's counts of reconciles and API writes. `writes` excludes the Lease and Pika's custom resources.
+   * Writes to PikaClusters and PikaTables are counted separately.
+   */
   const countRequests = async (): Promise<
     Record<"writes" | "clusterWrites" | "tableWrites" | "reconciles", number>
   > => {

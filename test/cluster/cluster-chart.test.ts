@@ -1,4 +1,6 @@
-/** The chart for a cluster as a user installs it, under Pod Security "restricted": --wait, the notes' commands and helm test. */
+/**
+ * Tests the Helm chart for a Pika cluster under the Pod Security level `restricted`: `--wait`, the install notes and `helm test`.
+ */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -45,7 +47,10 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
     return helm("install", "demo", CLUSTER_CHART, "--wait", "--timeout=8m", ...flags);
   }
 
-  /** Runs the notes' commands on a free port, and returns what redis-cli and the plugin print. */
+  /**
+   * Runs the commands of the chart's install notes with a free local port, and returns the output of
+   * redis-cli and `kubectl pika`.
+   */
   async function followNotes(): Promise<readonly string[]> {
     const lines = (await helm("get", "notes", "demo")).split("\n");
     const lineWith = (text: string): string =>

@@ -1,7 +1,7 @@
 /**
- * What becomes of a cluster's data on a whole Kubernetes: when the PikaCluster is changed, when nodes come and go with their
- * volumes or without, and when its etcd loses pods and volumes. One Kubernetes and one operator, a namespace for each part.
- * What needs no fault of ours runs on the Kubernetes of KUBECONFIG too.
+ * Tests on a whole Kubernetes that a cluster's data survives changes to the PikaCluster, scaling, lost volumes and etcd failures.
+ * The suites share one Kubernetes and one operator, and each has its own namespace.
+ * The tests that inject no faults also run on the Kubernetes in KUBECONFIG.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -14,12 +14,15 @@ import { sayNotRun } from "../support/not-run.ts";
 import { followNodePorts } from "./external-access.ts";
 import { testLargeExamples } from "./large-examples.ts";
 
-/** The parts wait more than they work, and run side by side; the tests of each build on each other. */
+/**
+ * The suites mostly wait, so they run concurrently.
+ * The tests within a suite build on each other, and use this option to run in order.
+ */
 const IN_ORDER = { concurrent: false };
 const KEYS = Array.from({ length: 200 }, (_, i) => `key:${i}`);
 const API = "pika.io/v1alpha1";
 
-/** A cluster with few managers and members of etcd, and a table of two replicas. */
+/** A cluster with one manager and one etcd member, and a table with two replicas. */
 const SMALL = [
   {
     apiVersion: API,
@@ -40,12 +43,12 @@ const SMALL = [
 ];
 
 const hasAny = hasKubernetes();
-/** Whether volumes may be lost on purpose. */
+/** Whether the tests run on the test cluster, where they may wipe volumes. */
 const hasOwn = hasAny && hasCluster("lost volumes, of nodes and of etcd, and the large examples");
 
 let stage: Stage;
 
-/** The test cluster, for what only there may be done. */
+/** Returns the test cluster, for injecting faults. Throws if the tests run on the Kubernetes in KUBECONFIG. */
 function own(): Cluster {
   if (!stage.cluster) throw new Error("this is somebody's own Kubernetes");
   return stage.cluster;
@@ -78,13 +81,13 @@ interface StatefulSet extends KubeObject {
 
 const IS_DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 
-/** Names of the nodes' volumes with their UIDs. */
+/** Returns the UID of each node's PVC, by PVC name. */
 async function volumesOf(namespace: StageNamespace): Promise<Record<string, string>> {
   const own = (await namespace.claims()).filter(({ metadata }) => metadata.name.startsWith("data-demo-nodes-"));
   return Object.fromEntries(own.map(({ metadata }) => [metadata.name, metadata.uid]));
 }
 
-/** Why volumes of the default StorageClass cannot grow here; undefined: they can. */
+/** Returns the reason why volumes of the default StorageClass cannot be expanded, or undefined if they can. */
 async function whyNoGrowth(): Promise<string | undefined> {
   const { items } = await stage.get<{ readonly items: readonly StorageClass[] }>(
     "/apis/storage.k8s.io/v1/storageclasses",
@@ -109,7 +112,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
       await place.ready("demo", ["default", "orders"]);
       await writeKeys(place);
     });
-    // This part ends last, and its namespace goes with the stage.
+    // This suite finishes last, so it needs no afterAll. Stopping the stage removes its namespace.
 
     test("survive a rolling update, in which writers get no error reply", IN_ORDER, async () => {
       await place.until("demo", { type: "FailoverEnabled", status: "True" });
@@ -155,7 +158,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
     test("survive a volume expansion, which restarts no pod", IN_ORDER, async (context) => {
       const reason = await whyNoGrowth();
       if (reason !== undefined) {
-        // Those of the test cluster grow: only somebody's own Kubernetes may lack it.
+        // The test cluster supports volume expansion, so the test may be skipped only on the Kubernetes in KUBECONFIG.
         if (stage.cluster) throw new Error(reason);
         sayNotRun("volumes that grow", reason);
         return context.skip(reason);
@@ -224,7 +227,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
     });
     afterAll(() => place?.end());
 
-    /** The id that a node's process logged at its last start. */
+    /** Returns the node id that the pod logged at its last start. */
     const idOf = async (pod: string): Promise<string> => {
       const lines = (await place.kubectl(["logs", pod])).split("\n").filter((line) => line.includes('"node ready"'));
       return (JSON.parse(lines.at(-1) ?? "{}") as { node?: string }).node ?? "";
@@ -251,7 +254,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
       IN_ORDER,
       async () => {
         await scale(5);
-        // The scheduler may put three of the five pods on one of the three machines.
+        // MajorityOnOneMachine is valid too, because the scheduler may put three of the five pods on one of the three machines.
         const spread = (await place.status("demo")).conditions?.find(({ type }) => type === "ReplicasSpread");
         expect(spread?.reason).toMatch(hasOwn ? /^(AcrossZones|MajorityOnOneMachine)$/ : /./);
         const [old, kept] = [await idOf("demo-nodes-4"), await volumesOf(place)];
@@ -315,7 +318,10 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
     const redis = (...args: readonly string[]) => place.redis("demo", ...args);
     const uidOf = async (pod: string): Promise<string | undefined> =>
       (await place.pods("etcd")).find(({ metadata }) => metadata.name === pod)?.metadata.uid;
-    /** Pods go with what was on their volumes. They go together, or the first might be exchanged before the second is lost. */
+    /**
+     * Wipes the volumes of these etcd pods and deletes the pods.
+     * All are wiped at once, or the operator might replace the first member before the second is lost.
+     */
     const lose = async (...pods: readonly string[]): Promise<void> => {
       await own().loseDisks(pods.map((pod) => `${place.name}/${pod}`));
       await place.kubectl(["delete", "pod", ...pods, "--grace-period=0", "--force", "--wait=false"]);
@@ -333,7 +339,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
       expect(after.clusterID).toBe(before.clusterID);
       expect(after.epoch).toBeGreaterThanOrEqual(before.epoch ?? 1);
       expect(await redis("get", "kept")).toBe("before");
-      // The new member counts: with another one down, the managers still can change something.
+      // The new member must count towards the quorum: with another member down, the managers can still write to etcd.
       await place.kubectl(["delete", "pod", "demo-etcd-0"]);
       await place.ready("demo");
     });
@@ -367,7 +373,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
         expect(message).toContain("keep data-demo-etcd-1, data-demo-nodes-*");
         expect(await redis("get", "kept")).toBe("meanwhile");
         expect(await redis("set", "kept", "without metadata")).toBe("OK");
-        // What comes back, comes back over an empty volume: it waits.
+        // A recreated pod still has an empty volume, so it must wait, and the cluster must keep reporting EtcdQuorumLost.
         const uid = await uidOf("demo-etcd-0");
         await place.kubectl(["delete", "pod", "demo-etcd-0", "--wait=false"]);
         const isNew = async () => ![undefined, uid].includes(await uidOf("demo-etcd-0"));
@@ -378,7 +384,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
       },
     );
 
-    // This part is the shortest, so the examples take its turn at the cores.
+    // This is the shortest of the concurrent suites, so the large examples run at its end and use the CPU that it frees.
     describe("the large example manifests", IN_ORDER, () => testLargeExamples(() => stage as OwnStage));
   });
 });

@@ -1,4 +1,4 @@
-/** A cluster client on the machines of the test cluster, outside all pods, that follows node ports. */
+/** Tests a Redis Cluster client that runs outside the pod network, and reaches each Pika node through its NodePort. */
 
 import { expect } from "vitest";
 import type { Cluster } from "../kube/cluster/cluster.ts";
@@ -10,7 +10,7 @@ interface ExternalAddress {
   readonly port: number;
 }
 
-/** Prints the values of the keys, and the masters that the client has used. */
+/** A script that reads the keys with an ioredis cluster client. It prints their values and the masters that it connected to. */
 const CLIENT = `
   const [module, host, port, ...keys] = process.argv.slice(1);
   const client = new (require(module).Cluster)([{ host, port: Number(port) }], { clusterRetryStrategy: () => null });
@@ -21,8 +21,9 @@ const CLIENT = `
   });`;
 
 /**
- * The cluster `demo` must have three nodes, which all lead slots of its table `default`. It is left as it was.
- * @param keys each holds `value of KEY`.
+ * Enables NodePort addresses on the cluster `demo`, checks that clients can follow them, and reverts the change.
+ * The cluster must have three nodes that all lead slots of the table `default`.
+ * @param keys existing keys, each with the value `value of KEY`.
  */
 export async function followNodePorts(cluster: Cluster, place: StageNamespace, keys: readonly string[]): Promise<void> {
   const route = (clientRouting: string) =>
@@ -39,7 +40,7 @@ export async function followNodePorts(cluster: Cluster, place: StageNamespace, k
   const redis = ({ host, port }: ExternalAddress, ...args: readonly string[]) =>
     cluster.tree.run(["timeout", "10", "redis-cli", "-h", host, "-p", `${port}`, ...args]);
   for (const address of externalAddresses) {
-    // kube-proxy may be later than the operator.
+    // kube-proxy may open the node port after the operator has reported it.
     const lines = await place.wait(`the node port of ${address.node}`, () => redis(address, "cluster", "nodes"));
     expect(lines).toMatch(new RegExp(` ${address.host}:${address.port}@\\d+ myself`));
   }

@@ -1,6 +1,6 @@
 /**
- * Two clusters of an example on an etcd that somebody else runs: over TLS, with a client's certificate and with a user, in
- * pods that mount the Secrets of both. It is ended and comes back; a cluster is deleted and made again over its metadata.
+ * Tests two clusters from examples/external-etcd.yaml on one external etcd. etcd requires TLS, a client certificate and a login,
+ * which the pods get from Secrets. The tests stop and restart etcd, and recreate a deleted cluster from its metadata.
  */
 
 import { readFileSync } from "node:fs";
@@ -29,7 +29,7 @@ function secret(name: string, stringData: Readonly<Record<string, string>>): obj
   return { apiVersion: "v1", kind: "Secret", metadata: { name }, stringData };
 }
 
-/** A pod as Pod Security wants it, with the certificates and a volume for data. */
+/** Returns a pod spec that meets the Pod Security level `restricted`, and mounts the certificates and a data volume. */
 function podOf(container: object): object {
   const securityContext = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
   const volumeMounts = [
@@ -43,7 +43,7 @@ function podOf(container: object): object {
   };
 }
 
-/** A StatefulSet of one pod, and its Service. */
+/** Returns the manifests of a StatefulSet with one pod, and of its Service. */
 function serverOf(name: string, container: object): object[] {
   const metadata = { name, labels: LABELS };
   const resources = { requests: { storage: "1Gi" } };
@@ -58,7 +58,7 @@ function serverOf(name: string, container: object): object[] {
   ];
 }
 
-/** Over etcd's JSON gateway: users, what `pika` may touch, and that they are asked for. */
+/** A script that uses etcd's JSON gateway to create the users, limit `pika` to the prefix /pika/, and enable authentication. */
 const MAKE_USERS = `
 const { readFileSync } = require("node:fs");
 const { request } = require("node:https");
@@ -125,7 +125,10 @@ describe.runIf(hasCluster())("an external etcd", () => {
   });
   afterAll(() => stage?.stop());
 
-  /** The example's documents with this etcd. @param name of the cluster and its table, with a prefix of its own */
+  /**
+   * Returns the example's manifests, changed to use the test's etcd.
+   * @param name the cluster's name. The PikaTable's name and the etcd key prefix are derived from it.
+   */
   const example = (name: string): readonly object[] => {
     const text = readFileSync(join(import.meta.dirname, "../../examples/external-etcd.yaml"), "utf8");
     return parseAllDocuments(text).map((document) => {

@@ -1,4 +1,4 @@
-/** The whole test cluster does what a Kubernetes does, and suffers what it is made to suffer. */
+/** Tests the test cluster itself: it must behave like a real Kubernetes, and each injected fault must take effect. */
 
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -74,7 +74,7 @@ describe.runIf(hasCluster())("the Kubernetes test cluster", () => {
   const pods = (): Promise<readonly Pod[]> => cluster.api.list<Pod>("/api/v1/namespaces/default/pods");
   const run = (pod: string, code: string): Promise<string> =>
     cluster.kubectl("exec", pod, "--", PROGRAM_LAYOUT.node, "-e", code);
-  /** What a pod gets from a URL, or how that failed. */
+  /** Fetches a URL from inside a pod. Returns the response body, or "failed". */
   const fetchFrom = (pod: string, url: string): Promise<string> =>
     run(
       pod,
@@ -169,7 +169,7 @@ describe.runIf(hasCluster())("the Kubernetes test cluster", () => {
   test("leaves no cgroup, file or process when it stops", async () => {
     const all = () => [...readdirSync(tmpdir()), ...cgroupsOf("/sys/fs/cgroup")];
     const others = new Set(all());
-    // Other runs on the machine come and go.
+    // Consider only new entries with this process's pid, because other test runs on the host create and remove their own.
     const left = () => all().filter((name) => name.startsWith(`pika-cluster-${process.pid}-`) && !others.has(name));
     const brief = new Cluster();
     await brief.start();

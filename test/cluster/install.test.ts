@@ -1,7 +1,8 @@
 /**
- * The main job on Kubernetes as a user does it: install.yaml, the quickstart example, redis-cli through the Service, and
- * the chart that takes over from install.yaml. Everything runs under Pod Security's level restricted. Its beginning runs on
- * the Kubernetes of KUBECONFIG too, with the chart from the start: install.yaml would watch all namespaces there.
+ * Follows a user's first steps on Kubernetes: install.yaml, the quickstart example, redis-cli through the Service, and a switch
+ * from install.yaml to the chart. Everything runs under the Pod Security level `restricted`.
+ * Most tests also run on the Kubernetes in KUBECONFIG.
+ * There they install the chart, because install.yaml would watch all namespaces.
  */
 
 import { readFileSync } from "node:fs";
@@ -29,7 +30,7 @@ interface Lease extends KubeObject {
 const hasAny = hasKubernetes();
 const hasOwn = hasAny && hasCluster("upgrades, several releases");
 
-/** What `kubectl get` printed of an object, by column. */
+/** Parses an object's row in the output of `kubectl get`, and returns its cells by column name. */
 function rowOf(printed: string, object: string): Readonly<Record<string, string>> {
   const tables = printed.trim().split("\n\n");
   const lines = tables.find((table) => table.includes(object))?.split("\n") ?? [];
@@ -42,7 +43,7 @@ function rowOf(printed: string, object: string): Readonly<Record<string, string>
 describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
   let stage: Stage;
   let place: StageNamespace;
-  /** Only where it is ours. */
+  /** The test cluster. It stays unset if the tests run on the Kubernetes in KUBECONFIG. */
   let cluster: Cluster;
   const helm = (...args: readonly string[]): Promise<string> => stage.helm(args);
   const kubectl = (...args: readonly string[]): Promise<string> => place.kubectl(args);
@@ -52,7 +53,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
     const { items } = await stage.get<{ readonly items: readonly Lease[] }>(path);
     return items.find(({ metadata }) => metadata.name === "pika-operator")?.spec.holderIdentity;
   };
-  /** What the operators counted, summed up over their metrics of this name that have this text. */
+  /** Sums a metric over all operator pods, counting only the series whose line contains `having`. */
   const counted = async (name: string, having: string): Promise<number> => {
     const pods = await cluster.api.list<Pod>(`/api/v1/namespaces/${SYSTEM}/pods`);
     const addresses = pods.map(({ status }) => status.podIP);
@@ -79,7 +80,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
 
   test("the operator starts after it is installed (from install.yaml, or with Helm if the Kubernetes cluster is shared)", async () => {
     if (!hasOwn) return await stage.installFor(["replicas=2"]);
-    // The images that this Kubernetes has: only the operator's is asked for by IMAGE=….
+    // Use the test cluster's local images. `installManifest` sets only the operator's image, so etcd's is replaced in the text.
     const manifest = installManifest(localHelm, IMAGES.program).replace(/(--etcd-image=)\S+/, `$1${IMAGES.etcd}`);
     await stage.kubectl(["apply", "--server-side", "-f", "-"], manifest);
     await stage.kubectl(["-n", SYSTEM, "rollout", "status", "deployment/pika-operator", "--timeout=200s"]);
@@ -146,7 +147,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
   };
 
   test("`kubectl get` accepts the resources' short names, and their printer columns have values", async () => {
-    // Storage usage appears once all nodes have reported theirs, and each object's status is written by itself.
+    // Retry, because storage usage appears only once all nodes have reported it, and each object's status is written separately.
     await place.wait("the columns to have values", checkColumns);
   });
 
@@ -184,7 +185,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
 
   test.runIf(hasOwn)("upgrading and uninstalling the operator does not disturb a running cluster", async () => {
     const before = await podsIn(NAMESPACE);
-    // What install.yaml made has two owners.
+    // kubectl and Helm both own the fields that install.yaml created, so the upgrade needs --force-conflicts.
     const flags = ["-n", SYSTEM, "--wait", "--timeout", "200s", "--reset-then-reuse-values", "--force-conflicts"];
     await helm("upgrade", "pika-operator", CHART, ...flags, "--set", "logLevel=debug,replicas=1");
     await helm("rollback", "pika-operator", "1", "-n", SYSTEM, "--wait", "--timeout", "200s");

@@ -1,6 +1,7 @@
 /**
- * The large examples on a whole Kubernetes, smaller: nodes in all zones, and NetworkPolicies that let in whom they name.
- * They run on the Kubernetes of data.test.ts, which spares them the start of another.
+ * Runs scaled-down versions of the large examples on a whole Kubernetes. Checks that nodes run in all zones, and
+ * that NetworkPolicies admit only the listed clients. data.test.ts runs these tests on its own Kubernetes, to
+ * avoid starting another one.
  */
 
 import { readFileSync } from "node:fs";
@@ -16,7 +17,10 @@ import { TestCa } from "../support/network/certificates.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
 
-/** What this machine does not have, or what costs time: replaced in the large examples by less. */
+/**
+ * Overrides for the fields of the large examples that the test cluster cannot provide, or that cost time.
+ * `undefined` removes a field.
+ */
 const SMALLER: Readonly<Record<string, unknown>> = {
   storageClassName: undefined,
   resources: undefined,
@@ -25,7 +29,10 @@ const SMALLER: Readonly<Record<string, unknown>> = {
   cacheBytes: "32Mi",
 };
 
-/** Pings a cluster by TLS through its Service until it answers or was silent for so many seconds, and says what came. */
+/**
+ * A script that sends PING over TLS to a cluster's Service about once a second, until it gets a reply or `seconds` have passed.
+ * It prints the last result.
+ */
 const PING = (host: string, seconds: number): string => `
 const { connect } = require("node:tls");
 const ping = () => new Promise((resolve) => {
@@ -42,13 +49,16 @@ const ping = () => new Promise((resolve) => {
   console.log(said);
 })();`;
 
-/** Pings the node of the pod that it runs in. */
+/** A script that runs in a node's pod, sends PING to that node over TLS, and prints the reply. */
 const PING_BY_TLS = `
 const ca = require("node:fs").readFileSync("/etc/pika/client-tls/ca.crt");
 const socket = require("node:tls").connect({ host: "127.0.0.1", port: 6379, ca }, () => socket.write("PING\\r\\n"));
 socket.once("data", (data) => { console.log(data.toString()); socket.destroy(); });`;
 
-/** Tries the managers' port for metrics until it is open, then their API's for three seconds, and says what came. */
+/**
+ * A script that waits until the managers' metrics port accepts connections, and then tries their API port for three seconds.
+ * It prints both results.
+ */
 const REACH = (host: string): string => `
 const { connect } = require("node:net");
 const reach = (port) => new Promise((resolve) => {
@@ -63,7 +73,10 @@ const reach = (port) => new Promise((resolve) => {
   console.log(await reach(9230) + ", " + metrics);
 })();`;
 
-/** Declares the tests. @param stageOf gives a test cluster with an operator, once they begin */
+/**
+ * Declares the tests of the large examples.
+ * @param stageOf returns a test cluster with an installed operator. It is called in `beforeAll`.
+ */
 export function testLargeExamples(stageOf: () => OwnStage): void {
   let stage: OwnStage;
   let cluster: Cluster;
@@ -90,7 +103,8 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
       spec: {
         restartPolicy: "Never",
         securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } },
-        // A policy holds a new pod half a second after its start at the latest, those of its peers at once.
+        // A new pod's own NetworkPolicies apply within half a second of its start.
+        // Those of the pods that it connects to apply at once.
         containers: [{ ...container, securityContext: security }],
       },
     });
@@ -134,7 +148,7 @@ export function testLargeExamples(stageOf: () => OwnStage): void {
     await new StageNamespace(stage, "production").apply({ apiVersion: "v1", kind: "Secret", ...secret });
     await applySmaller("production", "production.yaml");
     await new StageNamespace(stage, "production").ready("main", ["default", "orders"]);
-    // A policy lets a pod in only when the kubelet has reported its address, which may take long.
+    // A NetworkPolicy admits a pod only after the kubelet has reported the pod's IP address, which may take a long time.
     await startClient("search", PING("main.production.svc.cluster.local", 150));
     await startClient("elsewhere", PING("main.production.svc.cluster.local", 10));
     await startClient("elsewhere", REACH("main-manager.production.svc.cluster.local"), "scraper");

@@ -1,11 +1,14 @@
-/** The chart's defaults when the active operator's machine dies. All pods run under a user ID that the images do not know. */
+/**
+ * Tests the chart's defaults when the active operator's machine dies.
+ * All pods run under a user ID that the images do not know.
+ */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { hasCluster } from "../kube/cluster/needs.ts";
 import { type OwnStage, Stage, SYSTEM } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 
-/** What OpenShift assigns: a user and an fsGroup from the namespace's range. The primary group is then root. */
+/** The IDs that OpenShift would assign: a user and an fsGroup from the namespace's range. The primary group is then root. */
 const IDS = { runAsUser: 1_000_680_000, fsGroup: 1_000_680_000 };
 const LEASE = `/apis/coordination.k8s.io/v1/namespaces/${SYSTEM}/leases/pika-operator`;
 
@@ -40,7 +43,7 @@ describe.runIf(hasCluster("the loss of the operator's machine"))("when the opera
     expect(JSON.stringify((await place.pod("demo-nodes-0")).spec)).not.toContain("65532");
     await place.reachable("demo");
     expect(await place.redis("demo", "set", "k", "v")).toBe("OK");
-    // The pods listen on IPv6 too. An IPv4 client must not show as ::ffff:10.0.0.1.
+    // The pods also listen on IPv6. An IPv4 client's address must still not appear in the mapped form ::ffff:10.0.0.1.
     expect(await place.redis("demo", "client", "info")).toMatch(/ addr=[\d.]+:\d+ /);
 
     const operators = await new StageNamespace(stage, SYSTEM).pods("operator");

@@ -1,7 +1,7 @@
 /**
- * Kubernetes nodes that are drained, cut off, lost for a while and lost for good while clients write: the status says what is
- * wrong and with which node, the cluster heals, and no acknowledged write is lost that another disk has. Followers take over,
- * so every slot is served while the node is down.
+ * Tests Kubernetes nodes that are drained, partitioned, or lost temporarily or permanently, while clients write.
+ * The status must name the problem and the node, and the cluster must recover. Followers must serve every slot during the outage.
+ * An acknowledged write that reached another disk must not be lost.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -23,7 +23,7 @@ describe.runIf(hasCluster())("outages of a machine that runs a Pika node", () =>
     return all.flat().filter(({ spec }) => spec.nodeName === node);
   };
   const claims = () => shop.namespace.claims();
-  /** So many keys meet every slot of the table. */
+  /** 1,000 keys are enough to reach every slot of the table. */
   const pairs = Array.from({ length: 1000 }, (_, i) => [`probe:${i}`, "1"]).flat();
   const allSlotsServe = () =>
     waitFor(async () => (await shop.namespace.redis("demo", "mset", ...pairs)) === "OK", {
@@ -98,11 +98,12 @@ describe.runIf(hasCluster())("outages of a machine that runs a Pika node", () =>
       .filter((name) => lost.some((pod) => name.endsWith(`-${pod}`)));
     expect(owned.length).toBeGreaterThan(0);
     const report = await shop.underLoad("before", healed);
-    // A slot that holds nothing finds no leader where the managers' leader went with that disk.
+    // Write to every slot of `orders` first.
+    // An empty slot would get no new leader if the leading manager was on the lost machine too.
     const login = ["--user", "orders", "--pass", "quick-start-only"];
     const orders = Array.from({ length: 400 }, (_, i) => [`order:${i}`, "1"]).flat();
     expect(await shop.namespace.redis("demo", ...login, "mset", ...orders)).toContain("OK");
-    // The loss of a disk takes what no follower had yet: here they have all.
+    // Losing a disk loses the writes that no follower has yet, so wait until all followers are in sync.
     await healed();
     await shop.stage.cluster.loseNode(node);
     await isUnreachable(node);

@@ -1,4 +1,7 @@
-/** The verbs of `kubectl pika` on the quickstart's cluster. install.test.ts runs them, so that they need no Kubernetes of their own. */
+/**
+ * Tests the `kubectl pika` commands on the quickstart's cluster. install.test.ts runs these cases, to
+ * avoid starting another Kubernetes.
+ */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +20,7 @@ interface PluginGround {
 interface Runner {
   readonly plugin: KubectlPlugin;
   readonly place: StageNamespace;
-  /** What a verb prints. It must succeed. */
+  /** Runs a `kubectl pika` command, asserts that it succeeds, and returns its stdout. */
   readonly pika: (line: string, input?: string) => Promise<string>;
 }
 
@@ -35,7 +38,7 @@ export function definePluginCases(groundOf: () => PluginGround): void {
       return result.stdout;
     };
     runner = { plugin, place, pika };
-    // The archiver starts while the other cases run.
+    // Enable the backup now, so that the archiver starts while the earlier cases run.
     const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
     await place.apply({ apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "archive" }, spec });
     await place.edit("demo", { backup: { url: "file:///pika", volumeClaimName: "archive", tables: ["orders"] } });
@@ -149,7 +152,7 @@ async function checkRestart({ plugin, place, pika }: Runner): Promise<void> {
       .map((line) => JSON.parse(line));
     return lines.filter(({ msg }) => msg === "manager listens");
   };
-  // A pod's log goes with the pod.
+  // Wait for the old pods' logs before the restart, because a pod's log is deleted with the pod.
   await place.wait("the old pods' logs", async () => startedOf().length >= 3);
   const sinceMs = Date.now();
   const said = await pika("restart --role manager");
@@ -164,7 +167,7 @@ async function checkRestart({ plugin, place, pika }: Runner): Promise<void> {
   await page.interrupt();
 }
 
-/** Returns a question: does the console show a healthy cluster? */
+/** Logs in to the console, and returns a function that checks whether the console shows a healthy cluster. */
 async function openConsole(origin: string, token: string): Promise<() => Promise<boolean>> {
   const login = {
     method: "POST",

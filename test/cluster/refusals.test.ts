@@ -1,6 +1,7 @@
 /**
- * What Kubernetes refuses: the status of a PikaCluster says which pod or object, with a reason, and it heals by itself when
- * the cause is gone. One small cluster for each cause, all at once; rights are taken from the operator at the end.
+ * Tests pods and objects that Kubernetes refuses. The PikaCluster's status must name the object and the reason, and the cluster
+ * must recover once the cause is removed. Each cause gets its own small cluster, and these run concurrently. The last test runs
+ * alone, because it revokes a permission of the shared operator.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -14,7 +15,7 @@ interface Role {
   readonly rules: readonly { readonly resources?: readonly string[] }[];
 }
 
-/** One process of each kind, and the rest as given. */
+/** Returns a PikaCluster with one node, one manager and one etcd member, with `spec` merged in. */
 function small(spec: { readonly nodes?: object; readonly [field: string]: unknown } = {}): object {
   const counts = { manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
   const nodes = { replicas: 1, ...spec.nodes };

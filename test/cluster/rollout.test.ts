@@ -1,6 +1,7 @@
 /**
- * A rolling update whose first pod never gets ready stops there: all others keep the old revision, also those that are
- * made again meanwhile, and the next edit goes on by itself with the broken pod first. Clients read and write all along.
+ * Tests a rolling update whose first pod never becomes ready.
+ * The update must stop there, and all other pods must keep the old revision even if they are recreated.
+ * After the next edit, the update must resume with the broken pod first, without errors for writing clients.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

@@ -1,7 +1,7 @@
 /**
- * A standby in another namespace, with a real S3 server, under transfers between accounts: killed processes on both sides,
- * a planned switch by the runbook, and then a disaster in the other direction. The tests continue each other.
- * `make test-long PART=kube-standby` runs them.
+ * Tests a standby in another namespace, with a real S3 server and under bank transfers. The scenario has crashes on both sides, a
+ * planned switchover by the runbook, and then a disaster with a failover back. Each test builds on the previous ones.
+ * `make test-long PART=kube-standby` runs this file.
  */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -15,7 +15,7 @@ import { KubectlPlugin } from "../support/operator/kubectl-plugin.ts";
 import { readBlock } from "../support/runbook.ts";
 import { cluster, LOGIN, PASSWORD, secret, table } from "./bank.ts";
 
-/** A write is acknowledged only when the follower has it, so a killed leader loses none. */
+/** Table settings with which a write is acknowledged only after the follower has it, so a killed leader loses no write. */
 const LEDGER = { minInSyncReplicas: 1 };
 const WAIT = "--timeout=200s";
 
@@ -46,7 +46,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
     const read = <T>(verb: "audit" | "receipts", place: StageNamespace) =>
       place.wait(`the ${verb} of ${place.name}`, () => client.transfers<T>(verb, loginOf(place)));
 
-    /** Waits until the table has more than `least` receipts of the first writer, and gives their number. */
+    /** Waits until the table has more than `least` receipts of the first writer, and returns their number. */
     const countReceipts = (place: StageNamespace, least: number): Promise<number> =>
       place.wait(`more than ${least} receipts in ${place.name}`, async () => {
         const reply = await redis(hostOf(place), "llen", "receipts:0");
@@ -54,7 +54,10 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
         throw new Error(`LLEN answers ${reply}`);
       });
 
-    /** Waits until the primary has taken new transfers, and the standby has them too. Gives their number in the standby. */
+    /**
+     * Waits until the primary has new transfers and the standby has them too.
+     * Returns the first writer's receipt count in the standby.
+     */
     async function awaitFlow(primary: StageNamespace, standby: StageNamespace): Promise<number> {
       const count = await countReceipts(primary, await countReceipts(primary, 0));
       return await countReceipts(standby, count);
@@ -74,7 +77,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
       for (const [place, pod] of victims) await place.startedAgain(pod);
     }
 
-    /** Checks that the accounts are what the receipts add up to, and that these transfers are among them. */
+    /** Checks that the balances match the receipts, and that each acknowledged transfer has exactly one receipt. */
     async function audit(place: StageNamespace, acknowledged: readonly string[]): Promise<Audit> {
       const found = await read<Audit>("audit", place);
       expect(found).toMatchObject({ surplus: 0, wrongAccounts: [] });
@@ -106,7 +109,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
       east = await new StageNamespace(stage, "east").create();
       west = await new StageNamespace(stage, "west").create();
       const secrets = [secret("s3", s3.env), secret("password", { password: PASSWORD })];
-      // The standby is created before its source has an archive, as GitOps would do it.
+      // Create the standby before its source has an archive, as a GitOps tool would.
       const primary = table("ledger", { ...LEDGER, slots: 8, leaders: "Together", deletionPolicy: "Delete" });
       await east.apply(...secrets, cluster({ backup: archiveOf(east) }), primary);
       const standby = table("ledger", { ...LEDGER, replicaOf: archiveOf(east) });
@@ -186,7 +189,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
         const stdout = await plugin.paste(
           `${readBlock("standby-promote.md", "promote orders\n", names)}echo "exit code $?"`,
         );
-        // The source was lost under writers, so the logs of its slots may end at different times.
+        // The source was lost while clients were writing, so its slots' archived logs may end at different times.
         isShort = stdout.includes("ends earlier");
         expect(stdout).toContain(`exit code ${isShort ? 3 : 0}\n`);
       });
@@ -194,7 +197,7 @@ describe.runIf(hasCluster("standbys on a whole Kubernetes") && hasS3Server())(
       expect(await east.kubectl(["get", "pikatable/ledger", "-o", "jsonpath={.spec.replicaOf.promote}"])).toBe("{}");
 
       const acknowledged = await load.stop();
-      // A disaster may lose the last writes, but none that the standby had.
+      // A disaster may lose the last writes, but none that the standby had already applied.
       const { counts } = await audit(east, beforeSwitch);
       expect(counts[0]).toBeGreaterThanOrEqual(followed);
       const ids = new Set(await read<string[]>("receipts", east));

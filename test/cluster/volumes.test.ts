@@ -1,6 +1,6 @@
 /**
- * While clients write, the volumes of nodes and etcd get another StorageClass, and then the nodes' volumes shrink.
- * The operator has the chart's default rights. `make test-long PART=kube-volumes` runs it.
+ * Tests volume replacement while clients write: the volumes of nodes and etcd move to another StorageClass, and then the nodes'
+ * volumes shrink. The operator has the chart's default RBAC permissions. `make test-long PART=kube-volumes` runs this file.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -21,11 +21,11 @@ const TABLES = {
 const SLOTS = 4;
 const NODES = {
   storage: { size: "512Mi", maxSize: "1Gi" },
-  // A volume of the class `sized` is a tmpfs, whose files count as the container's memory.
+  // A volume of the class `sized` is a tmpfs, whose files count towards the container's memory limit.
   podTemplate: { resources: { limits: { memory: "1Gi" } } },
   config: { diskWatermarkBytes: "8Mi", segmentBytes: "2Mi", followerLogBytes: "8Mi", cacheBytes: "16Mi" },
 };
-/** The errors of ioredis for a command that was in flight when its connection closed, or was sent before the next one opened. */
+/** Matches ioredis's errors for a command that was in flight when its connection closed, or was sent before the reconnect. */
 const CLOSED_CONNECTION = /Connection is closed|max retries per request|Stream isn't writeable/;
 const POLL_MS = 500;
 const TIMEOUT_MS = 30 * 60_000;
@@ -45,7 +45,7 @@ describe.runIf(hasCluster("the replacement of volumes"))("replacing volumes", ()
   let client: ClientPod;
   let plugin: KubectlPlugin;
   let generation = 1;
-  /** The statuses in which a slot had fewer replicas in sync than its table declares. */
+  /** The observed cluster statuses in which a slot had fewer in-sync replicas than its table declares. */
   const weak = new Set<string>();
 
   async function edit(spec: object): Promise<void> {
@@ -53,7 +53,10 @@ describe.runIf(hasCluster("the replacement of volumes"))("replacing volumes", ()
     generation++;
   }
 
-  /** Prints each message of `Ready` until one matches. Every new message restarts the deadline. */
+  /**
+   * Prints each new reason and message of the Ready condition until one matches `wanted`.
+   * Each new message restarts the timeout.
+   */
   async function follow(wanted: RegExp): Promise<void> {
     for (let last = ""; !wanted.test(last); say(last)) {
       last = await place.wait(`a step after "${last}"`, async () => {

@@ -1,8 +1,9 @@
 /**
- * `make demo-kube`: the product on a whole Kubernetes, as a user meets it, with clients that write all the time. Prints
- * what they saw at each step and fails where a promise is broken.
- * It uses the test cluster, or the one that KUBECONFIG names (test/kube/stage/stage.ts). There it keeps to two namespaces that it
- * deletes at the end, and leaves machines and disks alone. All traffic is between its own pods. Takes about eight minutes.
+ * `make demo-kube` runs the product on a whole Kubernetes through updates, failures and scaling, while clients keep writing.
+ * It prints what the clients saw in each step, and fails if a step breaks a guarantee. A run takes about eight minutes.
+ *
+ * The demo uses the test cluster, or the Kubernetes in KUBECONFIG (test/kube/stage/stage.ts). On the latter, it stays within two
+ * namespaces that it deletes at the end, and injects no machine or disk faults. All traffic is between its own pods.
  */
 
 import { setTimeout as pass } from "node:timers/promises";
@@ -15,13 +16,13 @@ import { waitFor } from "../support/wait-for.ts";
 import { formatSteps, listBrokenPromises, type Step } from "./step-table.ts";
 
 const NAMESPACE = "pika-demo";
-/** Of all slots of the quickstart's two tables. */
+/** The total number of replicas in the quickstart's two tables. */
 const REPLICAS = (64 + 16) * 2;
-/** So long the clients write where nothing happens. */
+/** The length of a period in which the clients write and nothing else happens. */
 const CALM_MS = 3000;
-/** A machine stays down longer than any limit, so that only its followers can keep one. */
+/** How long a lost machine stays down. This exceeds every pause limit, so a step can pass only if followers take over. */
 const DOWNTIME_MS = 10_000;
-/** The writers leave the processors room for pods that start. */
+/** The pause of each writer after a write, which leaves CPU time for starting pods. */
 const REST_MS = 5;
 
 type Promised = Pick<Step, "isFailure" | "pauseLimitMs">;
@@ -69,7 +70,7 @@ class Demo {
     await this.#readBack();
   }
 
-  /** The replicas of the consistent table must replace the machine's leaders by themselves. */
+  /** Stops all managers and then kills a machine. The consistent table's replicas must elect new leaders on their own. */
   async #loseMachineWithoutManagers(cluster: Cluster): Promise<void> {
     const place = this.#place;
     const lost = await this.#chooseMachine();
@@ -78,7 +79,7 @@ class Demo {
     const name = `all managers are stopped, then a machine with leaders is lost for ${DOWNTIME_MS / 1000} s`;
     await this.#loaded(name, LOST_MACHINE, () =>
       this.#outlive([...new Set([...managers, ...lost.pods])], async () => {
-        // The managers' next pods find no machine until the end of the step.
+        // Cordon all machines, so that the deleted managers' new pods stay Pending until the end of the step.
         await cluster.kubectl("cordon", ...machines);
         await place.kubectl(["delete", "pod", ...managers]);
         await cluster.loseNode(lost.name);
@@ -89,7 +90,7 @@ class Demo {
     );
   }
 
-  /** The step lasts until every node holds its share and leads slots. */
+  /** Scales the cluster. The step lasts until every node holds its share of the replicas and leads slots. */
   async #scale(nodes: number): Promise<void> {
     const place = this.#place;
     const from = (await place.pods("node")).length;
@@ -129,7 +130,7 @@ class Demo {
     );
   }
 
-  /** A machine with a node and without the client: that of the leading manager, if it is one of these. */
+  /** Chooses a machine that runs a Pika node but not the client. Prefers the machine of the leading manager. */
   async #chooseMachine(): Promise<{ name: string; pods: string[]; remark: string }> {
     const place = this.#place;
     const machineOf = async (pod: string) => (await place.pod(pod)).spec.nodeName;
@@ -146,7 +147,10 @@ class Demo {
     return { name, pods, remark: name === leading ? ", with the leading manager" : "" };
   }
 
-  /** Does what ends the processes of these pods, and waits until the cluster is as it was. */
+  /**
+   * Runs `act`, which must stop the processes of these pods.
+   * Then waits until they have restarted and the cluster has recovered.
+   */
   async #outlive(pods: readonly string[], act: () => Promise<unknown>): Promise<void> {
     const before = await Promise.all(pods.map((pod) => this.#place.pod(pod)));
     await act();
@@ -158,7 +162,7 @@ class Demo {
   async #allLead(): Promise<void> {
     for (const { status } of await this.#place.pods("node")) {
       const isLeading = async (): Promise<boolean> => {
-        // Between two calls of kubectl the machine is the clients'.
+        // Pause between kubectl calls, to leave CPU time for the writers.
         await pass(500);
         const info = await (await this.#startClient()).redis("-h", status.podIP ?? "", "info", "replication");
         return /^led_replicas:[1-9]/m.test(info);
@@ -177,7 +181,7 @@ class Demo {
     this.#note({ name, ...(await this.#watch(act)), ...promised });
   }
 
-  /** What clients see that write meanwhile. */
+  /** Runs `act` while clients write. Returns their report, and the result of reading their writes back. */
   async #watch(act: () => Promise<void>): Promise<Omit<Step, "name">> {
     const client = await this.#startClient();
     const running = await client.load(`step${this.steps.length}`, { restMs: REST_MS });
@@ -187,7 +191,7 @@ class Demo {
     return { seconds: load.seconds, load, check: { checked: load.operations, faults: await client.faults(load) } };
   }
 
-  /** All of it once more, at the end. */
+  /** Reads back the acknowledged writes of all steps once more, at the end of the demo. */
   async #readBack(): Promise<void> {
     const fromMs = performance.now();
     const check = { checked: 0, faults: [] as string[] };
@@ -214,10 +218,10 @@ class Demo {
   }
 }
 
-// The clock's timers keep no process alive.
+// The timers of `SystemClock` do not keep Node running, so this interval does.
 const hold = setInterval(() => undefined, 60_000);
 const stage = await Stage.openFor([NAMESPACE]);
-// A person who has seen enough gets the machine back as it was.
+// Clean up the cluster or the namespaces on Ctrl-C too.
 process.once("SIGINT", () => void stage.stop().then(() => process.exit(130)));
 const demo = new Demo(stage);
 try {

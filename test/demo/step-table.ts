@@ -1,17 +1,17 @@
-/** The table that `make demo-kube` prints, and the promises that its rows must keep. */
+/** Formats the table that `make demo-kube` prints, and checks each step against the product's guarantees. */
 
 import type { LoadReport } from "../kube/stage/pod-load.ts";
 
 export interface Step {
   readonly name: string;
   readonly seconds: number;
-  /** What clients saw that wrote meanwhile. */
+  /** The report of the clients that wrote during the step. */
   readonly load?: LoadReport;
-  /** How many acknowledged writes were read back after it, and what was wrong with them. */
+  /** The number of acknowledged writes that were read back after the step, and the faults found in them. */
   readonly check?: { readonly checked: number; readonly faults: readonly string[] };
-  /** Whether something failed without warning. Writes that were under way may then have an unknown outcome. */
+  /** Whether the step is an unplanned failure. Writes in flight may then get the error `ERR outcome unknown`. */
   readonly isFailure?: boolean;
-  /** The longest that one write may wait. */
+  /** The longest pause of writes that the step may cause. */
   readonly pauseLimitMs?: number;
 }
 
@@ -20,7 +20,7 @@ const HEAD = [
   "|---|---|---|---|---|---|---|",
 ];
 
-/** A Markdown table, a row for each step. */
+/** Formats the steps as a Markdown table with one row per step. */
 export function formatSteps(steps: readonly Step[]): string {
   return [...HEAD, ...steps.map((step) => `| ${cellsOf(step).join(" | ")} |`)].join("\n");
 }
@@ -36,7 +36,10 @@ function formatErrors(errors: readonly (readonly [kind: string, count: number])[
   return errors.map(([kind, count]) => `${count} × ${kind.replace(/:.*/, "").replaceAll("|", "/")}`).join(", ");
 }
 
-/** A line for each promise that the step broke. */
+/**
+ * Returns a line for each guarantee that the step broke: no error replies, no long pause, and no lost,
+ * doubled or reordered write.
+ */
 export function listBrokenPromises({ name, load, check, isFailure, pauseLimitMs = Infinity }: Step): string[] {
   const broken: string[] = [];
   const errors = Object.entries(load?.errorReplies ?? {}).filter(

@@ -1,4 +1,4 @@
-/** Applies, prunes and waits with Flux's engine on the control plane. The first build of sync/main.go takes minutes. */
+/** Tests applying, pruning and waiting with Flux's engine on the control plane. The first build of sync/main.go takes minutes. */
 
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -22,7 +22,7 @@ import { cacheFolder } from "../support/conda.ts";
 const PROGRAM = join(cacheFolder(), "flux-sync");
 const run = promisify(execFile);
 
-/** The program mostly waits, so it is built without optimisation, which shortens the build. */
+/** Builds sync/main.go. The program mostly waits, so optimisation is turned off to shorten the build. */
 async function buildProgram(): Promise<void> {
   const flags = ["-buildvcs=false", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"];
   const env = { CGO_ENABLED: "0", GOGC: "400", ...process.env };

@@ -1,7 +1,7 @@
 /**
  * Puts the test cluster's missing programs into the cache. Kubernetes, kubectl, Helm and CoreDNS come from conda-forge.
  * Go builds etcd and pause from test/kube/binaries/. A program on the PATH in a suitable version is not installed again.
- * What cannot be installed is reported, and under CI=true it is a failure.
+ * A program that cannot be installed is reported. Under CI=true, the script then also exits with code 1.
  */
 
 import { spawnSync } from "node:child_process";
@@ -15,7 +15,7 @@ function say(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** The program is moved into place when it is complete, so concurrent or killed runs leave no partial program. */
+/** Builds in a temporary folder and then renames the program into place, so a concurrent or killed run leaves no partial file. */
 function buildWithGo(program: string): void {
   mkdirSync(dirname(cachedPath(program)), { recursive: true });
   const folder = mkdtempSync(join(cacheFolder(), ".new-"));
@@ -25,7 +25,7 @@ function buildWithGo(program: string): void {
     const { status, error } = spawnSync("go", args, {
       cwd: BINARIES,
       stdio: ["ignore", "inherit", "inherit"],
-      // Static programs run in an empty image. A high GOGC trades memory for compile time.
+      // Disable cgo, because only statically linked programs run in an empty image. A high GOGC trades memory for compile time.
       env: { CGO_ENABLED: "0", GOGC: "400", ...process.env },
     });
     if (status !== 0) throw new Error(`go could not build ${program} (${status ?? error})`);
@@ -44,7 +44,7 @@ function isAvailable(program: string): boolean {
   return path !== undefined;
 }
 
-/** What the user must do before this set can be installed, if anything. */
+/** Returns the step that the user must take before this tool set can be installed, or undefined if none is needed. */
 function findPrerequisite({ source }: ToolSet): string | undefined {
   if (process.platform !== "linux") return "it is installed only on Linux";
   if (source === "go") return missingCommands(["go"]).length === 0 ? undefined : "install Go (https://go.dev/dl/)";

@@ -1,7 +1,7 @@
 /**
- * The chart through the real Helm on a real API server: install, upgrade, rollback, uninstall, several releases, the
- * definitions that outlive them, and the rights that come out of it. Definitions belong to the whole cluster, so this
- * has one of its own. No pods run here: that is test/cluster/install.test.ts.
+ * Tests the operator's chart with real Helm on a real API server: install, upgrade, rollback, uninstall, multiple releases, the
+ * CRDs that outlive a release, and the resulting RBAC permissions. CRDs are cluster-wide, so this file starts its own control
+ * plane. No pods run here. test/cluster/install.test.ts covers the running operator.
  */
 
 import { spawnSync } from "node:child_process";
@@ -34,7 +34,7 @@ interface Deployment extends KubeObject {
   };
 }
 
-/** Where objects of an apply are, by kind. */
+/** The API path of each kind of object that the chart installs. */
 const PATHS: Readonly<Record<string, string>> = {
   Namespace: "/api/v1/namespaces",
   ServiceAccount: "/api/v1/namespaces/pika-system/serviceaccounts",
@@ -51,18 +51,22 @@ const PATHS: Readonly<Record<string, string>> = {
   RoleBinding: "/apis/rbac.authorization.k8s.io/v1/namespaces/pika-system/rolebindings",
 };
 
-/** A test is up to ten runs of Helm, which take a second or two each on a quiet machine. */
+/** A test runs Helm up to ten times, and each run takes a second or two on an idle host. */
 const TIMEOUT_MS = 300_000;
 
 describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { timeout: TIMEOUT_MS }, () => {
-  // The garbage collector would watch our resources, and make the API server compile their rules after each change.
+  // Run only one controller. The garbage collector would watch the custom resources, which makes the API server recompile their
+  // validation rules after each CRD change.
   const plane = new ControlPlane({ hasControllers: true, controllers: "clusterrole-aggregation-controller" });
   const folder = mkdtempSync(join(tmpdir(), "pika-chart-"));
   const newer = join(folder, "newer");
   let api: KubeApi;
 
   const runValidated = (...args: readonly string[]): string => helm([...args, "--kubeconfig", plane.kubeconfig]);
-  /** Helm's own validation doubles its cost. It applies on the server's side, which refuses unknown fields too. */
+  /**
+   * Runs Helm without its OpenAPI validation, which doubles the run time.
+   * Helm's server-side apply rejects unknown fields anyway.
+   */
   const run = (verb: string, ...args: readonly string[]): string =>
     runValidated(verb, ...args, ...(["install", "upgrade"].includes(verb) ? ["--disable-openapi-validation"] : []));
   const install = (release: string, values: Readonly<Record<string, unknown>> = {}, ...flags: readonly string[]) =>
@@ -77,7 +81,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     (await api.list<KubeObject>(CRDS)).map(({ metadata }) => metadata.labels?.[VERSION]);
   const createNamespace = (name: string) =>
     api.post("/api/v1/namespaces", { apiVersion: "v1", kind: "Namespace", metadata: { name } });
-  /** Whether the API server would let a user do this. */
+  /** Whether RBAC lets the user perform the action, which has the form `verb [group/]resource[:subresource]`. */
   const isAllowed = async (user: string, action: string, namespace: string): Promise<boolean> => {
     const [verb, what = ""] = action.split(" ");
     const [, group = "", resource, subresource = ""] = /^(?:([\w.]+)\/)?(\w+)(?::(\w+))?$/.exec(what) ?? [];
@@ -90,7 +94,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     });
     return (answer as { readonly status: { readonly allowed: boolean } }).status.allowed;
   };
-  /** As a person does; gives what became of each object. */
+  /** Runs `kubectl apply` on the text, and returns kubectl's output line for each object. */
   const kubectlApply = (text: string, ...flags: readonly string[]): string[] => {
     const args = ["apply", "-f", "-", ...flags, "--kubeconfig", plane.kubeconfig];
     const { status, stdout, stderr } = spawnSync(programPath("kubectl"), args, { input: text, encoding: "utf8" });
@@ -116,7 +120,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     rmSync(folder, { recursive: true });
   });
 
-  /** Each test begins with nothing installed; definitions that an earlier one left are there. */
+  /** Each test starts without any Helm release. CRDs from earlier tests remain installed. */
   beforeEach(async () => {
     for (const line of run("list", "-A", "-q").split("\n").filter(Boolean)) run("uninstall", line, "-n", NAMESPACE);
     const left = await api.list<KubeObject>(`${DEPLOYMENTS}/namespaces/${NAMESPACE}/deployments`);
@@ -124,27 +128,30 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
   });
 
   /**
-   * For tests of who the definitions belong to, and of which version they are. There are no objects of theirs, so that
-   * the API server need not look for any: once in some hundred times that took it minutes.
+   * Deletes all CRDs, for the tests of CRD ownership and versions. No custom resources exist at that point, so the CRDs'
+   * finalizers are removed. The API server's own cleanup takes minutes about once in several hundred runs.
    */
   async function deleteDefinitions(): Promise<void> {
     for (const { metadata } of await api.list<KubeObject>(CRDS)) {
       const path = `${CRDS}/${metadata.name}`;
       await api.delete(path);
-      // It may be gone by then.
+      // The CRD may already be gone.
       await api.patch(path, { metadata: { finalizers: null } }).catch(() => undefined);
     }
     await waitFor(async () => (await api.list(CRDS)).length === 0, { what: "the definitions to be gone" });
   }
 
-  /** Waits until the API server enforces the policy against downgrades, or no longer does. It lags by a moment. */
+  /**
+   * Waits until the API server starts or stops enforcing the admission policy against downgrades.
+   * Enforcement lags behind a change.
+   */
   async function untilGuarded(isGuarded: boolean): Promise<void> {
     const older = { metadata: { labels: { [VERSION]: "0.0.1" } } };
     const downgrade = () => api.patch(`${PATHS.Deployment}/pika-operator?dryRun=All`, older).then(() => "", String);
     await waitFor(async () => /downgrades\.pika\.io/.test(await downgrade()) === isGuarded, { what: "the policy" });
   }
 
-  /** The manual's step before a deliberate downgrade. */
+  /** Deletes the binding of the admission policy against downgrades, as the manual says to do before a deliberate downgrade. */
   async function allowDowngrade(): Promise<void> {
     await api.delete(`${PATHS.ValidatingAdmissionPolicyBinding}/downgrades.pika.io`);
     await untilGuarded(false);
@@ -164,14 +171,14 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     const said = runValidated("install", "pika-operator", CHART, "-n", NAMESPACE, "--set", "watchNamespaces={two}");
     expect(said).toMatch(/^kubectl wait -n two --for=condition=Ready/m);
     const [commands] = /^ *kubectl apply[\s\S]*?^ *END$/m.exec(said) ?? [];
-    // Without a home kubectl would keep its cache in the checkout, where the next `make check` meets it.
+    // Without HOME, kubectl would write its cache into the checkout, where the next `make check` would find it.
     const env = {
       HOME: folder,
       PATH: `${dirname(programPath("kubectl"))}:${process.env.PATH}`,
       KUBECONFIG: plane.kubeconfig,
     };
     const paste = () => spawnSync("sh", { input: commands, env, encoding: "utf8", timeout: 30_000 });
-    // The API server serves new definitions after a moment.
+    // The API server needs a moment to serve new CRDs, so the commands are retried.
     const isMade = (text: string) => /^pikacluster.pika.io\/demo \w+\npikatable.pika.io\/default \w+\n$/.test(text);
     await waitFor(() => isMade(paste().stdout), { what: "the cluster and its table to be made" });
     for (const kind of ["pikatables/default", "pikaclusters/demo"]) {
@@ -219,7 +226,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     await deleteDefinitions();
     install("pika-operator");
     upgrade(newer);
-    // A policy is in force a moment after it is there.
+    // The admission policy takes effect a moment after it is created.
     const older = { metadata: { labels: { [VERSION]: "98.9.9" } } };
     const downgrade = () => api.patch(`${CRDS}/pikatables.pika.io?dryRun=All`, older).then(() => "", String);
     await waitFor(async () => /is not replaced by 98.9.9/.test(await downgrade()), { what: "the policy" });
@@ -258,7 +265,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       const remedy = /kubectl delete validatingadmissionpolicybinding downgrades.pika.io/;
       expect(() => run("rollback", "pika-operator", "1", "-n", NAMESPACE)).toThrow(remedy);
       expect([await image("pika-operator"), await versionsOfRelease()]).toEqual([`pika:${today}`, [today]]);
-      // Helm has recorded a failed revision. The manual repairs that first.
+      // Helm has recorded the refused rollback as a failed revision. The manual says to repair that first.
       run("rollback", "pika-operator", "2", "-n", NAMESPACE);
 
       await allowDowngrade();
@@ -290,9 +297,10 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     const manifest = installManifest(helm, "");
     const first = kubectlApply(manifest);
     expect(first).toHaveLength(readObjects(manifest).length);
-    // The namespace is there.
+    // The namespace already exists, so it is the only object that is not created.
     expect(first.filter((line) => !line.endsWith(" created"))).toEqual(["namespace/pika-system configured"]);
-    // kubectl always sends the selector of a PodDisruptionBudget again. Its generation shows that nothing changed.
+    // kubectl always reports a PodDisruptionBudget as changed, because it resends the selector.
+    // The generation shows that it is unchanged.
     const again = kubectlApply(manifest).filter((line) => !/^poddisruptionbudget| unchanged$/.test(line));
     expect(again).toEqual([]);
     expect(await api.list(PATHS.PodDisruptionBudget ?? "")).toMatchObject([{ metadata: { generation: 1 } }]);
@@ -302,7 +310,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     install("pika-operator", { "image.tag": "other" }, "--take-ownership", "--force-conflicts");
     expect(await image("pika-operator")).toBe("pika:other");
     expect((await api.get<KubeObject>(`${PATHS.Deployment}/pika-operator`)).metadata.uid).toBe(uid);
-    // What was equal has two owners since; the next change says again that it is meant.
+    // kubectl and Helm now both own the fields whose values were equal, so changing those fields needs --force-conflicts again.
     expect(() => upgrade(newer)).toThrow(/conflict/);
     upgrade(newer, {}, "--force-conflicts");
     expect(await versions()).toEqual(ALL_NEWER);
@@ -332,7 +340,8 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(await isAllowed(ACCOUNT, "create apps/statefulsets", "one")).toBe(true);
     expect(await isAllowed(ACCOUNT, "get secrets", "two")).toBe(false);
     expect(await isAllowed(ACCOUNT, "list pika.io/pikaclusters", "two")).toBe(false);
-    // But that the finalizer of tables can be taken off where a namespace is deleted, and the Role there first.
+    // The exception is patching PikaTables in any namespace.
+    // The operator must still remove their finalizers when a namespace is being deleted and its Role is already gone.
     const letsGo = () => isAllowed(ACCOUNT, "patch pika.io/pikatables", "three");
     await waitFor(letsGo, { what: "the right to let tables go" });
     expect(await isAllowed(ACCOUNT, "patch pika.io/pikatables:status", "three")).toBe(false);
@@ -352,7 +361,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       ["create", "pods:eviction"],
       ["create", "events.k8s.io/events"],
       ["create", "events"],
-      // As dry runs alone.
+      // The operator creates pods and PVCs only as dry runs.
       ["create", "pods"],
       ["create", "persistentvolumeclaims"],
       ["list", "resourcequotas"],
@@ -380,7 +389,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     const { url, ...endpoint } = await new KubeconfigCredentials({ file: plane.kubeconfig, context: "" }).current();
     const headers = { "impersonate-user": ACCOUNT };
     const tls = { ca: endpoint.ca, cert: endpoint.certificate, key: endpoint.key };
-    /** The schema that the API server finds for a request of the operator's. */
+    /** Sends a request as the operator, and returns the UID of the FlowSchema that the API server matched. */
     const matched = (path: string) =>
       new Promise<unknown>((resolve, reject) => {
         get(`${url}${path}`, { ...tls, headers, agent: false }, (answer) => {
@@ -392,7 +401,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       "/api/v1/namespaces/one/pods",
       `/apis/coordination.k8s.io/v1/namespaces/${NAMESPACE}/leases/pika-operator`,
     ];
-    // The API server learns of schemas behind their being made.
+    // The API server starts using a FlowSchema a moment after it is created.
     await waitFor(async () => (await Promise.all(paths.map(matched))).join() === expected.join(), {
       timeoutMs: 30_000,
       what: "the API server to use the schemas",
@@ -420,7 +429,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
         subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: `${role}er` }],
       });
     }
-    // The roles are put together behind the install.
+    // The controller manager aggregates the chart's ClusterRoles into the built-in roles a moment after the install.
     for (const user of ["viewer", "editer", "adminer"]) {
       await waitFor(() => isAllowed(user, "list pika.io/pikatables", "one"), { what: `rights of the ${user}` });
     }

@@ -1,6 +1,6 @@
 /**
- * The CRDs on a real API server: every rule accepts what it should, refuses what it should with its message, and a rule
- * on changes is not walked around by removing a field and adding it again.
+ * Tests the CRDs' validation rules on a real API server. Each rule must accept valid specs, and refuse invalid ones with its
+ * message. Removing a field and adding it again must not bypass a rule about updates.
  */
 
 import { randomBytes } from "node:crypto";
@@ -129,7 +129,7 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
   });
 
   test("every validation rule is triggered by a test case, and has a message that suggests a remedy", () => {
-    // Some have tests of their own.
+    // The messages of the rules that separate tests in this file cover.
     const elsewhere = [
       "metadata.name must",
       "a table may not be called",

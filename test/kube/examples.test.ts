@@ -1,7 +1,9 @@
 /**
- * The examples are what they say: a real API server takes each of them (a dry run), the program reads those that it
- * runs itself, the chart takes the values that Argo CD and Flux give it, and Argo CD's health scripts tell the states of a
- * cluster apart, run by a real Lua (that of redis-server, 5.1 like Argo CD's).
+ * Checks the files in examples/:
+ * - A real API server accepts them in a dry run.
+ * - Pika's manifest reader accepts those with Pika resources.
+ * - The chart accepts the values in the Argo CD and Flux examples.
+ * - Argo CD's health scripts classify each cluster state correctly. They run in redis-server, which has Lua 5.1 like Argo CD.
  */
 
 import { execFile, spawnSync } from "node:child_process";
@@ -40,20 +42,23 @@ interface Manifest {
 const all = readdirSync(EXAMPLES, { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".yaml"))
   .toSorted();
-/** What kustomize reads itself, which is no object of an API server. */
+/** kustomize's own configuration files, which are not Kubernetes objects. */
 const KUSTOMIZE = ["kustomize/kustomization.yaml", "kustomize/name-references.yaml"];
-/** Its archive is a directory of the machine, which Kubernetes refuses without a volume claim. */
+/** An example that works only outside Kubernetes. Its archive is a local directory, which the CRD refuses without a PVC. */
 const LOCAL_ONLY = "local-backup.yaml";
-/** It has no resource of ours. test/migration/import-job.test.ts runs its command line. */
+/** An example without Pika resources. test/migration/import-job.test.ts runs its command line. */
 const IMPORT_JOB = "import-job.yaml";
-/** It has no resource of ours, and has its own tests below. */
+/** An example without Pika resources, which has its own tests below. */
 const EXTERNAL_SECRETS = "external-secrets.yaml";
 const files = all.filter((name) => !KUSTOMIZE.includes(name) && name !== EXTERNAL_SECRETS);
 const readText = (name: string): string => readFileSync(join(EXAMPLES, name), "utf8");
 const readObjects = (name: string): readonly Manifest[] =>
   parseAllDocuments(readText(name)).map((document) => document.toJS() as Manifest);
 
-/** Kinds of others that examples use: their definitions are not ours to carry, so they take any fields. */
+/**
+ * The Argo CD and Flux kinds that the examples use.
+ * Their real CRDs are not in this repository, so they get stubs that accept any field.
+ */
 const FOREIGN = files
   .flatMap(readObjects)
   .filter(({ apiVersion }) => /argoproj|fluxcd/.test(apiVersion))
@@ -260,7 +265,7 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
         what: "the Role to apply",
       });
       expect(JSON.parse(read).data).toEqual({ uri: btoa("u") });
-      // External Secrets marks a store as ready if this review of its own rules shows `get` on Secrets.
+      // External Secrets marks a store as ready if a self-review of its permissions, like this one, shows `get` on Secrets.
       const rules = (await asStore("auth can-i --list")).split("\n").filter((line) => line.startsWith("secrets"));
       expect(rules.map((line) => line.trim().split(/ +/))).toEqual([["secrets", "[]", `[${source}]`, "[get]"]]);
       for (const line of [
@@ -280,7 +285,10 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
   });
 });
 
-/** What installs the chart from a repository, and where that says the chart's folder and its values. */
+/**
+ * The GitOps examples that install the chart.
+ * Each row has the file, the field with the chart's path, and the field with its values.
+ */
 const CHART_USES = [
   ["gitops/argo-cd/application.yaml", "spec.source.path", "spec.source.helm.valuesObject"],
   ["gitops/flux/operator.yaml", "spec.chart.spec.chart", "spec.values"],
@@ -312,7 +320,7 @@ describe.runIf(hasHelm())("the chart", () => {
       const user = readObjects(file).find((object) => readField(object, valuesPath) !== undefined);
       expect(join(EXAMPLES, "..", `${readField(user, chartPath)}`)).toBe(CHART);
       const values = readField(user, valuesPath) as UsedValues;
-      // It refuses values that it does not know: test/chart/values.test.ts.
+      // Rendering fails if the example has a value that the chart does not know. test/chart/values.test.ts checks that.
       const deployment = readRendered(render({ ...values })).find(({ kind }) => kind === "Deployment");
       const container = { image: expect.stringMatching(`^${values.image.repository}:`) };
       const template = { spec: { containers: [container] } };
@@ -324,7 +332,7 @@ describe.runIf(hasHelm())("the chart", () => {
 const READY = { type: "Ready", status: "True", message: "all is well" };
 const WAITS = { type: "Ready", status: "False", message: "a node is not ready" };
 
-/** What the operator says, and what Argo CD makes of it. */
+/** Statuses of an object at generation 2, each with the health that Argo CD must derive from it. */
 const STATES: readonly (readonly [conditions: readonly object[] | undefined, observed: number, health: string])[] = [
   [undefined, 2, "Progressing"],
   [[READY], 1, "Progressing"],

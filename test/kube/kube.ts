@@ -1,6 +1,9 @@
 /**
- * A test cluster to work with: `node kube.ts up` starts one in the background and prints how to reach it (again where
- * it runs already), `node kube.ts down` ends it and removes what crashed ones left. `serve` is what runs behind.
+ * Starts and stops a test cluster for interactive use.
+ *
+ *   node kube.ts up      starts a cluster in the background unless one is running, and prints how to reach it
+ *   node kube.ts down    stops the cluster, and removes the leftovers of crashed clusters
+ *   node kube.ts serve   runs the cluster; this is the background process that `up` spawns
  */
 
 import { spawn } from "node:child_process";
@@ -55,7 +58,7 @@ async function up(): Promise<void> {
   if (!running) throw new Error(`it did not start: ${readFileSync(log, "utf8").slice(-2000)}`);
   const clients = ["kubectl", "helm"].map((program) => dirname(programPath(program)));
   say(`export KUBECONFIG=${running.kubeconfig}\nexport PATH=${clients.join(":")}:$PATH`);
-  // The chart's own images cannot be pulled there.
+  // The test cluster cannot pull the chart's default images, so the printed command names the locally built ones.
   const [repository, tag] = IMAGES.program.split(":");
   const values = `image.repository=${repository},image.tag=${tag},etcdImage=${IMAGES.etcd}`;
   say(`# helm install pika-operator charts/pika-operator -n pika-system --create-namespace --wait --set ${values}`);
@@ -95,6 +98,6 @@ async function down(): Promise<void> {
 const verbs: Readonly<Record<string, () => Promise<void>>> = { up, down, serve };
 const verb = verbs[process.argv[2] ?? ""];
 if (!verb) throw new Error("say up or down");
-// The clock's timers keep no process alive, and waiting is all that `down` does.
+// The timers of `SystemClock` do not keep Node running. Without this interval, `down` would exit while it waits.
 const hold = setInterval(() => undefined, 60_000);
 await verb().finally(() => clearInterval(hold));

@@ -1,4 +1,7 @@
-/** `kubectl pika` through the real kubectl, on an API server without nodes: finding the cluster, rights, reports and restarts. */
+/**
+ * Tests `kubectl pika` through the real kubectl, on an API server without nodes: cluster discovery,
+ * permissions, reports and restarts.
+ */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -49,7 +52,10 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     await ground?.close();
   }, 60_000);
 
-  /** A kubeconfig whose context names the namespace, and whose token comes from a credential plugin. */
+  /**
+   * Creates a service account, and writes a kubeconfig for it.
+   * The context names the namespace, and a credential plugin supplies the token.
+   */
   const writeKubeconfig = async (account: string): Promise<string> => {
     const accounts = place.path("v1", "serviceaccounts");
     await place.api.post(accounts, { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: account } });
@@ -92,7 +98,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     );
     await other.apply([cluster("one"), cluster("two")]);
     expect((await there("status")).stderr).toContain("has several PikaClusters: choose one of one, two with --cluster");
-    // No operator watches that namespace.
+    // No operator watches this namespace, so the cluster has neither a Secret nor a status.
     expect(await there("status", "two")).toMatchObject({
       code: 1,
       stderr: expect.stringMatching(
@@ -173,7 +179,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
         asViewer("cli orders"),
         pika("status --as ada"),
       ]);
-      // It has passed every check of rights. These pods run on no machine.
+      // This error shows that `status` passed all permission checks. It fails only because the pods do not really run.
       expect(status.stderr).toContain("no manager of shop can be reached");
       expect(prompt.stderr).toMatch(/missing right: get secrets "orders" .*for user ada;/);
       expect(stranger.stderr).toMatch(/missing right: list pikaclusters .*for user ada;/);
@@ -199,7 +205,7 @@ describe.runIf(hasControlPlane())("kubectl pika", () => {
     const { code, stdout } = await pika("report --file report.tar.gz");
     expect([code, stdout]).toEqual([0, expect.stringContaining("wrote report.tar.gz")]);
     const files = await unpackReport(readFileSync(join(plugin.directory, "report.tar.gz")));
-    // These pods run on no machine.
+    // The pods do not really run, so the report cannot reach a manager.
     expect(files.get("README.txt")).toMatch(/not read: .*status\.txt: no manager of shop can be reached/);
     expect(files.get("resources/pods.yaml")).toContain("name: LICENCE");
     expect(files.get("resources/pikatables.yaml")).toContain("example.com/note");

@@ -1,4 +1,4 @@
-/** Prints the helm that make's targets use: that of the test tools if it is installed, else the one on the PATH. */
+/** Prints the Helm command for the Makefile: the path of the test tools' Helm if that is installed, and otherwise `helm`. */
 
 import { missingPrograms, programPath } from "./tool-cache.ts";
 

@@ -1,6 +1,6 @@
 /**
- * An upgrade of the definitions on a real API server: what a released commit's manifests made under its definitions is there
- * unchanged and can be changed under today's, and the same manifests are accepted again.
+ * Tests a CRD upgrade on a real API server. Objects that were created from a release's examples under that release's CRDs must
+ * stay unchanged and editable under the current CRDs. The current CRDs must also accept the same examples as new objects.
  */
 
 import { readdirSync, readFileSync } from "node:fs";
@@ -21,7 +21,7 @@ interface Custom {
   readonly spec: unknown;
 }
 
-/** An example for `pika up`, which the definitions of its own release refuse too. */
+/** An example for `pika up` only. The CRDs of its own release refuse it too. */
 const LOCAL_ONLY = "local-backup.yaml";
 const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
@@ -34,7 +34,10 @@ interface Schema {
   readonly properties: Readonly<Record<string, unknown>>;
 }
 
-/** The definition with one more field beside spec and status, by which a test sees that it is in force. */
+/**
+ * Adds a top-level field `probe` to the CRD.
+ * Once the API server accepts that field, the test knows that the CRD is in effect.
+ */
 function withProbe(definition: Definition): Definition {
   const versions = definition.spec.versions.map((version) => {
     const schema = version.schema.openAPIV3Schema;
@@ -44,7 +47,7 @@ function withProbe(definition: Definition): Definition {
   return { ...definition, spec: { ...definition.spec, versions } };
 }
 
-/** Clusters and tables of a file of examples; Secrets and what others define are no concern of the definitions. */
+/** Returns the Pika resources in one of a release's example files. Secrets and all other kinds are skipped. */
 function readCustom(release: string, name: string): readonly Custom[] {
   const documents = parseAllDocuments(readFileSync(releasePath(release, join("examples", name)), "utf8"));
   return documents
@@ -77,7 +80,7 @@ describe.runIf(hasOwnControlPlane("released resources on an API server"))("resou
   };
   const nameOf = (release: string, file: string, suffix: string) =>
     `r${release}-${file.replace(".yaml", "")}-${suffix}`;
-  /** A definition is served a moment after it was taken. */
+  /** Creates an object, and retries on 404 because the API server needs a moment to serve a new CRD. */
   const create = async (namespace: string, object: Custom) => {
     const path = `${placeOf(namespace, object)}?fieldValidation=Strict`;
     const isServed = (error: Error) => (/: 404 /.test(error.message) ? false : Promise.reject(error));
@@ -86,7 +89,9 @@ describe.runIf(hasOwnControlPlane("released resources on an API server"))("resou
     })) as Custom;
   };
 
-  /** Waits until the definitions with the probe's field are in force for this object's kind. */
+  /**
+   * Waits until the API server accepts the field `probe` for this object's kind, which shows that the current CRD is in effect.
+   */
   const probe = async (namespace: string, { apiVersion, kind, metadata, spec }: Custom) => {
     const object = { apiVersion, kind, metadata: { name: `${metadata.name}-probe` }, spec, probe: "" };
     const path = `${placeOf(namespace, object)}?fieldValidation=Strict&dryRun=All`;

@@ -1,4 +1,4 @@
-/** docs/operations/teams.md does what it says, on a real API server: its manifests, its commands, and what they keep from a team. */
+/** Runs the manifests and commands of docs/operations/teams.md on a real API server, and checks the limits of a team's access. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -53,7 +53,7 @@ describe.runIf(hasControlPlane() && canRun("the page for teams", noKubectl))("a 
     await ground?.close();
   }, 60_000);
 
-  /** Runs a script in which `kubectl` is called by an administrator, or by somebody of the team. */
+  /** Runs a shell script in which `kubectl` acts as an administrator or as a member of the team. */
   async function run(who: "administrator" | "team", script: string): Promise<{ code: number; output: string }> {
     const as = who === "team" ? "--as=ann --as-group=shop --as-group=system:authenticated" : "";
     const shim = join(folder, "kubectl");

@@ -1,4 +1,7 @@
-/** Tests run the etcd that clusters get, and take a program from the PATH only in a suitable version. */
+/**
+ * Checks that the tests use the etcd version that the operator deploys, and take a program from the PATH only
+ * in a suitable version.
+ */
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

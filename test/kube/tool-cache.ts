@@ -10,14 +10,14 @@ import { cacheFolder, condaProgramPath } from "../support/conda.ts";
 
 export const BINARIES = join(import.meta.dirname, "binaries");
 
-/** The programs of one pinned package. */
+/** A set of programs that are installed together from one pinned package. */
 export interface ToolSet {
   /** The name of the conda-forge package, or of the Go program in test/kube/binaries/. */
   readonly name: string;
   readonly version: string;
   readonly source: "conda-forge" | "go";
   readonly programs: readonly string[];
-  /** What makes a program on the PATH suitable. Without this field the PATH is not searched. */
+  /** The version check for a program on the PATH. If this field is absent, the PATH is not searched. */
   readonly onPath?: {
     readonly versionArgs: readonly string[];
     /** The oldest suitable version. The major version must be the same. */
@@ -59,7 +59,7 @@ const COREDNS: ToolSet = {
   onPath: { versionArgs: ["-version"], oldest: "1.8.4" },
 };
 
-/** The version that the operator gives to clusters. conda-forge and Debian have only older ones. */
+/** The etcd version that the operator deploys. It is built with Go, because conda-forge and Debian have only older versions. */
 export const ETCD: ToolSet = {
   name: "etcd",
   version: readEtcdVersion(),
@@ -68,7 +68,10 @@ export const ETCD: ToolSet = {
   onPath: { versionArgs: ["--version"], oldest: "3.6.0" },
 };
 
-/** Holds the namespaces of a pod, and those of the test cluster. Its version is the tag of the image `localhost/pause`. */
+/**
+ * The program that keeps the Linux namespaces of a pod or of the test cluster alive.
+ * Its version is the tag of `localhost/pause`.
+ */
 const PAUSE: ToolSet = { name: "pause", version: "1", source: "go", programs: ["pause"] };
 
 export const TOOL_SETS: readonly ToolSet[] = [ETCD, PAUSE, KUBERNETES, KUBECTL, HELM, COREDNS];
@@ -114,7 +117,7 @@ export interface PathSearch {
   readonly skipped: readonly string[];
 }
 
-/** Runs each program of this name on the PATH for its version, until one is suitable. */
+/** Searches the PATH for a suitable version of the program, by running each candidate to get its version. */
 export function searchPath(program: string, folders: string = process.env.PATH ?? ""): PathSearch {
   const { onPath } = setOf(program);
   const skipped: string[] = [];

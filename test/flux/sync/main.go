@@ -112,7 +112,7 @@ func readManifests(path string) ([]manifest, error) {
 	return utils.ReadObjects(bytes.NewReader(text))
 }
 
-// without removes from all each object whose kind, namespace and name occur in kept.
+// Returns the objects of `all` whose kind, namespace and name do not occur in `kept`.
 func without(all, kept []manifest) []manifest {
 	isKept := map[string]bool{}
 	for _, object := range kept {

@@ -1,29 +1,32 @@
-/** The cgroups of the test cluster's nodes: made in each hierarchy (v1) or the one (v2), and removed when empty. */
+/** Creates and removes the cgroups of the test cluster's nodes. Supports both cgroup v1 and v2. */
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CGROUP_MOUNT, createV2Group, isCgroupV2 } from "../../support/limits/cgroup-v2.ts";
 
-/** A kubelet refuses a cgroup that lacks one of these while the top group has it. */
+/** A kubelet refuses to use a cgroup that lacks one of these controllers if the root cgroup has it. */
 const CONTROLLERS = { required: ["cpuset", "cpu", "memory", "pids"], optional: ["hugetlb"] };
 
 function hierarchies(): string[] {
   return isCgroupV2() ? [CGROUP_MOUNT] : readdirSync(CGROUP_MOUNT).map((name) => join(CGROUP_MOUNT, name));
 }
 
-/** Beside v1 hierarchies, one without controllers: the runtime makes its cgroups there by itself. */
+/**
+ * The v2 hierarchy without controllers that is mounted next to the v1 hierarchies.
+ * The container runtime creates its own cgroups there.
+ */
 const UNIFIED = join(CGROUP_MOUNT, "unified");
 
 /**
- * Against a machine's other processes all pods of a cluster together would count as one process. With many times the usual
- * share they get what as many processes outside would, and a cluster starts on a busy machine too.
+ * The CPU share of the test cluster's root cgroup for v1 and v2, at 32 times the default. With the default, all pods together
+ * would get only as much CPU as one other process on the host, and the cluster might not start on a busy host.
  */
 const SHARES = [
   ["cpu.shares", `${32 * 1024}`],
   ["cpu.weight", `${32 * 100}`],
 ] as const;
 
-/** Creates `<root>/<child>` in each hierarchy. */
+/** Creates the cgroup `<root>/<child>` in each hierarchy, and raises the CPU share of `<root>`. */
 export function createCgroup(root: string, child: string): void {
   for (const hierarchy of hierarchies().filter((hierarchy) => hierarchy !== UNIFIED)) {
     if (isCgroupV2()) createV2Group(`${root}/${child}`, CONTROLLERS);
@@ -34,7 +37,10 @@ export function createCgroup(root: string, child: string): void {
   }
 }
 
-/** Returns its folder. A cpuset takes no process until it has CPUs and memory, so it gets its parent's. */
+/**
+ * Creates a v1 cgroup and returns its folder.
+ * A cpuset accepts no process until it has CPUs and memory nodes, so these are copied from the parent.
+ */
 function createV1Group(parent: string, name: string): string {
   const folder = join(parent, name);
   mkdirSync(folder, { recursive: true });
@@ -44,7 +50,7 @@ function createV1Group(parent: string, name: string): string {
   return folder;
 }
 
-/** Processes in a cgroup and all below it. */
+/** Returns the pids of the processes in a cgroup and its descendants. */
 export function processesOf(cgroup: string): number[] {
   return [...new Set(hierarchies().flatMap((hierarchy) => processesBelow(join(hierarchy, cgroup))))];
 }
@@ -55,7 +61,7 @@ function processesBelow(folder: string): number[] {
   return [...own, ...subfolders(folder).flatMap(processesBelow)];
 }
 
-/** Removes a cgroup and all below it; whether nothing is left. What still has processes stays. */
+/** Removes a cgroup and its descendants, except those that still have processes. Returns whether all were removed. */
 export function removeCgroup(cgroup: string): boolean {
   return hierarchies()
     .map((hierarchy) => removeBelow(join(hierarchy, cgroup)))

@@ -1,8 +1,10 @@
 /**
- * A whole Kubernetes on this machine: a control plane, three nodes in zones a, b and c, kube-proxy, CoreDNS, volumes
- * and NetworkPolicies, all in one sealed process tree, and the faults that it can be made to suffer. Needs root, Linux,
- * containerd, runc, the CNI plugins, nftables and br_netfilter. It ends with the process that started it; what it leaves in
- * cgroups and on disk is removed by `stop`, or by `removeLeftClusters` after a crash.
+ * The test cluster: a whole Kubernetes on this machine, with methods that inject faults.
+ * It has a control plane, three nodes in the zones a, b and c, kube-proxy, CoreDNS, volumes and NetworkPolicies.
+ * All of them run in one isolated process tree (sealed-tree.ts).
+ *
+ * The cluster needs root, Linux, containerd, runc, the CNI plugins, nftables and br_netfilter. Its processes die with the process
+ * that started it. `stop` removes its cgroups and files, and `removeLeftClusters` does so after a crash.
  */
 
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -39,16 +41,19 @@ const NODES = ["a", "b", "c"].map((zone, index) => ({
 }));
 
 const FOLDER_PREFIX = "pika-cluster-";
-/** A folder of a cluster or a control plane; behind its prefix is the process that it ends with. */
+/** Matches the temporary folder of a cluster or control plane, and captures the pid of the process that owns it. */
 const LEFT_FOLDER = /^pika-(?:cluster|control-plane)-(\d+)-/;
 const READY_TIMEOUT_MS = 120_000;
-/** How often volumes are tended and policies enforced: the longest that a new pod is not yet held to its policies. */
+/**
+ * The interval at which volumes are provisioned and NetworkPolicies are enforced.
+ * A new pod is unrestricted for about this long.
+ */
 const TEND_EVERY_MS = 300;
 
 const clock = new SystemClock();
 
 export interface ClusterOptions {
-  /** Beside the pause image. The program's needs `make build`. */
+  /** The images to import in addition to the pause image. The image `program` needs `make build` first. */
   readonly images?: readonly Exclude<keyof typeof IMAGES, "pause">[];
 }
 
@@ -58,7 +63,7 @@ interface NodeObject extends KubeObject {
   };
 }
 
-/** What volumes are tended and policies are enforced by. */
+/** Creates the watches that the volume provisioner and the NetworkPolicy enforcement read. */
 function watchedBy(api: KubeApi) {
   return {
     claims: new WatchedList<Claim>(api, "/api/v1/persistentvolumeclaims"),
@@ -92,7 +97,7 @@ export class Cluster {
     return this.plane.kubeconfig;
   }
 
-  /** To pause the API server, to kill etcd. */
+  /** The cluster's control plane, through which a test can pause the API server or kill etcd. */
   get plane(): ControlPlane {
     if (!this.#plane) throw new Error("the cluster was not started");
     return this.#plane;
@@ -103,7 +108,7 @@ export class Cluster {
     return this.#api;
   }
 
-  /** Where commands run that are to reach pods and Services by their addresses. */
+  /** The cluster's isolated process tree. A command must run in it to reach the IP addresses of pods and Services. */
   get tree(): SealedTree {
     return this.#tree;
   }
@@ -135,7 +140,7 @@ export class Cluster {
       "set -e",
       "ip link set lo up",
       ...addresses.map((address) => `ip address add ${address}/32 dev lo`),
-      // Else a Service's address has no route from the nodes themselves.
+      // Without this route, the nodes themselves could not reach a Service's IP address.
       `ip route add ${SERVICE_RANGE} dev lo src ${API_ADDRESS}`,
       "echo 1 > /proc/sys/net/ipv4/ip_forward",
       `echo 1 > ${BRIDGE_FILTER}`,
@@ -190,7 +195,7 @@ export class Cluster {
       mode: "nftables",
       hostnameOverride: "n1",
       clusterCIDR: POD_RANGE,
-      // One kube-proxy serves all three nodes.
+      // The three nodes share one network namespace, so a single kube-proxy serves the node ports of all of them.
       nodePortAddresses: NODES.map(({ address }) => `${address}/32`),
       conntrack: { maxPerCore: 0, tcpEstablishedTimeout: "0s", tcpCloseWaitTimeout: "0s" },
     };
@@ -205,7 +210,10 @@ export class Cluster {
     this.#children.push(new Child(this.#tree.enter(command), { log: join(this.#folder, `${name}.log`), name }));
   }
 
-  /** Waits until these nodes are ready, or not. @throws with what the others say of themselves. */
+  /**
+   * Waits until these nodes are ready, or until they are not ready if `isReady` is false.
+   * @throws Error on a timeout, with the Ready message and the log tails of each node that is still in the other state.
+   */
   async nodesReady(names: readonly string[], isReady = true): Promise<void> {
     const readiness = new Map<string, { readonly status: string; readonly message?: string } | undefined>();
     const others = () => names.filter((name) => (readiness.get(name)?.status === "True") !== isReady);
@@ -229,7 +237,7 @@ export class Cluster {
     });
   }
 
-  /** Lets pods reach a server that listens on the machine's loopback. Gives its `host:port` for them. */
+  /** Lets pods reach a server that listens on this port of the host's loopback. Returns the `host:port` that pods must use. */
   async admit(port: number): Promise<string> {
     const socket = join(this.#folder, `${port}.sock`);
     this.#relays.push(await offerAt(socket, port));
@@ -243,18 +251,21 @@ export class Cluster {
     return `${API_ADDRESS}:${port}`;
   }
 
-  /** Kills a node with all that runs on it. */
+  /** Kills a Kubernetes node and all its containers. */
   async loseNode(name: string): Promise<void> {
     await this.#node(name).lose();
   }
 
-  /** Starts a node that was lost, over its disk. */
+  /** Restarts a node that `loseNode` has killed. The node keeps its files. */
   async reviveNode(name: string): Promise<void> {
     await this.#node(name).startRuntime();
     await this.#node(name).startKubelet();
   }
 
-  /** Takes a node off the network, or gives it back: its pods run on, reach nobody and are reached by nobody. */
+  /**
+   * Disconnects a node from the network, or reconnects it if `isCutOff` is false.
+   * Its pods keep running, but all their traffic is dropped.
+   */
   async cutOffNode(name: string, isCutOff = true): Promise<void> {
     if (isCutOff) this.#cutOff.add(name);
     else this.#cutOff.delete(name);
@@ -262,7 +273,10 @@ export class Cluster {
     await this.#enforcePolicies();
   }
 
-  /** Fills a volume of the class `sized` to its last byte. @param claim `namespace/name` */
+  /**
+   * Fills a volume of the StorageClass `sized` completely.
+   * @param claim the PVC, as `namespace/name`.
+   */
   async fillVolume(claim: string): Promise<void> {
     const path = await this.#volumePath(claim);
     const left = await this.#tree.run(["stat", "-f", "-c", "%a %S", path]);
@@ -275,8 +289,9 @@ export class Cluster {
   }
 
   /**
-   * Kills a program in pods, in all of them at one moment and without a word to it: it closes nothing. The containers are
-   * started again. @param program as the system names its process @param pods `namespace/name`
+   * Sends SIGKILL to one program in each of the pods at the same moment. The kubelet then restarts the containers.
+   * @param program the process name, as in /proc/PID/comm.
+   * @param pods each as `namespace/name`.
    */
   async killInPods(program: string, pods: readonly string[]): Promise<void> {
     const found = (await this.#processesIn(pods)).filter((pid) => readProcess(pid, "comm").trim() === program);
@@ -284,7 +299,10 @@ export class Cluster {
     for (const pid of found) process.kill(pid, "SIGKILL");
   }
 
-  /** Kills every program in pods with SIGKILL. Their containers are started again. @param pods `namespace/name` */
+  /**
+   * Sends SIGKILL to every process in the pods except `pause`. The kubelet then restarts the containers.
+   * @param pods each as `namespace/name`.
+   */
   async crashPods(pods: readonly string[]): Promise<void> {
     const found = await this.#programsIn(pods);
     if (found.length < pods.length) throw new Error(`${pods} have ${found.length} processes`);
@@ -292,8 +310,9 @@ export class Cluster {
   }
 
   /**
-   * Empties the volume `data` of StatefulSets' pods and kills their programs, all at one moment. The programs are frozen
-   * first, so that they leave no new file there. @param pods `namespace/name`
+   * Simulates the simultaneous loss of several StatefulSet pods' disks: wipes each pod's `data` volume and kills its processes.
+   * The processes get SIGSTOP first, so that they write no new file to the wiped volume.
+   * @param pods each as `namespace/name`.
    */
   async loseDisks(pods: readonly string[]): Promise<void> {
     const found = await this.#programsIn(pods);
@@ -319,7 +338,7 @@ export class Cluster {
     });
   }
 
-  /** What a volume held is gone, as when a disk is replaced by an empty one. */
+  /** Deletes all files on a PVC's volume, as if its disk were replaced by an empty one. */
   async loseVolume(claim: string): Promise<void> {
     await this.#tree.run(["find", await this.#volumePath(claim), "-mindepth", "1", "-delete"]);
   }
@@ -339,7 +358,7 @@ export class Cluster {
     return node;
   }
 
-  /** kubectl against it; gives what it printed. */
+  /** Runs kubectl against the test cluster, and returns its stdout. */
   kubectl(...args: readonly string[]): Promise<string> {
     const kubeconfig = join(this.plane.folder, "local.kubeconfig");
     return this.#tree.run([programPath("kubectl"), `--kubeconfig=${kubeconfig}`, ...args]);
@@ -356,7 +375,7 @@ export class Cluster {
         await tendVolumes(place, watched.claims.all, watched.volumes.all);
         await this.#enforcePolicies();
       } catch (error) {
-        // A test may have stopped the API server. Lasting errors show in the log.
+        // A test may have stopped the API server, so the loop continues. Each new error is appended to tend.log.
         if (messageOf(error) !== lastError) {
           lastError = messageOf(error);
           writeFileSync(join(this.#folder, "tend.log"), `${lastError}\n`, { flag: "a" });
@@ -383,7 +402,7 @@ export class Cluster {
     this.#ruleset = ruleset;
   }
 
-  /** Ends it and removes all that it made. */
+  /** Stops the cluster, and removes its cgroups and files. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#tending;
@@ -402,7 +421,7 @@ function bridgeNetwork(): unknown {
   return { cniVersion: "0.4.0", name: "pods", plugins: [bridge] };
 }
 
-/** "" where it has ended. */
+/** Reads a file of /proc/PID. Returns "" if the process has exited. */
 function readProcess(pid: number, file: "cgroup" | "comm"): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "utf8");
@@ -417,7 +436,10 @@ async function removeFolder(folder: string, cgroup: string): Promise<void> {
   rmSync(folder, { recursive: true, force: true });
 }
 
-/** Ends and removes clusters and control planes whose process is gone. Gives the folders that it removed. */
+/**
+ * Kills and removes the clusters and control planes whose owning process has exited.
+ * Returns the names of the removed folders.
+ */
 export async function removeLeftClusters(): Promise<string[]> {
   const left = readdirSync(tmpdir()).filter((name) => {
     const owner = LEFT_FOLDER.exec(name)?.[1];
@@ -425,7 +447,7 @@ export async function removeLeftClusters(): Promise<string[]> {
   });
   for (const name of left) {
     const note = join(tmpdir(), name, "tree.json");
-    // Without a note it got no further than its folder, or is a control plane alone.
+    // tree.json is missing if the cluster never started its process tree, or if the folder belongs to a bare control plane.
     if (existsSync(note)) {
       const { pid, startedAt } = JSON.parse(readFileSync(note, "utf8")) as { pid: number; startedAt: string };
       await endLeftTree(pid, startedAt);

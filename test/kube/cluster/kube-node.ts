@@ -1,6 +1,6 @@
 /**
- * One node of the test cluster: a containerd and a kubelet in the sealed tree, with address, zone and cgroup of its
- * own. It can be lost (all at once, as by power) and brought back with what is on its disk.
+ * One node of the test cluster: a containerd and a kubelet in the cluster's isolated process tree, with their own address, zone
+ * and cgroup. A test can kill the whole node at once, as in a power cut, and restart it with its files intact.
  */
 
 import { readdir, readFile, readlink, stat, writeFile } from "node:fs/promises";
@@ -18,16 +18,16 @@ export interface KubeNodeOptions {
   readonly name: string;
   readonly zone: string;
   readonly address: string;
-  /** Where files of the node go, on a disk. */
+  /** The on-disk folder for the node's configuration files and logs. */
   readonly folder: string;
-  /** Where ca.crt and `<name>.kubeconfig` are, known when the control plane is ready. */
+  /** Returns the folder with ca.crt and `<name>.kubeconfig`. Call it only after the control plane has started. */
   readonly credentials: () => string;
   readonly dnsAddress: string;
   readonly cgroupRoot: string;
   readonly cniFolder: string;
 }
 
-/** A kubelet can crash while it starts. On a real machine, systemd starts it again. */
+/** A kubelet can crash during startup, so it gets several attempts. On a real machine, systemd would restart it. */
 const MAX_KUBELET_STARTS = 3;
 
 export class KubeNode {
@@ -44,7 +44,7 @@ export class KubeNode {
     return this.#options.name;
   }
 
-  /** Whether its programs run, and the end of what each said: for a test that waits in vain. */
+  /** Whether containerd and the kubelet are running, and the tail of each one's log. Used in the error message of a timeout. */
   get lastWords(): string {
     const words = this.#children.map(
       ({ name, isRunning, lastWords }) => `${name} ${isRunning ? "runs" : "has ended"}: …${lastWords.slice(-700)}`,
@@ -52,7 +52,7 @@ export class KubeNode {
     return words.join("\n");
   }
 
-  /** Starts containerd; resolves when it answers. Images can be imported then. */
+  /** Starts containerd, and resolves once it answers requests. Images can be imported from then on. */
   async startRuntime(): Promise<void> {
     const { folder, name, cgroupRoot } = this.#options;
     createCgroup(cgroupRoot, name);
@@ -64,8 +64,9 @@ export class KubeNode {
   }
 
   /**
-   * Starts the kubelet. The API server shows when the node is ready. Every kubelet replaces one socket at a fixed path, and exits
-   * if another does so at the same moment. So this resolves only when the socket has been replaced.
+   * Starts the kubelet, but does not wait for the Node to be ready. Every kubelet recreates the device plugin socket at the same
+   * fixed path, and exits if another kubelet does so at the same moment. To prevent that race, this method resolves only after
+   * the socket has been recreated.
    */
   async startKubelet(): Promise<void> {
     const { folder, name, zone, address } = this.#options;
@@ -103,12 +104,15 @@ export class KubeNode {
     await this.#ctr(["-n", "k8s.io", "images", "import", archive]);
   }
 
-  /** Freezes or thaws the kubelet: the API server hears nothing of it, its containers go on. */
+  /**
+   * Pauses or resumes the kubelet's process.
+   * A paused kubelet sends nothing to the API server, but its containers keep running.
+   */
   freezeKubelet(isFrozen: boolean): void {
     this.#children.find(({ name }) => name === "kubelet")?.signal(isFrozen ? "SIGSTOP" : "SIGCONT");
   }
 
-  /** Kills everything on it at once. What is on its disk stays. */
+  /** Kills the kubelet, containerd and all containers of the node. The node's files are kept. */
   async lose(): Promise<void> {
     for (const child of this.#children.splice(0).reverse()) await child.end();
     const { cgroupRoot, name } = this.#options;
@@ -116,13 +120,13 @@ export class KubeNode {
       try {
         process.kill(pid, "SIGKILL");
       } catch {
-        // It ended by itself.
+        // The process has already exited.
       }
     }
     await waitFor(() => processesOf(`${cgroupRoot}/${name}`).length === 0, { what: `the end of ${name}'s containers` });
   }
 
-  /** The runtime's own process for each container, which is in no cgroup of the node. */
+  /** Returns the pids of this node's containerd-shim processes, which run outside the node's cgroups. */
   async #shims(): Promise<number[]> {
     const space = await readlink(`/proc/${this.#tree.pid}/ns/pid`);
     const found: number[] = [];
@@ -192,20 +196,20 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.
       clusterDNS: [dnsAddress],
       clusterDomain: "cluster.local",
       resolvConf: "/run/resolv.conf",
-      // Every minute a kubelet deletes the logs there of pods that it does not know.
+      // Each node needs its own log folder, because every minute a kubelet deletes the logs of pods that it does not know.
       podLogsDir: logFolderOf(name),
       authentication: { anonymous: { enabled: false }, x509: { clientCAFile: join(credentials, "ca.crt") } },
-      // A test waits for what these give: how soon a lost node is noticed, how soon a pod's state is reported.
+      // Short intervals make tests faster: a lost node is noticed sooner, and status changes are reported sooner.
       nodeStatusUpdateFrequency: "2s",
       nodeLeaseDurationSeconds: 8,
-      // The machine's disk is not the test's subject.
+      // A nearly full disk on the host must not cause pod evictions or image garbage collection.
       evictionHard: { "memory.available": "50Mi", "nodefs.available": "0%", "imagefs.available": "0%" },
       imageGCHighThresholdPercent: 100,
     };
   }
 }
 
-/** In the tree of all nodes. */
+/** Returns the folder for a node's pod logs. The path is in the mount namespace that all nodes share. */
 function logFolderOf(name: string): string {
   return `/var/log/pods/${name}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Whether tests on a whole Kubernetes can run: on the one that KUBECONFIG names, or on the test cluster. What is lacking is
- * said.
+ * Checks whether the tests that need a whole Kubernetes can run, either on the cluster in KUBECONFIG or on the test cluster.
+ * Reports any missing prerequisite.
  */
 
 import { existsSync } from "node:fs";
@@ -9,21 +9,27 @@ import { missingCommands, missingPrograms, TOOL_SETS } from "../tool-cache.ts";
 
 const SYSTEM_PROGRAMS = ["containerd", "runc", "ctr", "nft", "ip", "unshare", "nsenter", "setpriv", "openssl"];
 
-/** Makes Services and NetworkPolicies apply to traffic between pods, which crosses a bridge. It exists once br_netfilter is loaded. */
+/**
+ * The sysctl that applies Services and NetworkPolicies to traffic between pods, which crosses a bridge.
+ * The file exists once br_netfilter is loaded.
+ */
 export const BRIDGE_FILTER = "/proc/sys/net/bridge/bridge-nf-call-iptables";
 const NO_BRIDGE_FILTER = "the kernel module br_netfilter is not loaded: run modprobe br_netfilter on the host";
 
 /**
- * For tests that need the test cluster itself, since they make its nodes and volumes suffer. Says what it needs where it
- * cannot run, and throws there under CI=true; where KUBECONFIG names somebody's Kubernetes they are left out on purpose.
- * @param what is said not to have run
+ * Whether the test cluster can run. Guards the tests that inject faults into nodes and volumes.
+ * A missing prerequisite is reported, and throws under CI=true. If KUBECONFIG is set, this returns false and does not throw.
+ * @param what the name of the skipped tests in the report.
  */
 export function hasCluster(what = "tests on a whole Kubernetes"): boolean {
   if (process.env.KUBECONFIG) return sayNotRun(what, "the test cluster alone can do that, and KUBECONFIG is set");
   return canRun(what, listLacks().join(", "));
 }
 
-/** For tests that do what any user may: on the Kubernetes of KUBECONFIG, or on the test cluster. */
+/**
+ * Whether any whole Kubernetes is available: the one in KUBECONFIG, or the test cluster.
+ * Guards the tests that inject no faults.
+ */
 export function hasKubernetes(): boolean {
   if (!process.env.KUBECONFIG) return hasCluster();
   const lacks = [...missingPrograms(["kubectl", "helm"]), ...missingCommands(["redis-cli", "ldd"])];

@@ -1,4 +1,4 @@
-/** NetworkPolicies as a ruleset: who is held to what. */
+/** Tests the translation of NetworkPolicies into an nftables ruleset. */
 
 import { describe, expect, test } from "vitest";
 import type { KubeObject } from "../control-plane/kube-api.ts";

@@ -1,9 +1,10 @@
 /**
- * NetworkPolicies as an nftables ruleset: pure, objects in and text out. The bridge that joins the pods enforces none
- * itself, so a wrong policy would pass every test. Known: ingress and egress, pod and namespace selectors with
- * matchLabels and matchExpressions, ipBlock, TCP and UDP ports by number and range. Named ports and
- * `except` are refused.
- * Traffic from the nodes themselves (probes) is always let in, as Kubernetes does.
+ * Translates NetworkPolicies into an nftables ruleset, without any I/O.
+ * The bridge between the pods enforces no policies, so without this ruleset a wrong policy would pass every test.
+ *
+ * Supports ingress and egress, pod and namespace selectors with matchLabels and matchExpressions, ipBlock, and TCP and UDP port
+ * numbers and ranges. Named ports and `except` throw an error. As in Kubernetes, traffic from the nodes themselves, such as
+ * probes, is always allowed.
  */
 
 import type { KubeObject } from "../control-plane/kube-api.ts";
@@ -43,11 +44,11 @@ export interface NetworkState {
   readonly pods: readonly Pod[];
   readonly namespaces: readonly KubeObject[];
   readonly policies: readonly NetworkPolicy[];
-  /** Addresses of pods that are cut off from everything. */
+  /** The IP addresses of pods whose traffic is all dropped, to simulate a network partition. */
   readonly cutOff: readonly string[];
 }
 
-/** The whole table, to be loaded at once. */
+/** Returns a script for `nft -f` that atomically replaces the whole nftables table. */
 export function renderRuleset(state: NetworkState): string {
   const reachable = state.pods.filter(
     ({ spec, status }) => status.podIP !== undefined && !spec.hostNetwork && status.phase !== "Succeeded",
@@ -71,7 +72,10 @@ export function renderRuleset(state: NetworkState): string {
   ].join("\n");
 }
 
-/** What is let through for one pod in one direction, and a drop behind it; nothing where no policy selects it. */
+/**
+ * Returns the nftables rules for one pod in one direction: the allowed traffic, followed by a drop.
+ * Returns no rules if no policy selects the pod.
+ */
 function isolate(pod: Pod, state: NetworkState, direction: "Ingress" | "Egress"): string[] {
   const isIngress = direction === "Ingress";
   const policies = state.policies.filter(
@@ -92,7 +96,8 @@ function isolate(pod: Pod, state: NetworkState, direction: "Ingress" | "Egress")
       );
     }),
   );
-  // One chain: what one pod may send is still asked of the pod that takes it, so `return` would end too early.
+  // A packet must pass both the sender's egress rules and the receiver's ingress rules, which are in the same chain.
+  // Each pod's rules therefore get a sub-chain, so that `return` does not skip the other pod's rules.
   return [...new Set(allowed)].length === 0
     ? [`ip ${own} ${pod.status.podIP} drop`]
     : [`ip ${own} ${pod.status.podIP} jump { \n${[...new Set(allowed)].join("\n")}\ndrop\n}`];
@@ -102,7 +107,7 @@ function typesOf(spec: NetworkPolicy["spec"]): readonly string[] {
   return spec.policyTypes ?? (spec.egress ? ["Ingress", "Egress"] : ["Ingress"]);
 }
 
-/** What nftables writes behind `saddr` for a peer. */
+/** Returns a policy peer's addresses in the syntax that nftables expects after `saddr` or `daddr`. */
 function placesOf(peer: Peer, policy: KubeObject["metadata"], state: NetworkState): string[] {
   if (peer.ipBlock) {
     const { cidr, except = [] } = peer.ipBlock;

@@ -1,13 +1,15 @@
 /**
- * Joins two listeners: `node relay.ts <unix socket> <host> <port>` listens on the socket and passes each connection on.
- * Run inside the sealed tree it lets the machine reach the API server there, for files are shared and networks are not.
- * `node relay.ts <host> <port> <unix socket>` is the other direction, by which pods reach a server of the test.
+ * Relays TCP connections into and out of the test cluster's network namespace. The relay uses Unix sockets, because the host and
+ * the cluster share files but no network. Run it inside the cluster's process tree:
+ *
+ *   node relay.ts <unix socket> <host> <port>   listens on the socket, so that the host can reach the API server
+ *   node relay.ts <host> <port> <unix socket>   listens on the port, so that pods can reach a server of the test
  */
 
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { pipeline } from "node:stream";
 
-/** Passes each connection on; what breaks on one side breaks the other. */
+/** Creates a server that pipes each connection to a new socket from `dial`. An error on either socket closes both. */
 function createRelay(dial: () => Socket): Server {
   return createServer({ allowHalfOpen: true }, (near) => {
     const far = dial();
@@ -15,14 +17,14 @@ function createRelay(dial: () => Socket): Server {
   });
 }
 
-/** Listens on a port of 127.0.0.1 for a Unix socket; gives the port. */
+/** Listens on a free port of 127.0.0.1, and forwards its connections to the Unix socket. */
 export async function listenFor(socket: string): Promise<{ readonly port: number; readonly server: Server }> {
   const server = createRelay(() => connect({ path: socket, allowHalfOpen: true }));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return { port: (server.address() as AddressInfo).port, server };
 }
 
-/** Listens on a Unix socket for a port of 127.0.0.1. */
+/** Listens on the Unix socket, and forwards its connections to the port of 127.0.0.1. */
 export async function offerAt(socket: string, port: number): Promise<Server> {
   const server = createRelay(() => connect({ host: "127.0.0.1", port, allowHalfOpen: true }));
   await new Promise<void>((resolve) => server.listen(socket, resolve));

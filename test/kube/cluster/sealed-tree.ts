@@ -1,7 +1,7 @@
 /**
- * A process tree with network, mounts and process ids of its own, for a whole cluster: no route leads out of it, the
- * machine's tables and mounts stay untouched, and ending its process 1 ends every process, mount and interface at once.
- * It ends with the process that started it. Needs root.
+ * A process tree with its own network, mount and PID namespaces, in which a whole test cluster runs. Needs root.
+ * No route leads out of the tree, and the host's firewall rules and mounts stay untouched.
+ * Killing the tree's PID 1 removes all its processes, mounts and interfaces. The tree also dies with the process that started it.
  */
 
 import { execFile } from "node:child_process";
@@ -10,14 +10,14 @@ import { waitFor } from "../../support/wait-for.ts";
 import { Child } from "../control-plane/child.ts";
 import { programPath } from "../tool-cache.ts";
 
-/** What programs write there, and must not meet on the machine's own disk. */
+/** The folders that the cluster's programs write to. Each gets a private tmpfs, so the host's own folders stay untouched. */
 const PRIVATE_FOLDERS = ["/run", "/var/lib/kubelet", "/var/lib/cni", "/var/lib/containerd", "/var/log"];
 
 export class SealedTree {
   #child: Child | undefined;
   #pid = 0;
 
-  /** @param options.log a file for what its process 1 says */
+  /** @param options.log the file that receives the output of the tree's PID 1. */
   async start(options: { readonly log: string }): Promise<void> {
     const flags = ["--net", "--mount", "--pid", "--fork", "--kill-child=SIGKILL", "--mount-proc"];
     const command = ["unshare", ...flags, "--propagation", "private", programPath("pause")];
@@ -31,18 +31,18 @@ export class SealedTree {
     await this.shell(["set -e", "mount --make-rshared /", ...tmpfs].join("\n"));
   }
 
-  /** Process 1 as the machine sees it. */
+  /** The host's pid for the tree's PID 1. */
   get pid(): number {
     return this.#pid;
   }
 
-  /** The command that runs a command in it. */
+  /** Prefixes a command line so that it runs in the tree's namespaces. */
   enter(command: readonly string[]): string[] {
     const place = ["nsenter", "--target", `${this.#pid}`, "--net", "--mount", "--pid", "--"];
     return [...place, "setpriv", "--pdeathsig", "SIGKILL", ...command];
   }
 
-  /** Runs a command in it to its end; gives what it printed. Rejects, with its last words, where it fails. */
+  /** Runs a command in the tree, and returns its stdout. Rejects with its stderr if it fails. */
   run(command: readonly string[], input = ""): Promise<string> {
     const [program = "", ...args] = this.enter(command);
     return new Promise((resolve, reject) => {
@@ -59,21 +59,24 @@ export class SealedTree {
     return this.run(["sh", "-s"], script);
   }
 
-  /** Resolves when every process in it is gone: its process 1 is the last. */
+  /** Kills the tree, and resolves when all its processes are gone. PID 1 of a namespace is always the last to go. */
   async stop(): Promise<void> {
     await this.#child?.end();
     if (this.#pid > 0) await waitFor(() => startTimeOf(this.#pid) === undefined, { what: "the end of the tree" });
   }
 }
 
-/** Ends a tree whose starter is gone, by its process 1, if that is still the one that was noted. */
+/** Kills a leftover tree by killing its PID 1. Does nothing if the start time shows that the pid has been reused. */
 export async function endLeftTree(pid: number, startedAt: string): Promise<void> {
   if (startTimeOf(pid) !== startedAt) return;
   process.kill(pid, "SIGKILL");
   await waitFor(() => startTimeOf(pid) !== startedAt, { what: "the end of a left tree" });
 }
 
-/** When a process started, in ticks since the machine did: with the pid it names one process. */
+/**
+ * Returns a process's start time in clock ticks since boot, or undefined if there is no such process.
+ * A pid and a start time together identify a process even if pids are reused.
+ */
 export function startTimeOf(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");

@@ -1,7 +1,8 @@
 /**
- * The test cluster's provisioner: makes a local volume for each claim of its two classes, on the node that the
- * scheduler chose, grows it, and removes it with its claim. `disk` (the default) is a directory: it never fills.
- * `sized` is a tmpfs of the asked size: it can be full and grows by being remounted.
+ * The test cluster's volume provisioner. It creates a local volume for each PVC on the node that the scheduler chose, expands the
+ * volume on request, and deletes it with its PVC. There are two StorageClasses:
+ * - `disk`, the default, is a plain directory without a size limit.
+ * - `sized` is a tmpfs of the requested size. It can fill up, and is expanded by a remount.
  */
 
 import type { KubeApi, KubeObject } from "../control-plane/kube-api.ts";
@@ -38,7 +39,7 @@ export interface Volume extends KubeObject {
 export interface Place {
   readonly api: KubeApi;
   readonly tree: SealedTree;
-  /** Where volumes are, a folder for each node. */
+  /** The root folder of all volumes, with a subfolder for each node. */
   readonly folder: string;
 }
 
@@ -115,7 +116,7 @@ async function isMounted(tree: SealedTree, path: string): Promise<boolean> {
   return (await tree.run(["cat", "/proc/mounts"])).includes(` ${path} `);
 }
 
-/** Bytes of a quantity: a whole number with a binary or decimal suffix. */
+/** Converts a Kubernetes quantity to bytes. Supports only whole numbers with an optional suffix, such as `8Mi` or `1G`. */
 function toBytes(quantity: string): number {
   const match = /^(\d+)(Ki|Mi|Gi|Ti|k|M|G|T)?$/.exec(quantity);
   if (!match) throw new Error(`not a quantity the test cluster knows: ${quantity}`);

@@ -1,6 +1,6 @@
 /**
- * The objects of a collection as a watch reports them, for harness parts that poll: a poll asks nothing of
- * the API server. After a broken watch it lists again; until then the last known objects stay, as in a real kubelet.
+ * A local cache of one Kubernetes collection, kept current by a watch. Harness code can poll the cache without sending requests
+ * to the API server. If the watch breaks, the cache keeps its last objects until it has listed the collection again.
  */
 
 import { delay, SystemClock } from "../../../node/base/clock.ts";
@@ -26,13 +26,13 @@ export class WatchedList<T extends KubeObject> {
   #objects = new Map<string, T>();
   #working: Promise<void> = Promise.resolve();
 
-  /** @param path of the collection, without a query */
+  /** @param path the collection's API path, without a query string. */
   constructor(api: KubeApi, path: string) {
     this.#api = api;
     this.#path = path;
   }
 
-  /** By name, or by `namespace/name` where the collection is of all namespaces. None before the first list has come. */
+  /** The objects by name, or by `namespace/name` if the collection spans all namespaces. Empty until the first list arrives. */
   get objects(): ReadonlyMap<string, T> {
     return this.#objects;
   }
@@ -57,7 +57,7 @@ export class WatchedList<T extends KubeObject> {
   async #work(): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      // Its namespace may be gone, or the API server killed by a test.
+      // Errors are retried: the namespace may have been deleted, or a test may have killed the API server.
       await this.#listAndWatch(signal).catch(() => undefined);
       if (!signal.aborted) await delay(clock, RETRY_MS);
     }

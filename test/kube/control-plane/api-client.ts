@@ -1,4 +1,4 @@
-/** A client of a test cluster's API server, as an administrator: the operator's own client. */
+/** Connects the operator's own `KubeClient` to a test's API server, with the administrator's kubeconfig. */
 
 import { SystemClock } from "../../../node/base/clock.ts";
 import { Metrics } from "../../../node/base/metrics.ts";

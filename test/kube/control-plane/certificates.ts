@@ -1,6 +1,6 @@
 /**
- * The certificates of a test cluster, made by openssl: one authority, and leaves for servers and clients.
- * They live a month: a test cluster does not.
+ * Creates a test cluster's certificates with openssl: one CA, and leaf certificates for servers and clients.
+ * All are valid for 30 days.
  */
 
 import { execFile } from "node:child_process";
@@ -10,9 +10,9 @@ import { promisify } from "node:util";
 
 const execute = promisify(execFile);
 
-/** One leaf: `organization` is what Kubernetes reads as the group, `commonName` as the user. */
+/** A leaf certificate. Kubernetes takes `commonName` as the user name, and `organization` as the group. */
 export interface Leaf {
-  /** Files are `<name>.crt` and `<name>.key`. */
+  /** The base name of the files `<name>.crt` and `<name>.key`. */
   readonly name: string;
   readonly commonName: string;
   readonly organization?: string;
@@ -21,7 +21,10 @@ export interface Leaf {
 }
 
 const NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
-/** Its signature is proven for each request that a certificate is shown with: quick with RSA. */
+/**
+ * The CA has an RSA key because RSA signatures are fast to verify.
+ * The API server verifies one for each request with a client certificate.
+ */
 const NEW_CA_KEY = ["-newkey", "rsa:2048", "-nodes"];
 
 export class CertificateFolder {
@@ -35,7 +38,7 @@ export class CertificateFolder {
     return join(this.#folder, file);
   }
 
-  /** `ca.crt` and `ca.key`, and the key pair `service-accounts.{key,pub}` that signs tokens. */
+  /** Creates `ca.crt`, `ca.key`, and the key pair `service-accounts.{key,pub}` that signs service account tokens. */
   async createCa(): Promise<void> {
     const files = ["-keyout", this.path("ca.key"), "-out", this.path("ca.crt")];
     const usage = ["-addext", "keyUsage=critical,keyCertSign,cRLSign"];
@@ -61,7 +64,7 @@ export class CertificateFolder {
     await execute("openssl", ["ec", "-in", key, "-pubout", "-out", this.path(`${name}.pub`)]);
   }
 
-  /** Issues leaves, all at once. */
+  /** Issues the leaf certificates concurrently. */
   async issue(leaves: readonly Leaf[]): Promise<void> {
     await Promise.all(leaves.map((leaf) => this.#issueOne(leaf)));
   }
@@ -75,7 +78,7 @@ export class CertificateFolder {
     await execute("openssl", ["req", "-x509", ...NEW_KEY, ...files, ...authority, ...extensions, "-subj", subject]);
   }
 
-  /** A kubeconfig for a leaf, with everything in it. JSON, which is YAML. */
+  /** Returns a kubeconfig with the leaf's certificate, its key and the CA embedded. The text is JSON, which is valid YAML. */
   async kubeconfig(leaf: string, server: string): Promise<string> {
     const read = async (file: string): Promise<string> => (await readFile(this.path(file))).toString("base64");
     const user = {

@@ -1,4 +1,4 @@
-/** A program of the test cluster as a child process: slow on demand, and never longer lived than who started it. */
+/** Tests `Child`: the process can be slowed down and signalled, and never outlives its parent. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,6 +1,6 @@
 /**
- * A program of the test cluster as a child process: its words go to a file, and it ends with the process that started
- * it, also where that one is killed (`setpriv --pdeathsig`, Linux).
+ * Runs a program of the test cluster as a child process, with its output in a log file.
+ * The child dies with its parent even if the parent is killed, through `setpriv --pdeathsig`. Linux only.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -10,7 +10,7 @@ import { SystemClock, type Timer } from "../../../node/base/clock.ts";
 
 const clock = new SystemClock();
 
-/** Programs in Go collect garbage when there is four times what lives: there is more memory than processors here. */
+/** Lets the heap of a Go program grow by 400 % between garbage collections. Test machines have more spare memory than CPU. */
 const GOGC = "400";
 
 export class Child {
@@ -19,7 +19,7 @@ export class Child {
   readonly #process: ChildProcess;
   readonly #ended: Promise<void>;
 
-  /** @param command the program and its arguments */
+  /** @param command the program and its arguments. */
   constructor(command: readonly string[], options: { readonly log: string; readonly name?: string }) {
     this.name = options.name ?? basename(command[0] ?? "");
     this.#log = options.log;
@@ -37,12 +37,18 @@ export class Child {
     return this.#process.pid !== undefined && this.#process.exitCode === null && this.#process.signalCode === null;
   }
 
-  /** What it runs in other namespaces: the first child, once there is one. */
+  /**
+   * The pid of this process's first child, which is the program that `unshare` or `nsenter` runs.
+   * Undefined until there is one.
+   */
   get innerPid(): number | undefined {
     return this.#process.pid === undefined ? undefined : childrenOf(this.#process.pid)[0];
   }
 
-  /** The end of its log. After a crash of a Go program, that is the reason, without the stacks of all goroutines. */
+  /**
+   * The tail of the log.
+   * If a Go program has crashed, this is the crash message instead, without the stacks of all goroutines.
+   */
   get lastWords(): string {
     const log = readFileSync(this.#log, "utf8");
     const crash = this.isRunning
@@ -51,7 +57,7 @@ export class Child {
     return crash === undefined ? log.slice(-2000) : log.slice(crash.index, crash.index + 700);
   }
 
-  /** Signals it, and what it runs in other namespaces (`nsenter` waits outside for its child). */
+  /** Sends the signal to the process and its direct children, because `nsenter` runs the real program as its child. */
   signal(signal: NodeJS.Signals): void {
     if (!this.isRunning) return;
     for (const pid of childrenOf(this.#process.pid as number)) signalIfThere(pid, signal);
@@ -59,8 +65,8 @@ export class Child {
   }
 
   /**
-   * Lets it run only `runMs` of each `runMs + pauseMs` until the answer is called: slow for all that ask it, wherever
-   * they are.
+   * Slows the process down by alternating between SIGSTOP for `pauseMs` and SIGCONT for `runMs`.
+   * Returns a function that restores full speed.
    */
   slowDown(share: { readonly runMs: number; readonly pauseMs: number }): () => void {
     let timer: Timer | undefined;
@@ -79,16 +85,16 @@ export class Child {
     };
   }
 
-  /** Ends it; resolves when it is gone. */
+  /** Sends the signal to the process, and resolves when it has exited. */
   async end(signal: "SIGKILL" | "SIGTERM" = "SIGKILL"): Promise<void> {
-    // One that stands still would not see SIGTERM.
+    // A process that is paused by SIGSTOP would not handle SIGTERM.
     this.signal("SIGCONT");
     this.signal(signal);
     await this.#ended;
   }
 }
 
-/** One that has ended meanwhile needs no signal. */
+/** Sends a signal, and ignores the error if the process has already exited. */
 function signalIfThere(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);

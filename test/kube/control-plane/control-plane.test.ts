@@ -1,4 +1,4 @@
-/** The control plane of the tests: shared by many, ended with its last holder, and what it can be made to suffer. */
+/** Tests the control plane harness: fault injection, cleanup, and sharing between tests. */
 
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -9,7 +9,7 @@ import { ControlPlane } from "./control-plane.ts";
 import { KubeApi } from "./kube-api.ts";
 import { hasControlPlane, hasOwnControlPlane, shareControlPlane } from "./shared-control-plane.ts";
 
-/** Whether a path is answered well; not at all within the time-out is no. */
+/** Whether a GET of the path succeeds within the timeout. */
 async function isThere(kubeconfig: string, path: string, timeoutMs = 10_000): Promise<boolean> {
   const api = new KubeApi(kubeconfig, { timeoutMs });
   try {

@@ -1,6 +1,6 @@
 /**
- * A Kubernetes control plane on loopback: etcd and kube-apiserver, and where asked the controllers and the scheduler.
- * It has no nodes: pods are made by controllers and stay Pending. Needs no root. Several can run at once.
+ * A Kubernetes control plane on loopback: etcd and kube-apiserver, and optionally the controller manager and the scheduler.
+ * It has no nodes, so the pods that controllers create stay Pending. It needs no root, and several can run at once.
  */
 
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -13,36 +13,41 @@ import { programPath } from "../tool-cache.ts";
 import { CertificateFolder, type Leaf } from "./certificates.ts";
 import { Child } from "./child.ts";
 
-/** Where a control plane with nodes runs: in namespaces of its own, on fixed ports. */
+/**
+ * The settings for a control plane that is part of the test cluster, where it runs in separate Linux namespaces on fixed ports.
+ */
 export interface Placement {
-  /** Where its own folder is made. */
+  /** The folder in which the control plane creates its own folder. */
   readonly folder: string;
-  /** What makes a command run there. */
+  /** Prefixes a command line so that it runs in the test cluster's Linux namespaces. */
   readonly enter: (command: readonly string[]) => string[];
-  /** The API server's URL as the outside reaches it; its host is 127.0.0.1. */
+  /** The URL at which the host reaches the API server, on 127.0.0.1. */
   readonly server: string;
-  /** The API server's address there, which nodes and pods reach. */
+  /** The IP address at which nodes and pods reach the API server. */
   readonly address: string;
-  /** Certificates for more than the administrator; `<name>.kubeconfig` is written for each, with `address`. */
+  /** Additional client certificates. Each gets a file `<name>.kubeconfig` that points to `address`. */
   readonly leaves: readonly Leaf[];
 }
 
 export interface ControlPlaneOptions {
   readonly placement?: Placement;
-  /** Also kube-controller-manager and kube-scheduler. */
+  /** Whether to also run kube-controller-manager and kube-scheduler. */
   readonly hasControllers?: boolean;
   /** More flags for kube-apiserver. */
   readonly apiServerFlags?: readonly string[];
-  /** Which controllers run, as kube-controller-manager's flag `--controllers` takes them. The default is all. */
+  /** The controllers to run, in the format of kube-controller-manager's `--controllers` flag. The default is all. */
   readonly controllers?: string;
 }
 
 const READY_TIMEOUT_MS = 60_000;
-/** etcd's for clients and peers, the API server's, where nobody else can have them. */
+/**
+ * etcd's client port, etcd's peer port and the API server's port.
+ * Used only in a private network namespace, where they are always free.
+ */
 const FIXED_PORTS = [2379, 2380, 6443] as const;
-/** Controllers that without nodes only write what nobody reads. */
+/** The controllers that are disabled if there are no nodes, because nothing would read the objects that they write. */
 const NEEDS_NODES = ["endpoints-controller", "endpointslice-controller", "endpointslice-mirroring-controller"] as const;
-/** Another process may take a port between finding it free and using it. */
+/** A failed start is retried, because another process may take a free port before the control plane binds it. */
 const MAX_STARTS = 3;
 
 export class ControlPlane {
@@ -57,17 +62,17 @@ export class ControlPlane {
     this.#options = options;
   }
 
-  /** A file with an administrator's credentials. */
+  /** The path of the administrator's kubeconfig. */
   get kubeconfig(): string {
     return join(this.#folder, "admin.kubeconfig");
   }
 
-  /** Where its files are: certificates, kubeconfigs, logs. */
+  /** The folder with the control plane's certificates, kubeconfigs and logs. */
   get folder(): string {
     return this.#folder;
   }
 
-  /** `https://127.0.0.1:<port>`. */
+  /** The API server's URL, `https://127.0.0.1:<port>`. */
   get server(): string {
     return this.#server;
   }
@@ -114,7 +119,10 @@ export class ControlPlane {
     }
   }
 
-  /** All certificates, `admin.kubeconfig` for the outside and `local.kubeconfig` for beside the API server. */
+  /**
+   * Issues all certificates and writes the kubeconfigs.
+   * `admin.kubeconfig` is for clients on the host, and `local.kubeconfig` is for programs in the API server's network namespace.
+   */
   async #issue(certificates: CertificateFolder, localServer: string): Promise<void> {
     const { placement } = this.#options;
     const local = placement ? [`IP:${placement.address}`] : [];
@@ -139,7 +147,7 @@ export class ControlPlane {
     this.#children.set(name, new Child(command, { log: join(this.#folder, `${name}.log`) }));
   }
 
-  /** Waits until the API server says that it is ready. Rejects with its last words where it ended. */
+  /** Waits until the API server's /readyz succeeds. If a component has exited, rejects with the tail of its log. */
   async ready(): Promise<void> {
     const read = (file: string): Promise<Buffer> => readFile(join(this.#folder, file));
     const tls = { ca: await read("ca.crt"), cert: await read("admin.crt"), key: await read("admin.key") };
@@ -151,37 +159,40 @@ export class ControlPlane {
     if (dead) throw new Error(`${dead.name} ended: ${dead.lastWords}`);
   }
 
-  /** Freezes the API server: it neither answers nor refuses. */
+  /** Pauses the API server with SIGSTOP, so that requests hang instead of failing. */
   pauseApiServer(): void {
     this.#children.get("apiserver")?.signal("SIGSTOP");
   }
 
-  /** Lets it run for a tenth of the time, in steps of this many milliseconds: answers come about so late. */
+  /**
+   * Lets the API server run for only a tenth of the time.
+   * Each pause lasts `pauseMs`, which delays responses by about that much.
+   */
   slowApiServer(pauseMs: number): void {
     this.resumeApiServer();
     this.#endSlowness = this.#children.get("apiserver")?.slowDown({ runMs: pauseMs / 9, pauseMs });
   }
 
-  /** After a pause, or when it was slow. */
+  /** Undoes `pauseApiServer` and `slowApiServer`. */
   resumeApiServer(): void {
     this.#endSlowness?.();
     this.#endSlowness = undefined;
     this.#children.get("apiserver")?.signal("SIGCONT");
   }
 
-  /** Kills a part, as a crash does. */
+  /** Kills a component with SIGKILL, to simulate a crash. */
   async kill(part: "etcd" | "apiserver" | "controllers" | "scheduler"): Promise<void> {
     if (part === "apiserver") this.resumeApiServer();
     await this.#children.get(part)?.end();
   }
 
-  /** Starts a part that was killed, over the same data and on the same port. */
+  /** Restarts a killed component with the same data and port. */
   revive(part: "etcd" | "apiserver" | "controllers" | "scheduler"): void {
     const command = this.#commands.get(part);
     if (command !== undefined) this.#run(part, command);
   }
 
-  /** Ends everything and removes the data. */
+  /** Stops all components and deletes their data. */
   async stop(): Promise<void> {
     this.#endSlowness?.();
     const children = [...this.#children.values()].reverse();
@@ -233,7 +244,8 @@ function apiServerCommand(
 }
 
 function apiServerPlace(certificates: CertificateFolder, placement: Placement | undefined): string[] {
-  // Loopback is not allowed as an advertised address; without endpoints nobody dials it.
+  // The API server refuses to advertise a loopback address.
+  // It gets a dummy address, which nothing dials because the endpoint reconciler is off.
   if (!placement) {
     return ["--bind-address=127.0.0.1", "--advertise-address=198.51.101.1", "--endpoint-reconciler-type=none"];
   }
@@ -257,7 +269,7 @@ function controllersCommand(certificates: CertificateFolder, kubeconfig: string)
     "kube-api-qps": 1000,
     "kube-api-burst": 2000,
     "concurrent-statefulset-syncs": 20,
-    // A test waits for this: how soon a node that says nothing is unready (40 s otherwise).
+    // Mark a silent Node as not ready after 10 s. With the defaults, tests would wait for most of a minute.
     "node-monitor-period": "1s",
     "node-monitor-grace-period": "10s",
   };
@@ -267,7 +279,10 @@ function controllersCommand(certificates: CertificateFolder, kubeconfig: string)
   ];
 }
 
-/** Without nodes no pod is ever scheduled: a pod is marked unschedulable once, and not tried again and again. */
+/**
+ * Without nodes, no pod can ever be scheduled.
+ * A long backoff then keeps the scheduler from retrying each pod again and again.
+ */
 function schedulerConfig(kubeconfig: string, hasNodes: boolean): object {
   return {
     apiVersion: "kubescheduler.config.k8s.io/v1",

@@ -1,6 +1,6 @@
 /**
- * The process that owns the shared control plane (shared-control-plane.ts): starts it, tells each client where
- * its kubeconfig is, and ends it when nobody has been connected for a while. Started by tests, not by hand.
+ * The daemon that owns the shared control plane (shared-control-plane.ts). Tests start it automatically.
+ * It starts the control plane, sends each client the path of the kubeconfig, and exits after `LINGER_MS` without clients.
  */
 
 import { createServer, type Socket } from "node:net";
@@ -9,7 +9,7 @@ import { messageOf } from "../../../node/base/errors.ts";
 import { ControlPlane } from "./control-plane.ts";
 import { DAEMON_ADDRESS, type DaemonMessage } from "./shared-control-plane.ts";
 
-/** How long it waits for the next test file. */
+/** How long the daemon stays up without clients, so that the next test file can reuse the control plane. */
 const LINGER_MS = 10_000;
 
 const clock = new SystemClock();
@@ -32,7 +32,7 @@ const server = createServer((socket) => {
     (error: unknown) => say({ failure: messageOf(error) }),
   );
 });
-// Another daemon was first.
+// Listening fails if another daemon already has the address. That daemon will serve the clients.
 server.once("error", () => process.exit(0));
 server.listen(DAEMON_ADDRESS, () => {
   ready = plane.start();

@@ -1,6 +1,6 @@
 /**
- * Asks the API server of a kubeconfig that carries its credentials: one request, JSON in and out. For the harness and
- * its tests; what the product uses is its own runtime, not this.
+ * A minimal JSON client for the Kubernetes API, for harnesses and tests. The product has its own client.
+ * The kubeconfig must embed the CA, the client certificate and its key.
  */
 
 import { once } from "node:events";
@@ -16,7 +16,7 @@ interface Kubeconfig {
   ];
 }
 
-/** An object as the harness reads it: what is not there is undefined. */
+/** The metadata of a Kubernetes object, limited to the fields that the harnesses read. */
 export interface KubeObject {
   readonly metadata: {
     readonly name: string;
@@ -59,7 +59,7 @@ export class KubeApi {
     return (await this.get<{ readonly items: readonly T[] }>(path)).items;
   }
 
-  /** The lines of an answer that goes on, as that of a watch, until it ends or is broken off. */
+  /** Yields the lines of a streamed response, such as a watch, until it ends or `signal` aborts it. */
   async *lines(path: string, signal: AbortSignal): AsyncGenerator<string> {
     const asked = request(`${this.#server}${path}`, { agent: this.#agent, signal }).end();
     const [response] = (await once(asked, "response")) as [IncomingMessage];
@@ -77,18 +77,18 @@ export class KubeApi {
     return this.#ask("POST", path, { body, type: "application/json" });
   }
 
-  /** A merge patch. */
+  /** Sends a JSON merge patch. */
   patch(path: string, body: unknown): Promise<unknown> {
     return this.#ask("PATCH", path, { body, type: "application/merge-patch+json" });
   }
 
-  /** Server-side apply, forced. */
+  /** Sends a server-side apply with `force=true`. */
   apply(path: string, body: unknown, fieldManager = "test-cluster"): Promise<unknown> {
     const query = `?fieldManager=${fieldManager}&force=true`;
     return this.#ask("PATCH", `${path}${query}`, { body, type: "application/apply-patch+yaml" });
   }
 
-  /** @param options DeleteOptions: `propagationPolicy`, `preconditions`. */
+  /** @param options the request's DeleteOptions. */
   async delete(path: string, options?: { readonly propagationPolicy?: string }): Promise<void> {
     await this.#ask("DELETE", path, options === undefined ? {} : { body: options, type: "application/json" });
   }
@@ -100,7 +100,7 @@ export class KubeApi {
   #ask(method: string, path: string, sent: { readonly body?: unknown; readonly type?: string } = {}): Promise<unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const body = sent.body === undefined ? "" : JSON.stringify(sent.body);
-    // Node does not set the length header for a DELETE's body.
+    // Set Content-Length explicitly, because Node does not set it for the body of a DELETE request.
     const about = { "content-type": sent.type, "content-length": String(Buffer.byteLength(body)) };
     const headers = sent.type === undefined ? {} : about;
     const asked = request(`${this.#server}${path}`, { method, headers, agent: this.#agent }, (response) => {

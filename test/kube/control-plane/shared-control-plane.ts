@@ -1,7 +1,9 @@
 /**
- * One control plane that many test files share. A daemon process (daemon.ts) owns it and lives while somebody holds a
- * connection to its abstract Unix socket, and a little longer: no lock file can be left behind, and a test that
- * crashes lets go by ending. Where KUBECONFIG is set, that cluster is used instead and nothing is started.
+ * One control plane that many test files share. If KUBECONFIG is set, that cluster is used instead and nothing is started.
+ *
+ * A daemon (daemon.ts) owns the control plane.
+ * Each test holds a connection to the daemon's abstract Unix socket, and the daemon exits shortly after the last one closes.
+ * A crashed test therefore releases the control plane too, and leaves no lock file behind.
  */
 
 import { spawn } from "node:child_process";
@@ -14,13 +16,13 @@ import { waitFor } from "../../support/wait-for.ts";
 import { ETCD, KUBERNETES, missingCommands, missingPrograms } from "../tool-cache.ts";
 
 export interface SharedCluster {
-  /** The path of a kubeconfig with an administrator's rights. */
+  /** The path of a kubeconfig with administrator permissions. */
   readonly kubeconfig: string;
-  /** Lets go of it; it ends when nobody holds it. */
+  /** Releases the control plane, which stops once no test holds it. */
   release(): void;
 }
 
-/** What the daemon says to each that connects, as one line of JSON: one of both. */
+/** The line of JSON that the daemon sends to each new client. Exactly one of the fields is set. */
 export interface DaemonMessage {
   readonly kubeconfig?: string;
   readonly failure?: string;
@@ -28,13 +30,16 @@ export interface DaemonMessage {
 
 const START_TIMEOUT_MS = 60_000;
 
-/** One daemon for a user and a checkout. The leading zero byte makes the name abstract: it goes with its process. */
+/**
+ * The daemon's socket address, unique for each user and checkout.
+ * The leading zero byte makes it an abstract socket, which disappears with its process.
+ */
 export const DAEMON_ADDRESS = `\0pika-control-plane-${process.getuid?.()}-${createHash("sha256")
   .update(`${import.meta.dirname}:${KUBERNETES.version}:${ETCD.version}`)
   .digest("hex")
   .slice(0, 16)}`;
 
-/** Whether this machine has, or can run, an API server. Says so where it cannot, and throws there under CI=true. */
+/** Whether an API server is available or can be started. If not, reports the missing programs, and throws under CI=true. */
 export function hasControlPlane(): boolean {
   if (process.env.KUBECONFIG) return true;
   const built = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
@@ -44,13 +49,16 @@ export function hasControlPlane(): boolean {
   return canRun("tests on a real Kubernetes API server", advice);
 }
 
-/** Whether tests may start one of their own. Says so where KUBECONFIG was chosen instead, under CI=true too. */
+/**
+ * Whether a test may start a control plane of its own.
+ * If KUBECONFIG is set, reports the test as not run and returns false, even under CI=true.
+ */
 export function hasOwnControlPlane(what: string): boolean {
   const why = "it needs a control plane of its own, and KUBECONFIG names another";
   return process.env.KUBECONFIG ? sayNotRun(what, why) : hasControlPlane();
 }
 
-/** Takes the shared control plane, starting it if nobody has (about 3 s). */
+/** Acquires the shared control plane. Starts it if it is not running, which takes about 3 s. */
 export async function shareControlPlane(): Promise<SharedCluster> {
   const given = process.env.KUBECONFIG;
   if (given) return { kubeconfig: given, release: () => undefined };
@@ -71,7 +79,7 @@ async function hold(): Promise<SharedCluster | undefined> {
   if (!said.endsWith("\n")) return undefined;
   const { kubeconfig, failure } = JSON.parse(said) as DaemonMessage;
   if (kubeconfig === undefined) throw new Error(failure);
-  // It must not keep the test process alive, nor fail it when the daemon is killed.
+  // The socket must not keep the test process alive, or crash it if the daemon is killed.
   socket.on("error", () => undefined);
   socket.unref();
   return { kubeconfig, release: () => socket.destroy() };
@@ -85,7 +93,7 @@ function reach(): Promise<Socket | undefined> {
   });
 }
 
-/** Resolves when the daemon listens, or has ended because another one does. */
+/** Spawns the daemon. Resolves once it listens, or once it has exited because another daemon is already listening. */
 async function startDaemon(): Promise<void> {
   const daemon = spawn(process.execPath, [join(import.meta.dirname, "daemon.ts")], {
     detached: true,

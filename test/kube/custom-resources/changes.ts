@@ -33,7 +33,7 @@ const etcdConfirmed = (storage: Spec, replicas = 3): Spec =>
 
 export const fixed = (field: string) => `spec.${field} cannot be changed`;
 
-/** A change, and whether it is accepted. */
+/** Spec updates with their expected results. `refusal` is a part of the error message, or "" if the update must be accepted. */
 export const CHANGED: readonly (readonly [what: string, resource: Resource, from: Spec, to: Spec, refusal: string])[] =
   [
     ["a volume grows", CLUSTERS, sized("10Gi"), sized("11Gi"), ""],

@@ -26,7 +26,10 @@ import {
   zoned,
 } from "./specs.ts";
 
-/** What is created, and whether it is accepted: "" or the words of the refusal. */
+/**
+ * Specs of new resources with their expected results.
+ * `refusal` is a part of the error message, or "" if the spec must be accepted.
+ */
 export const CREATED: readonly (readonly [what: string, resource: Resource, spec: Spec, refusal: string])[] = [
   [
     "a mount of the user's",

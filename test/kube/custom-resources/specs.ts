@@ -1,4 +1,4 @@
-/** The custom resources, and short builders of the specs that the tests of their rules use. */
+/** The custom resource kinds, and short spec builders for the tests of the CRDs' validation rules. */
 
 import type { Resource } from "../../../operator/kube/core/api-object.ts";
 

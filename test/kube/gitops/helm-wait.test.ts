@@ -1,4 +1,6 @@
-/** `helm upgrade --wait` of a chart with Pika's resources. test/flux/flux.test.ts runs the same commits with Flux's engine. */
+/**
+ * Tests `helm upgrade --wait` on a chart with Pika's resources. test/flux/flux.test.ts runs the same scenario with Flux's engine.
+ */
 
 import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -25,7 +27,7 @@ test.runIf(hasHelm() && hasControlPlane())(
       writeFileSync(join(chart, "templates/resources.yaml"), toYaml(manifests));
       const target = ["--kubeconfig", plane.kubeconfig, "--namespace", place.namespace];
       const flags = ["--install", "--wait", `--timeout=${timeoutSeconds}s`, "--disable-openapi-validation"];
-      // The operator runs in this process, so Helm must not block it.
+      // Run Helm asynchronously, because the operator runs in this process and must not be blocked.
       return (await promisify(execFile)(programPath("helm"), ["upgrade", "shop", chart, ...target, ...flags])).stdout;
     });
   },

@@ -1,4 +1,7 @@
-/** The commits of a Git repository, and the results that Helm and Flux must report for them. Both wait by the rules of kstatus. */
+/**
+ * A GitOps scenario that is run with both Helm and Flux: a series of commits, and the result that the tool must report for each.
+ * Both tools judge readiness by the rules of kstatus.
+ */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,9 +14,9 @@ import type { Manifest, OperatorPlace } from "../ground/operator-ground.ts";
 /** Applies the manifests, prunes all others and waits. Returns the tool's output, and rejects with it if the tool fails. */
 export type Sync = (manifests: readonly Manifest[], timeoutSeconds: number) => Promise<string>;
 
-/** The timeout of a wait that must succeed. */
+/** The timeout for a sync that is expected to succeed. */
 export const LONG_SECONDS = 150;
-/** The timeout of a wait that must not end by itself. */
+/** The timeout for a sync that is expected to time out, because its resources cannot become ready. */
 const SHORT_SECONDS = 3;
 
 function resource(kind: string, name: string, spec: object): Manifest {
@@ -41,7 +44,7 @@ export function createRepository(): string {
   return folder;
 }
 
-/** The manager's tables by name. A table that is deleted and created again has a new id. */
+/** Returns the manager's tables by name. A table that was deleted and recreated has a new id. */
 export async function readTables(place: OperatorPlace): Promise<Record<string, TableReply>> {
   const { data } = await place.api.get<{ data: { secret: string } }>(place.path("v1", "secrets", "demo-secret"));
   const client = place.kubelet.connect("demo", Buffer.from(data.secret, "base64").toString());
@@ -49,7 +52,10 @@ export async function readTables(place: OperatorPlace): Promise<Record<string, T
   return Object.fromEntries(tables.map((known) => [known.name, known]));
 }
 
-/** Installs a cluster without an operator and then without a Secret, and renames its tables. Returns the last commit. */
+/**
+ * Syncs a cluster and its tables three times: without an operator, without a password Secret, and with both.
+ * Only the third sync may succeed. Then renames the PikaTables, and returns the manifests of that last commit.
+ */
 export async function installAndRename(place: OperatorPlace, sync: Sync): Promise<Manifest[]> {
   const passwordSecretRef = { name: "password", key: "value" };
   const tables = (suffix: string, slots: number): Manifest[] => [

@@ -1,8 +1,11 @@
 /**
- * What is put between an operator and the API server so that it believes what is not so any more:
- * `lies` answers the renewals of its Lease, so that it leads while another one has the Lease; `isFrozen` holds back what
- * its watches bring, `frozenResource` what those of one resource do; `lists` are given in the place of the present ones. `expire` ends all watches as an API server does that
- * has forgotten their versions: everything is listed again. It notes each write and what became of it.
+ * Wraps an operator's transport to the API server, so that the operator acts on stale information:
+ * - `lies` fakes successful Lease renewals, so the operator keeps leading while another one holds the Lease.
+ * - `isFrozen` holds back the events of all watches, and `frozenResource` those of one resource.
+ * - `lists` replaces the responses to list requests.
+ * - `expire` closes all watches and answers their resumption with 410 Gone, so the operator lists everything again.
+ *
+ * The wrapper records each write and its outcome in `attempts`.
  */
 
 import { ApiError, statusOf } from "../../../operator/kube/api-error.ts";
@@ -11,9 +14,9 @@ import { waitFor } from "../../support/wait-for.ts";
 import { isDryRun } from "../control-plane/dry-run.ts";
 
 export interface Attempt {
-  /** `apply …/status` and so on. */
+  /** The request's verb and path, such as `apply …/status`. */
   readonly write: string;
-  /** "" where it was carried out. */
+  /** The HTTP status or error with which the write failed, or "" if it succeeded. */
   readonly refusal: string;
 }
 
@@ -24,19 +27,19 @@ export class Deception {
   lies = false;
   isFrozen = false;
   frozenResource: string | undefined;
-  /** Bodies of lists by path. */
+  /** Fake response bodies for list requests, by path. */
   lists: ReadonlyMap<string, string> = new Map();
   readonly attempts: Attempt[] = [];
-  /** Paths of single objects that were asked for. */
+  /** The paths of the operator's GET requests for single objects. */
   readonly asked: string[] = [];
-  /** Lists that were asked for, streamed or not. */
+  /** The number of the operator's list requests, including streamed lists. */
   listCount = 0;
   readonly #streams = new Set<ApiStream>();
   readonly #ends = new Set<() => void>();
   readonly #expired = new Set<string>();
   readonly #watched = new Set<string>();
 
-  /** How many kinds are watched. */
+  /** The number of distinct collections that the operator has watched. */
   get watchCount(): number {
     return this.#watched.size;
   }
@@ -46,7 +49,7 @@ export class Deception {
     for (const stream of this.#streams) stream.close();
   }
 
-  /** Ends all watches, as an API server does every some minutes. */
+  /** Ends all watches cleanly, as an API server does every few minutes. */
   endWatches(): void {
     for (const end of this.#ends) end();
   }

@@ -1,6 +1,7 @@
 /**
- * What there is in a namespace and what its managers were sent, without what differs between two runs that are alike:
- * uids, versions, times, random values, what Kubernetes gives out by itself. Two runs ended the same where these are equal.
+ * Takes a snapshot of a namespace's objects and its manager's state, so that the results of two test runs can be compared.
+ * The snapshot omits values that differ between equivalent runs:
+ * UIDs, versions, times, random values and fields that Kubernetes assigns.
  */
 
 import { sha256 } from "../../../node/base/auth/mac.ts";
@@ -10,12 +11,12 @@ import type { OperatorPlace } from "./operator-ground.ts";
 type Fields = Readonly<Record<string, unknown>>;
 export type EndState = Readonly<Record<string, unknown>>;
 
-/** What a run keeps from its first creation on. */
+/** The values that must never change once the operator has created them. */
 export interface Kept {
   readonly clusterId: string | undefined;
-  /** UID and values, by name. */
+  /** The UID and data of each Secret, by name. */
   readonly secrets: Fields;
-  /** UIDs, by name. */
+  /** The UID of each PVC, by name. */
   readonly volumes: Fields;
 }
 
@@ -37,7 +38,7 @@ const KINDS: readonly (readonly [apiVersion: string, plural: string])[] = [
   ["v1", "pods"],
 ];
 
-/** Given by Kubernetes, or grown with each write. */
+/** The fields that snapshots omit, because Kubernetes assigns them or because they depend on the history of writes. */
 const DROPPED: ReadonlySet<string> = new Set([
   "uid",
   "resourceVersion",
@@ -58,13 +59,13 @@ const DROPPED: ReadonlySet<string> = new Set([
   "pika.io/created-revision",
   "deletionGracePeriodSeconds",
 ]);
-/** Whose status is the operator's word. */
+/** The resources whose status the operator writes. Snapshots include their status. */
 const CUSTOM: ReadonlySet<string> = new Set(["pikaclusters", "pikatables"]);
 const TIME = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
 
 export class StateReader {
   readonly #place: OperatorPlace;
-  /** Random texts of this run, with what stands for them. */
+  /** Maps each random string of this run, such as a UID, to the placeholder that replaces it in snapshots. */
   readonly #names = new Map<string, string>();
 
   constructor(place: OperatorPlace) {
@@ -110,7 +111,7 @@ export class StateReader {
       this.#place.list<KubeObject & { readonly data?: unknown }>("v1", "secrets"),
       this.#place.list("v1", "persistentvolumeclaims"),
     ]);
-    // One without a value is only reserved.
+    // A Secret without data is skipped. The operator creates such a Secret first, and adds the random data in a second write.
     const ours = secrets.filter(({ metadata, data }) => metadata.labels?.["pika.io/cluster"] !== undefined && data);
     return {
       clusterId: clusterIdOf(clusters[0]),
@@ -119,7 +120,7 @@ export class StateReader {
     };
   }
 
-  /** The desired state that the manager of the cluster `demo` received, and the resulting state. */
+  /** Returns the desired state that the manager of the cluster `demo` has received, and the resulting tables and nodes. */
   async #askManager(): Promise<unknown> {
     const secrets = await this.#place.list<Secret>("v1", "secrets");
     const secret = secrets.find(({ metadata }) => metadata.name === "demo-secret")?.data?.secret;
@@ -160,7 +161,10 @@ export class StateReader {
   }
 }
 
-/** Of the pods that a StatefulSet makes: random authorities are among the inputs. */
+/**
+ * Returns the input hash of a StatefulSet's pod template.
+ * The hash differs between runs, because it covers randomly generated CAs.
+ */
 function inputHashOf(set: KubeObject): string | undefined {
   const { spec } = set as { readonly spec?: { readonly template?: { readonly metadata?: KubeObject["metadata"] } } };
   return spec?.template?.metadata?.annotations?.["pika.io/input-hash"];
@@ -174,12 +178,15 @@ function clusterIdOf(cluster: KubeObject | undefined): string | undefined {
   return (cluster as { readonly status?: { readonly clusterID?: string } } | undefined)?.status?.clusterID;
 }
 
-/** A table whose cluster is gone keeps the counts that it heard last. These depend on whether the nodes or the manager stopped first. */
+/**
+ * Removes the slot counts from the status of a PikaTable whose cluster was deleted.
+ * The table keeps the last counts that were reported, and those depend on whether the nodes or the manager stopped first.
+ */
 function withoutSlots(table: KubeObject & { readonly status?: unknown }): KubeObject & { readonly status: Fields } {
   return { ...table, status: { ...(table.status as Fields), slots: undefined } };
 }
 
-/** Without what others say of it, and without random values. */
+/** Strips an object of the fields that Kubernetes' own controllers write, and of the random values of Secrets. */
 function withoutForeign(plural: string, object: KubeObject): unknown {
   const { metadata, status, data, ...rest } = object as KubeObject & {
     readonly status?: Fields;
@@ -204,7 +211,7 @@ function statusOf(plural: string, status: Fields = {}): object {
   return { status: { isReady: conditions.some(({ type, status: is }) => type === "Ready" && is === "True") } };
 }
 
-/** The first fields in which two states differ, as `path: wanted → found`. */
+/** Lists the innermost fields in which two states differ, each as `path: wanted → found`. */
 export function differences(wanted: unknown, found: unknown, path = ""): string[] {
   if (JSON.stringify(wanted) === JSON.stringify(found)) return [];
   const isObject = (value: unknown): value is Fields => typeof value === "object" && value !== null;

@@ -1,8 +1,8 @@
 /**
- * What a kubelet would run in a manager's pod of a cluster whose etcd somebody else runs: a real manager in this process
- * on that etcd, with the flags and the environment of the pod and the files of the Secrets that it mounts. Files follow
- * their Secrets. It listens by plain HTTP, as all managers of the small kubelet do, on a loopback port of its own that is
- * the same after each start. One that ends is started again.
+ * Runs the fake kubelet's manager for a cluster with an external etcd. This is a real manager in the test's process, connected to
+ * that etcd. It gets the pod's flags and environment. The pod's mounted Secrets are written to files and kept up to date.
+ *
+ * Like all managers of the fake kubelet, it serves plain HTTP on a loopback port. If it fails, it is restarted on the same port.
  */
 
 import { mkdir, rename, writeFile } from "node:fs/promises";
@@ -46,7 +46,7 @@ interface Values extends KubeObject {
   readonly data?: Readonly<Record<string, string>>;
 }
 
-/** What the manager waits for, of nodes and of its own lease. */
+/** The manager's timing options: the TTL of its own lease, the nodes' heartbeat interval and the duration of their leases. */
 export type ManagerWaits = Required<Pick<ManagerOptions, "leaseTtlMs" | "heartbeatMs" | "grantMs">>;
 
 interface Running extends RunningManager {
@@ -54,12 +54,12 @@ interface Running extends RunningManager {
 }
 
 const clock = new SystemClock();
-/** Files are polled every 30 s by this clock. */
+/** The manager rereads its credential files every 30 s. A clock that runs this many times faster shortens the wait. */
 const FILE_CLOCK_FACTOR = 30;
-/** A kubelet waits 10 s and more. */
+/** The delay before a failed manager is restarted. A real kubelet waits at least 10 s. */
 const BACKOFF_MS = 500;
 
-/** Whether the pod's manager is on an etcd that the operator does not run. */
+/** Whether this is a manager pod of a cluster with an external etcd. */
 export function isOnExternalEtcd(pod: KubeObject): pod is ManagerPod {
   const { containers = [] } = (pod as Partial<ManagerPod>).spec ?? {};
   return containers.some(({ name, args = [] }) => name === "manager" && !args.includes("--etcd-managed"));
@@ -88,7 +88,7 @@ export class EtcdManager {
     return this.#running?.manager;
   }
 
-  /** Sees to it that it runs as this pod says; whether it is ready, and what there is to say of its container. */
+  /** Ensures that a manager runs with this pod's settings. Returns its readiness and its entry for `containerStatuses`. */
   async keep(pod: ManagerPod): Promise<{ readonly isReady: boolean; readonly container: object }> {
     if (this.#pod?.metadata.uid !== pod.metadata.uid) await this.#take(pod);
     await this.#writeFiles();
@@ -136,7 +136,7 @@ export class EtcdManager {
     return (await this.#api.get<Values>(path)).data ?? {};
   }
 
-  /** Each file whole, never half of it. */
+  /** Writes the pod's mounted Secrets to files. Each file is renamed into place, so the manager never reads a partial one. */
   async #writeFiles(): Promise<void> {
     const { container, volumes } = this.#spec;
     for (const { name, mountPath } of container?.volumeMounts ?? []) {
@@ -165,7 +165,10 @@ export class EtcdManager {
     return found;
   }
 
-  /** As the program would read them, with paths of files under this pod's own root. */
+  /**
+   * Parses the manager's options from the pod's flags and environment.
+   * File paths are moved under the pod's temporary root folder.
+   */
   async #options(): Promise<OptionValues<typeof managerOptions>> {
     const args = this.#spec.container?.args ?? [];
     const environment = await this.#environment();
@@ -212,7 +215,7 @@ export class EtcdManager {
     }
   }
 
-  /** The cluster's, that its processes prove to each other. */
+  /** Returns the cluster secret, with which the cluster's processes authenticate each other. */
   async secret(): Promise<string> {
     const { volumes } = this.#spec;
     const name = volumes.find((volume) => volume.name === "secret")?.secret?.secretName ?? "";
@@ -221,7 +224,7 @@ export class EtcdManager {
       .trim();
   }
 
-  /** Its entry in `containerStatuses`. */
+  /** Returns the manager's entry for the pod's `status.containerStatuses`. */
   #container(isReady: boolean): object {
     const ended = { exitCode: 1, reason: "Error", message: this.#endedWith };
     const state = this.#running ? { running: {} } : { waiting: { reason: "CrashLoopBackOff" } };

@@ -1,15 +1,17 @@
 /**
- * A kubelet for pods of PikaClusters on a control plane without nodes: it marks pods ready, and is what would run in
- * them. Behind the manager pods of a cluster is one real manager on an embedded store, or, where somebody else runs its
- * etcd, on that, as the first pod says (etcd-manager.ts): those pods are as ready as it is. Behind each node pod is a node's
- * real agent, which registers, reports all replicas as in sync and hands slots over when it is asked to.
- * A node keeps its id with its volume, until it is told
- * that it is retired or `loseVolume(pod)` empties that: it is a new one then.
- * What runs in pods follows the cluster's Secret, as by a mounted file, but at once.
- * `hold(pod)` keeps a pod from getting ready until `release(pod)`.
- * A pod that was ready ends as a real one does, not at once: by a finalizer it stays for a while, and until no budget counts
- * it as about to be evicted. Budgets count by name, for up to two minutes: a pod of a StatefulSet that were back at once would
- * count, and so would one whose predecessor somebody else was about to evict.
+ * A fake kubelet for the pods of PikaClusters, on a control plane without nodes.
+ * It marks pods as ready, and runs their programs in the test's process:
+ * - All manager pods of a cluster share one real manager with an embedded store. With an external etcd, the manager uses that
+ *   etcd and the first pod's settings (etcd-manager.ts), and the pods are ready only while the manager is.
+ * - Each node pod gets a real manager agent, the part of a node that talks to the managers. The agent registers, reports all
+ *   replicas as in sync, and hands over slots on request.
+ *
+ * A node's id belongs to its volume. The node gets a new id after it is retired, or after `loseVolume(pod)`. Managers and nodes
+ * see a change of the cluster secret at once. `hold(pod)` keeps a pod from becoming ready until `release(pod)`.
+ *
+ * A finalizer keeps a deleted pod that was ready in the Terminating state, like a real pod. The finalizer is removed after
+ * `ENDING_MS`, once no PodDisruptionBudget lists the pod in `disruptedPods`. That list holds pod names for up to two minutes, so
+ * a StatefulSet's replacement pod would count as disrupted if it appeared at once.
  */
 
 import { splitSecrets } from "../../../node/base/auth/cluster-secret.ts";
@@ -51,9 +53,12 @@ interface Values extends KubeObject {
 
 const clock = new SystemClock();
 const POLL_EVERY_MS = 100;
-/** So long a pod needs to end, at least. */
+/** The minimum time that a deleted pod stays Terminating. */
 const ENDING_MS = 700;
-/** What managers wait for: a node is lost soon, but not while this process or the machine is busy for a few seconds. */
+/**
+ * The managers' timings.
+ * A lost node is noticed soon, but a stall of a few seconds in this process or on the host is tolerated.
+ */
 const HASTE = { leaseTtlMs: 6000, heartbeatMs: 300, grantMs: 4000 };
 const PATIENCE = { leaseTtlMs: 30_000, heartbeatMs: 500, grantMs: 10_000 };
 const CLUSTER = "pika.io/cluster";
@@ -63,7 +68,7 @@ const COMPONENT = "app.kubernetes.io/component";
 interface KeptManager {
   readonly manager: Manager;
   readonly secrets: readonly string[];
-  /** UID of the StatefulSet of its pods: another cluster of the name has another one. */
+  /** The UID of the managers' StatefulSet. It distinguishes a recreated cluster from an earlier one with the same name. */
   readonly set: string;
 }
 
@@ -73,43 +78,46 @@ export class FakeKubelet {
   readonly #pods: WatchedList<Pod>;
   readonly #secretObjects: WatchedList<Values>;
   readonly #play = new Playground();
-  /** By the UID of a pod: when it was first seen to be ending. */
+  /** The time at which each pod was first seen Terminating, by the pod's UID. */
   readonly #endsSinceMs = new Map<string, number>();
   readonly #held = new Set<string>();
   readonly #managers = new Map<string, KeptManager>();
-  /** The lines of each cluster's Secret, by cluster: all that runs holds these same arrays. */
+  /**
+   * The lines of each cluster's `<cluster>-secret`, by cluster name.
+   * The manager and nodes share the array, so it is updated in place.
+   */
   readonly #secrets = new Map<string, string[]>();
-  /** Where each cluster's manager listens: nodes that run find the next pod's there. */
+  /** The port of each cluster's manager. A restarted manager reuses it, so that running nodes can reconnect. */
   readonly #ports = new Map<string, number>();
-  /** Of clusters whose etcd somebody else runs. */
+  /** The managers of clusters with an external etcd, by cluster name. */
   readonly #onEtcd = new Map<string, EtcdManager>();
-  /** What a cluster's etcd would keep, by the UID of its first member's volume. */
+  /** The metadata stores that stand in for managed etcd clusters, by the UID of the first etcd member's PVC. */
   readonly #stores = new Map<string, MetadataStore>();
-  /** By pod; the identity outlives it, by the UID of its volume. */
+  /** The running nodes, by pod name. A node's identity outlives its pod, and is kept in `#identities` by the UID of its PVC. */
   readonly #nodes = new Map<string, { readonly uid: string; readonly volume: string; readonly node: RunningNode }>();
   readonly #identities = new Map<
     string,
     { readonly name: string; readonly nodeId: NodeId; readonly directory: string }
   >();
-  /** What was said last of a pod's container, by the pod's UID. */
+  /** The last container status that was written for each pod, as JSON, by the pod's UID. */
   readonly #reported = new Map<string, string>();
   #isStopping = false;
   #working: Promise<void> = Promise.resolve();
-  /** What each node says of its load with each heartbeat. */
+  /** Returns the load figures that each node reports in its heartbeats. */
   load: (topology: Topology | undefined) => Partial<NodeLoad> = () => ({});
-  /** What the node of a pod reports about its storage engine. */
+  /** Returns the storage engine status that the pod's node reports. */
   storageOf: (pod: Pod) => NodeLoad["storage"] = () => undefined;
-  /** What the downward API gives a pod as `spec.nodeName`. */
+  /** Returns the machine name that the downward API would give the pod as `spec.nodeName`. */
   machineOf: (pod: string) => string | undefined = () => undefined;
-  /** Its managers wait for nodes longer than real ones do: nobody is late on a busy machine. */
+  /** Whether managers use much longer timeouts, so that a busy host does not make a node look dead. */
   isPatient = false;
   /** Whether a pod starts only once its claim is bound, as on a real kubelet. */
   awaitsVolumes = false;
-  /** While this is true, no copy to a new replica ends. */
+  /** While this is true, copies to new replicas do not finish. */
   holdsCopies = false;
-  /** While this is false, no leader steps down. */
+  /** While this is false, leaders ignore the manager's requests to hand over their slots. */
   handsOver = true;
-  /** What went wrong last, for a test that waits in vain. */
+  /** The last error of the polling loop. It is added to the error message of a test that times out. */
   fault: unknown;
 
   constructor(api: KubeApi, namespace: string) {
@@ -141,9 +149,9 @@ export class FakeKubelet {
     this.#held.delete(pod);
   }
 
-  /** Shows a held pod as running and not ready. The scheduler would otherwise keep calling it unschedulable. */
+  /** Marks a pod that `hold` keeps unready as Running. The scheduler would otherwise keep reporting it as unschedulable. */
   async markStarting(name: string): Promise<void> {
-    // The scheduler writes its verdict even if the pod was bound meanwhile.
+    // Wait for the scheduler's PodScheduled condition first. The scheduler writes it even if the pod was bound in the meantime.
     const isJudged = async () =>
       (await this.#api.get<Pod>(this.#path("pods", name))).status?.conditions?.some(
         ({ type }) => type === "PodScheduled",
@@ -159,27 +167,27 @@ export class FakeKubelet {
     await this.#mark(await this.#api.get<Pod>(this.#path("pods", name)), false);
   }
 
-  /** What was on the volume of a pod's claim is gone, for its next start. */
+  /** Simulates the loss of a pod's volume: at its next start, the node registers with a new id. */
   loseVolume(pod: string): void {
     for (const [volume, { name }] of this.#identities) if (name === pod) this.#identities.delete(volume);
   }
 
-  /** The manager of a cluster, once its pods run. */
+  /** Returns a cluster's manager, or undefined if it is not running. */
   manager(cluster: string): Manager | undefined {
     return this.#managers.get(cluster)?.manager;
   }
 
-  /** What each running node knows of its cluster, by pod. */
+  /** Returns the topology that each running node knows, by pod name. */
   topologies(): ReadonlyMap<string, Topology | undefined> {
     return new Map([...this.#nodes].map(([pod, { node }]) => [pod, node.agent.current()]));
   }
 
-  /** The agent of a running node, through which a test can relay what a client of that node would ask. */
+  /** Returns the manager agent of a running node. A test can use it to send the manager requests in that node's name. */
   agent(pod: string): RunningNode["agent"] | undefined {
     return this.#nodes.get(pod)?.node.agent;
   }
 
-  /** A client of a cluster's manager, as a person's tools would be. */
+  /** Creates a client for a cluster's manager, like the one that the command line tools use. */
   connect(cluster: string, secret: string): ManagerClient {
     const managers = [this.#managers.get(cluster)?.manager.url ?? ""];
     return new ManagerClient({ managers, secret: secret.trim(), caller: "test" }, clock);
@@ -200,7 +208,10 @@ export class FakeKubelet {
     return `/api/v1/namespaces/${this.#namespace}/${kind}${name === "" ? "" : `/${name}`}`;
   }
 
-  /** The lines that the Secret has now; those from before where it is not there, as in a file that is mounted. */
+  /**
+   * Returns the current lines of the cluster secret.
+   * If the Secret is missing, the previous lines remain, as in a mounted file.
+   */
   #readSecrets(cluster: string): string[] {
     const kept = this.#secrets.get(cluster) ?? [];
     const { data } = this.#secretObjects.objects.get(`${cluster}-secret`) ?? {};
@@ -256,11 +267,11 @@ export class FakeKubelet {
       this.#managers.delete(cluster);
       await manager.stop();
     }
-    // Kept for its port: nodes find the next pod's manager where the last one was.
+    // The stopped EtcdManager stays in the map, so that the next pod's manager reuses its port and the nodes can reconnect.
     for (const [cluster, onEtcd] of this.#onEtcd) if (podsOf(cluster).length === 0) await onEtcd.stop();
   }
 
-  /** Reports the manager pod's state if it has changed. */
+  /** Runs the manager of a cluster with an external etcd, and updates the pod's status if the manager's state has changed. */
   async #keepOnEtcd(pod: Pod & ManagerPod, cluster: string): Promise<void> {
     const onEtcd = this.#onEtcd.get(cluster) ?? new EtcdManager(this.#api, this.#play, this.#waits);
     this.#onEtcd.set(cluster, onEtcd);
@@ -273,7 +284,10 @@ export class FakeKubelet {
     this.#reported.set(pod.metadata.uid, reported);
   }
 
-  /** Whether it runs: not before its cluster's metadata have a volume. */
+  /**
+   * Starts the cluster's manager if necessary, and returns whether it runs.
+   * It cannot start before etcd's PVC and the cluster secret exist.
+   */
   async #runManager(pod: Pod, cluster: string): Promise<boolean> {
     if (this.#managers.has(cluster)) return true;
     const volume = await this.#etcdVolume(cluster);
@@ -285,7 +299,7 @@ export class FakeKubelet {
     const store = this.#stores.get(volume) ?? (await this.#play.embedded());
     this.#stores.set(volume, store);
     const { manager } = await this.#play.manager(store, {
-      // Another worker could be given an ephemeral port while the manager is down.
+      // Port 0 is avoided, because another test worker could be assigned that ephemeral port while the manager is down.
       port: this.#ports.get(cluster) ?? (await freePort()),
       prefix: `/pika/${this.#namespace}/${cluster}`,
       secrets,
@@ -302,15 +316,16 @@ export class FakeKubelet {
     return this.isPatient ? PATIENCE : HASTE;
   }
 
-  /** Where its metadata are. */
+  /** Returns the UID of the first etcd member's PVC, which identifies the cluster's metadata store. */
   async #etcdVolume(cluster: string): Promise<string | undefined> {
     const claims = await this.#api.list<KubeObject>(this.#path("persistentvolumeclaims"));
     return claims.find(({ metadata }) => metadata.name === `data-${cluster}-etcd-0`)?.metadata.uid;
   }
 
   /**
-   * Whether it is ready: as with a real node, not before this process has registered. Until then the manager reports the
-   * previous process as ready, and the operator would restart the next pod too early.
+   * Starts the pod's node if necessary, and returns whether it is ready.
+   * Like a real node, it is ready only after it has registered.
+   * Until then the manager still reports the previous process as ready, so the operator would restart the next pod too early.
    */
   async #runNode(pod: Pod, cluster: string): Promise<boolean> {
     const running = this.#managers.get(cluster);
@@ -351,7 +366,7 @@ export class FakeKubelet {
     await this.#api.patch(this.#path("pods", name), { metadata: { uid, finalizers: null } });
   }
 
-  /** Refused where another pod has the name by now. */
+  /** Sets a pod's status to Running, with the given readiness. The UID in the patch makes it fail if the pod was recreated. */
   async #mark({ metadata: { name, uid } }: Pod, isReady: boolean, containers?: readonly object[]): Promise<void> {
     if (isReady) await this.#api.patch(this.#path("pods", name), { metadata: { uid, finalizers: [FINALIZER] } });
     const now = new Date().toISOString().slice(0, 19);
@@ -368,7 +383,10 @@ function setOf({ metadata }: Pod): string {
   return metadata.ownerReferences?.[0]?.uid ?? "";
 }
 
-/** A call that fails is made again at the next poll. */
+/**
+ * Tells the manager that the node has stepped down from all slots that it must hand over.
+ * The next poll retries a failed call.
+ */
 function stepDown({ agent, nodeId }: RunningNode): void {
   const slots = [...(agent.current()?.assignments ?? [])].flatMap(([table, assignments]) =>
     assignments.flatMap(({ successor, replicas, leader, term }, slot) =>

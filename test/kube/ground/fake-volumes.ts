@@ -1,7 +1,7 @@
 /**
- * Volumes on a control plane without nodes, for claims of a StorageClass whose volumes may grow, and of classes of a test's
- * own whose names begin as that one's: each is given a PersistentVolume, which Kubernetes' own controller binds, and grows as its claim asks. A volume whose claim is gone is
- * removed. Claims of other classes stay Pending.
+ * A fake volume provisioner for a control plane without nodes. It serves the PVCs whose StorageClass name starts with `growing`,
+ * and all other PVCs stay Pending. Each PVC gets a PersistentVolume, which Kubernetes' own controller binds. The volume is
+ * expanded when the PVC requests more, and deleted when the PVC is gone.
  */
 
 import { delay, SystemClock } from "../../../node/base/clock.ts";
@@ -28,11 +28,11 @@ export class FakeVolumes {
   readonly #namespace: string;
   readonly #claimsPath: string;
   readonly #claims: WatchedList<Claim>;
-  /** Names of the volumes that it made, by the UID of their claim. */
+  /** The names of the PersistentVolumes that were created here, by the UID of their PVC. */
   readonly #made = new Map<string, string>();
   #isStopping = false;
   #working: Promise<void> = Promise.resolve();
-  /** What went wrong last, for a test that waits in vain. */
+  /** The last error of the polling loop, for debugging a test that times out. */
   fault: unknown;
 
   constructor(api: KubeApi, namespace: string) {

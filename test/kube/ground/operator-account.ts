@@ -1,6 +1,7 @@
 /**
- * A service account with the rights that the chart gives for some values, or fewer: for operators that are not
- * administrators. Watches of the API server outlive the rights that they were opened with, so they can be cut.
+ * A service account for running the operator without administrator permissions.
+ * It has the RBAC rules that the chart renders for the given values, optionally without some resources.
+ * An open watch survives the revocation of its permission, so `cutWatches` can close the operator's watches.
  */
 
 import type { ApiEndpoint, Credentials } from "../../../operator/kube/credentials.ts";
@@ -17,18 +18,18 @@ interface Rule {
 }
 
 export interface Rights {
-  /** Of the chart, by their paths. */
+  /** The chart's values, keyed by dotted path, such as `rbac.secrets`. */
   readonly values?: Readonly<Record<string, unknown>>;
-  /** Resources of which it gets no right. */
+  /** The resources to remove from the rendered RBAC rules. */
   readonly without?: readonly string[];
 }
 
 export interface AccountOptions extends Rights {
-  /** Where the account and the operator's Lease are; absent: in the namespace that it watches. */
+  /** The namespace of the service account and the operator's Lease. The default is the watched namespace. */
   readonly home?: OperatorPlace;
 }
 
-/** Its own name in Events and messages: `system:serviceaccount:<namespace>:operator`. */
+/** The service account's name. Events and error messages show it as `system:serviceaccount:<namespace>:operator`. */
 const ACCOUNT = "operator";
 const RBAC = "rbac.authorization.k8s.io/v1";
 
@@ -36,7 +37,7 @@ export class OperatorAccount {
   readonly credentials: Credentials;
   readonly #place: OperatorPlace;
   readonly #home: OperatorPlace;
-  /** Of what belongs to no namespace. */
+  /** The API paths of the ClusterRoles and ClusterRoleBindings that `grant` has created. */
   readonly #paths = new Set<string>();
   readonly #streams = new Set<ApiStream>();
 
@@ -66,7 +67,7 @@ export class OperatorAccount {
     return account;
   }
 
-  /** Gives it these rights and no others. */
+  /** Renders the chart's roles and bindings with these settings, and applies them in place of the previous ones. */
   async grant({ values: given = {}, without = [] }: Rights = {}): Promise<void> {
     const { namespace, api } = this.#place;
     const home = this.#home.namespace;
@@ -96,7 +97,7 @@ export class OperatorAccount {
     }
   }
 
-  /** Revokes all its rights in the namespace that it watches, and waits until the API server knows. */
+  /** Deletes all Roles and RoleBindings in the watched namespace, and waits until the API server refuses the account. */
   async strip(): Promise<void> {
     const { api } = this.#place;
     for (const plural of ["rolebindings", "roles"]) {
@@ -107,7 +108,10 @@ export class OperatorAccount {
     await this.untilRefused("pika.io", "pikatables");
   }
 
-  /** Waits until it may not list the resource. The API server authorizes from a cache, which follows the roles later. */
+  /**
+   * Waits until the account may no longer list the resource.
+   * The API server authorizes from a cache, which lags behind role changes.
+   */
   async untilRefused(group: string, resource: string): Promise<void> {
     const { namespace, api } = this.#place;
     const user = `system:serviceaccount:${this.#home.namespace}:${ACCOUNT}`;
@@ -121,13 +125,13 @@ export class OperatorAccount {
     await waitFor(isRefused, { what: "the API server to refuse the operator" });
   }
 
-  /** Deletes what does not go with its namespaces. */
+  /** Deletes the account's ClusterRoles and ClusterRoleBindings, which would outlive the test's namespaces. */
   async revoke(): Promise<void> {
     for (const path of this.#paths) await this.#place.api.delete(path);
     this.#paths.clear();
   }
 
-  /** For the operator's `wrapTransport`: its watches can be cut. */
+  /** Pass this as the operator's `wrapTransport`. It tracks the open watches for `cutWatches`. */
   readonly wrapTransport = (transport: Transport): Transport => ({
     send: (request) => transport.send(request),
     open: async (request) => {
@@ -138,7 +142,7 @@ export class OperatorAccount {
     close: () => transport.close(),
   });
 
-  /** Ends the watches that are open: who watches again needs the right to it. */
+  /** Closes the operator's open watches. The API server checks the permissions again when the operator reopens them. */
   cutWatches(): void {
     for (const stream of this.#streams) stream.close();
     this.#streams.clear();

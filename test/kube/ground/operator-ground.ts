@@ -1,17 +1,18 @@
 /**
- * The operator on a real API server without nodes, for tests of controllers. How to use it:
+ * The harness for controller tests, which runs the operator against a real API server without nodes. Usage:
  *
- *   const ground = await OperatorGround.open();       in beforeAll (60 s); `close()` in afterAll
- *   const place = await ground.place();               a namespace with a fake kubelet, for one test
- *   const operator = await place.operator();          a PikaOperator in this process; several may run at once
- *   await place.apply(quickstart());                  manifests, as kubectl apply --server-side would
- *   await place.ready("pikaclusters", "demo");        waits for Ready=True of the present generation
- *   place.kubelet.hold("demo-nodes-1");               a pod that never gets ready
- *   await place.list("apps/v1", "statefulsets");      what is there
- *   operator.writes()                                 writes that it sent, by verb and resource
- *   await ground.place({ hasVolumes: true })          claims of the class `growing` are bound, and grow
- * `ground.end()` in afterEach stops operators and kubelets and deletes the pods. It throws where a status that any of
- * the operators sent was not as kstatus reads them (status-judge.ts).
+ *   const ground = await OperatorGround.open();       in beforeAll, with a 60 s timeout; call `close()` in afterAll
+ *   const place = await ground.place();               creates a namespace with a fake kubelet, for one test
+ *   const operator = await place.operator();          starts a PikaOperator in this process; several may run at once
+ *   await place.apply(readSpreadQuickstart());        applies manifests, like kubectl apply --server-side
+ *   await place.ready("pikaclusters", "demo");        waits for Ready=True at the current generation
+ *   place.kubelet.hold("demo-nodes-1");               keeps a pod from becoming ready
+ *   await place.list("apps/v1", "statefulsets");      lists objects in the namespace
+ *   operator.writes();                                returns the verb and path of each write that the operator sent
+ *   await ground.place({ hasVolumes: true });         also binds and expands PVCs of the StorageClass `growing`
+ *
+ * Call `ground.end()` in afterEach to stop the operators and kubelets and delete the pods.
+ * It throws if an operator wrote a status that breaks the conventions of kstatus (status-judge.ts).
  */
 
 import { randomBytes } from "node:crypto";
@@ -42,8 +43,9 @@ import { StatusJudge } from "./status-judge.ts";
 const clock = new SystemClock();
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 /**
- * A cluster of three nodes is ready in about 4 s. But a pod without a kubelet goes at once: where its successor of the same
- * name comes before Kubernetes' disruption controller syncs, that counts the old one as leaving for two minutes more.
+ * The timeout for a condition. A cluster of three nodes is usually ready in about 4 s, but an eviction can add two minutes. A pod
+ * without a kubelet is deleted at once. If its replacement appears before the disruption controller syncs, that controller counts
+ * the pod as disrupted for two more minutes.
  */
 const READY_MS = 150_000;
 
@@ -76,13 +78,16 @@ export interface Custom extends KubeObject {
   };
 }
 
-/** The documents of an example. */
+/** Parses a YAML file from examples/ into its manifests. */
 export function readExample(file: string): Manifest[] {
   const text = readFileSync(join(import.meta.dirname, "../../../examples", file), "utf8");
   return parseAllDocuments(text).map((document) => document.toJS() as Manifest);
 }
 
-/** Its two tables are even from the start, so no replica moves while a test counts writes. */
+/**
+ * Returns the quickstart's manifests with leaders on all nodes.
+ * Both tables start balanced, so no replica moves while a test counts writes.
+ */
 export function readSpreadQuickstart(): Manifest[] {
   return parseAllDocuments(spreadQuickstart()).map((document) => document.toJS() as Manifest);
 }
@@ -94,20 +99,23 @@ export function conditionOf(object: Custom, type: string): Condition | undefined
 export interface OperatorWraps {
   readonly wrapTransport?: (transport: Transport) => Transport;
   readonly wrapManager?: (port: ManagerPort) => ManagerPort;
-  /** Where its Lease is; absent: in the namespace that it watches. */
+  /** The namespace of the operator's Lease. The default is the watched namespace. */
   readonly leaseNamespace?: string;
-  /** Absent: the system's. */
+  /** The operator's clock. The default is the system clock. */
   readonly clock?: Clock;
-  /** Of another release than 0.1.0, as after an upgrade. */
+  /** The operator's version and default images. The default version is 0.1.0. */
   readonly release?: { readonly programVersion: string; readonly image: string; readonly etcdImage: string };
 }
 
 export interface RunningOperator {
   readonly operator: PikaOperator;
   readonly metrics: Metrics;
-  /** What it sent that changes something, `apply /apis/apps/v1/…`, in order; its Lease left out. */
+  /**
+   * Returns the operator's writes in order, each as verb and path, such as `apply /apis/apps/v1/…`.
+   * Lease writes and dry runs are omitted.
+   */
   readonly writes: () => readonly string[];
-  /** How often it asked a manager for the status: each is a poll of a whole cluster. */
+  /** Returns how often the operator has requested a manager's status, which it does once in each poll of a cluster. */
   readonly polls: () => number;
   stop(): Promise<void>;
 }
@@ -122,7 +130,10 @@ export class OperatorGround {
     this.api = new KubeApi(cluster.kubeconfig);
   }
 
-  /** @param cluster absent: the shared one. */
+  /**
+   * Installs the CRDs and waits until they are served.
+   * @param cluster the control plane to use. The default is the shared one.
+   */
   static async open(cluster?: SharedCluster): Promise<OperatorGround> {
     const ground = new OperatorGround(cluster ?? (await shareControlPlane()));
     for (const definition of customResourceDefinitions()) {
@@ -137,8 +148,10 @@ export class OperatorGround {
   }
 
   /**
-   * @param options.hasVolumes binds claims of the class `growing` (fake-volumes.ts); others stay Pending;
-   * @param options.isPatient has managers that wait for nodes as long as real ones, and longer than for tests that end nodes.
+   * Creates a namespace with a fake kubelet.
+   * @param options.hasVolumes binds PVCs of the StorageClass `growing` (fake-volumes.ts). All other PVCs stay Pending.
+   * @param options.isPatient gives managers much longer timeouts.
+   * Use it in tests that do not wait for a node to be declared dead.
    */
   async place(options: { readonly hasVolumes?: boolean; readonly isPatient?: boolean } = {}): Promise<OperatorPlace> {
     const namespace = `operator-${randomBytes(4).toString("hex")}`;
@@ -151,7 +164,10 @@ export class OperatorGround {
     return place;
   }
 
-  /** @throws where an operator sent a status that it should not have. */
+  /**
+   * Cleans up the namespaces of the finished test.
+   * @throws Error if an operator wrote a status that breaks the conventions of kstatus.
+   */
   async end(): Promise<void> {
     const faults: string[] = [];
     for (const place of this.#places.splice(0)) {
@@ -171,7 +187,10 @@ export class OperatorGround {
   }
 }
 
-/** Asks the manager that the kubelet runs now, wherever it listens; calls `onPoll` when the status is asked for. */
+/**
+ * A client of the fake kubelet's current manager, which reconnects if the manager's URL changes.
+ * Calls `onPoll` for each status request.
+ */
 class FollowingClient implements ManagerPort {
   readonly #findUrl: () => string;
   readonly #secret: string;
@@ -218,12 +237,12 @@ class FollowingClient implements ManagerPort {
   close = () => this.#client?.close();
 }
 
-/** One namespace. */
+/** A test's namespace, with its fake kubelet and its operators. */
 export class OperatorPlace {
   readonly api: KubeApi;
   readonly namespace: string;
   readonly kubelet: FakeKubelet;
-  /** Of all statuses that its operators send. */
+  /** Checks every status that the namespace's operators write. */
   readonly judge = new StatusJudge();
   readonly #kubeconfig: string;
   readonly #operators: RunningOperator[] = [];
@@ -243,9 +262,9 @@ export class OperatorPlace {
   }
 
   /**
-   * Started.
-   * @param over what is put between it and the API server, or the managers; @param over.credentials of another account
-   * than the administrator's; @param over.clock of its own.
+   * Starts an operator that watches this namespace.
+   * @param over wrappers for its connections to the API server and the managers, and other overrides.
+   * @param over.credentials the account that it uses. The default is the administrator.
    */
   async operator(
     over: OperatorWraps & { readonly credentials?: Credentials; readonly clock?: Clock } = {},
@@ -297,7 +316,7 @@ export class OperatorPlace {
     return new KubeconfigCredentials({ file: this.#kubeconfig, context: "" });
   }
 
-  /** The manager that the kubelet runs for the cluster in these URLs. */
+  /** Connects to the fake kubelet's manager for a cluster. The cluster's name is taken from the first in-cluster URL. */
   #connect(urls: readonly string[], secret: string, onPoll: () => void): ManagerPort {
     const cluster = /^https:\/\/(.*)-manager-0\./.exec(urls[0] ?? "")?.[1] ?? "";
     return new FollowingClient(() => this.kubelet.manager(cluster)?.url ?? "http://127.0.0.1:1", secret, onPoll);
@@ -318,17 +337,17 @@ export class OperatorPlace {
     return this.api.list<T>(this.path(apiVersion, plural));
   }
 
-  /** One of our resources. */
+  /** Reads a PikaCluster, PikaTable or PikaBackup. */
   custom(plural: Plural, name: string): Promise<Custom> {
     return this.api.get<Custom>(this.path("pika.io/v1alpha1", plural, name));
   }
 
-  /** Merges into the object. */
+  /** Applies a JSON merge patch to a custom resource. */
   async edit(plural: Plural, name: string, change: unknown): Promise<void> {
     await this.api.patch(this.path("pika.io/v1alpha1", plural, name), change);
   }
 
-  /** Waits until a condition of the present generation has the status, and gives the object. */
+  /** Waits until the object's status is for its current generation and has the wanted condition. Returns the object. */
   async until(
     plural: Plural,
     name: string,
@@ -356,21 +375,21 @@ export class OperatorPlace {
     return this.until(plural, name, { type: "Ready", status: "True" });
   }
 
-  /** Ends all of it; may be called again. */
+  /** Stops the operators and the fakes, and deletes the namespace's workloads. Safe to call twice. */
   async end(): Promise<void> {
     if (this.#isEnded) return;
     this.#isEnded = true;
     for (const { operator } of this.#operators.splice(0)) await operator.stop();
-    // First, else their controller makes pods again.
+    // Delete the StatefulSets first, or their controller would recreate the pods.
     await this.api.delete(this.path("apps/v1", "statefulsets")).catch(() => undefined);
     await this.kubelet.stop();
     await this.#volumes?.stop();
-    // Claims have a finalizer. If they are gone when Kubernetes begins to empty the namespace, one pass is enough.
+    // PVCs have a finalizer. Deleting them beforehand lets Kubernetes empty the namespace in a single pass.
     await this.api.delete(this.path("v1", "persistentvolumeclaims")).catch(() => undefined);
-    // A test may have deleted the tables, or their definition.
+    // Errors are ignored, because a test may have deleted the PikaTables or their CRD.
     await this.#releaseTables().catch(() => undefined);
-    // Emptying a namespace takes more than a hundred requests, and a control plane of ours ends soon with all in it.
-    // Only its addresses for Services would run out.
+    // Deleting a namespace takes over a hundred requests, so that is done only on the cluster in KUBECONFIG.
+    // The tests' own control plane is short-lived. There, only the Services are deleted, so that their IP range does not run out.
     const rest = process.env.KUBECONFIG ? `/api/v1/namespaces/${this.namespace}` : this.path("v1", "services");
     await this.api.delete(rest).catch((error: unknown) => {
       if (!/: (404|409) /.test(String(error))) throw error;
@@ -378,8 +397,8 @@ export class OperatorPlace {
   }
 
   /**
-   * Removes the finalizers that the stopped operators left. With one of them the namespace would never go, and Kubernetes
-   * would go through all its kinds of objects again and again for as long as the control plane runs.
+   * Removes the finalizers that the stopped operators left on PikaTables. A leftover finalizer would block the deletion of the
+   * namespace, and Kubernetes would keep rescanning all resource kinds in it.
    */
   async #releaseTables(): Promise<void> {
     for (const { metadata } of await this.list("pika.io/v1alpha1", "pikatables")) {

@@ -1,13 +1,19 @@
-/** Waits for operators to become idle. The result of one controller's poll may still trigger the other controller. */
+/**
+ * Waits for operators to become idle.
+ * One quiet poll is not enough, because one controller's poll may trigger the other controller.
+ */
 
 import { waitFor } from "../../support/wait-for.ts";
 import type { RunningOperator } from "./operator-ground.ts";
 
-/** Looks for each operator in a row in which nothing may be written. */
+/** The number of consecutive polls without a write, for each operator, after which the operators count as idle. */
 const QUIET_POLLS = 3;
 const WAIT_MS = 60_000;
 
-/** Waits until a few polls in a row bring no write. @throws Error with the last writes where that never comes. */
+/**
+ * Waits until the operators have polled their managers several times in a row without any write to the API server.
+ * @throws Error on a timeout, with the latest writes.
+ */
 export async function untilRest(...operators: readonly RunningOperator[]): Promise<void> {
   const polls = () => operators.reduce((sum, operator) => sum + operator.polls(), 0);
   let last: readonly string[] = [];

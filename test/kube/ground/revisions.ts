@@ -1,4 +1,4 @@
-/** Waits for the state in which the standard alert KubeStatefulSetUpdateNotRolledOut is silent. */
+/** Waits for StatefulSets to reach the state in which the standard alert KubeStatefulSetUpdateNotRolledOut does not fire. */
 
 import { expect } from "vitest";
 import type { StatefulSet } from "../../../operator/controllers/core/cluster-observation.ts";

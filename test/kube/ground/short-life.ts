@@ -1,6 +1,6 @@
 /**
- * The life of an operator that ends with its first write, to the API server or to a manager: right before it, or once it
- * was answered. From then on nothing that it asks reaches anybody, but for its Lease.
+ * Simulates an operator that crashes at its first write to the API server or to a manager.
+ * The crash happens either just before the write or just after it. All later calls fail, except for Lease requests and watches.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -9,7 +9,7 @@ import type { Transport } from "../../../operator/kube/transport.ts";
 import { isDryRun } from "../control-plane/dry-run.ts";
 
 const READS: ReadonlySet<string> = new Set(["get", "list", "watch"]);
-/** Calls to a manager that change something. */
+/** The manager calls that count as writes. */
 const CHANGES: ReadonlySet<string> = new Set(["putCluster", "putTable", "deleteTable", "drain", "retire"]);
 
 export class ShortLife {
@@ -17,12 +17,15 @@ export class ShortLife {
   #hasWritten = false;
   #isOver = false;
 
-  /** @param diesBefore its write is never made. */
+  /** @param diesBefore whether the operator crashes before its first write is sent, instead of after it. */
   constructor(diesBefore: boolean) {
     this.#diesBefore = diesBefore;
   }
 
-  /** Its write was answered, or not made: it may be stopped, which takes back what is under way. */
+  /**
+   * Whether the first write has finished or was suppressed.
+   * Stop the operator only then, because stopping aborts requests in flight.
+   */
   get isOver(): boolean {
     return this.#isOver;
   }

@@ -1,7 +1,10 @@
 /**
- * Judges every status of a PikaCluster, PikaTable or PikaBackup that operators send, as kstatus reads it: `observedGeneration` is there,
- * of the whole and of what is read; Ready with exactly one of Reconciling and Stalled where it is not True, and with neither
- * where it is; the first status of an object (by UID) is not Ready yet. It remembers what was wrong; nothing is held back.
+ * Checks that every status that an operator writes to a PikaCluster, PikaTable or PikaBackup follows the conventions of kstatus:
+ * - The status has `observedGeneration`, and so do its Ready, Reconciling and Stalled conditions.
+ * - If Ready is True, neither Reconciling nor Stalled is present. Otherwise, exactly one of them is.
+ * - The first status of an object, identified by its UID, does not have Ready=True.
+ *
+ * Violations are only recorded. The writes still reach the API server.
  */
 
 import { statusOf } from "../../../operator/kube/api-error.ts";
@@ -23,7 +26,10 @@ interface Written {
   };
 }
 
-/** What is wrong with a status. @param isFirst nobody wrote one to this object before. */
+/**
+ * Returns the kstatus conventions that a status violates.
+ * @param isFirst whether this is the first status written to the object.
+ */
 export function findStatusFaults(status: Written["status"], isFirst: boolean): readonly string[] {
   const conditions = (status?.conditions ?? []).filter(({ type }) => READ_BY_OTHERS.includes(type));
   const find = (type: string) => conditions.find((condition) => condition.type === type);
@@ -39,7 +45,8 @@ export function findStatusFaults(status: Written["status"], isFirst: boolean): r
   blame(abnormal.length === 2, "Reconciling and Stalled are both there");
   blame(ready?.status === "True" && abnormal.length > 0, `Ready is True beside ${abnormal[0]?.type}`);
   blame(ready?.status !== "True" && abnormal.length === 0, `Ready is ${ready?.status}, and nothing says what comes`);
-  // What the spec alone makes impossible is known to have failed at once; all else is not known yet.
+  // A first status has Ready=False with Stalled if the spec alone rules out success.
+  // Otherwise it has Ready=Unknown with Reconciling.
   const isBegun = stalled ? ready?.status === "False" : ready?.status === "Unknown" && reconciling !== undefined;
   blame(isFirst && !isBegun, `the first status has Ready=${ready?.status} (${ready?.reason})`);
   return faults;
@@ -50,12 +57,12 @@ export class StatusJudge {
   readonly #faults: string[] = [];
   #count = 0;
 
-  /** How many statuses were judged. */
+  /** The number of statuses checked so far. */
   get count(): number {
     return this.#count;
   }
 
-  /** What was wrong since the last call. */
+  /** Returns the violations that were found since the last call. */
   takeFaults(): readonly string[] {
     return this.#faults.splice(0);
   }
@@ -83,7 +90,7 @@ export class StatusJudge {
       if (uid !== undefined) this.#reported.add(uid);
       return reply;
     } catch (error) {
-      // Without an answer it may have been written.
+      // A write that got no HTTP response may still have been applied.
       if (uid !== undefined && statusOf(error) === undefined) this.#reported.add(uid);
       throw error;
     }

@@ -1,4 +1,4 @@
-/** The Dockerfile and the image that the test cluster imports without a builder are the same image. */
+/** Checks that the Dockerfile describes the same image as the one that the test cluster assembles from layout.ts. */
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ interface Instruction {
   readonly text: string;
 }
 
-/** The instructions of a Dockerfile in order, comments left out, continued lines joined. */
+/** Parses a Dockerfile into its instructions. Comments are dropped, and continuation lines are joined. */
 function readInstructions(text: string): readonly Instruction[] {
   return text
     .replaceAll(/^\s*#.*\n/gm, "")

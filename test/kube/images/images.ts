@@ -1,6 +1,6 @@
 /**
- * Images without a registry or a builder: a root file system put together from this machine's files, written as the
- * docker-archive that `ctr images import` reads. The same files give the same archive.
+ * Builds container images without a registry or an image builder. The root file system is assembled from the host's files, and
+ * written as a docker-archive for `ctr images import`. The same files always produce the same layer.
  */
 
 import { execFileSync } from "node:child_process";
@@ -21,9 +21,9 @@ import { programPath } from "../tool-cache.ts";
 import { IMAGES, PROGRAM_LAYOUT, USER } from "./layout.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
-/** What the C library opens by itself to look names up. */
+/** The libraries that glibc loads at run time for name resolution. `ldd` does not list them. */
 const NAME_SERVICES = ["libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2"];
-/** Some packages bring binaries for every platform. The image keeps only its own. */
+/** Matches the prebuilt binaries that npm packages ship for other platforms. The image omits them. */
 const FOREIGN_PREBUILD = new RegExp(`/prebuilds/(?!linux-${process.arch}(/|$))`);
 
 interface Image {
@@ -31,7 +31,7 @@ interface Image {
   readonly entrypoint: readonly string[];
   readonly environment?: readonly string[];
   readonly user?: number;
-  /** Puts the files below the folder. */
+  /** Copies the image's files into the folder `root`. */
   readonly fill: (root: string) => void;
 }
 
@@ -67,19 +67,19 @@ const images: Readonly<Record<keyof typeof IMAGES, Image>> = {
     environment: ["PATH=/usr/local/bin"],
     user: USER,
     fill: (root) => {
-      // Linked statically: it needs no library.
+      // etcd is statically linked, so no libraries are copied.
       put(root, programPath("etcd"), "/usr/local/bin/etcd");
       putAccounts(root);
     },
   },
 };
 
-/** Puts the files of an image below a folder that has `etc`. */
+/** Copies an image's files into the folder `root`, which must already contain `etc`. */
 export function fillRoot(key: keyof typeof IMAGES, root: string): void {
   images[key].fill(root);
 }
 
-/** Writes the archive of an image; gives its path. */
+/** Writes an image's archive into the folder, and returns the archive's path. */
 export function buildImage(key: keyof typeof IMAGES, folder: string): string {
   const image = images[key];
   const work = join(folder, `image-${key}`);
@@ -109,7 +109,7 @@ export function buildImage(key: keyof typeof IMAGES, folder: string): string {
   return archive;
 }
 
-/** A program and the libraries that it is linked with, where it looks for them. */
+/** Copies a program to `target` in the image. Its shared libraries are copied to the same paths as on the host. */
 function putProgram(root: string, program: string, target: string): void {
   put(root, realpathSync(program), target);
   const linked = execFileSync("ldd", [program], { encoding: "utf8" });
@@ -133,7 +133,7 @@ function putAccounts(root: string): void {
   writeFileSync(join(root, "etc/nsswitch.conf"), "hosts: files dns\n");
 }
 
-/** The folders below node_modules that the program needs, Node's own package excepted, as paths from the root. */
+/** Returns the folders of the production dependencies, relative to the repository root. Node's own package is omitted. */
 function productionPackages(): string[] {
   const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
     readonly packages: Readonly<Record<string, { readonly dev?: boolean; readonly devOptional?: boolean }>>;
@@ -142,7 +142,7 @@ function productionPackages(): string[] {
     Object.entries(packages)
       .filter(([path, { dev, devOptional }]) => path !== "" && !dev && !devOptional && existsSync(join(ROOT, path)))
       .map(([path]) => relative("", path))
-      // Types are nothing to a program that runs.
+      // The image has its own copy of the Node binary, and type declarations are not needed at run time.
       .filter((path) => !/^node_modules\/(node-bin-|@types\/)/.test(path))
       .filter((path) => path.lastIndexOf("node_modules/") === 0)
   );

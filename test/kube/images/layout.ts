@@ -1,9 +1,9 @@
 /**
- * What is in the product's image and where: the one place that says it. The test cluster's image is made from it
- * without a registry, the Dockerfile gives the same, and dockerfile.test.ts compares both.
+ * The layout of the product's image. The test cluster builds its image from these constants.
+ * The Dockerfile must produce the same layout, which dockerfile.test.ts checks.
  */
 
-/** Nobody in particular: the image runs as a user that is not root, and over a read-only root. */
+/** The non-root user and group id that the image runs as. */
 export const USER = 65532;
 
 const MAIN = "/app/bin/pika-start.js";
@@ -20,14 +20,14 @@ const ENTRYPOINT = [
 const [NODE, FLAG] = ENTRYPOINT;
 
 export const PROGRAM_LAYOUT = {
-  /** Node 26, alone. */
+  /** The path of the Node 26 binary. The rest of Node's distribution is not in the image. */
   node: NODE,
-  /** For `kubectl exec … -- pika …`: starts the program as the entrypoint does, without a shell. */
+  /** The script behind `kubectl exec … -- pika …`. It starts the same main file as the entrypoint, and needs no shell. */
   launcher: { path: "/usr/local/bin/pika", text: `#!${NODE} ${FLAG}\nimport("${MAIN}");\n` },
-  /** What `make build` emits (bin/, the page in console/, and package.json), and node_modules without what only tests need. */
+  /** The folder with the output of `make build` (bin/, console/ and package.json) and the production node_modules. */
   program: "/app",
   entrypoint: ENTRYPOINT,
-  /** Why these: bin/pika, and the Dockerfile for the last one. */
+  /** bin/pika explains the MALLOC and UV variables, and the Dockerfile explains PIKA_PROTECTED_MODE. */
   environment: [
     "PATH=/usr/local/bin:/usr/bin:/bin",
     "NODE_ENV=production",

@@ -1,6 +1,6 @@
 /**
- * Backup and restore on a real API server with real managers. Nothing runs in the pods: the tests report to the manager
- * what the archiver and a restore would. `make test-long PART=kube-backup` runs the real ones.
+ * Tests backup and restore on a real API server with real managers. Nothing runs in the pods, so the tests send the manager the
+ * reports that the archiver and a restore Job would send. `make test-long PART=kube-backup` runs the real programs.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -37,7 +37,7 @@ const credentials = (key: string) => ({
   stringData: { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: key },
 });
 
-/** Waits for a pod of the component other than `before`, and gives its name. */
+/** Waits for a pod of the component whose name is not `before`, and returns its name. */
 function nextPod(place: OperatorPlace, component: string, before?: string): Promise<string> {
   const path = `${place.path("v1", "pods")}?labelSelector=app.kubernetes.io/component=${component}`;
   const find = async () =>
@@ -45,7 +45,7 @@ function nextPod(place: OperatorPlace, component: string, before?: string): Prom
   return waitFor(find, { timeoutMs: 60_000, what: `a new pod of the ${component}` });
 }
 
-/** Makes the API server answer 404 for PikaBackups while `isHidden`, as it does without their definition. */
+/** Makes the API server answer 404 for PikaBackups while `isHidden` returns true, as if their CRD were not installed. */
 function hidingBackups(isHidden: () => boolean, transport: Transport): Transport {
   const route = <T extends { readonly path: string; readonly resource: string }>(request: T): T =>
     isHidden() && request.resource === "pikabackups"
@@ -70,7 +70,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
   }, 60_000);
   afterAll(() => ground?.close());
 
-  /** A namespace that enforces restricted pod security. */
+  /** Creates a namespace that enforces the Pod Security level `restricted`. */
   const restrictedPlace = async (): Promise<OperatorPlace> => {
     const place = await ground.place({ isPatient: true });
     const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
@@ -122,7 +122,10 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
         ...more,
       });
     };
-    /** The archiver repeats its report, or the manager would count it as gone. */
+    /**
+     * Repeats the archiver's report until `wait` settles.
+     * Without regular reports, the manager would consider the archiver dead.
+     */
     const whileReporting = async <T>(more: Partial<BackupReport>, wait: Promise<T>): Promise<T> => {
       const timer = setInterval(() => report(more).catch(() => undefined), 200);
       return await wait.finally(() => clearInterval(timer));
@@ -203,7 +206,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     const progress = async () => (await place.custom("pikatables", "orders")).status?.restore;
     await expect.poll(progress, { timeout: 60_000 }).toMatchObject({ phase: "Running", time: TIME, percent: 25 });
 
-    // The restore ends while no operator runs, and its Job is lost.
+    // Let the restore finish while no operator runs, and delete its Job.
     await operator.stop();
     await step("end", { timeMs: Date.parse(TIME), keyCount: 28 });
     await place.api.delete(`${place.path("batch/v1", "jobs", "orders-restore")}?propagationPolicy=Background`);

@@ -1,6 +1,6 @@
 /**
- * The operator on a real API server, given what it cannot do: each is reported with a reason and what to do, changes nothing of
- * what runs, and heals when it is put right.
+ * Tests the operator with invalid input on a real API server. The operator must report each problem with a reason and a remedy,
+ * leave running pods alone, and recover once the input is fixed.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -22,7 +22,7 @@ const table = (name: string, spec: object = {}) =>
   of("PikaTable", name, { clusterRef: { name: "demo" }, slots: 4, ...spec });
 const base64 = (text: string | Buffer): string => Buffer.from(text).toString("base64");
 
-/** What a Secret has under the key `k`, and what is said of it. */
+/** Unusable password Secrets, each with the reason and message that the operator must report. The password's key is `k`. */
 const SECRETS: readonly (readonly [what: string, data: object | undefined, reason: string, words: string])[] = [
   ["no Secret", undefined, "SecretNotFound", "there is no Secret password"],
   ["a Secret without the key", { other: base64("x") }, "SecretNotFound", "has no value for the key k"],
@@ -39,7 +39,7 @@ const CHILD_KINDS = [
   ["policy/v1", "poddisruptionbudgets"],
 ] as const;
 
-/** Options of nodes, and what is said of them. */
+/** Invalid node options, each with a part of the message that the operator must report. */
 const OPTIONS: readonly (readonly [what: string, config: object, words: string])[] = [
   ["an unknown option", { cashBytes: "1Gi" }, "spec.nodes.config.cashBytes"],
   ["a malformed size", { cacheBytes: "lots" }, "spec.nodes.config.cacheBytes"],
@@ -65,7 +65,10 @@ describe.runIf(hasControlPlane())("bad input", () => {
   const putSecret = async (data: object): Promise<void> => {
     await place.api.apply(secretPath(), { apiVersion: "v1", kind: "Secret", metadata: { name: "password" }, data });
   };
-  /** Of the present generation, with the words. */
+  /**
+   * Waits until the object's current generation has the condition, with `words` in its message.
+   * Asserts that the object is not Ready.
+   */
   const says = async (
     kind: "pikaclusters" | "pikatables",
     name: string,
@@ -138,7 +141,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
   test("a new cluster with an unknown option gets no child objects until the option is fixed", async () => {
     await place.apply([of("PikaCluster", "new", { ...small, nodes: { replicas: 1, config: { cashBytes: 1 } } })]);
     await says("pikaclusters", "new", { type: "Stalled", reason: "InvalidSpec", words: "cashBytes" });
-    // Nor when it has its identity already.
+    // A second invalid spec must create no children either, although the cluster already has its id by then.
     await place.edit("pikaclusters", "new", { spec: { nodes: { config: { cashBytes: null, cacheBites: 1 } } } });
     await says("pikaclusters", "new", { type: "Stalled", reason: "InvalidSpec", words: "cacheBites" });
     for (const [apiVersion, plural] of CHILD_KINDS) {
@@ -240,7 +243,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
       spec: { hard: { pods: "0" } },
     };
     await other.api.apply(path, quota);
-    // The quota's controller counts before anything is admitted under it.
+    // Admission enforces a ResourceQuota only after the quota controller has filled in its status.
     const isCounted = async () => (await other.api.get<{ status?: { hard?: object } }>(path)).status?.hard;
     await waitFor(isCounted, { timeoutMs: LONG_MS, what: "the quota" });
     await other.apply([of("PikaCluster", "demo", small)]);

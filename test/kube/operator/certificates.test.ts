@@ -1,4 +1,7 @@
-/** The operator on a real API server: the inner certificates are made, renewed in time, and healed; bad ones are named. */
+/**
+ * Tests on a real API server that the operator issues, renews and repairs the internal TLS certificates,
+ * and reports invalid ones.
+ */
 
 import { X509Certificate } from "node:crypto";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -32,7 +35,7 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
   afterEach(() => ground.end(), 60_000);
   afterAll(() => ground?.close());
 
-  /** The quickstart, ready. */
+  /** Starts the quickstart's cluster, waits until it is Ready, and returns helpers for its certificates. */
   const open = async () => {
     const place = await ground.place();
     const clock = new LateClock();
@@ -53,7 +56,7 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
     const goOn = async (days: number) => {
       clock.aheadMs += days * DAY_MS;
     };
-    /** Waits until every certificate is another one than these. */
+    /** Waits until every role's certificate has a different serial number than in `serials`. */
     const renewed = (serials: readonly string[]) =>
       waitFor(
         async () => {
@@ -90,7 +93,7 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
     await goOn(61);
     await renewed(before);
     expect((await certificate("demo-ca", "ca.crt")).serialNumber).toBe(authority.serialNumber);
-    // No pod is restarted for a new certificate, and the cluster is never reported as not ready.
+    // A renewed certificate must not restart any pod or make the cluster unready.
     const pollsBefore = operator.polls();
     await waitFor(() => operator.polls() >= pollsBefore + 2, { timeoutMs: 60_000, what: "more polls" });
     expect(await sets()).toEqual(hashes);
@@ -152,7 +155,7 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
     await place.operator({ wrapTransport: (transport) => deceived.wrap(transport) });
     await place.apply(readSpreadQuickstart().filter(({ kind }) => kind === "PikaCluster"));
     await place.ready("pikaclusters", "demo");
-    // The finalizer keeps Kubernetes from collecting the children, so the authority's Secret alone is missing.
+    // The finalizer keeps Kubernetes from garbage-collecting the cluster's children, so only the CA's Secret will be missing.
     const path = place.path("pika.io/v1alpha1", "pikaclusters", "demo");
     await place.api.patch(path, { metadata: { finalizers: ["example.com/hold"] } });
     deceived.frozenResource = "pikaclusters";

@@ -1,4 +1,4 @@
-/** The operator on a real API server: a running cluster is changed, suspended, deleted and made again. */
+/** Tests the operator on a real API server while a running cluster is changed, suspended, deleted and recreated. */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
@@ -57,10 +57,13 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     await place.api.get<StatefulSet>(place.path("apps/v1", "statefulsets", name));
   const edit = (spec: object): Promise<void> => place.edit("pikaclusters", "demo", { spec });
   const remove = () => place.api.delete(place.path("pika.io/v1alpha1", "pikaclusters", "demo"));
-  /** Another cluster that is made then is younger than all that this one left. */
+  /**
+   * Waits until all pods are gone, and then for another second.
+   * A cluster created afterwards is strictly newer than all leftover objects.
+   */
   const untilGone = async (): Promise<void> => {
     await waitFor(async () => (await place.list("v1", "pods")).length === 0, { timeoutMs: 45_000 });
-    // Ages are reported in whole seconds.
+    // Kubernetes' creation timestamps have a resolution of one second.
     const made = Date.now();
     await waitFor(() => Date.now() > made + 1100);
   };
@@ -108,10 +111,10 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     const isNew = (pod: Pod): boolean => JSON.stringify(pod.spec).includes('"65Mi"');
     await waitFor(async () => (await podsOf("node")).filter(isNew).length === 1, { timeoutMs: 30_000 });
     const stuck = await place.until("pikaclusters", "demo", { type: "Updating", status: "True" });
-    // Another one less would stop slots: nobody may evict it meanwhile.
+    // Losing a second node would make slots unavailable, so the PodDisruptionBudget must forbid all evictions for now.
     await waitFor(async () => (await mayLose()) === 0, { timeoutMs: 30_000, what: "a budget of none" });
     expect(conditionOf(stuck, "Ready")?.status).toBe("False");
-    // One that is made again meanwhile keeps what it had, once the operator has closed the StatefulSet.
+    // Once the operator has switched the StatefulSet from OnDelete back to RollingUpdate, a recreated pod keeps the old revision.
     await expect.poll(async () => (await replicas("demo-nodes")).spec.updateStrategy.type).toBe("RollingUpdate");
     await place.api.delete(place.path("v1", "pods", "demo-nodes-0"));
     await waitFor(async () => (await podsOf("node")).length === 3);
@@ -139,7 +142,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     expect(selected.map(({ metadata }) => metadata.name).toSorted()).toEqual(
       [0, 1, 2, 3].map((i) => `demo-nodes-${i}`),
     );
-    // Who applies a manifest that leaves the number out leaves it to the autoscaler.
+    // Applying a manifest without `replicas` must keep the count that the autoscaler set.
     const withoutReplicas = { nodes: { config: { idleSeconds: 60 } }, etcd: { managed: { storage: { size: "4Gi" } } } };
     const manifest = {
       apiVersion: "pika.io/v1alpha1",
@@ -201,7 +204,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
 
   test("a recreated cluster adopts its retained volumes only if it has the original number of etcd members", async () => {
     const { status } = await place.custom("pikaclusters", "demo");
-    // Claims stay Pending here, and one that never had a volume would be replaced.
+    // PVCs stay Pending in this test, and the operator would replace one that never had a volume. Give this PVC a volume name.
     await place.api.patch(place.path("v1", "persistentvolumeclaims", "data-demo-etcd-0"), {
       spec: { volumeName: "kept" },
     });

@@ -1,4 +1,7 @@
-/** The operator on a real API server, with the chart's rights: TLS for clients, and the Secrets that applications connect by. */
+/**
+ * Tests client TLS and the applications' connection Secrets on a real API server.
+ * The operator has the chart's RBAC permissions.
+ */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { textsOf } from "../../../operator/controllers/tls/certificate-reader.ts";
@@ -90,7 +93,7 @@ describe.runIf(hasControlPlane())("for applications", () => {
     await has("app", "ca.crt", await certify());
     await place.apply([secret("password", { k: "next" })]);
     await has("app", "password", "next");
-    // A Secret that 0.2.0 wrote lacks these keys.
+    // Simulate a Secret written by version 0.2.0, which lacks these two keys. The operator must add them.
     await place.api.patch(place.path("v1", "secrets", "app"), { data: { url: null, certificates: null } });
     await has("app", "url", `rediss://orders:next@${host}:6379`);
     expect((await read("app"))?.certificates).toMatch(/^-----BEGIN CERTIFICATE/);

@@ -1,4 +1,4 @@
-/** The operator on a real API server: from manifests to a cluster whose every slot has a leader. */
+/** Tests on a real API server that the operator turns manifests into a cluster in which every slot has a leader. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
@@ -28,7 +28,8 @@ describe.runIf(hasControlPlane())("creating a cluster", () => {
   test("the quickstart example becomes Ready without failure events, and the operator then stops writing to the API", async () => {
     const place = await ground.place({ isPatient: true });
     const operator = await place.operator();
-    // An object's first reason is no event. So the tables come before their cluster, and its managers only after the event.
+    // The first reason in an object's status emits no event. To get a WaitingForManagers event, the tables are created before
+    // their cluster, and the manager pods stay unready until that event has appeared.
     await place.apply(readExample("quickstart.yaml").filter(({ kind }) => kind !== "PikaCluster"));
     await place.until("pikatables", "default", { type: "Ready", status: "Unknown", reason: "ClusterNotFound" });
     const managers = [0, 1, 2].map((index) => `demo-manager-${index}`);
@@ -63,7 +64,7 @@ describe.runIf(hasControlPlane())("creating a cluster", () => {
     };
     await expect.poll(progress).toEqual(["80/80", undefined]);
     await untilRest(operator);
-    // What is made for the first time is on its way and no failure, and events are in the order of their times.
+    // A cluster that is starting for the first time must emit no failure events. Every event needs a `lastTimestamp` for sorting.
     const events = await place.list<KubeEvent>("v1", "events");
     const reported = events.filter(({ reportingComponent }) => reportingComponent === "pika.io/operator");
     expect(

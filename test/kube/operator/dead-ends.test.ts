@@ -1,4 +1,4 @@
-/** The operator on a real API server: mistakes that a user must be told about and must be able to undo. */
+/** Tests on a real API server that the operator reports a user's mistakes, and that the user can undo them. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
@@ -58,7 +58,7 @@ describe.runIf(hasControlPlane())("remedies that the operator reports", () => {
   test("a cluster with a nonexistent StorageClass recovers once the name is corrected, without anyone deleting claims by hand", async () => {
     const place = await ground.place({ hasVolumes: true });
     for (const pod of ["demo-etcd-0", "demo-etcd-1", "demo-etcd-2", "demo-nodes-0"]) place.kubelet.hold(pod);
-    // A real manager cannot lead without etcd.
+    // Keep the manager unready too, because a real manager cannot become leader without etcd.
     place.kubelet.hold("demo-manager-0");
     await place.operator();
     await place.apply([cluster("nosuch", "typo", 3)]);

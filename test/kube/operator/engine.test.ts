@@ -1,4 +1,7 @@
-/** `spec.nodes.storage.engine` on a real API server. The fake kubelet's nodes have the engine of their flag, or else LevelDB. */
+/**
+ * Tests `spec.nodes.storage.engine` on a real API server.
+ * A fake node reports the engine in its pod's `--engine` flag, or LevelDB without one.
+ */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";

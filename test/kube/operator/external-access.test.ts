@@ -1,4 +1,7 @@
-/** `spec.service.announce` on a real API server, with the chart's rights. The test plays the load balancer controller. */
+/**
+ * Tests `spec.service.announce` on a real API server, with the chart's RBAC permissions.
+ * The test acts as the load balancer controller.
+ */
 
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -41,7 +44,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
       const all = await place.list("v1", "services");
       return all.flatMap(({ metadata }) => metadata.labels?.["pika.io/node"] ?? []);
     }, names);
-  /** Waits until a node's topology has these addresses. */
+  /** Waits until the topology on demo-nodes-0 has these external addresses. */
   const untilReported = (expected: readonly string[] | undefined) =>
     untilEqual(() => {
       const external = place.kubelet.topologies().get("demo-nodes-0")?.external;

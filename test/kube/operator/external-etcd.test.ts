@@ -1,6 +1,6 @@
 /**
- * The operator on a real API server, with clusters whose metadata is in an etcd that the test runs: what is wrong with
- * that is said, and ends when it is put right.
+ * Tests the operator on a real API server with clusters that keep their metadata in an external etcd, which the test runs.
+ * The operator must report each problem with that etcd, and recover once it is fixed.
  */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -15,7 +15,7 @@ import { type Condition, type Custom, conditionOf, type Manifest, OperatorGround
 const API = "pika.io/v1alpha1";
 const PREFIX = "/pika/team/shared";
 
-/** A cluster of one node and one manager, with a table. */
+/** Returns the manifests of a cluster with one node and one manager, and of one table. */
 function shop(name: string, external: object): Manifest[] {
   const spec = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { external } };
   const table = { clusterRef: { name }, slots: 4, replicas: 1 };
@@ -42,7 +42,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
   }, 60_000);
   afterAll(() => ground?.close());
 
-  /** An etcd of one member that does not run yet: `bootstrap`, then `kill` and `start`. */
+  /** Prepares a single-member etcd without starting it. Start it with `bootstrap`, and restart it with `kill` and `start`. */
   const plainEtcd = async () => {
     const etcd = await EtcdMembersGround.make(1);
     stops.push(() => etcd.stop());
@@ -56,27 +56,30 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
     expect(conditionOf(cluster, "Reconciling") ?? conditionOf(cluster, "Stalled")).toBeUndefined();
     return cluster;
   };
-  /** Waits for what is in the way, and gives the condition that says so. */
+  /** Waits until the cluster is blocked for this reason, and returns its Reconciling condition. */
   const hindered = async (name: string, reason: string): Promise<Condition> => {
     const cluster = await place.until("pikaclusters", name, { type: "Reconciling", status: "True", reason });
     expect(conditionOf(cluster, "Ready")).toMatchObject({ reason });
     expect(conditionOf(cluster, "Ready")?.status).not.toBe("True");
-    // Nobody can tell whether slots are led while the managers cannot.
+    // While the managers are unavailable, the operator cannot know whether the slots have leaders.
     expect(conditionOf(cluster, "Available")).toMatchObject({ status: "Unknown", reason: "ManagerUnavailable" });
     return conditionOf(cluster, "Reconciling") as Condition;
   };
-  /** Waits until etcd is unavailable for this cause. An earlier attempt to reach it may have timed out instead. */
+  /**
+   * Waits for EtcdUnavailable with a message that matches `cause`.
+   * An earlier message may report a timeout instead, so this polls.
+   */
   const unavailable = async (cause: RegExp): Promise<void> => {
     const message = async () => conditionOf(await place.custom("pikaclusters", "shop"), "Reconciling")?.message ?? "";
     await expect.poll(message, { timeout: 150_000 }).toMatch(cause);
     await hindered("shop", "EtcdUnavailable");
   };
-  /** The manager's pod, and what it was made from. */
+  /** Returns the UID and the input hash of the manager's pod. */
   const managerPod = async () => {
     const { metadata } = await place.api.get<KubeObject>(place.path("v1", "pods", "shop-manager-0"));
     return { uid: metadata.uid, inputs: metadata.annotations?.["pika.io/input-hash"] };
   };
-  /** With these keys and no others. */
+  /** Creates or replaces a Secret, so that it has exactly these keys. */
   const secret = async (name: string, texts: Record<string, string>): Promise<void> => {
     const data = Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString("base64")]);
     const manifest = { apiVersion: "v1", kind: "Secret", metadata: { name }, data: Object.fromEntries(data) };
@@ -197,7 +200,8 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
     }, 200_000);
 
     test("an expired etcd or manager certificate is reported as expired until it is replaced", async () => {
-      // The Secret lets the manager start, and a connection outlives the certificate that it began with.
+      // Install etcd's expired certificate before the Secret lets the manager start.
+      // An existing connection would not notice the change.
       await etcd.show(await authority.issue("server", expired));
       await secret("etcd-tls", { "ca.crt": tls.ca, ...pair() });
       await unavailable(/etcd at https:\S+ does not answer: .*expired/);
@@ -242,7 +246,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
     await secret("etcd-login", { username: "pika", password: "right" });
     await ready("shop");
     expect((await managerPod()).inputs).toBe(second.inputs);
-    // It forgets who was let in.
+    // Restart etcd, which invalidates the manager's auth token. The manager must log in again.
     await etcd.kill("m-0");
     expect((await hindered("shop", "EtcdUnavailable")).message).toContain("does not answer");
     etcd.start("m-0");
@@ -250,7 +254,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
   }, 200_000);
 });
 
-/** A user that may use the prefix, and nobody without a user. */
+/** Enables authentication in etcd, and adds the user `pika`, who may read and write only the cluster's key prefix. */
 async function addUser(url: string): Promise<void> {
   const key = (text: string) => Buffer.from(text).toString("base64");
   for (const [path, body] of [

@@ -1,6 +1,6 @@
 /**
- * The operator on a real API server, and people who change by hand what it made: each field that it means heals, each child
- * comes back, no pod is restarted and no volume lost by it.
+ * Tests manual changes to the operator's objects on a real API server. The operator must revert each field that it manages, and
+ * recreate each deleted child. Doing so must not restart a pod or lose a volume.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -121,7 +121,7 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
   afterAll(() => ground?.close(), 60_000);
 
   const read = <T extends KubeObject>(child: Child): Promise<T> => place.api.get<T>(place.path(...child));
-  /** What a person or we say of it, without what the server counts. */
+  /** Reads a child without its status, and without any metadata other than labels and annotations. */
   const meant = async (child: Child): Promise<unknown> => {
     const { metadata, status: _status, ...rest } = await read<KubeObject & { readonly status?: unknown }>(child);
     return { labels: metadata.labels, annotations: metadata.annotations, ...rest };
@@ -130,7 +130,7 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
     const objects = await place.list("v1", plural);
     return objects.map(({ metadata }) => [metadata.name, metadata.uid]).toSorted();
   };
-  /** Waits for sets and pods, too: Ready alone may be from before a change by hand was seen. */
+  /** Waits until the cluster is Ready and all StatefulSets and pods have settled. Ready alone may predate the manual change. */
   const atRest = async () => {
     await place.ready("pikaclusters", "demo");
     const isSettled = async () => {
@@ -145,7 +145,7 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
     await place.ready("pikaclusters", "demo");
   };
 
-  /** Changes a child, and waits until it is as it was. */
+  /** Patches a child object, and waits until the operator has reverted the change. */
   const heal = async (child: Child, change: object): Promise<void> => {
     const before = await meant(child);
     await place.api.patch(place.path(...child), change);
@@ -170,7 +170,8 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
     const pods = await uids("pods");
     const annotations = { "example.com/edit": "1" };
     await place.edit("pikaclusters", "demo", { spec: { manager: { podTemplate: { annotations } } } });
-    // Pods of a set that is not seen are not renewed; without the certificate no manager is asked, and nothing is Ready.
+    // A restart shows that the operator sees both objects again. It would not restart the pods of an uncached StatefulSet, and
+    // without its certificate it could not reach a manager or report Ready.
     const areNew = async () => JSON.stringify(await uids("pods")) !== JSON.stringify(pods);
     await waitFor(areNew, { timeoutMs: 40_000, what: "the manager to be renewed" });
     await atRest();
@@ -180,7 +181,8 @@ describe.runIf(hasControlPlane())("manual changes to the operator's objects", ()
     const { data } = await read<KubeObject & { data: { secret: string } }>(SECRET);
     const client = place.kubelet.connect("demo", Buffer.from(data.secret, "base64").toString());
     const all = await client.nodes().finally(() => client.close());
-    // The pod that a hand has made of a set registered perhaps: it was retired then.
+    // Skip retired nodes.
+    // An earlier case scaled the StatefulSet up by hand, and the extra pod may have registered and been retired.
     return all.filter(({ state }) => state !== "retired");
   };
   const identities = async (): Promise<unknown> =>

@@ -1,4 +1,4 @@
-/** `spec.inheritedMetadata` on a real API server, with the rights that the chart gives the operator. */
+/** Tests `spec.inheritedMetadata` on a real API server. The operator has the chart's RBAC permissions. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";

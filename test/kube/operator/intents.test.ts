@@ -1,6 +1,6 @@
 /**
- * What the operator knows of lists, against what the API server says of them; and objects with all that a user can say,
- * applied once and read back: what the server adds or writes in its own way is no difference.
+ * Tests the operator's drift detection against a real API server. Its handling of lists and selectors must match the server's
+ * OpenAPI schemas. Defaults that the server adds, and values that it normalizes, must not count as drift.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -21,11 +21,11 @@ interface Schema {
   readonly "x-kubernetes-list-map-keys"?: readonly string[];
 }
 
-/** A list that objects of a kind may have. */
+/** A list field in the OpenAPI schema of a resource kind. */
 interface KnownList {
-  /** `spec.template.spec.containers[].env`. */
+  /** The field's path, such as `spec.template.spec.containers[].env`. */
   readonly path: string;
-  /** Undefined: the list is one value. */
+  /** The keys by which the API server merges the list's items, or undefined if it does not merge them by key. */
   readonly keys: readonly string[] | undefined;
 }
 
@@ -40,10 +40,10 @@ const KINDS = [
   ["apis/networking.k8s.io/v1", "io.k8s.api.networking.v1", "NetworkPolicy"],
 ] as const;
 
-/** What a list might be taken to be merged by. */
+/** Field names that drift detection might mistake for a list's merge key. */
 const ANY_KEYS = ["name", "port", "protocol", "type", "ip", "uid", "key", "mountPath"];
 
-/** An intent or a live object that has this value at the path. */
+/** Builds an object that has `value` at the dotted path. A path segment that ends in `[]` becomes a list of one item. */
 function objectWith(path: string, value: object): object {
   const [first = "", ...rest] = path.split(".");
   const isList = first.endsWith("[]");
@@ -74,7 +74,7 @@ function listsOf(schemas: Readonly<Record<string, Schema>>, root: Schema): Known
   return lists;
 }
 
-/** Where an object has selectors: maps that are one value, and what is made of them. */
+/** Returns the paths of all selectors in a kind's schema, which are its atomic maps and its LabelSelectors. */
 function selectorsOf(schemas: Readonly<Record<string, Schema>>, root: Schema): string[] {
   const found: string[] = [];
   const walk = (schema: Schema, path: readonly string[]): void => {
@@ -92,7 +92,7 @@ function selectorsOf(schemas: Readonly<Record<string, Schema>>, root: Schema): s
   return found.filter((path) => !path.endsWith("[]"));
 }
 
-/** All that can be said of a pod, in words that the API server turns round or completes. */
+/** A pod template that uses every kind of setting, with values that the API server normalizes or completes with defaults. */
 const POD_TEMPLATE = {
   labels: { team: "storage" },
   annotations: { note: "" },

@@ -1,4 +1,7 @@
-/** The operator on a real API server, with the chart's rights: a machine with a node and an etcd member is lost for good. */
+/**
+ * Tests the permanent loss of a machine with a node and an etcd member, on a real API server and with
+ * the chart's RBAC permissions.
+ */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { hasHelm } from "../../chart/helm.ts";
@@ -32,7 +35,10 @@ describe.runIf(hasControlPlane() && hasHelm())("a lost machine", { timeout: 3 * 
   }, 60_000);
   afterAll(() => ground?.close());
 
-  /** Makes the pod's volume a local one that would be deleted with its claim. The finalizer keeps it readable. */
+  /**
+   * Ties the pod's volume to one machine, and sets its reclaim policy to Delete.
+   * A finalizer keeps the PersistentVolume readable for the test.
+   */
   async function pin(place: OperatorPlace, pod: string, hostname: string) {
     const findBound = () => readClaim(place, pod).then((claim) => (claim?.spec.volumeName ? claim : undefined));
     const claim = await waitFor(findBound, { ...WAIT, what: "a bound claim" });
@@ -48,7 +54,7 @@ describe.runIf(hasControlPlane() && hasHelm())("a lost machine", { timeout: 3 * 
   test("once the machine's Node is deleted, its pods get new volumes and the old volumes are retained", async () => {
     const place = await ground.place({ hasVolumes: true });
     const { api, kubelet, namespace } = place;
-    // The Node's name differs from its hostname, as it does at some providers.
+    // The Node's name differs from its hostname label, as it does at some cloud providers.
     const metadata = { name: `${namespace}.internal`, labels: { "kubernetes.io/hostname": namespace } };
     await api.post("/api/v1/nodes", { apiVersion: "v1", kind: "Node", metadata, spec: { unschedulable: true } });
     let deletion: Promise<unknown> | undefined;
@@ -75,7 +81,7 @@ describe.runIf(hasControlPlane() && hasHelm())("a lost machine", { timeout: 3 * 
     cleanUps.push(async () => manager.close());
     const old = await manager.node(NODE);
 
-    // The fake nodes do not watch each other, so there is no failover.
+    // The fake nodes do not monitor each other, so no failover would happen. Hand over the node's slots beforehand instead.
     const handOver = async () => (await manager.handOver(NODE, { isRelieved: true })).pending === 0;
     await waitFor(handOver, { ...WAIT, what: "the hand-over" });
     for (const pod of PODS) kubelet.hold(pod);

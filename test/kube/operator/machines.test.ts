@@ -1,4 +1,4 @@
-/** The operator on a real API server, with the chart's rights: the quickstart grows to five nodes on three machines. */
+/** Tests replica placement when several nodes share a machine, on a real API server and with the chart's RBAC permissions. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { hasHelm } from "../../chart/helm.ts";
@@ -23,7 +23,10 @@ describe.runIf(hasControlPlane() && hasHelm())("nodes that share machines", { ti
   }, 60_000);
   afterAll(() => ground?.close());
 
-  /** The pod with the ordinal i runs on the machine i % zones.length. */
+  /**
+   * Starts the quickstart's cluster on one machine per entry of `zones`.
+   * The pod with ordinal i runs on machine i % zones.length.
+   */
   async function open(zones: readonly string[], readsNodes: boolean) {
     const place = await ground.place({ isPatient: true });
     const machines = zones.map((_, i) => `${place.namespace}-${i}`);

@@ -1,4 +1,4 @@
-/** `spec.monitoring` on a real API server, with the chart's rights. */
+/** Tests `spec.monitoring` on a real API server. The operator has the chart's RBAC permissions. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
@@ -13,7 +13,7 @@ const KINDS = { servicemonitors: "ServiceMonitor", prometheusrules: "PrometheusR
 
 const pathOf = (plural: string) => `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${plural}.${GROUP}`;
 
-/** Enough of the Prometheus operator's definition to store an object. */
+/** Returns a minimal stand-in for a CRD of the Prometheus operator, which is enough to store an object. */
 function definitionOf(plural: string, kind: string) {
   const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
   const versions = [{ name: "v1", served: true, storage: true, schema }];
@@ -33,7 +33,7 @@ describe.runIf(hasControlPlane())("spec.monitoring", () => {
   afterEach(() => ground.end(), 120_000);
   afterAll(() => ground.close(), 120_000);
 
-  // In a cluster of your own, this would replace the real definitions.
+  // Skipped if KUBECONFIG is set, because the test would overwrite that cluster's real Prometheus CRDs.
   test.runIf(!process.env.KUBECONFIG)(
     "creates the monitoring objects once a missing permission or CRD is added, and deletes them when the field is removed",
     async () => {
@@ -47,13 +47,13 @@ describe.runIf(hasControlPlane())("spec.monitoring", () => {
       expect(await metrics.text()).toContain('resource="pikaclusters');
       expect(await metrics.text()).not.toMatch(/servicemonitors|prometheusrules/);
 
-      // A new label is a new generation, which the operator reconciles at once.
+      // Each edit also changes a label in the spec. That creates a new generation, which the operator reconciles at once.
       let round = 0;
       const edit = async (fields: object, status: string, reason: string) => {
         const monitoring = { ...fields, labels: { round: `${++round}` } };
         await place.edit("pikaclusters", "demo", { spec: { monitoring } });
         await place.until("pikaclusters", "demo", { type: "MonitoringApplied", status, reason });
-        // Any edit takes a moment to reach the managers.
+        // Wait for Ready as well, because every edit takes a moment to reach the managers.
         const cluster = await place.ready("pikaclusters", "demo");
         expect(conditionOf(cluster, "MonitoringApplied")).toMatchObject({ status, reason });
         return { message: conditionOf(cluster, "MonitoringApplied")?.message, status: cluster.status };

@@ -1,7 +1,7 @@
 /**
- * An operator with definitions of a newer one, as after a rollback of the chart: fields and values that it does not know are
- * reported with their place, what runs stays as it is, and all is well again without them.
- * The definitions are everybody's: this file has a control plane of its own.
+ * Tests an operator with the CRDs of a newer version, as after a rollback of the chart. The operator must report unknown fields
+ * and values with their paths, leave running pods alone, and recover once they are removed. CRDs are cluster-wide, so this file
+ * starts its own control plane.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -46,7 +46,7 @@ const small: readonly Manifest[] = [
   },
 ];
 
-/** The definition with one more field, `spec.later`, and one more routing of clients. */
+/** Returns a copy of the CRD with the extra field `spec.later`, and the extra value `Auto` for `clientRouting`. */
 function makeNewer(definition: Definition): Definition {
   const newer = structuredClone(definition);
   const spec = newer.spec.versions[0]?.schema.openAPIV3Schema.properties?.spec?.properties;
@@ -87,7 +87,7 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
       ...pods.map(({ metadata }) => metadata.uid),
     ].toSorted();
   };
-  /** The API server takes a newer definition into use a moment after it was written. */
+  /** Sets `spec.later`, and retries until the field is stored. The API server starts using an updated CRD only after a moment. */
   const setLater = async (plural: "pikaclusters" | "pikatables", name: string): Promise<void> => {
     const isKept = async (): Promise<boolean> => {
       await place.edit(plural, name, { spec: { later: "soon" } });
@@ -105,7 +105,7 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
   test("reports an unknown cluster field, leaves the children unchanged, and resumes once the field is removed", async () => {
     const before = await children();
     await setLater("pikaclusters", "demo");
-    // Watches of before give objects without the field, until the API server ends them.
+    // Watches that were opened before the CRD update deliver objects without the new field, until the API server closes them.
     await place.until("pikaclusters", "demo", stalled);
     await place.edit("pikaclusters", "demo", { spec: { nodes: { replicas: 2 } } });
     const reported = await place.until("pikaclusters", "demo", stalled);
@@ -114,7 +114,7 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
     await place.edit("pikatables", "default", { spec: { clientRouting: "Redirect" } });
     await place.ready("pikatables", "default");
     expect(await children()).toEqual(before);
-    // A newly started operator also reports the expiry of the certificates that it does not renew.
+    // A restarted operator must still export the certificates' expiry time, although it does not renew them for this cluster.
     await operator.stop();
     operator = await place.operator();
     const gauge = /^pika_operator_certificate_expiry_timestamp_seconds\{.*cluster="demo"\} \d/m;

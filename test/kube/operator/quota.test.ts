@@ -1,6 +1,6 @@
 /**
- * The operator on a real API server whose quotas and policies refuse pods: an update that cannot be done is known before a
- * running pod goes, and the status has Kubernetes' words.
+ * Tests the operator on a real API server whose ResourceQuota rejects pods. The operator must detect an impossible update before
+ * it deletes a running pod, and must show Kubernetes' error message in the status.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -8,7 +8,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
 
-/** A resource that a quota counts, and that pods need not name. */
+/** The resource that the quota limits. Unlike with CPU or memory, such a quota still admits pods that do not request it. */
 const DISK = "ephemeral-storage";
 const asking = (size: string) => ({ podTemplate: { resources: { requests: { [DISK]: size } } } });
 const one = { replicas: 1 };
@@ -55,7 +55,7 @@ describe.runIf(hasControlPlane())("the operator under a ResourceQuota that rejec
       /^shop-nodes-0 is not restarted, .*exceeded quota: team, requested: requests.ephemeral-storage=3Gi/,
     );
     expect(await uidOfNode()).toBe(before);
-    // More than is free while the old pod is there, and not when it has gone.
+    // 2Gi exceeds the free quota while the old pod exists, but fits once that pod is deleted.
     await place.edit("pikaclusters", "shop", { spec: { nodes: asking("2Gi") } });
     await place.ready("pikaclusters", "shop");
     expect(await uidOfNode()).not.toBe(before);

@@ -1,6 +1,6 @@
 /**
- * The operator with fewer rights than it needs, on a real API server: it says which right is missing where it matters,
- * does the rest, and heals when the right comes.
+ * Tests the operator with missing RBAC permissions on a real API server. The operator must name the missing permission in the
+ * affected object's status, keep doing its other work, and recover once the permission is granted.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -48,7 +48,10 @@ describe.runIf(hasControlPlane() && hasHelm())(
       const { credentials, wrapTransport } = account;
       return await place.operator({ credentials, wrapTransport, leaseNamespace: home.namespace });
     };
-    /** Until it says these words: of several rights that are missing it says the one that it misses first. */
+    /**
+     * Waits until Ready has the reason Forbidden and a message that matches `words`.
+     * If several permissions are missing, the operator reports only the first that it runs into.
+     */
     const saysForbidden = async (
       place: OperatorPlace,
       [plural, name]: readonly ["pikaclusters" | "pikatables", string],
@@ -106,7 +109,7 @@ describe.runIf(hasControlPlane() && hasHelm())(
         table({ passwordSecretRef: { name: "given", key: "password" } }),
       ]);
       await place.ready("pikaclusters", "demo");
-      // The list is one for 0.3.0, without the read-only token. That is only an event.
+      // `rbac.secretNames` is the list for version 0.3.0, which lacks the read-only token's Secret. That only causes an event.
       const isReported = async () =>
         /no current read-only token.*demo-read-only-token/.test(JSON.stringify(await place.list("v1", "events")));
       await waitFor(isReported, { what: "an event about the read-only token" });
@@ -215,7 +218,7 @@ describe.runIf(hasControlPlane() && hasHelm())(
         await place.apply([CLUSTER, table({ deletionPolicy: "Delete" })]);
         const held = await place.ready("pikatables", "orders");
         expect(held.metadata.finalizers).toEqual(["pika.io/table"]);
-        // Kubernetes does so kind by kind, in an order of its own.
+        // Simulate the deletion of the namespace, in which Kubernetes may delete the Role before the custom resources.
         await account.strip();
         await place.api.delete(place.path("pika.io/v1alpha1", "pikatables", "orders"));
         await place.api.delete(place.path("pika.io/v1alpha1", "pikaclusters", "demo"));

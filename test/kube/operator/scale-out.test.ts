@@ -1,4 +1,4 @@
-/** The operator on a real API server: nodes that are added within `maxReplicas`. */
+/** Tests on a real API server that the operator adds nodes automatically, up to `maxReplicas`. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";

@@ -1,4 +1,4 @@
-/** The operator on a real API server: nodes that come and go, with their volumes or without. */
+/** Tests on a real API server that the operator adds and removes nodes, and keeps or deletes their volumes. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
@@ -16,7 +16,7 @@ interface StatefulSet extends KubeObject {
 }
 
 const REST_MS = 120_000;
-/** Managers of 0.1.0 are not sent a held level. */
+/** These tests need version 0.2.0, because the operator does not send `spec.featureLevel` to managers of 0.1.0. */
 const RELEASE = { programVersion: "0.2.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 
 function cluster(
@@ -80,7 +80,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
       .filter((node) => node.name === name)
       .map(({ state }) => state)
       .sort();
-  /** The volumes of nodes, by name, with their UIDs. */
+  /** Returns the UID of each node's PVC, by PVC name. */
   const volumes = async (): Promise<Record<string, string>> => {
     const claims = await place.list<KubeObject>("v1", "persistentvolumeclaims");
     const ours = claims.filter(({ metadata }) => metadata.name.includes("-nodes"));
@@ -99,7 +99,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     await place.ready("pikaclusters", "demo");
     await waitFor(async () => (await podNames()).length === count, { timeoutMs: REST_MS, what: `${count} pods` });
   };
-  /** Waits until the members hold so many replicas, in any order. */
+  /** Waits until the replica counts of the nodes that are not retired equal `counts`, which must be sorted. */
   const holding = (...counts: readonly number[]) => {
     const held = async () => (await nodes()).filter(({ state }) => state !== "retired").map(({ replicas }) => replicas);
     return waitFor(async () => (await held()).sort().join() === counts.join(), {
@@ -229,7 +229,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
     await place.ready("pikatables", "orders");
     await scale(4);
     await scaled(4);
-    // One that went under Retain is not made up for later.
+    // Remove one node under onScaleIn Retain first. A later switch to Delete must not delete that node's volume.
     await scale(3);
     await scaled(3);
     await waitFor(async () => (await statesOf("demo-nodes-3"))[0] === "retired");

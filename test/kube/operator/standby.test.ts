@@ -1,6 +1,6 @@
 /**
- * A standby on a real API server with real managers. Nothing runs in the pods: the test reports to the manager what a
- * replicator would. `make test-long PART=kube-standby` runs the real one.
+ * Tests a standby on a real API server with real managers. Nothing runs in the pods, so the test sends the manager the reports
+ * that a replicator would send. `make test-long PART=kube-standby` runs the real replicator.
  */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -73,7 +73,7 @@ describe.runIf(hasControlPlane() && hasHelm())("a standby", { timeout: 180_000 }
     await until("Promoted", "True", "PromotedWithShortfall");
     await expect.poll(() => place.list("apps/v1", "deployments"), POLL).toEqual([]);
 
-    // GitOps applies the first manifest again, and later one without replicaOf.
+    // Simulate a GitOps tool, which reapplies the original manifest and later applies one without `replicaOf`.
     await place.apply([table]);
     await place.edit("pikatables", "orders", { spec: { replicaOf: null } });
     expect((await place.ready("pikatables", "orders")).status?.standby).toMatchObject({

@@ -1,6 +1,6 @@
 /**
- * The operator on a real API server: what it takes over in running nodes, what its statuses and events say, and that
- * none of it is written at rest or under clients' load.
+ * Tests the operator of a running cluster on a real API server: the settings that it applies without a restart, and the statuses
+ * and events that it writes. It must write neither while the cluster is idle or under a steady client load.
  */
 
 import { createHash } from "node:crypto";
@@ -36,7 +36,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   let place: Place;
   let operator: RunningOperator;
   let areManagersDown = false;
-  /** Another manager was elected, and no node said how it is since then. */
+  /** Whether to simulate a newly elected manager that has not heard from any node yet. */
   let isSettling = false;
   let failedPolls = 0;
   const unknown = (reply: StatusReply): StatusReply => ({
@@ -80,7 +80,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
   const topologies = (): readonly Topology[] =>
     [...place.kubelet.topologies().values()].filter((topology) => topology !== undefined);
   const edit = (spec: object): Promise<void> => place.edit("pikaclusters", "demo", { spec });
-  /** What a renewal or a rollout would change. */
+  /** Returns the StatefulSets' generations and the pods' UIDs. A pod restart or a rollout changes the result. */
   const workloads = async (): Promise<string[]> => {
     const sets = await place.list<KubeObject & { readonly metadata: { readonly generation: number } }>(
       "apps/v1",
@@ -96,7 +96,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     const before = operator.polls();
     await waitFor(() => operator.polls() >= before + count, { timeoutMs: 60_000, what: `${count} more polls` });
   };
-  /** Without events, which are sent behind the rest. */
+  /** Returns the operator's writes except for events, which it sends with a delay. */
   const writes = () => operator.writes().filter((write) => !write.includes("/events"));
 
   test("applies a live option to all nodes without restarting a pod, even across an operator restart", async () => {
@@ -179,7 +179,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     await waitFor(async () => (await isReported("default")) && (await isReported("orders")), {
       what: "the first data to be reported",
     });
-    // The cluster may have been Ready since before it had tables, and its status follows theirs.
+    // The cluster may have become Ready before it had tables. Its status is updated after theirs, so wait for the table counts.
     const tableCounts = async () => (await place.custom("pikaclusters", "demo")).status?.tables;
     await expect.poll(tableCounts).toEqual({ total: 2, ready: 2 });
     await place.ready("pikaclusters", "demo");
@@ -259,7 +259,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     await waitForPolls(2);
     const [polls, tablesSeen] = [operator.polls(), await reconciles()];
     await waitForPolls(3);
-    // The tables of the last poll are still being reconciled.
+    // This must be polled, because the tables of the operator's latest poll may still be reconciling.
     const isShared = async () => (await reconciles()) - tablesSeen > 10 * (operator.polls() - polls);
     await waitFor(isShared, { timeoutMs: 60_000, what: "a poll to serve more than ten tables" });
     const events = await place.list<KubeEvent>("events.k8s.io/v1", "events");

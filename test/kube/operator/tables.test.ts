@@ -1,4 +1,4 @@
-/** The operator on a real API server: tables in any order, changed, in conflict, deleted with or without their data. */
+/** Tests PikaTables on a real API server: creation in any order, changes, conflicts, and deletion with or without their data. */
 
 import { randomBytes } from "node:crypto";
 import { statfs, writeFile } from "node:fs/promises";
@@ -21,7 +21,7 @@ import {
 } from "../ground/operator-ground.ts";
 
 const apiVersion = "pika.io/v1alpha1";
-/** The highest that a node takes. With it, no smaller disk has room left. */
+/** The highest `diskWatermarkBytes` that a node accepts. With it, any disk below 1 TiB counts as full. */
 const WATERMARK_BYTES = 2 ** 40;
 const table = (name: string, spec: object = {}): Manifest => ({
   apiVersion,
@@ -158,7 +158,7 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
       expect(status).toMatchObject({ replicas, slots: { summary: "4/4", underReplicated: 0 } });
       const [found] = await tables();
       expect(found).toMatchObject({ replicas, isReady: true, spec: { replicas, clientRouting: routing } });
-      // Surplus replicas go once those that stay have caught up with them.
+      // Surplus replicas are removed only after the remaining replicas have caught up.
       await waitFor(async () => {
         const nodes = await askManager((client) => client.nodes());
         return nodes.reduce((sum, node) => sum + node.replicas, 0) === 4 * replicas;
@@ -172,7 +172,7 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
       await place.edit("pikatables", "t", { spec: { replicas, clientRouting } });
       await reported(replicas, clientRouting);
     }
-    // Its name in the cluster may be said later, as the quickstart does since there may be two clusters in a namespace.
+    // Setting `tableName` later to the name that the table already has must keep the table. The quickstart sets this field.
     const [before] = await tables();
     await place.apply([table("t", { replicas: 1, clientRouting: "Redirect", tableName: "t" })]);
     await reported(1, "Redirect");

@@ -1,6 +1,6 @@
 /**
- * The operator on a real API server: what renews the pods of a running cluster and what does not. Small clusters; the
- * larger ones are in change.test.ts.
+ * Tests on a real API server which changes restart the pods of a running cluster, and in which order.
+ * These tests use small clusters, and change.test.ts has the larger ones.
  */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -17,7 +17,7 @@ import { conditionOf, type Manifest, OperatorGround, type RunningOperator } from
 import { untilRolledOut } from "../ground/revisions.ts";
 
 const API = "pika.io/v1alpha1";
-/** The manager reaches the highest feature level, which no earlier version can run. */
+/** The version of the highest feature level. The test's manager reaches that level, which no earlier version can run. */
 const VERSION = releaseOfLevel(MAX_FEATURE_LEVEL) as string;
 const NEXT = { programVersion: VERSION, image: "mirror/pika@sha256:22", etcdImage: "mirror/etcd:next" };
 
@@ -25,7 +25,7 @@ interface Pod extends KubeObject {
   readonly spec: { readonly containers: readonly { readonly image: string }[] };
 }
 
-/** A cluster with one of each but nodes, and a table. */
+/** Returns the manifests of a cluster with one manager and one etcd member, and of one table. */
 function shop(nodes: object, table: object): Manifest[] {
   const spec = { nodes, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
   return [
@@ -69,7 +69,10 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
   const imagesOf = async (role: string): Promise<string[]> => [
     ...new Set((await podsOf(role)).map(({ spec }) => spec.containers[0]?.image ?? "")),
   ];
-  /** Deletes a pod and gives its successor, by a watch: a poll could miss one that is soon replaced too. */
+  /**
+   * Deletes a pod and returns its replacement's metadata.
+   * Uses a watch, because polling could miss a replacement that is soon replaced too.
+   */
   const recreate = async (name: string): Promise<KubeObject["metadata"]> => {
     const pods = place.path("v1", "pods");
     const { metadata } = await place.api.get<{ metadata: { resourceVersion: string } }>(pods);
@@ -81,7 +84,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     }
     throw new Error(`the watch ended before ${name} was made again`);
   };
-  /** Triggers two reconciles: the operator opens a StatefulSet in one and takes a pod in the next. */
+  /** Triggers two reconciles. A restart needs two: one switches the StatefulSet to OnDelete, and the next one evicts a pod. */
   const reconcileTwice = async (): Promise<void> => {
     for (let i = 0; i < 2; i++) {
       await edit({ progressDeadlineSeconds: 1000 + ++editCount });
@@ -112,7 +115,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     await reconcileTwice();
     const kept = await place.ready("pikaclusters", "shop");
     expect(kept.status).toMatchObject({ version: "0.1.0", images });
-    // One that is refused for something else is not gone to either, and taken back it leaves nothing behind.
+    // An upgrade in a spec that is refused for another field must not start. Reverting that spec must restart no pod either.
     await edit({ version: VERSION, featureLevel: "9" });
     await place.until("pikaclusters", "shop", { type: "Stalled", status: "True", reason: "NotSupported" });
     await edit({ version: "", featureLevel: "" });
@@ -155,7 +158,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     const [etcd] = await podsOf("etcd");
     expect(etcd?.metadata.annotations?.["pika.io/created-revision"]).toBeUndefined();
 
-    // The revisions now differ as an earlier operator leaves them.
+    // etcd's pod now has an outdated revision label, as it would after an upgrade by an earlier operator version.
     const upgraded = await uidsOf();
     await operator.stop();
     operator = await place.operator({ release });
@@ -186,12 +189,13 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     expect(conditionOf(unsafe, "Reconciling")?.message).toMatch(/^shop-nodes-0: 4 slots would refuse writes \(orders /);
     await reconcileTwice();
     expect(await uidsOf()).toEqual(before);
-    // Made again by others meanwhile, as where its Kubernetes node is drained, it keeps the old revision.
+    // A pod that something else recreates in the meantime, such as a drain of its Kubernetes node, must keep the old revision.
     const node = async () => (await podsOf("node"))[0]?.metadata;
     const hashOf = (pod: KubeObject["metadata"] | undefined) => pod?.annotations?.["pika.io/input-hash"];
     const old = await node();
     const again = await recreate("shop-nodes-0");
-    // From here on it may be renewed: there are no Kubernetes nodes here, and what the scheduler calls unschedulable cannot run.
+    // The operator may restart the new pod at any time now.
+    // It is unschedulable without Kubernetes nodes, so it counts as not running.
     expect(hashOf(again)).toBe(hashOf(old));
 
     await edit({ update: { allowInterruption: true } });
@@ -205,7 +209,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
   test("kubectl rollout restart restarts each pod of the StatefulSet once", async () => {
     await begin({ replicas: 2 }, {});
     const before = await uidsOf();
-    // What kubectl does.
+    // `kubectl rollout restart` sets this annotation on the pod template.
     const annotations = { "kubectl.kubernetes.io/restartedAt": new Date().toISOString() };
     const body = { spec: { template: { metadata: { annotations } } } };
     await place.api.patch(place.path("apps/v1", "statefulsets", "shop-nodes"), body);
@@ -263,7 +267,8 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     const names = (await podsOf("node")).map(({ metadata }) => metadata.name).toSorted();
     const [a0 = "", a1 = "", b0 = "", b1 = "", c0 = "", c1 = ""] = names;
     const before = await uidsOf();
-    // As an operator leaves it that dies in the middle of a batch. The budget counts this pod as down.
+    // Simulate the label that an operator leaves if it dies in the middle of a batch.
+    // The PodDisruptionBudget counts this pod as down.
     const labels = { "pika.io/restarting": "true" };
     await place.api.patch(place.path("v1", "pods", a0), { metadata: { labels } });
     for (const name of names) place.kubelet.hold(name);
@@ -305,7 +310,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     const order: string[] = [];
     while (order.length < names.length) {
       await waitFor(async () => (await renewed()).length > order.length, { timeoutMs: 30_000, what: "the next pod" });
-      // It does not get ready: nobody else goes, of its zone or another.
+      // While the restarted pod stays unready, no other pod in any zone may be restarted.
       await reconcileTwice();
       const now = await renewed();
       expect(now).toHaveLength(order.length + 1);

@@ -1,4 +1,4 @@
-/** The operator on a real API server, with the chart's rights: users, their Secrets, quotas, and cert-manager's Certificates. */
+/** Tests users, their Secrets, quotas and cert-manager Certificates on a real API server, with the chart's RBAC permissions. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { sha256 } from "../../../node/base/auth/mac.ts";
@@ -22,7 +22,7 @@ const RELEASE = { programVersion: "0.4.0", image: "localhost/pika:test", etcdIma
 const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const CERTIFICATE_CRD = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/certificates.cert-manager.io";
 
-/** Enough of cert-manager's definition to store a Certificate and its status. */
+/** A minimal stand-in for cert-manager's CRD, which is enough to store a Certificate and its status. */
 const CERTIFICATE_DEFINITION = {
   apiVersion: "apiextensions.k8s.io/v1",
   kind: "CustomResourceDefinition",
@@ -66,7 +66,7 @@ async function readSecret(place: OperatorPlace, name: string) {
   return found && textsOf(found as never);
 }
 
-/** Polls until `read` gives the value. */
+/** Polls until `read` returns `value`. */
 function becomes(read: () => unknown, value: unknown): Promise<void> {
   return expect.poll(read, { timeout: 60_000, interval: 100 }).toEqual(value);
 }
@@ -244,7 +244,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       reason: "Forbidden",
     });
     expect(conditionOf(refused, "Ready")?.message).toMatch(/^spec.users\[0\].passwordSecretRef: .*"ann" is forbidden/);
-    // The managers refuse this list for its size, and bob goes all the same.
+    // The managers refuse this user list as too large. The user bob is not in it, and must be removed anyway.
     const large = Array.from({ length: 100 }, (_, i) => ({
       name: `u${i}`,
       rules: `~${"k".repeat(3000)}`,
@@ -299,7 +299,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     await becomes(jobs, expect.stringContaining("--target-cert-file"));
   }, 240_000);
 
-  // In a cluster of your own, this would replace the real definition.
+  // Skipped if KUBECONFIG is set, because the test would overwrite that cluster's real cert-manager CRD.
   test.runIf(!process.env.KUBECONFIG)(
     "a cert-manager Certificate is created, awaited, reconciled and deleted",
     async () => {
@@ -309,7 +309,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       const waitsFor = async (reason: string) =>
         conditionOf(await place.until("pikaclusters", "demo", { type: "Reconciling", status: "True", reason }), "Ready")
           ?.message;
-      // The operator polls every few seconds, and a change of the cluster wakes it at once.
+      // The operator polls only every few seconds. Editing an annotation on the cluster makes it reconcile at once.
       let edits = 0;
       const wake = () => place.edit("pikaclusters", "demo", { metadata: { annotations: { edit: `${++edits}` } } });
       const clients = await TestCa.create("clients");

@@ -1,4 +1,6 @@
-/** `storage.replaceWith` and `volumeAttributesClassName` on a real API server, with the chart's default rights. */
+/**
+ * Tests `storage.replaceWith` and `volumeAttributesClassName` on a real API server, with the chart's default RBAC permissions.
+ */
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { hasHelm } from "../../chart/helm.ts";
@@ -41,7 +43,7 @@ async function untilMessage(place: OperatorPlace, wanted: RegExp): Promise<void>
   await vi.waitFor(async () => expect(await readMessage()).toMatch(wanted), POLLING);
 }
 
-/** Creates a pod that has mounted the claim and has completed. Returns its path. */
+/** Creates a completed pod that mounts the PVC, which blocks the PVC's deletion. Returns the pod's API path. */
 async function holdClaim(place: OperatorPlace, claimName: string): Promise<string> {
   const volumes = [{ name: "data", persistentVolumeClaim: { claimName } }];
   const spec = { nodeName: "fake", containers: [{ name: "debug", image: "localhost/debug" }], volumes };
@@ -56,7 +58,7 @@ async function setQuota(place: OperatorPlace, name: string, hard: Record<string,
   await vi.waitFor(async () => expect(await place.api.get(path)).toMatchObject({ status: { hard } }), POLLING);
 }
 
-/** The parts that a reverted replacement must leave as they were. */
+/** Returns the state of the pods, PVCs and StatefulSets that must be unchanged after a volume replacement is reverted. */
 async function readState(place: OperatorPlace) {
   const sets = await place.list<StatefulSet>("apps/v1", "statefulsets");
   return {
@@ -79,7 +81,7 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
     await ground?.close();
   }, 60_000);
 
-  /** Starts a cluster whose only node has the only replicas of a table, and reports 2 GiB of data. */
+  /** Starts a cluster with a single node, which holds the only replicas of a table and reports 2 GiB of data. */
   async function start(): Promise<OperatorPlace> {
     const place = await ground.place({ hasVolumes: true });
     place.kubelet.awaitsVolumes = true;
@@ -165,7 +167,8 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
     await place.api.delete(place.path("v1", "pods", "demo-etcd-0"));
     const listPods = async () => (await place.list("v1", "pods")).map(({ metadata }) => metadata.name);
     await vi.waitFor(async () => expect(await listPods()).not.toContain("demo-etcd-0"), POLLING);
-    // Each failed attempt doubles the StatefulSet controller's pause, which soon exceeds this test's patience.
+    // Each patch makes the StatefulSet controller fail again and double its backoff, until the backoff
+    // exceeds this test's timeouts.
     for (let attempt = 0; attempt < 20; attempt++)
       await place.api.patch(place.path("apps/v1", "statefulsets", "demo-etcd"), {
         metadata: { annotations: { attempt: `${attempt}` } },

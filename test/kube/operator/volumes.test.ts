@@ -1,4 +1,4 @@
-/** The operator on a real API server: volumes that grow, and a StorageClass that does not let them. */
+/** Tests volume expansion on a real API server, including with a StorageClass that forbids it. */
 
 import { randomBytes } from "node:crypto";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -67,7 +67,8 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     await ground.api.patch(`${CLASSES}/${storageClassName}`, { allowVolumeExpansion: true });
     await place.ready("pikaclusters", "demo");
     expect((await claim()).spec.resources.requests.storage).toBe("2Gi");
-    // The set's template has the size of before for ever: it must be known also of a set that lost its label.
+    // The StatefulSet's volumeClaimTemplates are immutable and keep the old size.
+    // The operator must still use that size when the StatefulSet has lost its label and is missing from the cache.
     const set = place.path("apps/v1", "statefulsets", "demo-nodes");
     await place.api.patch(set, { metadata: { labels: { "pika.io/cluster": null } } });
     const isBack = async () => (await place.api.get<KubeObject>(set)).metadata.labels?.["pika.io/cluster"] === "demo";
@@ -147,7 +148,8 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     const limit = { type: "ScaleOutBlocked", status: "True", reason: "MaxReplicasReached" };
     expect((await place.until("pikaclusters", "demo", limit)).status).toMatchObject({ nodes: { desired: 2 } });
 
-    // The next operator finds the recorded refusals, a class that allows expansion, and room for another node.
+    // The next operator starts with the recorded expansion failures, a StorageClass that now allows expansion, and room for
+    // another node. It must expand the volumes instead of adding a node.
     await first.stop();
     await allow(true);
     await place.edit("pikaclusters", "demo", { spec: { nodes: { maxReplicas: 3 } } });

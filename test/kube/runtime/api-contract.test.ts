@@ -1,4 +1,4 @@
-/** The contracts of the API server's fakes, on a real one. */
+/** Runs the contract suites of the fake API server and the fake object source against a real API server. */
 
 import { afterAll, beforeAll, describe } from "vitest";
 import { ApiObjectSource } from "../../../operator/kube/api-object-source.ts";
@@ -30,7 +30,7 @@ describe.runIf(hasControlPlane())("the API server", () => {
 
   testObjectSource("list and watch contract", async () => {
     const namespace = await ground.namespace(api.client);
-    // The controllers put a ConfigMap of their own into each namespace.
+    // Select by label, because Kubernetes adds the ConfigMap kube-root-ca.crt to every namespace.
     const labelSelector = "pika.io/test=yes";
     const source = new ApiObjectSource({ resource: CONFIG_MAPS, namespace, labelSelector }, api.client);
     return {

@@ -1,7 +1,7 @@
 /**
- * A proxy on loopback between the runtime and an API server that does what networks and servers do at their worst:
- * it answers by itself, breaks links, says nothing, and drops, repeats, delays and reorders the events of watches.
- * It speaks plain HTTP to the runtime and keeps the credentials of the real one to itself.
+ * A fault-injecting proxy on loopback, between the operator's runtime and an API server. It can fake responses, reset connections
+ * and leave requests unanswered. It can also drop, duplicate, delay and reorder watch events.
+ * The runtime connects over plain HTTP, and the proxy adds the real API server's credentials.
  */
 
 import {
@@ -27,12 +27,15 @@ export interface SeenRequest {
   readonly token: string | undefined;
 }
 
-/** What is done instead of passing the request on; `lose` passes it on and breaks the link before the answer. */
+/**
+ * A fault for one request. An object is a fake response, `reset` closes the connection, and `hang` never responds.
+ * `lose` forwards the request, but closes the connection instead of relaying the response.
+ */
 export type Fault =
   | {
       readonly status: number;
       readonly headers?: Readonly<Record<string, string>>;
-      /** Parts are sent as they are taken. */
+      /** The response body. An iterable is streamed piece by piece, as fast as the client reads. */
       readonly body?: string | Iterable<string>;
     }
   | "reset"
@@ -41,11 +44,14 @@ export type Fault =
 
 export class FaultProxy {
   readonly seen: SeenRequest[] = [];
-  /** Asked for each request; undefined: it is passed on. */
+  /** Chooses the fault for each request. If it returns undefined, the request is forwarded. */
   fault: (request: SeenRequest) => Fault | undefined = () => undefined;
-  /** Streamed lists are passed on; else they are refused, so that every list is one of pages and can be counted. */
+  /**
+   * Whether streamed lists are forwarded.
+   * If false, they are refused with 422, so the client uses paged lists, which tests can count.
+   */
   canStreamLists = false;
-  /** Gets each line of a watch, and what sends a line to the watcher. */
+  /** Called for each line of a watch response. It can call `send` to deliver the line now, later, repeatedly or never. */
   relay: (line: string, send: (line: string) => void) => void = (line, send) => send(line);
   readonly #upstream: Credentials;
   readonly #server: Server;
@@ -68,7 +74,10 @@ export class FaultProxy {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  /** How the runtime reaches it. @param headers asked for with each request. */
+  /**
+   * Returns credentials that point the runtime at this proxy.
+   * @param headers called for each request, to get its headers.
+   */
   credentials(headers: () => Readonly<Record<string, string>> = () => ({}), refuse = (): void => {}): Credentials {
     const none = { ca: undefined, certificate: undefined, key: undefined, serverName: undefined, isVerified: true };
     return { current: async () => ({ url: this.#url, headers: headers(), ...none }), refuse };
@@ -82,22 +91,22 @@ export class FaultProxy {
     return this.#watchers.size;
   }
 
-  /** Breaks every open watch, as a reset does. */
+  /** Destroys the connection of every open watch, like a TCP reset. */
   breakWatches(): void {
     for (const response of this.#watchers) response.destroy();
   }
 
-  /** From now on nothing comes from the watches that are open, and neither end is notified: half-open links. */
+  /** Simulates half-open connections: the watches that are open now deliver no more events, and neither side is notified. */
   freezeWatches(): void {
     for (const response of this.#watchers) this.#frozen.add(response);
   }
 
-  /** Ends every open watch, as a server does whose time is up. */
+  /** Ends every open watch cleanly, as the API server does when a watch times out. */
   endWatches(): void {
     for (const response of this.#watchers) response.end();
   }
 
-  /** Sends a line of our own to every watcher. */
+  /** Injects an event into every open watch. */
   say(line: object): void {
     for (const response of this.#watchers) response.write(`${JSON.stringify(line)}\n`);
   }

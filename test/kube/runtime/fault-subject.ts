@@ -1,6 +1,7 @@
 /**
- * One cache behind one proxy, and a controller behind the cache whose reconciler takes its time and fails now and then.
- * `converge` waits until both know the last state of everything: the cache, and each key's last reconcile.
+ * The system under test in faults.test.ts: a ConfigMap cache behind a `FaultProxy`, and a controller that the cache feeds.
+ * The controller's reconciler is slow and sometimes fails.
+ * `converge` waits until both the cache and the reconciler have seen the latest state of every object.
  */
 
 import { randomBytes } from "node:crypto";
@@ -24,26 +25,32 @@ import { waitFor } from "../../support/wait-for.ts";
 import { FaultProxy } from "./fault-proxy.ts";
 import { CONFIG_MAPS } from "./operator-runtimes.ts";
 
-/** Waits of the reflector pass this much faster: silence is noticed after 3 s, a lists' pause of a minute is 1.2 s. */
+/**
+ * The speed-up of the reflector's clock.
+ * A silent watch is noticed after 3 s, and a one-minute backoff between lists takes 1.2 s.
+ */
 const HASTE = 50;
-/** Longer than any test: what makes up for a lost edge must not come. */
+/** A resync interval longer than any test, so that a resync cannot hide a missed change notification. */
 const NO_RESYNC_MS = 1e9;
 
 const system = new SystemClock();
 
-/** A streamed list keeps its whole timeout. A reflector that gives one up lists again in pages, and tests count the lists. */
+/**
+ * The timeout of a streamed list is not sped up.
+ * If it expired, the reflector would list again in pages, and tests count the lists.
+ */
 const SPARED_MS = [STREAM_LIST_SILENCE_MS];
 
 export class FaultSubject {
   readonly proxy: FaultProxy;
   readonly store = new ObjectStore<KubeObject>();
-  /** Begins with a letter, as the name of a Service has to. */
+  /** A random label value that also prefixes object names. It starts with a letter, as a Service's name must. */
   readonly label = `f${randomBytes(4).toString("hex")}`;
   client!: KubeClient;
   reflector!: Reflector;
   readonly #namespace: string;
   readonly #direct: KubeClient;
-  /** The version that each key had at its last whole reconcile; undefined: it was gone. */
+  /** The resourceVersion that each key had in its last successful reconcile, or undefined if the object was deleted. */
   readonly #handled = new Map<string, string | undefined>();
   #reconcileCount = 0;
   #controller: Controller | undefined;
@@ -55,7 +62,7 @@ export class FaultSubject {
     this.proxy = new FaultProxy(upstream);
   }
 
-  /** @param options.haste of the reflector's clock, for all of its waits. */
+  /** @param options.haste the speed-up of the reflector's clock. If set, it also applies to the timeout of streamed lists. */
   async start(
     options: { readonly haste?: number; readonly pageSize?: number; readonly credentials?: Credentials } = {},
   ) {
@@ -80,11 +87,11 @@ export class FaultSubject {
     await this.reflector.start();
   }
 
-  /** Everything that it hears comes from changes: it begins with an empty cache, and never resyncs. */
+  /** Starts the controller. Only change notifications trigger it, because the cache is still empty and there are no resyncs. */
   async #control(): Promise<void> {
     const reconcile = async (key: string) => {
       const version = this.store.byKey(key)?.metadata.resourceVersion;
-      // What comes meanwhile is another reconcile's.
+      // A change during this delay must trigger another reconcile, because this one has already read the version.
       await delay(system, 3);
       if (++this.#reconcileCount % 7 === 0) throw new Error("now and then");
       this.#handled.set(key, version);
@@ -107,7 +114,7 @@ export class FaultSubject {
     this.#controller = controller;
   }
 
-  /** Whether the last reconcile of each key, also of those that are gone, saw it as the cache has it. */
+  /** Whether the last reconcile of every key, including deleted keys, saw the version that is now in the cache. */
   get #isHandled(): boolean {
     const keys = new Set([...this.store.keys(), ...this.#handled.keys()]);
     return [...keys].every(
@@ -141,7 +148,7 @@ export class FaultSubject {
     await this.#direct.delete(CONFIG_MAPS, { namespace: this.#namespace, name }, { uid });
   }
 
-  /** Makes, changes and deletes objects, also twice under one name. */
+  /** Creates, updates and deletes ConfigMaps. After five rounds, the names of deleted objects are reused. */
   async edit(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round++) {
       const made = await this.create(`x${round % 5}`);
@@ -151,7 +158,9 @@ export class FaultSubject {
     }
   }
 
-  /** Waits until the cache is as the server is, by name and version, and the controller knows it. */
+  /**
+   * Waits until the cache has the same names and versions as the API server, and the controller has reconciled those versions.
+   */
   async converge(timeoutMs = 20_000): Promise<void> {
     const parameters = { labelSelector: `pika.io/run=${this.label}` };
     const versionsOf = (objects: readonly KubeObject[]) =>
@@ -165,12 +174,12 @@ export class FaultSubject {
     await waitFor(() => this.#isHandled, { timeoutMs, what: "each key to have been reconciled as it is" });
   }
 
-  /** Waits until it has listed and watches. */
+  /** Waits until the reflector has finished its first list and opened a watch. */
   async watching(): Promise<void> {
     await waitFor(() => this.store.hasSynced && this.proxy.openWatchCount > 0);
   }
 
-  /** Whole lists: of pages, their continuations not counted, and streamed ones where they are passed on. */
+  /** The number of lists that the reflector has started. A paged list counts once, and a refused streamed list does not count. */
   get listCount(): number {
     const paged = this.proxy.seen.filter(({ kind, query }) => kind === "list" && !query.has("continue"));
     return paged.length + (this.proxy.canStreamLists ? this.streamCount : 0);

@@ -1,8 +1,8 @@
 /**
- * The runtime behind a proxy that does its worst, on a real API server. What is shown: the cache ends as the server is, and
- * a controller behind it has seen the last state of each key, whatever was dropped, repeated, delayed, reordered, refused or
- * forgotten; the server is asked a bounded number of times; a write whose answer was lost is done once, and one that is
- * refused for a conflict is done in the end.
+ * Tests the operator's runtime on a real API server, behind a proxy that drops, duplicates, delays, reorders and refuses traffic:
+ * - The cache ends up equal to the server's state, and a controller sees the last state of each key.
+ * - The number of requests stays bounded.
+ * - A write whose response was lost takes effect once, and a write that got a conflict eventually succeeds.
  */
 
 import { setFlagsFromString } from "node:v8";
@@ -41,14 +41,14 @@ const system = new SystemClock();
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
-/** What is held, and no garbage. */
+/** Runs the garbage collector, and returns the bytes still in use on and off the heap. */
 function heldBytes(): number {
   collectGarbage();
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
 }
 
-/** A server that a user gives may be too old for streamed lists. */
+/** Streamed lists are tested only on the tests' own control plane. The API server in KUBECONFIG may be too old for them. */
 const canStreamLists = hasOwnControlPlane("lists as a stream");
 const WAYS = [
   { way: "in pages", canStream: false },
@@ -111,7 +111,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       subject.proxy.relay = (line, send) => {
         if (isBreaking) return;
         if (++count % 4 !== 0) return send(line);
-        // Nothing comes after what is lost; what was sent before arrives.
+        // Drop this event and all later ones, and break the watch 20 ms later. The delay lets the events already sent arrive.
         isBreaking = true;
         system.after(20, () => {
           subject.proxy.breakWatches();
@@ -136,7 +136,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       await subject.edit(5);
       subject.proxy.relay = (line, send) => send(line);
       const lists = subject.listCount;
-      // Half an hour is a second here; watches end politely meanwhile.
+      // The reflector relists after half an hour, which takes a second on its fast clock. Keep ending watches cleanly until then.
       await waitFor(() => {
         subject.proxy.endWatches();
         return subject.listCount > lists;
@@ -217,7 +217,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       }
       isGone = false;
       await subject.converge();
-      // Pauses grow to a minute, which is 1.2 s here.
+      // The backoff between lists grows to a minute, which is 1.2 s on the reflector's fast clock.
       expect(subject.listCount).toBeLessThan(25);
     });
 
@@ -256,7 +256,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
     const selection = { namespace, labelSelector: `pika.io/run=${subject.label}` };
     const owners = runtime.cache<Data>({ ...selection, resource: CONFIG_MAPS });
     const children = runtime.cache({ ...selection, resource: SERVICES });
-    /** Gives each owner a Service that says in an annotation and in its status what the owner has. */
+    /** Gives each owner ConfigMap a child Service, and copies the owner's `data.at` into the Service's annotation and status. */
     const reconcile = async (key: string): Promise<ReconcileResult> => {
       const owner = owners.byKey(key);
       if (!owner) return {};
@@ -283,7 +283,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       if (method !== "PATCH" && what !== "PUT Lease" && what !== "GET Lease") return undefined;
       const count = (counts.get(what) ?? 0) + 1;
       counts.set(what, count);
-      // Of three writes two are refused, and of the Lease's every other one.
+      // Refuse two of every three writes to children and statuses, and every second write to the Lease.
       const isRefused = what !== "GET Lease" && (what === "PUT Lease" ? count % 2 === 1 : count % 3 !== 0);
       if (!isRefused) return undefined;
       conflicts.set(what, (conflicts.get(what) ?? 0) + 1);
@@ -313,7 +313,8 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       expect(held?.spec?.leaseTransitions ?? 0).toBe(0);
       expect(conflicts.get("child")).toBeGreaterThan(2);
       expect(conflicts.get("status")).toBeGreaterThan(2);
-      // Seven states of three owners at most, each written in three tries; a Lease that was refused is read once.
+      // The three owners go through at most seven states, and each write takes three attempts.
+      // The Lease is reread once per conflict.
       expect(counts.get("child")).toBeLessThanOrEqual(21);
       expect(counts.get("status")).toBeLessThanOrEqual(21);
       expect(counts.get("GET Lease")).toBeLessThanOrEqual((conflicts.get("PUT Lease") ?? 0) + 1);
@@ -340,7 +341,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
         isBroken = true;
         subject.proxy.breakWatches();
       };
-      // Its version is gone, so all is listed again; of that, two objects come.
+      // The 410 event makes the reflector list again. The relay then breaks that streamed list after two objects.
       subject.proxy.say({ type: "ERROR", object: expired });
       await waitFor(() => isBroken);
       expect(removed).toEqual([]);
@@ -395,7 +396,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
         const limit = Number(query.get("limit") ?? total);
         return kind === "list" ? { status: 200, body: page(Number(query.get("continue") ?? 0), limit) } : undefined;
       };
-      // The objects of the test before go when its last timers have.
+      // The previous test's objects can be garbage-collected only after its last timers have fired.
       await waitFor(() => heldBytes() < heldAtFirst + 20e6, { timeoutMs: 40_000, what: "memory to be free" });
       const before = heldBytes();
       let most = 0;
@@ -407,7 +408,7 @@ describe.runIf(hasControlPlane())("the runtime behind a fault-injecting proxy", 
       expect(subject.store.count).toBe(total);
       expect(subject.proxy.count("list")).toBe(isStreamed ? 0 : total / 100);
       expect(subject.listCount).toBe(1);
-      // The texts themselves are 100 MB; the proxy's page, which is in this process too, is 5 MB in each of its forms.
+      // The objects' texts take 100 MB. The proxy runs in this process too, and each copy of its current page takes 5 MB.
       expect(most).toBeGreaterThan(90e6);
       expect(most).toBeLessThan(150e6);
     },
@@ -443,7 +444,7 @@ describe.runIf(hasOwnControlPlane("an API server that compacts every second"))(
       await subject.edit(2);
       const since = { watch: "true", resourceVersion: gone.metadata.resourceVersion ?? "" };
       await waitFor(async () => {
-        // Something to compact.
+        // Write something, so that etcd has new revisions to compact.
         await subject.remove(await subject.create("written"));
         const events = await api.client.watch(CONFIG_MAPS, { parameters: since });
         try {

@@ -1,5 +1,6 @@
 /**
- * The runtime on a real API server: what its caches hold, what its writers leave, who leads. Rest costs nothing.
+ * Tests the operator's runtime on a real API server: its caches, its writers and its leader election.
+ * Unchanged objects must cause no writes.
  */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
@@ -116,7 +117,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
         const live = await api.client.get(resource, { namespace, name: "rest" });
         await waitFor(() => {
           const seen = stores.get(resource)?.get(namespace, "rest")?.metadata.resourceVersion;
-          // Its own controller may have reported its status since.
+          // Accept a newer version too, because Kubernetes' controller for this kind may have updated the status in the meantime.
           return seen !== undefined && !isOlderVersion(seen, live?.metadata.resourceVersion);
         });
         expect(await apply(resource, intent)).toMatchObject({ kind: "Unchanged" });
@@ -159,7 +160,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
       await api.client.create(CONFIG_MAPS, { metadata: scope, data: { a: "theirs" } } as Data);
       const call = { owner, resource: CONFIG_MAPS, store: stores.get(CONFIG_MAPS) as ObjectStore<KubeObject> };
       await expect(test1.runtime.children.remove(stale, call)).rejects.toMatchObject({ status: 409 });
-      // A cache that still has the first one.
+      // Simulate a stale cache that still holds the deleted object.
       const behind = { ...call, store: { byKey: () => stale, put: () => true } as unknown as ObjectStore<KubeObject> };
       const intent = { metadata: scope, data: { a: "2" } } as Data;
       expect(await test1.runtime.children.apply(intent, behind)).toEqual({ kind: "Terminating" });
@@ -172,7 +173,7 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
     const store = runtime.cache({ resource: SERVICES, namespace });
     await runtime.start();
     await waitFor(() => runtime.isLeading);
-    // Nobody else writes the status of such a Service.
+    // Use a ClusterIP Service, because no Kubernetes controller writes its status.
     const live = await api.client.create<KubeObject>(SERVICES, {
       metadata: { namespace, name: "service" },
       spec: { ports: [{ port: 1 }], selector: { app: "none" } },
@@ -254,7 +255,10 @@ describe.runIf(hasControlPlane())("the operator's runtime on a real API server",
   });
 });
 
-/** Children as an operator makes them: what the API server adds to each must not look like an edit. */
+/**
+ * Returns child objects like those that the operator creates.
+ * The defaults that the API server adds to them must not count as drift.
+ */
 function intents(): Readonly<Record<string, readonly [Resource, object]>> {
   const selector = { matchLabels: { app: "x" } };
   const container = {

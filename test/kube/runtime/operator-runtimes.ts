@@ -1,4 +1,4 @@
-/** Operator runtimes on a test cluster, each ended with the test, and the resources that their tests use. */
+/** Creates operator runtimes for tests and stops them afterwards. Also defines the resource kinds that those tests use. */
 
 import { randomBytes } from "node:crypto";
 import { SystemClock } from "../../../node/base/clock.ts";
@@ -27,7 +27,7 @@ export interface TestRuntime {
   readonly metrics: Metrics;
 }
 
-/** A value of a metric, summed over the series that have all the labels. */
+/** Returns the sum of a metric over all series that have the given labels. */
 export async function sumOf(metrics: Metrics, name: string, labels: Readonly<Record<string, string>>): Promise<number> {
   let sum = 0;
   for (const line of (await metrics.text()).split("\n")) {
@@ -46,7 +46,7 @@ export class RuntimeGround {
     this.#credentials = credentials;
   }
 
-  /** Not started. */
+  /** Creates a runtime without starting it. */
   runtime(
     namespace: string,
     over: { readonly leaseName?: string; readonly credentials?: Credentials } = {},
@@ -84,7 +84,7 @@ export class RuntimeGround {
   }
 }
 
-/** A ConfigMap as a user would make it. */
+/** Builds a ConfigMap with the label `pika.io/test=yes`, which the tests' caches select. */
 export function configMap(namespace: string, name: string, data: Record<string, string> = {}): KubeObject {
   const labels = { "pika.io/test": "yes" };
   return { apiVersion: "v1", kind: "ConfigMap", metadata: { namespace, name, labels }, data } as KubeObject;

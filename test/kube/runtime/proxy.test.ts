@@ -1,4 +1,4 @@
-/** The way to a real API server through an HTTP proxy (CONNECT), as a kubeconfig's `proxy-url` asks for it. */
+/** Tests access to a real API server through an HTTP CONNECT proxy, as configured by a kubeconfig's `proxy-url`. */
 
 import { createServer, type IncomingMessage } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
@@ -41,7 +41,7 @@ describe.runIf(hasControlPlane())("through a proxy", () => {
     upstream.pipe(client).pipe(upstream);
   });
 
-  /** Credentials of the administrator, through the proxy. */
+  /** Returns the administrator's credentials, set up to connect through the proxy. */
   const credentials = async () => {
     const endpoint = await new KubeconfigCredentials({ file: cluster.kubeconfig, context: "" }).current();
     const own = { ...endpoint, proxy: `http://me:secret@127.0.0.1:${(proxy.address() as AddressInfo).port}` };

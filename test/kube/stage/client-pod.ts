@@ -1,7 +1,7 @@
 /**
- * A pod that uses a cluster as an application does: redis-cli and ioredis, through the Service. It runs the product's own
- * image, which every cluster has; what it needs beside comes through `kubectl exec`, redis-cli with the libraries of this
- * machine. Passes Pod Security's level restricted.
+ * A pod that acts as an application: it reaches a Pika cluster through the Service, with redis-cli and ioredis.
+ * The pod runs the product's image, because every Kubernetes under test has it. The scripts, ioredis and the host's redis-cli
+ * with its libraries are copied in through `kubectl exec`. The pod meets the Pod Security level `restricted`.
  */
 
 import { execFileSync } from "node:child_process";
@@ -15,7 +15,7 @@ const ROOT = join(import.meta.dirname, "../../..");
 const FOLDER = "/work";
 const CLIENT_PACKAGE = "node_modules/ioredis";
 const [LOAD, BANK] = ["test/kube/stage/pod-load.ts", "test/kube/stage/pod-transfers.ts"];
-/** The scripts, and what they import. */
+/** The source files that are copied into the pod: the two scripts and their imports. */
 const SOURCES = [
   LOAD,
   BANK,
@@ -25,25 +25,25 @@ const SOURCES = [
   "node/base/clock.ts",
 ];
 
-/** Runs kubectl in the pod's namespace; gives what it printed. */
+/** Runs kubectl in the pod's namespace, and returns its stdout. */
 export type Kubectl = (args: readonly string[], input?: string) => Promise<string>;
 
 export interface ClientPodOptions {
   readonly name: string;
   readonly image: string;
-  /** Where the cluster is reached. */
+  /** The host name of the Pika cluster's Service. */
   readonly host: string;
   readonly port: number;
-  /** The name of a Kubernetes node to run on; absent: any. */
+  /** The Kubernetes node to run on. If absent, the scheduler chooses one. */
   readonly nodeName?: string;
 }
 
-/** What a load saw, with its name. */
+/** The report of a finished write load, with the name of its run. */
 export type FinishedLoad = LoadReport & { readonly run: string };
 
-/** A load under way. */
+/** A write load that is still running. */
 export interface RunningLoad {
-  /** Ends it, and gives what it saw. */
+  /** Stops the writers and returns their report. */
   stop(): Promise<FinishedLoad>;
 }
 
@@ -62,7 +62,7 @@ export class ClientPod {
     this.#kubectl = kubectl;
   }
 
-  /** Resolves when it runs and has its tools. */
+  /** Creates the pod, waits until it is ready, and copies the tools into it. */
   async start(): Promise<void> {
     await this.#kubectl(["apply", "-f", "-"], JSON.stringify(this.#manifest()));
     const { name } = this.#options;
@@ -70,7 +70,7 @@ export class ClientPod {
     await this.#exec([PROGRAM_LAYOUT.node, "-e", UNPACK], JSON.stringify({ ...clientFiles(), ...redisCliFiles() }));
   }
 
-  /** What redis-cli prints. */
+  /** Runs redis-cli in the pod, and returns its trimmed output. */
   async redis(...args: readonly string[]): Promise<string> {
     const { host, port } = this.#options;
     const library = ["--library-path", `${FOLDER}/lib`];
@@ -78,10 +78,13 @@ export class ClientPod {
     return (await this.#exec([...program, ...args])).trim();
   }
 
-  /** Resolves when the first write is there. @param run a name that was not used before. */
+  /**
+   * Starts a write load in the pod, and resolves once its first writes are acknowledged.
+   * @param run a unique name for this load.
+   */
   async load(run: string, options: Partial<Omit<LoadOptions, "folder" | "run">> = {}): Promise<RunningLoad> {
     const ended = this.#run<LoadReport>("load", { run, folder: FOLDER, ...options });
-    // It is asked for later.
+    // Avoid an unhandled rejection. `stop` awaits this promise later.
     ended.catch(() => undefined);
     await this.#run("begun", { run, folder: FOLDER });
     return {
@@ -92,20 +95,29 @@ export class ClientPod {
     };
   }
 
-  /** Reads back the lists of a run, and gives the first of their faults. @param place may name a copy of the table. */
+  /**
+   * Reads back the lists that a load has written, and returns the first ten faults, such as lost, doubled or reordered writes.
+   * @param place overrides the host, table or login, for example to check a restored copy.
+   */
   faults({ run }: { readonly run: string }, place: Partial<ListPlace> = {}): Promise<string[]> {
     return this.#run<string[]>("check", { run, folder: FOLDER, ...place });
   }
 
-  /** Runs a verb of pod-transfers.ts. @param options may name another host. */
+  /**
+   * Runs a subcommand of pod-transfers.ts in the pod.
+   * @param options the connection options, which may override the host.
+   */
   transfers<T>(verb: "open" | "transfer" | "audit" | "receipts", options: object): Promise<T> {
     return this.#run<T>(verb, options, BANK);
   }
 
-  /** Transfers through failures. `stop` gives the ids of the acknowledged ones. @param run a name that was not used before. */
+  /**
+   * Starts bank transfers that continue through failures. `stop` returns the ids of the acknowledged transfers.
+   * @param run a unique name for this load.
+   */
   endure(run: string, options: object): { stop(): Promise<string[]> } {
     const ended = this.#run<string[]>("endure", { run, ...options }, BANK);
-    // `stop` asks for it later.
+    // Avoid an unhandled rejection. `stop` awaits this promise later.
     ended.catch(() => undefined);
     return { stop: () => this.#stop(run).then(() => ended) };
   }
@@ -151,7 +163,7 @@ export class ClientPod {
   }
 }
 
-/** ioredis with what it needs, and the load: by their paths in the pod, base64. */
+/** Returns the scripts, ioredis and its dependencies as base64, keyed by their paths in the pod. */
 function clientFiles(): Record<string, string> {
   const lock = readFileSync(join(ROOT, "package-lock.json"), "utf8");
   const { packages } = JSON.parse(lock) as {
@@ -174,7 +186,7 @@ function clientFiles(): Record<string, string> {
   return files;
 }
 
-/** redis-cli of this machine, its libraries and what loads them. */
+/** Returns the host's redis-cli, its shared libraries and the dynamic loader as base64, keyed by their paths in the pod. */
 function redisCliFiles(): Record<string, string> {
   const program = execFileSync("sh", ["-c", "command -v redis-cli"], { encoding: "utf8" }).trim();
   const linked = execFileSync("ldd", [program], { encoding: "utf8" });

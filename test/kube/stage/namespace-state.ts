@@ -1,4 +1,4 @@
-/** The state of a namespace in one line. Of a failure in continuous integration that line may be all that is kept. */
+/** Summarizes a namespace's state in one line for error messages. That line may be all that CI keeps of a failure. */
 
 import type { V1ContainerState, V1ContainerStatus, V1Pod } from "@kubernetes/client-node";
 import type { KubeObject } from "../control-plane/kube-api.ts";
@@ -16,7 +16,10 @@ export interface Custom extends KubeObject {
   };
 }
 
-/** The most useful information comes first, since the line may be cut. The operator's pods are included. */
+/**
+ * Describes the custom resources and pods, including the operator's pods.
+ * The most useful facts come first, in case the line is truncated.
+ */
 export async function describeNamespace(stage: Stage, namespace: string): Promise<string> {
   const list = async <T>(path: string) => (await stage.get<{ readonly items: readonly T[] }>(path)).items;
   const ours = (plural: string) => list<Custom>(`/apis/pika.io/v1alpha1/namespaces/${namespace}/${plural}`);

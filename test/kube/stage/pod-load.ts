@@ -1,10 +1,10 @@
 /**
- * ListWriters inside a pod (client-pod.ts brings them there with ioredis), which write through one address.
- * The second argument is LoadOptions as JSON. Each verb prints one line of JSON.
+ * Runs `ListWriter`s inside a pod, all connected to one address. client-pod.ts copies this script and ioredis into the pod.
+ * The second argument is `LoadOptions` as JSON. Each subcommand prints one line of JSON.
  *
- *   node pod-load.ts load '{…}'    writes until the file stop-RUN is in the folder: LoadReport
- *   node pod-load.ts begun '{…}'   waits until that load has had its first writes
- *   node pod-load.ts check '{…}'   reads back the lists of a load that has ended: the first faults
+ *   node pod-load.ts load '{…}'    writes until the file stop-RUN appears in the folder, and prints a LoadReport
+ *   node pod-load.ts begun '{…}'   waits until that load's first writes are acknowledged
+ *   node pod-load.ts check '{…}'   reads back the lists of a finished load, and prints the first ten faults
  */
 
 import { randomBytes } from "node:crypto";
@@ -17,27 +17,27 @@ export interface LoadOptions extends ListPlace {
   readonly folder: string;
   readonly run: string;
   readonly writers?: number;
-  /** Each writer rests so long after a write. */
+  /** The pause of each writer after a write. */
   readonly restMs?: number;
-  /** Random characters in each value, to fill disks. */
+  /** The number of random characters added to each value, to fill disks faster. */
   readonly paddingBytes?: number;
   /** A write fails if it gets no reply within this time. The default is 2 s. */
   readonly timeoutMs?: number;
-  /** It stops by itself after this. */
+  /** The load stops by itself after this many seconds. The default is 400. */
   readonly seconds?: number;
-  /** So many writes of the first writer count as its beginning. */
+  /** The number of writes that the first writer must complete before the load counts as begun. The default is 1. */
   readonly firstWrites?: number;
 }
 
 export interface LoadReport {
-  /** Acknowledged writes. */
+  /** The number of acknowledged writes. */
   readonly operations: number;
-  /** How often a write failed, by the error that the client got. */
+  /** The number of failed writes, by error message. */
   readonly errors: Readonly<Record<string, number>>;
-  /** Those of `errors` that a node sent. */
+  /** The subset of `errors` that were error replies from a node, as opposed to timeouts and connection errors. */
   readonly errorReplies: Readonly<Record<string, number>>;
   readonly reconnects: number;
-  /** The longest time that a writer went without an acknowledged write, and where that ended. */
+  /** The longest time that any writer went without an acknowledged write. `longestWait` says when that gap ended. */
   readonly longestWaitMs: number;
   readonly longestWait: string;
   readonly seconds: number;
@@ -66,7 +66,7 @@ function countKinds(failures: readonly [text: string, count: number][]): Record<
 async function load(): Promise<LoadReport> {
   const startMs = performance.now();
   const elapsedSeconds = () => (performance.now() - startMs) / 1000;
-  // So many lists reach every slot, and fill disks evenly.
+  // 4,096 lists are enough to reach every slot and to fill the disks evenly.
   const own = { listCount: 4096, isSerial: true, timeoutMs, padding, ...(restMs && { pauseMs: restMs }) };
   const writers = Array.from(
     { length },

@@ -1,11 +1,13 @@
 /**
- * A bank, run inside a pod (client-pod.ts brings it there with ioredis). Each verb prints one line of JSON.
+ * A bank workload that runs inside a pod. client-pod.ts copies this script and ioredis into the pod.
+ * The second argument is a JSON object with `host`, `port`, `username` and `password`, and for `endure` also `run`.
+ * Each subcommand prints one line of JSON.
  *
- *   node pod-transfers.ts open '{"host":…,"port":…,"username":…,"password":…}'   opens the accounts
- *   node pod-transfers.ts transfer '{…}'   transfers until the accounts are gone, and a little longer: TransferReport
- *   node pod-transfers.ts endure '{…,"run":"r1"}'   transfers through failures until /work/stop-r1 exists: the acknowledged ids
- *   node pod-transfers.ts receipts '{…}'   the ids of all receipts
- *   node pod-transfers.ts audit '{…}'      Audit
+ *   node pod-transfers.ts open '{…}'       creates the accounts
+ *   node pod-transfers.ts transfer '{…}'   transfers until shortly after a FLUSHALL, and prints a TransferReport
+ *   node pod-transfers.ts endure '{…}'     transfers through failures until /work/stop-RUN exists, and prints the acknowledged ids
+ *   node pod-transfers.ts receipts '{…}'   prints the ids of all receipts
+ *   node pod-transfers.ts audit '{…}'      prints an Audit
  *
  * A transfer is a transaction that changes two accounts and appends to its writer's list of receipts.
  */
@@ -16,16 +18,16 @@ import { setTimeout } from "node:timers/promises";
 import { Redis, type RedisOptions } from "ioredis";
 
 export interface TransferReport {
-  /** For each writer and transfer, when it was sent and when it was acknowledged. Milliseconds since 1970. */
+  /** For each writer and each of its transfers, the Unix times in ms at which the transfer was sent and acknowledged. */
   readonly times: readonly (readonly (readonly [sentMs: number, acknowledgedMs: number])[])[];
 }
 
 export interface Audit {
-  /** The sum of all accounts, minus the sum at their opening. */
+  /** The sum of all balances minus the sum of the opening balances. It is 0 if no transfer was applied partially. */
   readonly surplus: number;
-  /** Accounts whose balance is not what the receipts add up to. */
+  /** The accounts whose balance does not match the receipts. */
   readonly wrongAccounts: readonly string[];
-  /** For each writer, the number of its receipts, which must be its first transfers without a gap. */
+  /** The number of each writer's receipts. `hasGaps` is true unless every writer's receipts are numbered 0, 1, 2 and so on. */
   readonly counts: readonly number[];
   readonly hasGaps: boolean;
 }
@@ -33,12 +35,12 @@ export interface Audit {
 const ACCOUNTS = Array.from({ length: 1000 }, (_, index) => `account:${index}`);
 const OPENING_BALANCE = 1000;
 const WRITERS = [0, 1, 2, 3];
-/** Transfers of each writer after it has noticed a FLUSHALL. A restore must not have them. */
+/** The number of transfers that each writer still makes after it notices a FLUSHALL. The restored table must not contain them. */
 const LATE_TRANSFERS = 20;
 
-/** `endure` ends by itself after this time. */
+/** The subcommand `endure` stops by itself after this time. */
 const ENDURE_MS = 400_000;
-/** Its writers leave the machine's CPU to the clusters. */
+/** The pause between the transfers of `endure`, which leaves CPU time for the clusters on the same host. */
 const ENDURE_PAUSE_MS = 25;
 
 type Options = Pick<RedisOptions, "host" | "port" | "username" | "password"> & { readonly run?: string };
@@ -49,7 +51,10 @@ async function open(redis: Redis): Promise<object> {
   return {};
 }
 
-/** Returns the number of the writer's receipts. @param id the first word of the receipt. */
+/**
+ * Makes one random transfer, and returns the new length of the writer's list of receipts.
+ * @param id the first word of the receipt.
+ */
 async function transferOnce(redis: Redis, writer: number, id: string): Promise<unknown> {
   const [from = "", to = ""] = [0, 1].map(() => ACCOUNTS[randomInt(ACCOUNTS.length)]);
   const amount = randomInt(1, 100);
@@ -65,7 +70,10 @@ async function transferOnce(redis: Redis, writer: number, id: string): Promise<u
   return receiptCount;
 }
 
-/** A transfer that fails may or may not have happened. It is not sent again, and the next one gets a new connection. */
+/**
+ * Transfers until the stop file exists, and returns the acknowledged ids. A failed transfer may or may not have been applied.
+ * It is never resent, and the next transfer uses a new connection.
+ */
 async function endure(writer: number): Promise<string[]> {
   const acknowledged: string[] = [];
   const endMs = Date.now() + ENDURE_MS;
@@ -83,7 +91,7 @@ async function endure(writer: number): Promise<string[]> {
         await setTimeout(ENDURE_PAUSE_MS);
       }
     } catch {
-      // The test expects failures, and judges only what was acknowledged.
+      // The test expects failures, and checks only the acknowledged transfers.
     } finally {
       redis.disconnect();
     }
@@ -122,7 +130,7 @@ async function audit(redis: Redis): Promise<Audit> {
 }
 
 async function connected<T>(work: (redis: Redis) => Promise<T>): Promise<T> {
-  // A transfer that was sent twice would spoil the audit.
+  // ioredis must not resend commands after a reconnect, because a duplicate transfer would fail the audit.
   const redis = new Redis({ ...options, autoResendUnfulfilledCommands: false });
   return await work(redis).finally(() => redis.disconnect());
 }

@@ -1,6 +1,6 @@
 /**
- * A Kubernetes with an operator, the quickstart's cluster with leaders on all nodes, and a client that writes through its
- * Service. The client runs on the Kubernetes node of the operator, so that both live whatever becomes of the others.
+ * A test fixture: a Kubernetes with the operator, the quickstart's cluster with leaders on all nodes, and a client pod that
+ * writes through the Service. The client runs on the operator's Kubernetes node, so both survive faults on the other nodes.
  */
 
 import { expect } from "vitest";
@@ -27,12 +27,12 @@ export class Shop<S extends Stage = OwnStage> {
     this.operator = parts.operator;
   }
 
-  /** On a test cluster, whose nodes can be made to suffer. */
+  /** Sets up the fixture on a new test cluster, where tests can inject node faults. */
   static async open(): Promise<Shop> {
     return await Shop.#openOn(await Stage.openInstalled());
   }
 
-  /** On the Kubernetes of KUBECONFIG, where one is named. */
+  /** Sets up the fixture on the Kubernetes in KUBECONFIG if that is set, and otherwise on a new test cluster. */
   static async openAnywhere(): Promise<Shop<Stage>> {
     const stage = await Stage.openFor([NAME]);
     return await Shop.#openOn(stage, () => stage.installFor());
@@ -59,7 +59,7 @@ export class Shop<S extends Stage = OwnStage> {
     return this.stage.stop();
   }
 
-  /** A Kubernetes node with a node of the cluster, and not the client's. */
+  /** Returns a Kubernetes node that runs a Pika node, but neither the operator nor the client. */
   async victim(): Promise<string> {
     const names = (await this.namespace.pods("node")).map(({ spec }) => spec.nodeName ?? "");
     const found = names.find((name) => name !== this.operator.spec.nodeName);
@@ -67,7 +67,7 @@ export class Shop<S extends Stage = OwnStage> {
     return found;
   }
 
-  /** Lets clients write while `act` does its work. Every write that was acknowledged is there at the end. */
+  /** Runs `act` while clients write, and then checks that every acknowledged write is still there. */
   async underLoad(run: string, act: () => Promise<void>): Promise<FinishedLoad> {
     const load = await this.client.load(run);
     await act();

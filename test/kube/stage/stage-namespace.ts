@@ -1,4 +1,7 @@
-/** A namespace of a Kubernetes in which a test works as a user does, and waits for what the operator says. */
+/**
+ * A test's namespace on a whole Kubernetes.
+ * Its methods run kubectl as a user would, and wait for the operator's status conditions.
+ */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +15,7 @@ import { ClientPod } from "./client-pod.ts";
 import { type Custom, describeNamespace } from "./namespace-state.ts";
 import type { Stage } from "./stage.ts";
 
-/** Many times what a quiet machine needs. */
+/** The timeout of every wait. It is many times longer than an idle host needs. */
 const WAIT_MS = 300_000;
 
 export interface StagePod extends KubeObject {
@@ -40,7 +43,7 @@ export interface StageClaim extends KubeObject {
   readonly status: { readonly capacity?: { readonly storage: string } };
 }
 
-/** A condition, `Ready` where no type is given, and its reason where that matters. */
+/** The condition to wait for. `type` defaults to `Ready`, and any reason matches if `reason` is absent. */
 interface Wanted {
   readonly type?: string;
   readonly status: string;
@@ -50,16 +53,16 @@ interface Wanted {
 export class StageNamespace {
   readonly name: string;
   readonly #stage: Stage;
-  /** Where redis-cli runs on somebody's own Kubernetes, by cluster. */
+  /** The pods that run redis-cli, by Pika cluster. They are needed only on the Kubernetes in KUBECONFIG. */
   readonly #clients = new Map<string, Promise<ClientPod>>();
 
-  /** @param name without what makes it unique on somebody's own Kubernetes */
+  /** @param name the base name. On the Kubernetes in KUBECONFIG, a random suffix is added. */
   constructor(stage: Stage, name: string) {
     this.#stage = stage;
     this.name = stage.namespaceOf(name);
   }
 
-  /** Made, with Pod Security's level restricted. */
+  /** Creates the namespace, which enforces the Pod Security level `restricted`. */
   async create(): Promise<this> {
     await this.#stage.createNamespace(this.name);
     return this;
@@ -69,7 +72,7 @@ export class StageNamespace {
     return this.#stage.kubectl(["-n", this.name, ...args], input);
   }
 
-  /** Waits as `waitFor` does. A timeout reports the last error, all conditions and the state of the pods. */
+  /** Waits like `waitFor`. The error of a timeout includes the last error of `ask`, all conditions and the state of the pods. */
   async wait<T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> {
     return await waitFor(ask, { timeoutMs: WAIT_MS, what }).catch(async (error: Error) => {
       const last = error.cause === undefined ? "" : ` (${messageOf(error.cause).slice(-200)})`;
@@ -78,7 +81,7 @@ export class StageNamespace {
     });
   }
 
-  /** Waits until no pod has the labels. */
+  /** Waits until no pod matches the label selector. */
   async podsGone(selector: string): Promise<void> {
     const path = `/api/v1/namespaces/${this.name}/pods?labelSelector=${selector}`;
     await this.wait(
@@ -91,7 +94,7 @@ export class StageNamespace {
     return this.kubectl(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "List", items: objects }));
   }
 
-  /** The documents of an example. */
+  /** Applies a YAML file from examples/. */
   applyExample(file: string): Promise<string> {
     const text = readFileSync(join(import.meta.dirname, "../../../examples", file), "utf8");
     return this.apply(...parseAllDocuments(text).map((document) => document.toJS() as object));
@@ -101,7 +104,7 @@ export class StageNamespace {
     return this.apply(...parseAllDocuments(spreadQuickstart()).map((document) => document.toJS() as object));
   }
 
-  /** Merges into a PikaCluster's spec. */
+  /** Applies a JSON merge patch to a PikaCluster's spec. */
   edit(name: string, spec: object): Promise<unknown> {
     return this.kubectl(["patch", `pikacluster/${name}`, "--type=merge", "-p", JSON.stringify({ spec })]);
   }
@@ -116,8 +119,8 @@ export class StageNamespace {
   }
 
   /**
-   * Waits until a later process than that of `before` is ready, in the same pod or a new one. It goes by the count of
-   * restarts: `lastState` is empty for good once the kubelet has collected the dead container.
+   * Waits until the pod `before` has been restarted or recreated, and is ready again. A restart is detected by `restartCount`,
+   * because `lastState` stays empty once the kubelet has garbage-collected the dead container.
    */
   async startedAgain(before: StagePod): Promise<StagePod> {
     const { name, uid } = before.metadata;
@@ -141,7 +144,7 @@ export class StageNamespace {
     return (await this.#stage.get<ListOf<StageClaim>>(path)).items;
   }
 
-  /** The messages of a PikaCluster's events that have the reason. */
+  /** Returns the messages of a PikaCluster's events with the given reason. */
   async events(name: string, reason: string): Promise<readonly string[]> {
     const events = `/apis/events.k8s.io/v1/namespaces/${this.name}/events`;
     const { items } = await this.#stage.get<ListOf<StageEvent>>(events);
@@ -149,11 +152,14 @@ export class StageNamespace {
     return about.map(({ note }) => note);
   }
 
-  /** What redis-cli prints of a cluster's Service: on a Kubernetes node, or in a pod where that is out of reach. */
+  /**
+   * Runs redis-cli against a cluster's Service, and returns its output.
+   * On the test cluster, redis-cli runs in the nodes' network. On any other Kubernetes, it runs in a client pod.
+   */
   async redis(cluster: string, ...args: readonly string[]): Promise<string> {
     if (!this.#stage.cluster) return await (await this.#clientOf(cluster)).redis(...args);
     const host = `${cluster}.${this.name}.svc.cluster.local`;
-    // A pod that went away under the connection never answers.
+    // Without `timeout`, redis-cli would hang forever if the pod disappeared while it was connected.
     return (
       await this.#stage.cluster.tree.run(["timeout", "60", "redis-cli", "-h", host, "-p", "6379", ...args])
     ).trim();
@@ -162,17 +168,17 @@ export class StageNamespace {
   #clientOf(cluster: string): Promise<ClientPod> {
     const client = this.#clients.get(cluster) ?? this.client(cluster);
     this.#clients.set(cluster, client);
-    // A client that failed to start is started again by the next call.
+    // Forget a client pod that failed to start, so that the next call tries again.
     client.catch(() => this.#clients.delete(cluster));
     return client;
   }
 
-  /** Of a PikaCluster. */
+  /** Returns a PikaCluster's status. */
   async status(name: string): Promise<NonNullable<Custom["status"]>> {
     return (await this.#stage.get<Custom>(this.#path("pikaclusters", name))).status ?? {};
   }
 
-  /** Waits until a condition of the present generation is as wanted. */
+  /** Waits until the object's status is for its current generation and has the wanted condition. Returns the condition. */
   async until(name: string, wanted: Wanted, plural = "pikaclusters"): Promise<Condition> {
     const poll = async (): Promise<Condition | undefined> => {
       const { metadata, status } = await this.#stage.get<Custom>(this.#path(plural, name));
@@ -188,7 +194,7 @@ export class StageNamespace {
     for (const table of tables) await this.until(table, { status: "True" }, "pikatables");
   }
 
-  /** How many replicas each node says that it has. */
+  /** Returns the number of replicas on each node, according to its INFO replication. */
   async holdings(cluster: string): Promise<number[]> {
     const counts: number[] = [];
     for (const { status } of await this.pods("node")) {
@@ -200,8 +206,9 @@ export class StageNamespace {
   }
 
   /**
-   * Waits until all moves are done and each node holds its share, and gives the holdings. A share may be a fifth short,
-   * since large or busy slots weigh more. @param wanted.replicas of all slots together
+   * Waits until all moves are done and each node holds its share of the replicas. Returns each node's replica count.
+   * A node may hold 20 % fewer than an even share, because the balancer gives large or busy slots more weight.
+   * @param wanted.replicas the total number of replicas of all slots.
    */
   async balanced(cluster: string, wanted: { readonly nodes: number; readonly replicas: number }): Promise<number[]> {
     const least = Math.floor((0.8 * wanted.replicas) / wanted.nodes);
@@ -215,7 +222,10 @@ export class StageNamespace {
     });
   }
 
-  /** A client of a cluster's Service. @param nodeName the Kubernetes node that it runs on; absent: any */
+  /**
+   * Starts a client pod for a cluster's Service.
+   * @param nodeName the Kubernetes node to run on. If absent, the scheduler chooses one.
+   */
   async client(cluster: string, nodeName?: string): Promise<ClientPod> {
     const place = { image: this.#stage.images.program, host: cluster, port: 6379 };
     const client = new ClientPod(
@@ -226,7 +236,7 @@ export class StageNamespace {
     return client;
   }
 
-  /** Its cluster goes, and the room and the pods that it has. */
+  /** Deletes the namespace with its Pika clusters, pods and volumes. */
   async end(): Promise<void> {
     await this.#stage.removeNamespace(this.name);
   }

@@ -1,7 +1,9 @@
 /**
- * A Kubernetes to show the product on: the one that KUBECONFIG names, with the images PIKA_IMAGE and PIKA_ETCD_IMAGE, or
- * a test cluster of its own. kubectl and helm are those of the test tools, or of the PATH. On somebody's own Kubernetes
- * everything is in namespaces with names of their own, and goes with `stop`; only the CustomResourceDefinitions stay.
+ * The Kubernetes on which a test or the demo runs the product.
+ * If KUBECONFIG is set, that external cluster is used, with the images in PIKA_IMAGE and PIKA_ETCD_IMAGE.
+ * Otherwise, a new test cluster is started. kubectl and Helm come from the test tools or the PATH.
+ *
+ * On an external cluster, everything is created in uniquely named namespaces, which `stop` deletes. Only the CRDs remain.
  */
 
 import { execFile } from "node:child_process";
@@ -11,21 +13,21 @@ import { Cluster } from "../cluster/cluster.ts";
 import { IMAGES } from "../images/layout.ts";
 import { programPath } from "../tool-cache.ts";
 
-/** Where the operator is, with `openInstalled`. */
+/** The base name of the operator's namespace. */
 export const SYSTEM = "pika-system";
 const RELEASE = "pika-operator";
 
-/** On a test cluster of its own. */
+/** A stage that runs on its own test cluster, so that tests can inject faults. */
 export type OwnStage = Stage & { readonly cluster: Cluster };
 
 export class Stage {
   readonly kubeconfig: string;
   readonly images: { readonly program: string; readonly etcd: string };
-  /** Undefined where it is somebody's own. */
+  /** The test cluster, or undefined if the stage uses the Kubernetes in KUBECONFIG. */
   readonly cluster: Cluster | undefined;
-  /** Ends the names of the namespaces on somebody's own. */
+  /** The random suffix of namespace names on the Kubernetes in KUBECONFIG. */
   readonly #suffix = randomBytes(3).toString("hex");
-  /** The namespaces of `openFor`, the operator's last. */
+  /** The namespaces that `openFor` created on the Kubernetes in KUBECONFIG, for `stop` to delete. The operator's comes last. */
   #toClear: readonly string[] = [];
 
   private constructor(kubeconfig: string, images: Stage["images"], cluster?: Cluster) {
@@ -34,7 +36,7 @@ export class Stage {
     this.cluster = cluster;
   }
 
-  /** A test cluster, whatever KUBECONFIG says: its nodes can be made to suffer. */
+  /** Starts a test cluster even if KUBECONFIG is set. Use it for tests that inject node faults. */
   static async openOwn(): Promise<OwnStage> {
     const cluster = new Cluster({ images: ["program", "etcd"] });
     try {
@@ -46,12 +48,12 @@ export class Stage {
     return new Stage(cluster.kubeconfig, IMAGES, cluster) as OwnStage;
   }
 
-  /** The same with the operator of this checkout in it. */
+  /** Starts a test cluster and installs this checkout's operator in it. */
   static async openInstalled(values: readonly string[] = []): Promise<OwnStage> {
     const stage = await Stage.openOwn();
     try {
       await stage.createNamespace(SYSTEM);
-      // One replica: tests find the machine of the active operator by its pod.
+      // Run a single replica, so that tests can take the only operator pod as the active one.
       await stage.install(SYSTEM, ["replicas=1", ...values]);
       return stage;
     } catch (error) {
@@ -61,8 +63,9 @@ export class Stage {
   }
 
   /**
-   * A test cluster, or the one of KUBECONFIG, with the namespaces that a test works in and a place for an operator that
-   * watches them; `install` is left to the test. @param names without what makes them unique: `namespaceOf`
+   * Opens a stage, and creates the test's namespaces and the operator's namespace.
+   * The test must then install the operator itself.
+   * @param names the base names of the test's namespaces. `namespaceOf` returns their real names.
    */
   static async openFor(names: readonly string[]): Promise<Stage> {
     const stage = await Stage.open();
@@ -83,12 +86,12 @@ export class Stage {
     return new Stage(KUBECONFIG, { program: PIKA_IMAGE ?? IMAGES.program, etcd: PIKA_ETCD_IMAGE ?? IMAGES.etcd });
   }
 
-  /** The name that a namespace has here. */
+  /** Returns the real name of a namespace. On the Kubernetes in KUBECONFIG, the name has a random suffix. */
   namespaceOf(name: string): string {
     return this.cluster ? name : `${name}-${this.#suffix}`;
   }
 
-  /** An object, or a list, by its path in the API. */
+  /** Reads an object or a list by its API path. */
   async get<T>(path: string): Promise<T> {
     if (this.cluster) return await this.cluster.api.get<T>(path);
     return JSON.parse(await this.kubectl(["get", "--raw", path])) as T;
@@ -103,8 +106,9 @@ export class Stage {
   }
 
   /**
-   * Installs the chart of this checkout and waits for it. @param values more of them, as `--set` takes them
-   * @param more flags of `helm install`
+   * Installs this checkout's operator chart, and waits until the operator is ready.
+   * @param values additional chart values, in the format of `--set`.
+   * @param more additional flags for `helm install`.
    */
   async install(namespace: string, values: readonly string[] = [], more: readonly string[] = []): Promise<void> {
     const [, repository = "", tag = ""] = /^(.*):([^:/]+)$/.exec(this.images.program) ?? [];
@@ -113,7 +117,10 @@ export class Stage {
     await this.helm(["install", RELEASE, CHART, ...flags]);
   }
 
-  /** The same for `openFor`, in the operator's namespace: beside other operators, where it is somebody's own Kubernetes. */
+  /**
+   * Installs the operator after `openFor`. On the Kubernetes in KUBECONFIG, it watches only the test's namespaces and reuses
+   * existing CRDs, so that it can coexist with other operators.
+   */
   async installFor(values: readonly string[] = ["replicas=1"]): Promise<void> {
     const system = this.namespaceOf(SYSTEM);
     if (this.cluster) return await this.install(system, values);
@@ -132,7 +139,7 @@ export class Stage {
   async stop(): Promise<void> {
     await this.cluster?.stop();
     const system = this.namespaceOf(SYSTEM);
-    // The operator goes last: it lets PikaClusters and PikaTables go.
+    // Uninstall the operator last, because it must remove the finalizers of the custom resources in the other namespaces.
     for (const name of this.#toClear) {
       if (name === system) await this.helm(["uninstall", RELEASE, "-n", name, "--ignore-not-found", "--wait"]);
       else await this.removeNamespace(name);
@@ -140,10 +147,10 @@ export class Stage {
     if (this.#toClear.length > 0) await this.removeNamespace(system);
   }
 
-  /** With what is in it; it may be gone already. */
+  /** Deletes a namespace and its contents. Succeeds if the namespace is already gone. */
   async removeNamespace(name: string): Promise<void> {
     const hasRights = !this.cluster && name !== this.namespaceOf(SYSTEM);
-    // An operator that has rights in some namespaces alone loses those of one that is being deleted.
+    // Delete the custom resources first. A namespace-scoped operator loses its Role as soon as the namespace is being deleted.
     const first = ["-n", name, "delete", "pikacluster,pikatable", "--all", "--timeout=60s"];
     if (hasRights) await this.kubectl(first).catch(() => undefined);
     await this.kubectl(["delete", "namespace", name, "--ignore-not-found", "--timeout=300s"]);

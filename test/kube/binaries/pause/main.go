@@ -1,4 +1,4 @@
-// Process 1 of a pod's sandbox and of the test cluster's own process tree: holds the namespaces and reaps orphans.
+// PID 1 of a pod's sandbox, and of the test cluster's own process tree. It keeps the Linux namespaces alive and reaps orphans.
 package main
 
 import (
