@@ -1,8 +1,13 @@
 /**
- * `node test/bench/against.ts CHECKOUT [rounds] [command …]`: the CPU of this checkout's nodes against another's, for
- * differences of a few percent. Both get the same load at the same time on the same core, so whatever slows the machine
- * slows both. Each round has new processes, since two starts of one program differ, too.
- * `--local` leaves out forwarding, `--pipeline 16` the other depth, and `--length 3` sends three times as many requests.
+ * Compares the CPU use of this checkout's nodes with another checkout's, precisely enough to show differences of a few percent.
+ * Both clusters get the same load at the same time on the same core, so anything that slows the machine slows both.
+ * Each round starts new processes, because performance also varies between two starts of the same program.
+ *
+ *   node test/bench/against.ts CHECKOUT [rounds] [command …]
+ *
+ *   --local         skips the forwarded loads
+ *   --pipeline 16   runs only this pipeline depth, instead of 16 and 1
+ *   --length 3      sends three times as many requests
  */
 
 import { execFile, execFileSync } from "node:child_process";
@@ -32,7 +37,7 @@ function pin(pid: number, cores: string): void {
   execFileSync("taskset", ["--all-tasks", "--pid", "--cpu-list", cores, `${pid}`]);
 }
 
-/** CPU seconds for a million requests, of the nodes that they pass through. */
+/** Runs one load, and returns the CPU seconds per million requests of the nodes that handle it. */
 async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share: number): Promise<number> {
   const roles = await cluster.roles();
   const { port } = roles[load.at];
@@ -50,7 +55,7 @@ async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share
     keyspace: 100_000,
     valueBytes: 100,
   });
-  // The flush belongs to this load, and not to the next one.
+  // SAVE flushes the writes, so that the cost of the flush is charged to this load and not to the next one.
   await promisify(execFile)("redis-cli", ["-p", `${roles.leader.port}`, "save"]);
   return (1e6 * (cpu() - before)) / requests;
 }

@@ -1,10 +1,16 @@
 /**
- * `node test/bench/bulk-against.ts CHECKOUT [rounds] [move] [restore]`: the rate and the CPU time of a move and of a restore,
- * against those of another checkout. The checkouts take turns in short rounds, since a host's speed changes within minutes.
- * `--keys` sizes the slot that moves, and `--gb` the table that is restored.
- * A round of 500,000 keys takes 25 s, mostly to delete the old replicas, and filling the slots takes as long.
- * A move takes about two seconds whatever its size, so with few keys the rate until the hand-over says more about a large slot.
- * On a busy machine use `--together`, which runs both at the same time. Only the ratios of CPU time mean anything then.
+ * Compares the throughput and CPU time of a slot move and of a restore between this checkout and another one.
+ * The checkouts take turns in short rounds, because a host's speed drifts within minutes.
+ *
+ *   node test/bench/bulk-against.ts CHECKOUT [rounds] [move] [restore]
+ *
+ *   --keys       the number of keys in the slot that moves
+ *   --gb         the size of the table that is restored
+ *   --together   runs both checkouts at once, for a busy machine. Only the CPU ratios are meaningful then.
+ *
+ * With 500,000 keys, a round takes 25 s, mostly to delete the old replicas. Filling the slots takes another 25 s.
+ * Every move has a fixed cost of about two seconds.
+ * With few keys, "MB/s until the hand-over" better predicts a large slot's rate.
  */
 
 import { resolve } from "node:path";
@@ -15,7 +21,7 @@ import { type Judged, printJudgement } from "./harness/judgement.ts";
 import { ROOT } from "./harness/server-process.ts";
 import { formatSpread, spreadOf } from "./harness/statistics.ts";
 
-/** The rate against that of 0.3.0. */
+/** The floor and the goal for the rate, as multiples of the rate of release 0.3.0. */
 const RATE_LIMITS = { floor: 1.3, goal: 5 };
 
 const { values, positionals } = parseArgs({
@@ -33,7 +39,7 @@ const CONTESTS: Readonly<Record<string, () => Promise<Contest>>> = {
   restore: () => startRestores(roots, Number(values.gb)),
 };
 
-/** The other checkout's result, and this one's. Who begins changes from round to round. */
+/** Returns the other checkout's result, then this checkout's. The checkout that runs first alternates between rounds. */
 async function runRound(contest: Contest, number: number): Promise<readonly [Round, Round]> {
   if (values.together) return await Promise.all([contest.run(0), contest.run(1)]);
   if (number % 2 === 0) return [await contest.run(0), await contest.run(1)];

@@ -1,19 +1,23 @@
 /**
- * `make bench`: measures, and prints each result beside its floor and goal. docs/benchmarks.md has the figures that users need.
+ * `make bench` runs the benchmarks, and prints each result with its floor and goal.
+ * docs/benchmarks.md publishes the main figures.
  * A floor is the worst result that the project accepts, and a goal is the result that it aims for. No test asserts either.
- * `make bench PART="local restart"` runs only these parts. In ARGS, `--rounds 3` and `--quick` make them shorter, and `--long`
- * gives the part `memory` 10 GB of data. The part `large-database` runs only where it is named.
- * The part `moves` takes `--move-gb 10`, `--move-value-bytes 64000`, `--move-keys 3000000`, `--move-fields 10000000`
- * and `--move-string-mib 256`; 0 leaves a row out. `--move-mibps` replaces the default limit.
- * The part `beyond-memory` needs root, Go and micromamba. So do `beyond-memory-large-values` and `beyond-memory-tenfold`,
- * which runs only where it is named. `--data-scale 0.1` gives these three a tenth of their data, in the same memory.
- * The parts `beyond-memory-keys`, `beyond-memory-30gb` and `beyond-memory-zstd` need the same, and take `--data-scale` too.
- * The first two run only where they are named. They take `--root CHECKOUT`, and `--keep DIRECTORY` to reuse their data in later runs.
- * The part `large-commands` takes `--cases zunionstore,lrem`, and `--root CHECKOUT` to measure another checkout's program.
- * The part `queues` compares with `--root CHECKOUT`. The part `abandoned-reads` measures that checkout, and takes `--data-scale 10`.
- * The part `kvrocks` needs micromamba, and takes `--cases mset,lpush`.
- * The part `modules` needs micromamba. `--quick` gives it a tenth of its data.
- * The parts `backup` and `standby` need micromamba and 30 GB of disk, and run only where they are named. `backup` takes `--data-scale` too.
+ * `make bench PART="local restart"` runs only the named benchmarks (parts). Those in `ONLY_BY_NAME` run only when named.
+ *
+ * Flags go in ARGS:
+ *   --rounds 3, --quick   shorten the run. `--quick` gives `modules` a tenth of its data.
+ *   --long                gives `memory` 10 GB of data
+ *   --data-scale 0.1      scales the data, but not the memory, of `beyond-memory*`, `abandoned-reads` and `backup`
+ *   --cases a,b           selects cases of `large-commands` (such as zunionstore,lrem) or of `kvrocks` (such as mset,lpush)
+ *   --keep DIRECTORY      keeps the data of `beyond-memory-keys` and `beyond-memory-30gb` for later runs
+ *   --root CHECKOUT       measures another checkout in those two, `large-commands`, `abandoned-reads` and `slow-follower`.
+ *                         `queues` compares this checkout with it.
+ *   --move-gb 10, --move-value-bytes 64000, --move-keys 3000000, --move-fields 10000000, --move-string-mib 256
+ *                         size the cases of `moves`. A slot size or count of 0 skips its case.
+ *   --move-mibps N        overrides the default bandwidth limit in `moves`
+ *
+ * All `beyond-memory*` parts need root, Go and micromamba. `kvrocks` and `modules` need micromamba.
+ * `backup` and `standby` need micromamba and 30 GB of disk.
  */
 
 import { parseArgs } from "node:util";
@@ -56,18 +60,18 @@ import { benchSlowReads } from "./node/slow-reads.ts";
 import { benchLargeDatabase } from "./table-files/table-files.ts";
 
 interface BenchOptions extends MoveOptions, LargeCommandOptions {
-  /** Interleaved runs of each load. */
+  /** The number of interleaved rounds of each load. */
   readonly rounds: number;
-  /** Without pipeline 100. */
+  /** Whether to run shorter variants, such as without pipeline depth 100. */
   readonly isQuick: boolean;
-  /** 10 GB of data in the part `memory`. */
+  /** Whether the benchmark `memory` uses 10 GB of data instead of 2 GB. */
   readonly isLong: boolean;
   readonly dataScale: number;
   readonly keep: string | undefined;
   readonly root: string | undefined;
 }
 
-/** Each part with its title, in the order of the report. */
+/** The benchmarks by name, each with its title and function, in the order in which they run. */
 const PARTS: Readonly<Record<string, readonly [title: string, run: (options: BenchOptions) => Promise<string>]>> = {
   local: ["Beside redis-server", (options) => besideRedis(localLoads(options), options)],
   kvrocks: ["Beside Kvrocks", benchBesideKvrocks],
@@ -107,7 +111,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "empty-slots": ["Empty slots", benchEmptySlots],
 };
 
-/** These fill tens of gigabytes, or tens of millions of keys. */
+/** The benchmarks that run only when named, because they write tens of gigabytes or tens of millions of keys. */
 const ONLY_BY_NAME = new Set([
   "backup",
   "beyond-memory-30gb",

@@ -1,21 +1,27 @@
-/** Runs one load on several servers in short slices. The host's speed changes within minutes, so they must meet the same moments. */
+/**
+ * Runs one load on several servers, alternating between them in short slices.
+ * The host's speed drifts within minutes, and alternating exposes all servers to the same conditions.
+ */
 
 import { spreadOf } from "../harness/statistics.ts";
 import type { LoadFlags } from "./load.ts";
 import type { LimitedServer, SliceResult, Usage } from "./servers.ts";
 
-/** The usage is for one command, and includes the compactions that the load has caused. */
+/** One server's results for a load. The `Usage` fields are per command, and include the compactions that the load caused. */
 export interface LoadResult extends Usage {
   readonly rate: number;
-  /** The rate of each slice. */
+  /** The commands per second in each slice. */
   readonly rates: readonly number[];
-  /** The median over the slices. */
+  /** The median of the slices' p99 latencies. */
   readonly p99Ms: number;
-  /** The highest RssAnon that was seen. */
+  /** The server's peak RssAnon during the load. */
   readonly peakBytes: number;
 }
 
-/** Only one server runs at a time. Their order is reversed after each slice, so that a drift favours none. */
+/**
+ * Runs each slice on one server at a time while the others are suspended.
+ * The order of the servers is reversed after each slice, so that a drift in the host's speed favours none of them.
+ */
 export async function alternate(
   servers: readonly LimitedServer[],
   slices: readonly LoadFlags[],
@@ -38,7 +44,7 @@ export async function alternate(
   return runs.map(({ server, before, results }) => sumUp(results, before, server.usage()));
 }
 
-/** All servers run at once. That suits loads which wait for the servers' own volumes, and leave CPU time unused. */
+/** Runs the load on all servers at once. Use it for loads that are bound by each server's own volume and leave the CPU idle. */
 export function runTogether(servers: readonly LimitedServer[], slices: readonly LoadFlags[]): Promise<LoadResult[]> {
   return Promise.all(servers.map((server) => alternate([server], slices))).then((results) => results.flat());
 }

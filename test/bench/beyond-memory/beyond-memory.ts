@@ -1,4 +1,7 @@
-/** A node and Kvrocks with more data than their memory limit. They alternate within each load, so that both meet the same host. */
+/**
+ * Compares a Pika node with Kvrocks on a data set larger than their memory limit.
+ * The two servers take turns within each load, so that changes in the host's speed affect both.
+ */
 
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { alternate, type LoadResult } from "./alternate.ts";
@@ -9,9 +12,9 @@ import { KVROCKS, LimitedServer, PIKA, RIVAL } from "./servers.ts";
 const LIMIT_MIB = 1024;
 const SMALL_LIMIT_MIB = 256;
 const SMALL_SECONDS = 20;
-/** A round of a load has so many slices of one second on each server. */
+/** The number of one-second slices that each server runs per round. */
 const SLICES = 4;
-/** A slice of a fill takes a few seconds. It ends by itself, long before its time limit. */
+/** A slice of a fill ends after writing `sizeBytes`, which takes a few seconds. Its time limit is never reached. */
 const FILL_SLICE = { sizeBytes: 64e6, seconds: 24 * 3600 };
 
 type Pair = readonly [ours: LoadResult, theirs: LoadResult];
@@ -55,7 +58,7 @@ export async function benchBeyondMemory(
     for (const load of data.collectionLoads) await compare(load, load.itemCount);
     const text = formatReport(data, rows, space);
     if (!data.hasSmallMemoryRun) return text;
-    // The kernel may end the node in what follows.
+    // Print the results so far, because the node may be OOM-killed in the small-memory run.
     process.stdout.write(`${text}\n`);
     return `${text}\n\n${await runInSmallMemory(ours, data)}`;
   } finally {

@@ -1,4 +1,4 @@
-// The load "churn": new keys that expire, and GETs for keys that are still live. It prints one line of JSON each second.
+// The load "churn" writes new keys with a TTL, and reads keys that have not expired yet. It prints one line of JSON each second.
 package main
 
 import (
@@ -12,24 +12,24 @@ import (
 
 const (
 	churnWriters, churnPipeline, churnReaders = 8, 8, 50
-	// Kvrocks rounds an expiry to seconds, so no key is read in its last moments.
+	// Kvrocks rounds expiry times to whole seconds, so the readers avoid keys that are this close to expiring.
 	expiryMargin = 2 * time.Second
 )
 
 type churnReport struct {
-	// Since the start.
+	// The seconds since the load started.
 	Seconds                       float64
 	Written, Gets, Errors, Misses int64
-	// The keys that were written less than a TTL ago.
+	// The number of keys that were written less than one TTL ago.
 	Live int64
-	// The duration of each GET since the last line.
+	// The latency of each GET since the previous report.
 	WaitsUs []int64
 }
 
 type churn struct {
 	sync.Mutex
 	churnReport
-	// When each acknowledged pipeline of each writer was sent.
+	// For each writer, the send times of its acknowledged pipelines.
 	sent [churnWriters][]time.Time
 }
 
@@ -46,7 +46,7 @@ func repeat(perSecond float64, step func()) {
 	}
 }
 
-// The writer's first pipeline whose keys are still live at that time. The caller holds the lock.
+// Returns the index of the writer's oldest pipeline whose keys have not expired by the given time. The caller must hold the lock.
 func (h *churn) firstLive(writer int, at time.Time) int {
 	first, _ := slices.BinarySearchFunc(h.sent[writer], at.Add(-time.Duration(*ttl)*time.Second), time.Time.Compare)
 	return first
@@ -82,7 +82,7 @@ func (h *churn) read() {
 		wait := time.Since(c.exchange())
 		h.Lock()
 		defer h.Unlock()
-		// The key may have expired while a slow GET waited.
+		// Count a miss only if the key is still live, because it may have expired during a slow GET.
 		if pipeline >= h.firstLive(writer, time.Now().Add(expiryMargin/2)) {
 			h.Misses += c.Misses
 		}

@@ -1,4 +1,4 @@
-/** The disk space and the CPU time of LZ4 and zstd, for JSON documents in SST files and in blob files. */
+/** Compares the disk space and CPU time of LZ4 and zstd, for JSON documents in SST files and in blob files. */
 
 import { randomInt, randomUUID } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
@@ -10,12 +10,15 @@ import { alternate, type LoadResult } from "./alternate.ts";
 import { LimitedServer, PIKA } from "./servers.ts";
 
 const DATA_BYTES = 400e6;
-/** The page cache holds all files, so a read costs only CPU time. The record cache holds almost nothing. */
+/**
+ * With this limit and cache size, all files fit in the page cache and almost nothing fits in the node's record cache.
+ * Reads therefore cost only CPU time.
+ */
 const LIMIT_MIB = 2048;
 const CACHE_FLAGS = ["--cache-bytes", "16Mi"];
 /** The numbered keys of load.go share a hash tag in batches of this size. */
 const BATCH_KEYS = 100;
-/** A post with one comment is stored in an SST file, and one with 20 in a blob file. */
+/** Comments per generated post. A post with 1 comment is stored in an SST file, and a post with 20 in a blob file. */
 const COMMENT_COUNTS = [1, 20];
 
 interface CompressionOptions {
@@ -47,7 +50,7 @@ async function compare(makeValue: () => string, { rounds, dataScale }: Compressi
     const { keys, bytes } = await fill(servers, makeValue, dataScale * DATA_BYTES);
     await Promise.all(servers.map((server) => server.settle()));
     const writeUs = servers.map(({ process }) => (1e6 * (process.cpuSeconds() - process.startCpuSeconds)) / keys);
-    // A stop writes the memtable to a file.
+    // Restart the nodes, so that they flush their memtables to disk.
     for (const server of servers) await server.restart(LIMIT_MIB);
     const slice = { load: "get-numbered", keys, bytes, seconds: 1 };
     await alternate(servers, [slice, slice]);
@@ -64,7 +67,7 @@ async function compare(makeValue: () => string, { rounds, dataScale }: Compressi
   }
 }
 
-/** Gives all servers the same values. Returns their number and their mean size. */
+/** Writes the same values to all servers. Returns the number of keys and the mean size of a value. */
 async function fill(
   servers: readonly LimitedServer[],
   makeValue: () => string,

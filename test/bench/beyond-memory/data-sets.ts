@@ -1,22 +1,22 @@
-/** The data sets of the benchmark beyond memory, and their loads with floors and goals as ratios to Kvrocks's rate. */
+/** The data sets and loads of the `beyond-memory` benchmarks. Each load's floor and goal are ratios to Kvrocks's rate. */
 
 import type { Judged } from "../harness/judgement.ts";
 
 export type Limits = Pick<Judged, "floor" | "goal">;
 
 export interface Load {
-  /** Its name in load.go. */
+  /** The load's name in load.go. */
   readonly name: string;
   readonly title: string;
   readonly limits: Limits;
 }
 
-/** It has a fill of its own, `fill-NAME`. */
+/** A load on collections. The load `fill-NAME` in load.go creates its data. */
 export interface CollectionLoad extends Load {
-  /** The commands of that fill, and the bytes that each adds. */
+  /** The number of commands that the fill sends, and the bytes that each command adds. */
   readonly itemCount: number;
   readonly itemBytes: number;
-  /** What the fill adds, for a number of items. */
+  /** Describes, for the report, the data that a fill of `itemCount` commands creates. */
   readonly describe: (itemCount: number) => string;
 }
 
@@ -26,7 +26,7 @@ export interface DataSet {
   readonly fillLimits: Limits;
   readonly stringLoads: readonly Load[];
   readonly collectionLoads: readonly CollectionLoad[];
-  /** Whether the node then restarts with a quarter of the memory. */
+  /** Whether the benchmark ends by restarting the node with a quarter of the memory and repeating the string loads. */
   readonly hasSmallMemoryRun: boolean;
 }
 
@@ -69,7 +69,10 @@ export const USUAL_DATA: DataSet = {
   hasSmallMemoryRun: false,
 };
 
-/** Longer values keep the fills shorter. Values of 2 KiB would go to blob files, which have no indexes. */
+/**
+ * Ten times the bytes of `USUAL_DATA`. Longer values make the fill faster.
+ * The values stay below 2 KiB, because larger ones would go to blob files, which have no indexes.
+ */
 export const TENFOLD_DATA: DataSet = {
   ...USUAL_DATA,
   stringCount: 16_000_000,
@@ -79,7 +82,7 @@ export const TENFOLD_DATA: DataSet = {
   hasSmallMemoryRun: true,
 };
 
-/** A node keeps these strings, and the pages of these collections, in blob files. */
+/** Strings and collections that are large enough for a node to store them in blob files. */
 export const LARGE_DATA: DataSet = {
   stringCount: 400_000,
   valueBytes: 8000,
@@ -109,7 +112,7 @@ export const LARGE_DATA: DataSet = {
   hasSmallMemoryRun: false,
 };
 
-/** The same data set with `scale` times as many strings and elements. */
+/** Returns the same data set with `scale` times as many strings and elements. */
 export function scaleData(data: DataSet, scale: number): DataSet {
   if (!(scale > 0 && Number.isFinite(scale))) throw new Error("--data-scale takes a number above 0, such as 0.1");
   return {

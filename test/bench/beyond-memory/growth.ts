@@ -1,4 +1,7 @@
-/** Uncached reads of a node and of Kvrocks whose databases are very large for their memory. The fills are slow, so their data can be kept. */
+/**
+ * Compares the uncached reads of a Pika node and Kvrocks when the database is far larger than memory.
+ * Filling takes long, so the data can be kept for later runs.
+ */
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -27,20 +30,20 @@ export const MANY_BYTES: GrowthCase = { keyCount: 3_800_000, valueBytes: 8000, l
 export interface GrowthOptions {
   readonly rounds: number;
   readonly dataScale: number;
-  /** A directory in which the data stay for later runs. */
+  /** A directory in which to keep the data for later runs. */
   readonly keep: string | undefined;
   /** The checkout whose node is measured. */
   readonly root: string | undefined;
 }
 
-/** The keys of one MSET in load.go. */
+/** The number of keys in each MSET of load.go. */
 const BATCH_KEYS = 100;
-/** A fill records its progress after so many keys, and an interrupted one resumes there. */
+/** The fill saves its progress every `STEP_KEYS` keys, so that an interrupted fill can resume. */
 const STEP_KEYS = 100_000;
 const FILL_LIMIT_MIB = 2048;
 const WARM_UP_SECONDS = 8;
 const ROUND_SECONDS = 4;
-/** Kvrocks keeps its indexes and filters in its block cache, so that cache gets more than in the other benchmarks. */
+/** Kvrocks keeps its indexes and filters in its block cache, so the cache gets a larger share than in the other benchmarks. */
 const BLOCK_CACHE_SHARE = 0.4;
 
 export async function benchGrowth(full: GrowthCase, options: GrowthOptions): Promise<string> {
@@ -50,7 +53,7 @@ export async function benchGrowth(full: GrowthCase, options: GrowthOptions): Pro
   const { root, keep } = options;
   const contenders: Record<string, Contender> = {
     pika: root === undefined ? PIKA : { ...PIKA, command: () => pikaNode({ root }) },
-    // RIVAL takes a quarter of its argument for the block cache.
+    // RIVAL.command sizes the block cache at a quarter of its argument, hence the factor 4.
     Kvrocks: { ...RIVAL, command: () => RIVAL.command(4 * Math.floor(BLOCK_CACHE_SHARE * data.limitMib)) },
   };
   const servers: LimitedServer[] = [];
@@ -62,7 +65,7 @@ export async function benchGrowth(full: GrowthCase, options: GrowthOptions): Pro
       servers.push(server);
       await fill(server, data);
       await server.restart(data.limitMib);
-      // Pages that another control group has read would not count against the limit.
+      // Drop the page cache, because pages charged to another cgroup would not count against the server's memory limit.
       await server.forgetFiles();
     }
     const slice = { load: "get-numbered", keys: keyCount, bytes: data.valueBytes, seconds: ROUND_SECONDS };

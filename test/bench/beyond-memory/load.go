@@ -1,5 +1,5 @@
-// The load of the benchmark "beyond-memory", for any Redis server of a test. It is written in Go so that it leaves most of
-// the CPU to the server. It prints its result as JSON.
+// The load generator of the "beyond-memory" benchmarks. It works against any Redis-compatible server, and prints its result as
+// JSON. It is written in Go so that it leaves most of the CPU to the server.
 package main
 
 import (
@@ -38,10 +38,10 @@ var (
 	filled  atomic.Int64
 )
 
-// The elements of a small hash and of a small sorted set.
+// The number of elements in a small hash and in a small sorted set.
 const fields, members = 10, 200
 
-// There are so many large collections of each type. One command of their fill adds a batch of elements.
+// The number of large collections of each type, and the number of elements that one fill command adds.
 const largeCount, batch = 16, 100
 
 type client struct {
@@ -52,7 +52,7 @@ type client struct {
 	draw   *rand.Rand
 	// The number of commands in out.
 	pending int
-	// Whether an empty array, or the integer 0, means that a key is missing.
+	// Whether to count an empty array reply, or a reply of 0, as a missing key.
 	refusesEmpty, refusesZero bool
 	result
 }
@@ -147,7 +147,7 @@ var loads = map[string]load{
 	}},
 }
 
-// The next item of a fill, and whether it is to be written.
+// Returns the index of the fill's next item, and false once the fill has reached its end.
 func nextItem() (int64, bool) {
 	i := *from + filled.Add(1) - 1
 	return i, i < min(*to, *keys)
@@ -162,7 +162,7 @@ func (c *client) useSortedSet(key []byte) bool {
 
 const idBytes = 16
 
-// Neighbouring numbers give ids that are far apart in any order.
+// Appends a hexadecimal id for i. Multiplying by a large constant scatters consecutive numbers over the key space.
 func appendID(out []byte, i int64) []byte {
 	const step = 0x9e3779b97f4a7c15
 	var id [idBytes / 2]byte
@@ -172,7 +172,7 @@ func appendID(out []byte, i int64) []byte {
 
 func keyOf(prefix string, i int64) []byte { return appendID([]byte(prefix), i) }
 
-// Numbered keys ascend, and the keys of one MSET share a slot. Both make a fill of very many keys cheaper.
+// Returns keys in ascending order, with one hash tag per MSET batch. Both properties speed up a fill of very many keys.
 func numberedKey(i int64) []byte {
 	return fmt.Appendf(make([]byte, 0, 32), "user:{%07d}:%06d", i/batch, i%batch)
 }
@@ -185,12 +185,13 @@ func (c *client) uniform() int64   { return c.draw.Int64N(*keys) }
 func (c *client) get(i int64) bool { return c.command("GET", keyOf("user:", i)) }
 func (c *client) set(i int64) bool { return c.command("SET", keyOf("user:", i), c.value(*size)) }
 
-// The factor is a prime. It keeps hot keys from being neighbours in the fill.
+// Draws a key index with a Zipf-like distribution.
+// Multiplying by a prime scatters the hot keys, so that they are not adjacent in the fill order.
 func (c *client) zipf(of int64) int64 {
 	return int64(math.Exp(c.draw.Float64()*math.Log(float64(of)))) * 2654435761 % of
 }
 
-// Random bytes twice, so that a value compresses to about half.
+// Appends a value that consists of the same random bytes twice, so that it compresses to about half its size.
 func (c *client) appendValue(out []byte, length int) []byte {
 	start := len(out)
 	out = slices.Grow(out, length)[:start+length]

@@ -21,20 +21,20 @@ export interface LoadFlags {
 }
 
 export interface LoadReport {
-  /** The commands of one operation count as one, and so does each key of a SCAN. */
+  /** The number of operations. An operation of several commands counts once, and a SCAN counts once per returned key. */
   readonly commandCount: number;
   readonly seconds: number;
   readonly p99Ms: number;
-  /** Where a SCAN has stopped. Other loads leave it empty. */
+  /** The cursor at which the load "scan" stopped. Empty for other loads. */
   readonly cursor: string;
 }
 
 export interface LoadTarget {
   readonly name: string;
-  /** The default is loopback. */
+  /** Defaults to 127.0.0.1. */
   readonly host?: string;
   readonly port: number;
-  /** The directory that `buildLoad` was given. */
+  /** The directory into which `buildLoad` compiled the generator. */
   readonly directory: string;
 }
 

@@ -1,4 +1,7 @@
-/** The servers of the benchmark beyond memory, each in a control group whose limit includes the page cache, and their load. */
+/**
+ * Runs the servers of the `beyond-memory` benchmarks and sends load to them.
+ * Each server runs in a cgroup whose memory limit includes the page cache.
+ */
 
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
@@ -14,9 +17,12 @@ import { buildLoad, type LoadFlags, type LoadReport, sendLoad } from "./load.ts"
 
 export const KVROCKS = { name: "kvrocks", version: "2.14.0" };
 const MIB = 2 ** 20;
-/** A server that uses less of a core than this has finished its compactions. */
+/** A server's compactions count as finished once it uses less than this share of a core. */
 const IDLE_SHARE = 0.15;
-/** On a limited volume, a compaction may wait for the disk instead. An idle server causes fewer operations in a step. */
+/**
+ * On a throttled volume, a compaction can be disk-bound and use little CPU.
+ * A server therefore counts as idle only if it also does fewer than this many disk operations per `SETTLE_STEP_MS`.
+ */
 const IDLE_OPERATIONS = 10;
 const SETTLE_STEP_MS = 250;
 const SAMPLE_MS = 100;
@@ -24,13 +30,16 @@ const MAX_SETTLE_STEPS = 1200;
 
 export interface Contender {
   readonly command: (limitMib: number) => ServerCommand;
-  /** Its database, within its directory. */
+  /** The path of the server's database, relative to the server's directory. */
   readonly database: string;
 }
 
 export const PIKA: Contender = { command: () => pikaNode(), database: "data/database" };
 
-/** Its defaults would exceed the limit. It gets a quarter of it for blocks, as Pika has for records, and memtables of Pika's size. */
+/**
+ * Kvrocks, tuned to match Pika, because its default settings would exceed the memory limit.
+ * Its block cache gets a quarter of the limit, like Pika's record cache, and its memtables are as large as Pika's.
+ */
 export const RIVAL: Contender = {
   database: "db",
   command: (limitMib) => ({
@@ -44,21 +53,21 @@ export const RIVAL: Contender = {
   }),
 };
 
-/** What a server has used since it started. */
+/** The resources that a server has used since it started. */
 export interface Usage {
   readonly cpuUs: number;
-  /** The CPU time of its main thread, on which a node executes commands. */
+  /** The CPU time of the server's main thread, on which a Pika node executes commands. */
   readonly threadUs: number;
   readonly readBytes: number;
   readonly writtenBytes: number;
-  /** The reads and writes of its limited volume; 0 without one. */
+  /** The number of reads and writes on the server's throttled volume, or 0 if it has none. */
   readonly diskOperations: number;
-  /** The reads among those. */
+  /** The number of reads among `diskOperations`. */
   readonly diskReads: number;
 }
 
 export interface SliceResult extends LoadReport {
-  /** The highest RssAnon that was seen. */
+  /** The server's peak RssAnon during the slice. */
   readonly peakBytes: number;
 }
 
@@ -66,7 +75,7 @@ export class LimitedServer {
   readonly process: ServerProcess;
   readonly #contender: Contender;
   readonly #group: MemoryGroup;
-  /** Each SCAN continues the previous one. Short scans from the start would find their keys in the page cache. */
+  /** The cursor from which the next SCAN load resumes. Restarting from 0 would only reread keys that are in the page cache. */
   #cursor = "0";
 
   private constructor(contender: Contender, group: MemoryGroup, server: ServerProcess) {
@@ -92,21 +101,21 @@ export class LimitedServer {
     return this.#contender.database === PIKA.database;
   }
 
-  /** Restarts the server over its data with another limit. */
+  /** Restarts the server on its existing data with a new memory limit. */
   async restart(limitMib: number): Promise<void> {
     await this.process.kill("SIGTERM");
     this.#group.limit(limitMib * MIB);
     await this.process.startAgain();
   }
 
-  /** Runs `work` without the limits of the server's volume, if it has one. */
+  /** Runs `work` with the throttling of the server's volume turned off, if the server has such a volume. */
   async withoutVolumeLimits(work: () => Promise<unknown>): Promise<void> {
     await this.process.volume?.limit("unlimited");
     await work();
     await this.process.volume?.limit(readVolumeVariable() ?? "unlimited");
   }
 
-  /** Copies its data to the new directory `path`. The server restarts with cold caches. */
+  /** Copies the server's data to the new directory `path`. The server restarts with cold caches. */
   saveData(path: string): Promise<void> {
     return this.#whileStopped(async (data) => {
       await replaceDirectory(`${path}.part`, data);
@@ -114,7 +123,7 @@ export class LimitedServer {
     });
   }
 
-  /** Replaces its data with what `saveData` has copied. The server restarts with cold caches. */
+  /** Replaces the server's data with a copy made by `saveData`. The server restarts with cold caches. */
   loadData(path: string): Promise<void> {
     return this.#whileStopped((data) => replaceDirectory(data, path));
   }
@@ -124,7 +133,7 @@ export class LimitedServer {
     return this.withoutVolumeLimits(async () => {
       await this.process.kill("SIGTERM");
       await work(data);
-      // The pages that the copy has cached would not count towards the server's limit.
+      // Drop the pages that `cp` left in the page cache, because they would not count towards the server's memory limit.
       await dropPageCache(data);
       await this.process.startAgain();
       await this.settle();
@@ -143,17 +152,17 @@ export class LimitedServer {
     return { ...report, peakBytes };
   }
 
-  /** A suspended server keeps its pending compactions for later, and takes no CPU from the other one. */
+  /** Suspends or resumes the server. While it is suspended, its compactions take no CPU from the server being measured. */
   setSuspended(isSuspended: boolean): void {
     process.kill(this.process.pid, isSuspended ? "SIGSTOP" : "SIGCONT");
   }
 
-  /** The files of its database, without write-ahead logs. */
+  /** Returns the size of the server's database files, excluding write-ahead logs. */
   databaseBytes(): number {
     return measureDatabaseBytes(join(this.process.directory, this.#contender.database));
   }
 
-  /** Empties the kernel's cache of its files. */
+  /** Drops the server's database files from the page cache. */
   forgetFiles(): Promise<void> {
     return dropPageCache(join(this.process.directory, this.#contender.database));
   }
@@ -185,7 +194,7 @@ export class LimitedServer {
     };
   }
 
-  /** Waits for its compactions. A node may keep its last writes dirty for longer than that, so they are flushed first. */
+  /** Waits for the server's compactions to finish. A Pika node first gets a SAVE, so that it flushes its remaining writes. */
   async settle(): Promise<void> {
     if (this.isNode) await promisify(execFile)("redis-cli", ["-p", `${this.process.port}`, "save"]);
     for (let step = 0, idleCount = 0; step < MAX_SETTLE_STEPS && idleCount < 2; step++) {

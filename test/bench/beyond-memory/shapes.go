@@ -1,4 +1,4 @@
-// The loads of the benchmarks "shapes" and "expiry-cpu". Each shape has the loads NAME:fill, NAME:age, NAME:write and NAME:read.
+// The loads of the benchmarks "shapes" and "expiry-cpu". Each data shape has four: NAME:fill, NAME:age, NAME:write and NAME:read.
 // Commands are encoded straight into the output buffer, because the generator shares its cores with the server.
 package main
 
@@ -20,7 +20,7 @@ const (
 	feedLength, timelineLength, tags = 100, 200, 200
 )
 
-// The newest event of all timelines. It starts at the time in microseconds, and so above the events of every earlier run.
+// The id of the newest timeline event. It starts at the current time in microseconds, so it exceeds the ids of all earlier runs.
 var lastEvent atomic.Int64
 
 func init() {
@@ -43,7 +43,7 @@ func addShape(name string, fill, write, read operation) {
 	loads[name+":age"] = fillWith(ageWith(write))
 }
 
-// All passes together write each key between 0 and -period minus 1 times. shapes.ts explains why.
+// Builds a NAME:age load. Over all passes, each key is written (key % period) times. ../shapes/shapes.ts explains why.
 func ageWith(write operation) operation {
 	const writesPerPass = 4
 	return func(c *client, key int64) {
@@ -181,7 +181,7 @@ func (c *client) filler(length int) *client {
 	return c.endWord(c.appendValue(c.out, length))
 }
 
-// Continues a SCAN from -cursor, and starts again at its end. Each key counts as a command.
+// Runs SCAN from the flag -cursor until the deadline, wrapping around at the end. Each returned key counts as one command.
 func (c *client) scan(until time.Time) {
 	readLine := func() string { return strings.TrimSpace(must(c.in.ReadString('\n'))) }
 	for c.Cursor = *cursor; time.Now().Before(until); {

@@ -1,4 +1,4 @@
-/** How long the nodes stay busy after clients that kept timing out on KEYS have left. */
+/** Measures how long the nodes stay busy after clients that kept timing out on KEYS have disconnected. */
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -35,7 +35,7 @@ async function secondsOf(run: () => Promise<unknown>): Promise<number> {
   return (performance.now() - fromMs) / 1000;
 }
 
-/** All threads count, because the thread pool does most of a scan. */
+/** Waits until the nodes are idle. Counts the CPU time of all threads, because the thread pool does most of a scan's work. */
 async function untilIdle(nodes: readonly ClusterNode[]): Promise<void> {
   for (let isIdle = false; !isIdle; ) {
     const before = nodes.map(({ pid }) => cpuSecondsOf(pid));
@@ -68,7 +68,7 @@ export async function benchAbandonedReads({ dataScale, root }: Options): Promise
     const client = await RespClient.connect(leader.port);
     await fill(client, keyCount);
     await untilIdle(cluster.nodes);
-    // Only the first bytes are awaited, so the client's parsing does not count.
+    // Wait only for the first bytes of the reply, so that the client's parsing time is not measured.
     const oneSeconds = await secondsOf(() => once(client.send(`${READ.join(" ")}\r\n`).socket, "data"));
     client.close();
     process.stdout.write(`one KEYS takes ${oneSeconds.toFixed(1)} s\n`);

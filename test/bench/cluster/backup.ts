@@ -1,4 +1,4 @@
-/** What backup and restore achieve with a real S3 server: rates, the age of the newest restorable moment, and memory. */
+/** Measures backup and restore against a real S3 server: throughput, the lag of the newest restorable moment, and memory. */
 
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -26,7 +26,7 @@ const COLUMNS = [
   "restore key by key, MB/s",
 ];
 const ROUNDS = 3;
-/** The table has no expiries, so this changes only that the restore writes each key. */
+/** Forces the restore to write key by key. The table has no expiring keys, so `Drop` has no other effect. */
 export const KEY_BY_KEY = { expiries: "Drop" } as const;
 const METHOD = `One node has a table of 16 slots with values of ${VALUE_BYTES} bytes of random text, which compress by a quarter. SeaweedFS is the S3 server, on the same
 cores. The base copy is timed from the start of the archiver. Then ${WRITERS} connections overwrite keys in pipelines of ${BATCH_KEYS}, as fast as they can, for ${LOAD_MS / 1000} s.
@@ -56,7 +56,7 @@ interface Round {
   readonly keys: number;
 }
 
-/** Values are slices of this, far enough apart that a compressor finds no repeats. */
+/** The random text from which values are cut. Their offsets are far enough apart that a compressor finds no repeats. */
 const TEXT = randomBytes(48_000_000).toString("base64");
 
 export async function benchBackup({
@@ -185,7 +185,7 @@ export function writeManifest(cluster: LocalClusterProcess, archive?: ArchiveLoc
   return cluster.write("cluster.yaml", documents.join("\n---\n"));
 }
 
-/** @param next gives the numbers of the next value and its key. */
+/** @param next returns the index of the next value and the index of its key, or undefined to stop writing. */
 export async function write(
   cluster: LocalClusterProcess,
   next: () => readonly [number, number] | undefined,

@@ -1,4 +1,7 @@
-/** One round of a move, a base copy or a restore, with the program of one checkout. ../bulk-against.ts and ../shapes/copies.ts compare them. */
+/**
+ * Runs one timed round of a slot move, a base copy or a restore with a given checkout. ../bulk-against.ts
+ * and ../shapes/copies.ts compare the results.
+ */
 
 import { join } from "node:path";
 import { assert, present } from "../../../node/base/assert.ts";
@@ -25,23 +28,23 @@ import {
 export interface Round {
   readonly sizeBytes: number;
   readonly seconds: number;
-  /** The part of a move's time until the target leads. The rest does not depend on the slot's size. */
+  /** For a move, the time until the target node leads the slot. The remaining time does not depend on the slot's size. */
   readonly handOverSeconds?: number;
-  /** By process. */
+  /** The CPU time of each process involved, by name. */
   readonly cpuSeconds: Readonly<Record<string, number>>;
 }
 
 export interface Contest {
-  /** @param side the index of a checkout. */
+  /** Runs one round. `side` is the index of the checkout in `roots`. */
   run(side: number): Promise<Round>;
   remove(): Promise<void>;
 }
 
 const POLL_MS = 50;
-/** The share of the keys that the archived log overwrites, as in the large table of backup.ts. */
+/** The share of the keys that are overwritten after the base copy, which matches the large table of backup.ts. */
 const LOGGED_SHARE = 0.05;
 
-/** Each checkout gets two nodes, between which a slot of small strings moves back and forth. */
+/** Starts a two-node cluster for each checkout. Each round moves a slot of small strings to the other node. */
 export async function startMoves(roots: readonly string[], keyCount: number): Promise<Contest> {
   const clusters = roots.map((root) => new BenchCluster({ nodeCount: 2, slotCount: SLOTS, replicaCount: 1, root }));
   const managers: ManagerClient[] = [];
@@ -64,7 +67,10 @@ export async function startMoves(roots: readonly string[], keyCount: number): Pr
   return { run: (side) => move(present(clusters[side], "a cluster"), present(managers[side], "its manager")), remove };
 }
 
-/** The time runs until the old replica is removed. Deleting its keys comes after that, and is counted apart. */
+/**
+ * Moves the first slot to the other node, and times it until the old replica leaves the topology.
+ * The source node deletes the replica's keys afterwards, and that CPU time is reported separately.
+ */
 export async function move(cluster: BenchCluster, manager: ManagerClient): Promise<Round> {
   const { leader, other } = await cluster.roles();
   const keyCount = await call(other.port, "DBSIZE");
@@ -84,7 +90,7 @@ export async function move(cluster: BenchCluster, manager: ManagerClient): Promi
   return { sizeBytes, seconds, handOverSeconds, cpuSeconds: { ...cpuSeconds, "the drop afterwards": drop() } };
 }
 
-/** Copies the table into a directory. The times come from the archiver's log, so they leave out the start of its process. */
+/** Takes a base copy of the table into a directory. Timestamps come from the archiver's log, which excludes its startup time. */
 export function copyBase(cluster: BenchCluster): Promise<Round> {
   const fromMs = Date.now();
   const timers = cluster.nodes.map(({ pid }) => startCpuTimer(pid));
@@ -107,7 +113,7 @@ export function copyBase(cluster: BenchCluster): Promise<Round> {
   });
 }
 
-/** Waits until the node leads the first slot. It keeps one connection, since the polls take CPU time from the move. */
+/** Waits until the node leads the first slot. Reuses one connection, because polling takes CPU time from the move. */
 async function untilLeads(port: number): Promise<void> {
   const client = await RespClient.connect(port);
   const leads = async () => {
@@ -117,7 +123,7 @@ async function untilLeads(port: number): Promise<void> {
   await until(POLL_MS, leads).finally(() => client.close());
 }
 
-/** The first checkout archives the table of backup.ts in a directory. Each round restores it into a new node. */
+/** Archives the table of backup.ts into a directory, using the first checkout. Each round restores it into a new node. */
 export async function startRestores(roots: readonly string[], gigabytes: number): Promise<Contest> {
   const programs = roots.map((root) => join(root, "bin/pika"));
   const keyCount = Math.round((gigabytes * 1e9) / VALUE_BYTES);
@@ -151,7 +157,7 @@ async function archive(source: LocalClusterProcess, keyCount: number): Promise<v
   await source.down();
 }
 
-/** The time is that of the whole command. The node's CPU time includes writing what it still had in memory. */
+/** Times a whole `pika restore` command. The node's CPU time includes a final flush of the writes that are still in memory. */
 async function restore(program: string, url: string, keyCount: number): Promise<Round> {
   const target = await LocalClusterProcess.create("bench", 1);
   target.program = program;
@@ -161,7 +167,7 @@ async function restore(program: string, url: string, keyCount: number): Promise<
     assert(up.code === 0, up.stderr);
     const port = target.clientPort(0);
     const command = [program, "restore", `redis://127.0.0.1:${port}`, "--url", url, "--table", "default"];
-    // This fills Node's compile cache.
+    // The dry run warms Node's compile cache before the timed run.
     await run("env", [...command, "--dry-run"]);
     const node = startCpuTimer(present(target.pidOf("node-0"), "a node"));
     const timed = 'TIMEFORMAT="%R %U %S"; time "$@" --backup end';
@@ -177,7 +183,7 @@ async function restore(program: string, url: string, keyCount: number): Promise<
   }
 }
 
-/** The result returns the CPU seconds that the process has taken since. */
+/** Returns a function that reports the CPU seconds that the process has used since this call. */
 function startCpuTimer(pid: number): () => number {
   const fromSeconds = cpuSecondsOf(pid);
   return () => cpuSecondsOf(pid) - fromSeconds;

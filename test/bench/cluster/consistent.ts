@@ -1,4 +1,6 @@
-/** What a consistent table costs: rates against an asynchronous table, and the pause at a leader's death. */
+/**
+ * Measures the cost of a consistent table: its throughput against an asynchronous table, and the write pause when a leader dies.
+ */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { hasEtcd } from "../../support/managers/etcd.ts";
@@ -13,14 +15,14 @@ import { benchFailover } from "./failover.ts";
 
 interface Options {
   readonly rounds: number;
-  /** Short runs, which only show that the benchmark works. */
+  /** Whether to use short runs, which only show that the benchmark works. */
   readonly isQuick: boolean;
 }
 
 interface Load {
   readonly name: string;
   readonly command: "set" | "get";
-  /** That of the asynchronous table's nodes. The others keep the default. */
+  /** The fsync policy of the asynchronous table's nodes. The consistent table's nodes keep the default. */
   readonly fsync: "always" | "everysec";
   readonly writerCount: number;
   readonly floor: number;
@@ -59,7 +61,7 @@ export async function benchConsistent(options: Options): Promise<string> {
   return parts.join("\n\n");
 }
 
-/** The first round warms up. */
+/** Runs a load on both clusters in alternating rounds. The first round is a warm-up, and is discarded. */
 async function compare(
   [consistent, plain]: readonly [BenchCluster, BenchCluster],
   load: Load,

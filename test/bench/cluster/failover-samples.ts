@@ -1,6 +1,6 @@
 /**
- * The sealed script of the benchmark `failover`. Each fault strikes the node that leads most, whose slots then go to the
- * others, so no sample waits for the even spread.
+ * Takes the samples of the benchmark `failover`. failover.ts runs this script in an isolated network namespace.
+ * Each fault hits the node that leads the most slots, so a sample need not wait for leadership to rebalance after the last one.
  */
 
 import { delay, SystemClock } from "../../../node/base/clock.ts";
@@ -25,7 +25,7 @@ const SLOTS = 64;
 const WRITERS = 4;
 const PACE_MS = 2;
 const PATIENCE_MS = 90_000;
-/** A fault begins at a random moment within this time, so that the samples do not fall in step with the grants. */
+/** Each fault starts after a random delay of up to this long, so that samples do not synchronize with the lease renewals. */
 const JITTER_MS = 150;
 const KEYS = keysOf("default", SLOTS);
 const METHOD = `Three nodes, three managers and three members of etcd under \`pika up\` with default settings, and a table of ${SLOTS} slots × ${REPLICAS}. ${WRITERS} clients of another node
@@ -38,7 +38,7 @@ interface Row {
   readonly samplesPerRound: number;
   readonly floor: number;
   readonly goal: number;
-  /** What the clients saw at each strike of one sample. */
+  /** Takes one sample. Returns the clients' operations for each fault that the sample injected. */
   readonly sample: () => Promise<Operation[][]>;
 }
 
@@ -53,7 +53,7 @@ const table = {
 const setup = { cluster: { nodes: { replicas: 3 }, manager: { replicas: 3 } }, tables: { default: table } };
 const cluster = new SwarmCluster(describeProgram(PIKA), { setup, seed: 0, hasRealDisks: true });
 
-/** It lasts until `SwarmCluster.heal`. */
+/** Injects a fault into a node. The fault lasts until `SwarmCluster.heal` is called. */
 type Fault = (node: string) => Promise<void> | void;
 
 const ROWS: readonly Row[] = [
@@ -103,7 +103,7 @@ async function updateAll(): Promise<Operation[][]> {
   return all;
 }
 
-/** The node that leads most, and keys of its slots from the first to the last of them. */
+/** Picks the node that leads the most slots. Also returns one key per writer, spread evenly over that node's slots. */
 async function chooseVictim(among: readonly string[]): Promise<{ node: string; keys: string[] }> {
   const leaders = (await cluster.findHolders()).get("default")?.leaderBySlot ?? [];
   const keysAt = (node: string) => KEYS.filter((_, slot) => leaders[slot] === node);
@@ -133,9 +133,9 @@ async function strike(fault: Fault, among: readonly string[]): Promise<{ node: s
   await whenServed();
   await delay(clock, Math.random() * JITTER_MS);
   await fault(node);
-  // A signal takes a moment, in which the victim may answer once more.
+  // Wait for service twice, because the victim may answer once more before the signal takes effect.
   for (let i = 0; i < 2; i++) await whenServed();
-  // The slots that return to the victim of a hand-over are no part of the sample.
+  // After a hand-over, stop the load at once, so that the sample excludes the pause when the slots move back.
   if (fault === handOver) load.stop();
   else cluster.heal();
   await verdict.demand("healing", () => cluster.listUnrest());

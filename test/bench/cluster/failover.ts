@@ -1,11 +1,11 @@
-/** How long writes pause when a leader fails or hands over. The samples are taken by failover-samples.ts. */
+/** Measures how long writes pause when a leader fails or hands over. failover-samples.ts takes the samples. */
 
 import { join } from "node:path";
 import { runSealed } from "../../support/processes/sealed.ts";
 
 export interface FailoverOptions {
   readonly rounds: number;
-  /** The table is consistent, and the only fault is a kill. */
+  /** Whether to use a consistent table. The only fault is then a killed node. */
   readonly isConsistent?: boolean;
 }
 

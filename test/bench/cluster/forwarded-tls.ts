@@ -1,4 +1,4 @@
-/** What TLS between nodes costs: forwarded commands in a cluster with inner TLS, against the same in a plain one. */
+/** Measures the cost of TLS between nodes, by comparing forwarded commands in clusters with and without internal TLS. */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { TestCa } from "../../support/network/certificates.ts";
@@ -9,12 +9,11 @@ import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
 const REQUESTS: Readonly<Record<number, number>> = { 1: 100_000, 16: 300_000, 100: 500_000 };
 
-/** Of 16 KiB: each writes as much as a hundred small ones. */
+/** The size of the loads with 16 KiB values. Each such request writes more bytes than a hundred small ones. */
 const LARGE = { requests: 8000, keyspace: 2000 };
 interface Load {
   readonly command: string;
   readonly pipeline: number;
-  /** Of each value. */
   readonly valueBytes: number;
 }
 
@@ -72,7 +71,7 @@ export async function benchForwardedTls(options: {
 
 interface Asked {
   readonly nodes: readonly ClusterMember[];
-  /** The one that does not lead. */
+  /** The node that does not lead the slot, and therefore forwards the commands. */
   readonly other: ClusterMember;
 }
 

@@ -1,4 +1,4 @@
-/** What it costs to ask a node that does not lead: CPU of both nodes, against asking the one that does. */
+/** Measures the CPU cost of forwarding, by comparing commands sent to a slot's leader with commands sent to another node. */
 
 import { BenchCluster, type ClusterNode } from "../harness/bench-cluster.ts";
 import { type Judged, printJudgement } from "../harness/judgement.ts";

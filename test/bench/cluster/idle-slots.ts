@@ -1,4 +1,4 @@
-/** The CPU that idle consistent slots cost a node. */
+/** Measures how much CPU a node spends on idle slots of a consistent table. */
 
 import { BenchCluster } from "../harness/bench-cluster.ts";
 import { formatJudgement } from "../harness/judgement.ts";
@@ -7,13 +7,13 @@ import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
 interface Options {
   readonly rounds: number;
-  /** Short runs, which only show that the benchmark works. */
+  /** Whether to use short runs, which only show that the benchmark works. */
   readonly isQuick: boolean;
 }
 
 const SHAPE = { nodeCount: 3, replicaCount: 3 };
 const SLOT_COUNT = 1024;
-/** After a start, V8 compiles the periodic work and shrinks the heap with several full collections. */
+/** The wait before measuring. After a start, V8 compiles the periodic tasks and shrinks the heap with several full GCs. */
 const SETTLE_SECONDS = 60;
 const ROUND_SECONDS = 20;
 const METHOD = `Two clusters of three nodes run side by side without clients. One has a consistent table of ${SLOT_COUNT} slots, and the other an asynchronous

@@ -1,4 +1,7 @@
-/** The part `kvrocks`: ten of redis-benchmark's tests with cached data, on a node alone and on the quickstart's leader. */
+/**
+ * The benchmark `kvrocks` compares Pika with Kvrocks on ten redis-benchmark tests with cached data.
+ * It runs once with a single node, and once with the quickstart's replicated cluster.
+ */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { installCondaProgram } from "../../support/conda.ts";
@@ -12,15 +15,15 @@ import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
 interface Options {
   readonly rounds: number;
-  /** Only these tests, in lower case. Empty: all. */
+  /** The lower-case names of the tests to run. If empty, all tests run. */
   readonly caseNames: readonly string[];
 }
 
 type Ports = readonly [ours: number, theirs: number];
 
-/** Each test with the share of the usual number of requests that it sends. RPOP takes what LPUSH has added. */
+/** The tests, each with the fraction of `REQUESTS` that it sends. RPOP pops the elements that LPUSH has pushed. */
 const TESTS = { SET: 1, GET: 1, INCR: 1, LPUSH: 1, RPOP: 1, SADD: 1, HSET: 1, ZADD: 1, LRANGE_100: 0.15, MSET: 0.25 };
-/** About half a second. */
+/** Requests per round, by pipeline depth. A round takes about half a second. */
 const REQUESTS = { 1: 20_000, 16: 60_000 };
 const LOAD = { clients: 50, keyspace: 100_000, valueBytes: 100 };
 
@@ -76,7 +79,7 @@ async function compareReplicated(options: Options) {
   }
 }
 
-/** The first round warms up. The order of the servers is reversed after each round. */
+/** Runs each test on both servers, in an order that alternates between rounds. The first round is a warm-up. */
 async function compare(ports: Ports, pipeline: keyof typeof REQUESTS, { rounds, caseNames }: Options) {
   for (const port of ports)
     await runRedisBenchmark({ ...LOAD, port, pipeline: 1, requests: 200, what: ["-t", "lpush"] });

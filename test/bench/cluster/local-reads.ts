@@ -1,4 +1,4 @@
-/** The cluster's CPU for a GET that a follower answers for a user with `readFrom: Local`, against a GET at the leader. */
+/** Compares the cluster's CPU cost of a GET at the leader with that of a GET that a follower answers (`readFrom: Local`). */
 
 import { combinePassword } from "../../../node/meta/tables/combined-password.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
@@ -80,7 +80,7 @@ export async function benchLocalReads({
   }
 }
 
-/** Returns the CPU seconds per million GETs, by case and round. The cases alternate, and one more round warms the nodes up first. */
+/** Returns the CPU seconds per million GETs, by case and round. The cases alternate, after one extra warm-up round. */
 async function measure(cluster: BenchCluster, { rounds, ...load }: Load): Promise<number[][]> {
   const roles = await cluster.roles();
   const cpuSeconds = () => cluster.nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);

@@ -1,6 +1,6 @@
 /**
- * 24 real nodes on loopback. It measures their idle CPU, kills one under writers, and reports the pause of
- * writes. It fails if an acknowledged write is missing, if there was no failover, or if the cluster does not become ready again.
+ * Runs 24 real nodes on loopback, measures their idle CPU, kills one node under write load, and reports how long writes pause.
+ * Fails if an acknowledged write is missing, if there was no failover, or if the cluster does not become ready again.
  *
  *   --nodes 24 --slots 1024
  *   --commits 9e146d74,f98ead51   measures these releases first, for a comparison within one run
@@ -18,25 +18,25 @@ import { formatJudgement } from "../harness/judgement.ts";
 import { cpuSecondsOf } from "../harness/server-process.ts";
 
 const WRITER_COUNT = 8;
-/** Of each writer before the kill, and again after it. */
+/** The number of writes that each writer makes before the kill, and again after it. */
 const WRITE_COUNT = 250;
-/** Between two writes of a writer, so that the load leaves the nodes some of a small machine's CPU. */
+/** Each writer's pause between writes, so that the load leaves some CPU for the nodes on a small machine. */
 const THINK_MS = 10;
-/** Nodes compile code for a while after their start. */
+/** The wait before measuring idle CPU, because V8 keeps compiling code for a while after a node starts. */
 const WARM_UP_MS = 10_000;
 const IDLE_MS = 15_000;
 const PATIENCE_MS = 180_000;
 const clock = new SystemClock({ keepsAlive: true });
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
-/** With `minInSyncReplicas: 1`, the death of one node may lose nothing. */
+/** The table has `minInSyncReplicas: 1`, so killing one node must not lose any acknowledged write. */
 function writeManifest(): string {
   const nodes = { replicas: nodeCount, config: { cacheBytes: "16Mi" } };
   const table = { slots: slotCount, replicas: 3, minInSyncReplicas: 1 };
   return cluster.write("cluster.yaml", cluster.manifestOf({ nodes }, { default: table }));
 }
 
-/** The CPU time of a process's main thread. The scheduler counts it in nanoseconds. */
+/** Returns the CPU seconds of a process's main thread. /proc/PID/schedstat reports them in nanoseconds. */
 function mainThreadSecondsOf(pid: number): number {
   return Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, "utf8"), 10) / 1e9;
 }
@@ -85,14 +85,14 @@ async function killUnderLoad(): Promise<void> {
   say(`all ${writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0)} acknowledged writes are there`);
 }
 
-/** The exit also ends the writers. */
+/** Stops the cluster and exits with code 1. Exiting also stops the writers. */
 async function fail(reason: string): Promise<never> {
   await cluster.down();
   process.stderr.write(`${reason}\nthe data and logs are kept in ${cluster.dataDir}\n`);
   process.exit(1);
 }
 
-/** Measures a release, or this checkout. Both are bundled, as users run them. */
+/** Measures the release at `commit`, or this checkout if it is undefined. Either is bundled first, as users would run it. */
 async function measure(commit: string | undefined): Promise<void> {
   const copy = commit === undefined ? undefined : new ProgramCopy(commit);
   await (copy?.bundle() ?? buildProgram());

@@ -1,8 +1,9 @@
 /**
- * What ten thousand moves in a table of 16,384 slots write to a real etcd that has the operator's default quota and compacts nothing.
+ * Measures how much 10,000 slot moves write to a real etcd, for a table of 16,384 slots.
+ * The etcd server has the operator's default quota, and never compacts its history.
  *
- *   node test/bench/cluster/move-writes.ts        the worst case: each stage of each move has an epoch of its own
- *   node test/bench/cluster/move-writes.ts 16     a whole manager with `maxConcurrentMoves: 16`, whose nodes report at once
+ *   node test/bench/cluster/move-writes.ts        the worst case: each stage of each move is a separate topology update
+ *   node test/bench/cluster/move-writes.ts 16     a real manager with `maxConcurrentMoves: 16`, and nodes that report instantly
  */
 
 import { present } from "../../../node/base/assert.ts";
@@ -25,7 +26,7 @@ const MOVES = 10_000;
 /** The operator gives etcd 60 % of its volume, which has 2 GiB by default. */
 const QUOTA_BYTES = Math.floor(0.6 * 2 * 2 ** 30);
 
-/** Takes the session's place, and commits the planner's moves one stage at a time. */
+/** Closes the manager's session, and commits the planned moves directly, one stage at a time. Returns the number of moves. */
 async function moveAlone({ session, store, keys }: PromptNodes): Promise<number> {
   session.close();
   const executor = new Executor({ store, keys, token: session.options.token, onState: () => {} });

@@ -1,4 +1,7 @@
-/** How fast one slot moves between two nodes, and what the clients of other slots notice. ../bulk-against.ts compares two checkouts. */
+/**
+ * Measures how fast a slot moves between two nodes, and how the move affects the latency of other slots.
+ * To compare two checkouts, use ../bulk-against.ts.
+ */
 
 import { fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -16,26 +19,26 @@ import { percentileOf } from "../harness/statistics.ts";
 import type { ProbePlan, ProbeResult } from "../large-values/probe.ts";
 
 export interface MoveOptions {
-  /** A slot of strings, and each of them. */
+  /** For the case with a slot of strings: the slot's total size, and the size of each string. */
   readonly slotBytes: number;
   readonly valueBytes: number;
-  /** A slot of small strings. */
+  /** For the case with a slot of small strings: the number of keys. */
   readonly keyCount: number;
-  /** A slot with one hash. */
+  /** For the case with a single hash: the number of fields. */
   readonly fieldCount: number;
-  /** A slot with one string. */
+  /** For the case with a single string: its size. */
   readonly stringBytes: number;
-  /** In place of the default limit. */
+  /** Overrides the default bandwidth limit for moves. */
   readonly limitMiBps: number | undefined;
 }
 
 export interface Shape {
   readonly name: string;
   readonly count: number;
-  /** Commands that are sent together. */
+  /** The number of commands that the fill sends in one pipeline. */
   readonly batchCount: number;
   readonly write: (number: number) => string[];
-  /** Its reply is the same after a move. */
+  /** A command whose reply must be the same before and after the move. */
   readonly check: readonly string[];
 }
 
@@ -143,7 +146,7 @@ function shapesOf({ slotBytes, valueBytes, keyCount, fieldCount, stringBytes }: 
   ];
 }
 
-/** The engines' compression only finds repetitions, so it saves nothing of this. */
+/** Returns random base64 text. The storage engines' compression only removes repeats, so it cannot shrink this text. */
 function randomText(length: number): string {
   return randomBytes(Math.ceil(length * 0.75))
     .toString("base64")
@@ -173,7 +176,7 @@ export async function fill(cluster: BenchCluster, { name, count, batchCount, wri
   process.stdout.write(`${name}: filled in ${((performance.now() - fromMs) / 1000).toFixed(0)} s\n`);
 }
 
-/** Asks for the first slot to move to the node that does not have it. */
+/** Asks the manager to move the first slot to the other node. */
 export async function beginMove({ cluster, manager }: Pick<Stage, "cluster" | "manager">): Promise<void> {
   const { leader, other } = await cluster.roles();
   const [from, to] = await Promise.all([manager.node(leader.name), manager.node(other.name)]);
@@ -233,7 +236,7 @@ function cpuOf({ nodes }: BenchCluster): number {
   return nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
 }
 
-/** Idle: for a second no SST file has changed, and the nodes have taken less than a quarter of a core. */
+/** Waits for a second in which the SST files' total size is unchanged and the nodes use less than a quarter of a core. */
 export async function untilIdle(cluster: BenchCluster): Promise<void> {
   const readUsage = () => ({ cpuSeconds: cpuOf(cluster), tableBytes: cluster.tableBytes() });
   let last = readUsage();

@@ -1,4 +1,7 @@
-/** Queues whose workers are blocked at a node that does not lead: the jobs that stopping workers lose, and the rate of jobs. */
+/**
+ * Benchmarks job queues whose workers block on a node that does not lead the queue's slot.
+ * Measures the job rate, and how many jobs are lost when workers stop.
+ */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { keepsJob, QUEUE_KINDS } from "../../support/clients/stopping-workers.ts";
@@ -8,7 +11,7 @@ import { formatSpread, spreadOf, spreadOfRatios } from "../harness/statistics.ts
 
 interface Options {
   readonly rounds: number;
-  /** Another checkout to compare with. Without it, the comparison is with workers at the leader. */
+  /** Another checkout to use as the baseline. If absent, the baseline is workers that connect to the leader. */
   readonly root: string | undefined;
 }
 

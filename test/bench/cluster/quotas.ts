@@ -1,5 +1,5 @@
 /**
- * How exactly quotas hold on a local cluster of three nodes, and how well a cache keeps popular keys beside redis-server.
+ * Measures how precisely a local three-node cluster enforces quotas, and compares its cache hit rate with redis-server's.
  *
  *   node test/bench/cluster/quotas.ts [--part bytes|ops|hits|sketch] [--seconds 5] [--keys 10000]
  *
@@ -25,7 +25,7 @@ const { values: given } = parseArgs({
 });
 const clock = new SystemClock({ keepsAlive: true });
 const SECONDS = Number(given.seconds);
-/** Keys that a cache holds. Ten times as many are asked for. */
+/** The number of keys that fit in the cache. The load requests ten times as many distinct keys. */
 const CACHE_KEYS = Number(given.keys);
 const MAX_BYTES = 16 * 1024 * 1024;
 const MAX_OPS = 2000;
@@ -33,7 +33,7 @@ const LARGE_VALUE = "v".repeat(1000);
 const SMALL_VALUE = "v".repeat(100);
 const ZIPF_EXPONENTS = [0.8, 0.99, 1.2];
 const cacheKey = (rank: number) => `k${String(rank).padStart(9, "0")}`;
-/** A string's record has one byte beside its key and value. */
+/** A string's record takes one byte in addition to its key and value. */
 const cacheBytes = CACHE_KEYS * (cacheKey(0).length + 1 + SMALL_VALUE.length);
 
 const QUOTAS: Readonly<Record<string, TableQuota>> = {
@@ -84,7 +84,10 @@ class Bench {
   }
 }
 
-/** Twelve pipelining writers offer one and a half times the limit. The size is that of the keys which DBSIZE counts. */
+/**
+ * Tries to write 1.5 times `MAX_BYTES` from twelve pipelining clients.
+ * Returns the table's peak and final size as percentages of that limit, and the number of errors. Sizes are computed from DBSIZE.
+ */
 async function measureFill(
   bench: Bench,
   what: { table: string; tag?: string; nodes?: number[]; halfway?: () => void },
@@ -135,11 +138,14 @@ async function benchBytes(bench: Bench): Promise<void> {
 interface Load {
   readonly node: number;
   readonly commands: readonly Command[];
-  /** What they count as. */
+  /** The number of operations that `commands` count as against the quota. */
   readonly opCount: number;
 }
 
-/** Counts the commands that are answered within the measured seconds, from a standing start. */
+/**
+ * Runs the loads for `SECONDS` on an idle table. Returns the achieved rate as a percentage of the limit, the slowest and fastest
+ * connection's rate relative to the mean, and the number of errors.
+ */
 async function measureRate(bench: Bench, loads: readonly Load[]): Promise<readonly string[]> {
   const sockets = await Promise.all(loads.map(({ node }) => bench.connect(node, "slowed")));
   await delay(clock, 1000);
@@ -182,7 +188,7 @@ async function benchOps(bench: Bench): Promise<void> {
     "MULTI of 10 commands": times(6, (i) => multi(i % 3)),
     "scripts of 19 calls": times(6, (i) => ({ node: i % 3, commands: [script], opCount: 20 })),
   };
-  // Code that is not compiled yet is slower than the limit on a busy machine.
+  // Warm up the JIT first. On a busy machine, unoptimized code could not reach the rate limit.
   const warmUp = async (node: number) => {
     const socket = await bench.connect(node, "default");
     for (let i = 0; i < 2000; i++) await socket.exchange(gets(node, 2).commands);
@@ -192,7 +198,7 @@ async function benchOps(bench: Bench): Promise<void> {
   for (const [name, loads] of Object.entries(cases)) printRow(name, ...(await measureRate(bench, loads)));
 }
 
-/** Draws ranks from 0 to `count` - 1. */
+/** Returns a function that draws Zipf-distributed ranks from 0 to `count` - 1. */
 function zipf(count: number, exponent: number): () => number {
   const random = new Prng(1);
   const sums = new Float64Array(count);
@@ -218,7 +224,7 @@ class ExactLru {
     this.#capacity = capacity;
   }
 
-  /** Whether it was a hit. */
+  /** Records an access to the key, and returns whether it was a cache hit. */
   use(key: number): boolean {
     const isHit = this.#keys.delete(key);
     this.#keys.add(key);
@@ -227,7 +233,7 @@ class ExactLru {
   }
 }
 
-/** Gets the keys and sets those that are missing. Answers the hits. */
+/** Reads the keys, and sets those that are missing. Returns the number of hits. */
 async function readThrough(server: Server, ranks: readonly number[]): Promise<number> {
   const replies = await server.exchange(ranks.map((rank) => ["GET", cacheKey(rank)]));
   const missed = ranks.filter((_, i) => (replies[i] as Buffer).length < SMALL_VALUE.length);
@@ -237,7 +243,7 @@ async function readThrough(server: Server, ranks: readonly number[]): Promise<nu
   return ranks.length - missed.length;
 }
 
-/** A redis-server whose `maxmemory` is what it uses with CACHE_KEYS keys. */
+/** Starts a redis-server whose `maxmemory` equals its memory use with `CACHE_KEYS` keys. */
 async function startRedis(): Promise<RedisServer> {
   const redis = await RedisServer.start();
   for (let from = 0; from < CACHE_KEYS; from += 100)
@@ -250,7 +256,7 @@ async function startRedis(): Promise<RedisServer> {
   return redis;
 }
 
-/** Redis's buffers count against `maxmemory` too, so its limit is corrected until it holds CACHE_KEYS keys. */
+/** Adjusts `maxmemory` so that Redis holds `CACHE_KEYS` keys. Its buffers also count against that limit. */
 async function adjustRedis(redis: RedisServer): Promise<void> {
   const info = String((await redis.exchange([["INFO"]]))[0]);
   const field = (name: string) => Number(new RegExp(`\\b${name}[:=](\\d+)`).exec(info)?.[1] ?? 0);
@@ -262,7 +268,7 @@ async function adjustRedis(redis: RedisServer): Promise<void> {
   ]);
 }
 
-/** All caches get the same requests at the same pace. The first half warms them up. */
+/** Compares hit rates. All caches get the same requests at the same pace, and the first half of the requests is a warm-up. */
 async function benchHits(bench: Bench): Promise<void> {
   printRow("Zipf exponent", "allkeys-lru", "allkeys-lfu", "redis-server", "exact LRU", "keys at the end");
   for (const exponent of ZIPF_EXPONENTS) {
@@ -288,7 +294,10 @@ async function benchHits(bench: Bench): Promise<void> {
   }
 }
 
-/** The sketch and the choice of victims without a node, for caches with more keys than the sketch has bytes. */
+/**
+ * Simulates eviction with `RecencySketch` and `VictimPool` but no node, to test caches with more keys than the sketch has bytes.
+ * Returns the simulated hit rate and that of an exact LRU.
+ */
 function simulateSketch(capacity: number, sketchBytes: number): readonly string[] {
   const [draw, exact, random] = [zipf(10 * capacity, 0.99), new ExactLru(capacity), new Prng(2)];
   const hashes = Uint32Array.from({ length: 10 * capacity }, () => random.nextUint32());
@@ -333,7 +342,7 @@ function benchSketch(): void {
   for (const bytes of [8, 1, 0.25]) printRow(bytes, ...simulateSketch(capacity, bytes * capacity));
 }
 
-// The last part kills a node.
+// `bytes` must run last, because it kills a node.
 const parts = Object.entries({ hits: benchHits, ops: benchOps, bytes: benchBytes }).filter(
   ([name]) => name === (given.part ?? name),
 );

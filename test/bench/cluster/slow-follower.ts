@@ -1,4 +1,7 @@
-/** The part `slow-follower`: whether a follower keeps up with pipelined writes to uncached keys, if each read takes a millisecond longer. */
+/**
+ * The benchmark `slow-follower` measures whether a follower keeps up with pipelined writes to uncached keys when each database
+ * read takes 1 ms longer.
+ */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -8,7 +11,7 @@ import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
 import { benchModule } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
-/** Nearly every key is new, so the database is asked for each. */
+/** Nearly every key is new, so each write needs a database lookup. */
 const LOAD = { what: ["-t", "set"], requests: 60_000, pipeline: 16, clients: 50, keyspace: 1e9, valueBytes: 100 };
 
 export async function benchSlowFollower(options: {
@@ -20,7 +23,7 @@ export async function benchSlowFollower(options: {
   try {
     await cluster.start();
     await write(cluster, "filled");
-    // A slot that has been empty since the start knows which keys it lacks.
+    // Restart with data on disk. A slot that was empty at startup knows which keys do not exist, and would skip the lookups.
     await cluster.stop();
     process.env.NODE_OPTIONS = `--import=${benchModule("delay-reads.ts")}`;
     await cluster.start();
@@ -37,7 +40,7 @@ export async function benchSlowFollower(options: {
   }
 }
 
-/** The rates of both nodes. The follower's time ends when it has answered a read of the key that was written last. */
+/** Returns the write rates of the leader and the follower. The follower counts as done once it can serve the last written key. */
 async function write(cluster: BenchCluster, lastKey: string): Promise<{ leader: number; follower: number }> {
   const roles = await cluster.roles();
   const [leader, follower] = [await RespClient.connect(roles.leader.port), await RespClient.connect(roles.other.port)];

@@ -1,6 +1,7 @@
 /**
- * The longest stall that one large command causes on its leader and on the follower, in CPU time of the main thread. A client
- * of each node sends PING all the time, and reads that thread's CPU time at each reply. So other load on the machine hardly matters.
+ * Measures the longest stall that one large command causes on its leader and on the follower.
+ * One client per node sends PINGs continuously, and reads the CPU time of the node's main thread after each reply.
+ * Stalls are measured in CPU time, so other load on the machine hardly affects them.
  *
  *   node test/bench/cluster/stalls.ts [--root CHECKOUT] [--scale 0.1] [PATTERN]
  */
@@ -21,7 +22,7 @@ const MEMBERS = scaled(200_000);
 const BITMAP_BYTES = scaled(128 * 1024 * 1024);
 const BATCH = 1000;
 
-/** Keys without the tag `{a}` lie in other slots. */
+/** Keys without the hash tag `{a}` belong to other slots, so the commands that use them are cross-slot. */
 const COMMANDS = `RENAME {a}zset zset
 RENAME zset {a}zset
 COPY {a}hash hash

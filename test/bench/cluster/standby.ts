@@ -1,4 +1,6 @@
-/** What a standby achieves with a real S3 server: its first fill beside a restore, its lag under writes, and its promotion. */
+/**
+ * Measures a standby against a real S3 server: its initial sync compared with a restore, its lag under writes, and its promotion.
+ */
 
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +17,7 @@ import { rowOf, tableOf, until } from "./moves.ts";
 const LOAD_BYTES_PER_SECOND = 5e6;
 const LOAD_MS = 40_000;
 const WARM_UP_MS = 10_000;
-/** Longer than the load, so that the standby applies it when the source is idle. */
+/** The standby's apply delay. It exceeds `LOAD_MS`, so the standby applies the writes after the source has gone idle. */
 const DELAY_MS = 50_000;
 const POLL_MS = 100;
 const COLUMNS = [
@@ -127,7 +129,7 @@ async function standbyOf(cluster: LocalClusterProcess): Promise<StandbyStatus | 
   return (await manager.table("clone").finally(() => manager.close())).standby;
 }
 
-/** Waits for the compactions that the last step has left. */
+/** Waits for the compactions of the previous step to finish. */
 async function untilIdle(cluster: LocalClusterProcess): Promise<void> {
   const pid = cluster.pidOf("node-0") as number;
   let last = cpuSecondsOf(pid);
@@ -138,7 +140,7 @@ async function untilIdle(cluster: LocalClusterProcess): Promise<void> {
   });
 }
 
-/** Returns the rate that it has reached, in MB/s. */
+/** Overwrites random keys at a steady rate for `LOAD_MS`. Returns the achieved rate in MB/s. */
 async function writeSteadily(cluster: LocalClusterProcess, keyCount: number): Promise<number> {
   const fromMs = performance.now();
   let count = 0;
@@ -151,7 +153,10 @@ async function writeSteadily(cluster: LocalClusterProcess, keyCount: number): Pr
   return (count * VALUE_BYTES) / 1000 / (performance.now() - fromMs);
 }
 
-/** The greatest age of a moment during the load, in seconds. It skips the start, because an idle source's archive is up to 30 s old. */
+/**
+ * Polls a timestamp during the load, and returns its greatest lag behind the clock, in seconds.
+ * Skips the first `WARM_UP_MS`, because the archive of an idle source can be up to 30 s behind.
+ */
 async function watchLag(askMoment: () => Promise<number | undefined>): Promise<number> {
   const endMs = performance.now() + LOAD_MS;
   let longestMs = 0;
@@ -162,7 +167,10 @@ async function watchLag(askMoment: () => Promise<number | undefined>): Promise<n
   return longestMs / 1000;
 }
 
-/** The named backup makes the two tables comparable afterwards. */
+/**
+ * Returns the seconds from `pika promote` until the standby accepts a write.
+ * Promotes to a named backup, so that the two tables can be compared afterwards.
+ */
 async function timePromotion(primary: LocalClusterProcess, standby: LocalClusterProcess): Promise<number> {
   await succeed(primary.pika("backup", "create", "end"));
   const client = await RespClient.connect(standby.clientPort(0));

@@ -1,4 +1,6 @@
-/** The manifest of a benchmark's cluster, and what benchmarks read from the LocalClusterProcess that runs it. */
+/**
+ * A benchmark's cluster under `pika up`. Writes its manifest, starts and stops it, and exposes its ports, pids and file sizes.
+ */
 
 import { globSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,20 +18,20 @@ export interface ClusterShape {
   readonly ioThreads?: number;
   readonly slotCount: number;
   readonly replicaCount: number;
-  /** The checkout whose program runs; this one by default. */
+  /** The checkout whose `bin/pika` runs the cluster. Defaults to this checkout. */
   readonly root?: string | undefined;
-  /** What each node may take, such as `640Mi`; by default its share of the machine. */
+  /** The memory limit of each node, such as `640Mi`. Defaults to the node's share of the machine's memory. */
   readonly memory?: string | undefined;
   readonly maxClients?: number;
   readonly leaders?: "Together";
   readonly consistency?: "Consistent";
-  /** Further fields of the spec of `default`. */
+  /** Extra fields for the spec of the table `default`. */
   readonly table?: Readonly<Record<string, unknown>>;
   /** The values of the Secret `passwords`, by key. */
   readonly passwords?: Readonly<Record<string, string>>;
-  /** Where the cluster's files are; a new temporary directory by default. */
+  /** The directory for the cluster's files. Defaults to a new temporary directory. */
   readonly directory?: string;
-  /** Further tables by name, with the slots and replicas of `default`. */
+  /** Extra tables to create, as a map from table name to quota. Each has the same slot and replica counts as `default`. */
   readonly quotas?: Readonly<Record<string, TableQuota>>;
 }
 
@@ -63,7 +65,7 @@ export class BenchCluster {
     if (shape.directory === undefined) guardCluster(this.#program, join(this.#directory, "data"), this.#directory);
   }
 
-  /** A later start keeps the ports. */
+  /** Starts the cluster with `pika up`. A restart reuses the same ports. */
   async start(): Promise<void> {
     const portBase = this.#local?.portBase ?? (await findPortBase(this.#shape.nodeCount));
     const local = new LocalClusterProcess("bench", portBase, join(this.#directory, "data"));
@@ -79,7 +81,7 @@ export class BenchCluster {
     }));
   }
 
-  /** The node that leads the first slot, and another one. */
+  /** Returns the node that leads the first slot of the table `default`, and one other node. */
   async roles(): Promise<{ readonly leader: ClusterNode; readonly other: ClusterNode }> {
     const [first, second] = this.nodes;
     if (!first || !second) throw new Error("the cluster has fewer than two nodes");
@@ -96,23 +98,23 @@ export class BenchCluster {
     return await use(local).finally(apply);
   }
 
-  /** The caller closes it. */
+  /** Opens a client for the managers' API. The caller must close it. */
   connectManagers(): ManagerClient {
     return this.#started.connect();
   }
 
-  /** What the SST and blob files of all nodes' databases take. */
+  /** Returns the total size of all nodes' SST and blob files. */
   tableBytes(): number {
     const paths = globSync(join(this.#directory, "**/*.{ldb,sst,blob}"));
     return paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
   }
 
-  /** Stops all processes. `start` goes on with their data. */
+  /** Stops all processes but keeps their data, so that `start` can restart the cluster. */
   async stop(): Promise<void> {
     check(await this.#started.down());
   }
 
-  /** How many links between nodes have ended so far, as their acceptors logged it. */
+  /** Counts the peer links that have closed so far, from the log lines of the nodes that accepted them. */
   endedLinkCount(): number {
     const logs = this.nodes.map((_, i) => this.#started.log(`node-${i}`));
     return logs.join("").split("a peer's link has ended").length - 1;

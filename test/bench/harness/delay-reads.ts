@@ -1,6 +1,6 @@
 /**
- * Preloaded into a node under measurement: each read of its database takes a millisecond longer, as on a remote disk.
- * `node --import delay-reads.ts …`
+ * Adds 1 ms to each of a node's database reads, to simulate a remote disk.
+ * Preload it into the node with `node --import delay-reads.ts …`.
  */
 
 import { delay, SystemClock } from "../../../node/base/clock.ts";
@@ -18,7 +18,7 @@ RocksStore.prototype.getSync = function (key) {
 };
 
 RocksStore.prototype.getMany = async function (keys) {
-  // One thread reads the keys of a call one after the other.
+  // One thread reads all keys of a getMany call sequentially, so the delays add up.
   await delay(clock, DELAY_MS * keys.length);
   return getMany.call(this, keys);
 };

@@ -1,4 +1,4 @@
-/** Parses the values of flags that several benchmarks have. */
+/** Parses the values of command-line flags that several benchmarks share. */
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -12,8 +12,8 @@ export function parsePositive(flag: string, text: string): number {
 }
 
 /**
- * Returns the directory of a version of the program. A commit is unpacked into a directory that lasts until this process exits.
- * @param version `pika` for this checkout, the path of another one, or a commit.
+ * Returns the directory that holds a version of Pika. A commit is unpacked into a temporary directory, which is removed on exit.
+ * @param version `pika` for this checkout, the path of another checkout, or a commit.
  */
 export function checkOut(version: string): string {
   if (version === "pika") return ROOT;

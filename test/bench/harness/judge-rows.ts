@@ -1,4 +1,6 @@
-/** The floors and goals for loads beside redis-server. */
+/**
+ * Performance targets for each load, as ratios to redis-server. The floor is the worst acceptable ratio, and the goal is the aim.
+ */
 
 import type { Judged } from "./judgement.ts";
 import type { Measured } from "./side-by-side.ts";
@@ -31,7 +33,7 @@ const P99: Readonly<Record<string, Limits>> = {
   "SET P=1": { floor: 3, goal: 1.5 },
 };
 
-/** What there is a floor for, of the rows of our node. */
+/** Pairs Pika's rate, CPU and p99 ratios with their floors and goals. Skips the ratios that have no target. */
 export function judgeBesideRedis(rows: readonly Measured[]): Judged[] {
   return rows
     .filter(({ server }) => server === "pika")
@@ -49,7 +51,7 @@ function judged(what: string, value: number, limits: (Limits & { readonly isCost
   return limits ? [{ what: `${what} against redis-server`, value, text: value.toFixed(2), ...limits }] : [];
 }
 
-/** Limits of what should be small. */
+/** Marks the limits as upper bounds, for metrics where lower is better. */
 function costs(limits: Limits | undefined): (Limits & { readonly isCost: boolean }) | undefined {
   return limits && { ...limits, isCost: true };
 }

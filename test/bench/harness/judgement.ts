@@ -1,18 +1,18 @@
-/** Measured values beside the floor and the goal that are set for them. */
+/** Compares measured values with their floor (the worst acceptable value) and their goal, and formats the verdicts. */
 
 export interface Judged {
   readonly what: string;
   readonly value: number;
-  /** How the value is written. */
+  /** The value, formatted for the report. */
   readonly text: string;
-  /** Absent: there is a goal alone. */
+  /** The worst acceptable value. Absent if the metric has only a goal. */
   readonly floor?: number;
   readonly goal: number;
-  /** Whether less is better. */
+  /** Whether a lower value is better. */
   readonly isCost?: boolean;
 }
 
-/** `met` is about the floor; the goal is said where it is reached too. */
+/** Returns the report's verdict: whether the value reaches the goal, reaches only the floor, or falls short. */
 export function verdictOf({ value, floor, goal, isCost = false }: Omit<Judged, "what" | "text">): string {
   const reaches = (limit: number) => (isCost ? value <= limit : value >= limit);
   if (reaches(goal)) return "goal";
@@ -24,7 +24,7 @@ export function printJudgement(rows: readonly Judged[]): void {
   process.stdout.write(`${formatJudgement(rows)}\n\n`);
 }
 
-/** A table with one row each: measured, floor, goal, verdict. */
+/** Formats a Markdown table with each row's measured value, floor, goal and verdict. */
 export function formatJudgement(rows: readonly Judged[]): string {
   const sign = (row: Judged) => (row.isCost ? "≤" : "≥");
   return [

@@ -1,6 +1,7 @@
 /**
- * A load that redis-benchmark cannot send: transactions, and commands with random numbers, which it pads with zeros.
- * Requests are encoded before the clock starts and replies are only skipped, so that this process costs little.
+ * A load generator for requests that redis-benchmark cannot send: transactions, and commands with random numeric arguments
+ * (redis-benchmark pads those with zeros).
+ * To keep its own CPU use low, it encodes all requests before timing starts, and skips over replies without decoding them.
  */
 
 import { once } from "node:events";
@@ -9,16 +10,16 @@ import type { Word } from "../../support/clients/resp-client.ts";
 import { encodeText } from "../../support/clients/resp-client.ts";
 import type { BenchmarkResult } from "./redis-benchmark.ts";
 
-/** Makes the commands of one request, as many each time. */
+/** Builds the commands of one request. Every call must return the same number of commands. */
 export type RequestMaker = () => readonly (readonly Word[])[];
 
-/** Judges one RESP2 value as it was sent. An array is its first line, and its elements are judged separately. */
+/** Checks the raw text of one RESP2 value. For an array, it is called with the header line and then with each element. */
 export type ReplyCheck = (reply: string) => boolean;
 
 export interface OwnRun {
   readonly port: number;
   readonly makeRequest: RequestMaker;
-  /** Absent: every reply but an error is right. */
+  /** Validates each reply. If absent, any reply other than an error is accepted. */
   readonly isRight?: ReplyCheck;
   readonly requests: number;
   readonly pipeline: number;
@@ -27,7 +28,7 @@ export interface OwnRun {
 
 const [ARRAY, BULK, ERROR, CR] = Buffer.from("*$-\r");
 
-/** @throws Error when a reply is an error or wrong, or a connection breaks. */
+/** @throws Error if a reply is an error or fails `isRight`, or if a connection breaks. */
 export async function runOwnLoad(run: OwnRun): Promise<BenchmarkResult> {
   const { port, makeRequest, isRight, requests, pipeline, clients } = run;
   const batches = Array.from({ length: Math.ceil(requests / pipeline) }, () =>
@@ -73,7 +74,7 @@ export async function runOwnLoad(run: OwnRun): Promise<BenchmarkResult> {
   }
 }
 
-/** Counts values of RESP2 down as they arrive. An array adds its elements to what is due. */
+/** Skips over incoming RESP2 values and decrements `dueCount` for each. An array header adds its length to `dueCount`. */
 class ReplySkipper {
   dueCount = 0;
   readonly #isRight: ReplyCheck | undefined;
@@ -83,7 +84,7 @@ class ReplySkipper {
     this.#isRight = isRight;
   }
 
-  /** Gives the text of an error reply or of a wrong one, if there is one. */
+  /** Consumes a chunk of replies. Returns a message for the first error reply or invalid reply, or undefined if there is none. */
   skip(chunk: Buffer): string | undefined {
     const bytes = this.#rest ? Buffer.concat([this.#rest, chunk]) : chunk;
     let at = 0;
@@ -92,7 +93,7 @@ class ReplySkipper {
       let end = at + 1;
       let size = 0;
       for (; end < bytes.length && bytes[end] !== CR; end++) size = 10 * size + (bytes[end] as number) - 48;
-      // The length of a null is -1.
+      // A null has the length -1. Its minus sign is the same byte as the ERROR prefix.
       const hasSize = bytes[at + 1] !== ERROR;
       const next = end + 2 + (type === BULK && hasSize ? size + 2 : 0);
       if (next > bytes.length) break;

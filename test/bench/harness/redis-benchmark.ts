@@ -5,12 +5,12 @@ import { promisify } from "node:util";
 
 export interface BenchmarkRun {
   readonly port: number;
-  /** As redis-benchmark's arguments: `["-t", "set"]`, or a command to repeat. */
+  /** The arguments that tell redis-benchmark what to send: a built-in test such as `["-t", "set"]`, or a command to repeat. */
   readonly what: readonly string[];
   readonly requests: number;
   readonly pipeline: number;
   readonly clients: number;
-  /** Random keys in this range; 0: one key. */
+  /** The number of distinct random keys (`-r`). With 0, all requests use the same key. */
   readonly keyspace: number;
   readonly valueBytes: number;
 }
@@ -23,12 +23,12 @@ export interface BenchmarkResult {
   readonly maxMs: number;
 }
 
-/** No run takes longer; a server that hangs is an error. */
+/** The timeout of one run, so that a hung server fails the benchmark. */
 const DEADLINE_MS = 300_000;
 
 const execute = promisify(execFile);
 
-/** @throws Error with redis-benchmark's words when the server answered an error or the run did not end. */
+/** @throws Error with redis-benchmark's output if the server replied with an error or the run timed out. */
 export async function runRedisBenchmark(run: BenchmarkRun): Promise<BenchmarkResult> {
   const random = run.keyspace > 0 ? ["-r", `${run.keyspace}`] : [];
   const args = ["-h", "127.0.0.1", "-p", `${run.port}`, "-c", `${run.clients}`, "-n", `${run.requests}`];
@@ -42,7 +42,7 @@ export async function runRedisBenchmark(run: BenchmarkRun): Promise<BenchmarkRes
   return readReport(stdout);
 }
 
-/** Reads the long form of the report. */
+/** Parses the throughput and latency percentiles from redis-benchmark's full (not `-q`) output. */
 function readReport(text: string): BenchmarkResult {
   const rate = /throughput summary: ([\d.]+) requests per second/.exec(text);
   if (!rate) throw new Error(`not a report of redis-benchmark: ${text.slice(-300)}`);

@@ -1,11 +1,11 @@
-/** What the benchmarks print about the machine and about loads on several servers. */
+/** Formats the common parts of benchmark reports: the description of the machine, and the table that compares servers. */
 
 import { cpus, loadavg, release, totalmem } from "node:os";
 import { readVolumeVariable } from "../../support/cloud/volume.ts";
 import type { Measured } from "./side-by-side.ts";
 import { formatSpread } from "./statistics.ts";
 
-/** The date, the machine and its load. */
+/** Returns one line with the date, the hardware, the software versions and the load average. */
 export function describeMachine(): string {
   const [cpu] = cpus();
   const memory = Math.round(totalmem() / 2 ** 30);
@@ -15,7 +15,7 @@ export function describeMachine(): string {
   return `${day}: ${cpus().length} × ${cpu?.model.trim() ?? "unknown CPU"}, ${memory} GiB, Linux ${release()}, Node ${process.version}${storage}; load average at the end ${loadavg()[1]?.toFixed(1)}.`;
 }
 
-/** One row for each load and server: rate, CPU, latency, and the ratios to the first server. */
+/** Formats a Markdown table with one row per load and server: rate, CPU, latency, and the ratios to the first server. */
 export function formatTable(rows: readonly Measured[]): string {
   const head = [
     "| load | server | thousand/s | CPU s per million | p50 ms | p99 ms | p99.9 ms | rate ratio | CPU ratio | p99 ratio |",

@@ -1,6 +1,6 @@
 /**
- * Servers under measurement as child processes on loopback: start until they answer, CPU and memory, stop by pid.
- * With the variable `VOLUME`, such as `gp3`, each server's directory is a limited volume of its own.
+ * Runs a benchmarked server as a child process on loopback. Waits until it answers, reads its CPU and memory use, and stops it.
+ * If the environment variable `VOLUME` is set, such as to `gp3`, each server gets its own throttled volume of that type.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -23,7 +23,7 @@ const POLL_MS = 10;
 export interface ServerCommand {
   readonly name: string;
   readonly command: string;
-  /** Arguments for a client port and a directory of its own. */
+  /** Builds the server's arguments from its client port and its working directory. */
   readonly args: (port: number, directory: string) => readonly string[];
 }
 
@@ -36,13 +36,13 @@ export const REDIS: ServerCommand = {
   ],
 };
 
-/** Our node alone: a cluster of one, table `default`. */
+/** Returns the command that starts a standalone Pika node, which serves the table `default`. */
 export function pikaNode(
   options: {
     readonly extra?: readonly string[];
-    /** The checkout whose program runs; default: this one. */
+    /** The checkout whose `bin/pika` runs. Defaults to this checkout. */
     readonly root?: string;
-    /** Modules that the process loads first, as file URLs, given its directory. */
+    /** Returns the file URLs of the modules to preload with `--import`. The argument is the server's directory. */
     readonly preload?: (directory: string) => readonly string[];
   } = {},
 ): ServerCommand {
@@ -61,7 +61,7 @@ export function pikaNode(
   };
 }
 
-/** A module of this folder, for `preload`. */
+/** Returns the file URL of a module in this folder, for the `preload` option of `pikaNode`. */
 export function benchModule(file: string, query: Readonly<Record<string, string>> = {}): string {
   const url = pathToFileURL(join(import.meta.dirname, file));
   for (const [name, value] of Object.entries(query)) url.searchParams.set(name, value);
@@ -73,9 +73,9 @@ export class ServerProcess {
   readonly port: number;
   readonly directory: string;
   readonly volume: Volume | undefined;
-  /** Of the last start: milliseconds until it answered. */
+  /** How long the last start took, from the spawn until the server answered PING. */
   startMs = 0;
-  /** CPU that it used until then, all threads: steadier on a busy machine. */
+  /** The CPU time that all threads used during the last start. On a busy machine, it varies less than `startMs`. */
   startCpuSeconds = 0;
   readonly #command: ServerCommand;
   readonly #isTemporary: boolean;
@@ -90,7 +90,7 @@ export class ServerProcess {
     this.#isTemporary = place === undefined;
   }
 
-  /** @param kept a directory to use instead of a temporary one. `remove` leaves it. */
+  /** @param kept a directory to use instead of a temporary one. `remove` does not delete it. */
   static async start(command: ServerCommand, kept?: string): Promise<ServerProcess> {
     const kind = readVolumeVariable();
     if (kind && kept !== undefined) throw new Error(`VOLUME cannot limit ${kept}, which is kept after the run`);
@@ -104,7 +104,7 @@ export class ServerProcess {
     }
   }
 
-  /** Starts over the same directory; milliseconds until it answered PING with anything but LOADING. */
+  /** Starts the server on its existing directory. Returns the milliseconds until it answered PING successfully. */
   async startAgain(): Promise<number> {
     const log = openSync(join(this.directory, "log"), "a");
     const startedAt = performance.now();
@@ -132,19 +132,19 @@ export class ServerProcess {
     return pid;
   }
 
-  /** How the process has ended by itself, with the end of its log. Undefined while it runs, and after `kill`. */
+  /** The exit status and log tail of a server that exited by itself. Undefined while the server runs, and after `kill`. */
   get crash(): string | undefined {
     const status = this.#child?.exitCode ?? this.#child?.signalCode ?? undefined;
     if (status === undefined) return undefined;
     return `${this.name} ended with ${status}: ${readFileSync(join(this.directory, "log"), "utf8").slice(-4000)}`;
   }
 
-  /** CPU seconds used so far, all threads. */
+  /** Returns the CPU seconds that all of the server's threads have used so far. */
   cpuSeconds(): number {
     return cpuSecondsOf(this.pid);
   }
 
-  /** Anonymous resident memory: what is not page cache. */
+  /** Returns the server's anonymous resident memory (RssAnon), which excludes the page cache. */
   rssAnonBytes(): number {
     return rssAnonBytesOf(this.pid);
   }
@@ -158,7 +158,7 @@ export class ServerProcess {
     this.#child = undefined;
   }
 
-  /** Stops it and removes its directory. */
+  /** Stops the server, and removes its volume or temporary directory. */
   async remove(): Promise<void> {
     await this.kill("SIGTERM");
     await this.volume?.remove();
@@ -171,7 +171,7 @@ export function rssAnonBytesOf(pid: number): number {
   return Number(match?.[1] ?? Number.NaN) * 1024;
 }
 
-/** CPU seconds that a process used so far, all threads. */
+/** Returns the CPU seconds that all threads of a process have used so far. */
 export function cpuSecondsOf(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, "utf8")
     .replace(/^.*\) /, "")

@@ -1,6 +1,6 @@
 /**
- * The same load on several servers, interleaved round by round, so that a slow moment of a shared machine hits all:
- * rate, latency and CPU of each, and the ratios to the first server within each round.
+ * Runs the same load on several servers, and reports each server's rate, latency and CPU, with ratios to the first server.
+ * The servers take turns within each round, so that a slow period on a shared machine affects all of them.
  */
 
 import { type BenchmarkResult, runRedisBenchmark } from "./redis-benchmark.ts";
@@ -9,7 +9,7 @@ import { type Spread, spreadOf } from "./statistics.ts";
 
 export interface Load {
   readonly name: string;
-  /** Arguments of redis-benchmark. */
+  /** The redis-benchmark arguments that select the test or command. */
   readonly what: readonly string[];
   readonly requests: number;
   readonly pipeline: number;
@@ -25,7 +25,7 @@ export interface Measured {
   readonly p50Ms: Spread;
   readonly p99Ms: Spread;
   readonly p999Ms: Spread;
-  /** Rate, CPU and p99 over those of the first server in the same round. */
+  /** The rate, CPU and p99, each divided by the first server's value in the same round. */
   readonly rateRatio: Spread;
   readonly cpuRatio: Spread;
   readonly p99Ratio: Spread;
@@ -40,7 +40,7 @@ type Server = Pick<ServerProcess, "name" | "port" | "cpuSeconds">;
 const CLIENTS = 50;
 const VALUE_BYTES = 100;
 
-/** Runs `rounds` rounds of a load over the servers; the first is what the ratios are to. */
+/** Runs `rounds` rounds of a load on each server. The first server is the baseline for the ratios. */
 export async function measure(load: Load, servers: readonly Server[], rounds: number): Promise<Measured[]> {
   const samples = servers.map((): Sample[] => []);
   for (let round = 0; round < rounds; round++) {

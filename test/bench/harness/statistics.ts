@@ -14,18 +14,18 @@ export function spreadOf(values: readonly number[]): Spread {
   return { median, min: sorted[0] ?? Number.NaN, max: sorted.at(-1) ?? Number.NaN };
 }
 
-/** `0.82 (0.79–0.85)` */
+/** Formats a spread as `median (min–max)`, such as `0.82 (0.79–0.85)`. */
 export function formatSpread(spread: Spread, digits: number): string {
   const text = (value: number) => value.toFixed(digits);
   return `${text(spread.median)} (${text(spread.min)}–${text(spread.max)})`;
 }
 
-/** The least value that so many percent of the values do not exceed. */
+/** Returns the nearest-rank percentile of the values. */
 export function percentileOf(values: readonly number[], percent: number): number {
   return values.toSorted((a, b) => a - b)[Math.ceil((values.length * percent) / 100) - 1] ?? Number.NaN;
 }
 
-/** The spread of the ratios between two series, round by round. */
+/** Divides `ours` by `theirs` round by round, and returns the median, minimum and maximum of those ratios. */
 export function spreadOfRatios(ours: readonly number[], theirs: readonly number[]): Spread {
   return spreadOf(ours.map((value, round) => value / (theirs[round] ?? Number.NaN)));
 }

@@ -1,4 +1,4 @@
-/** A `pika import` under measurement, as a child process. Linux only. */
+/** Runs `pika import` as a child process, and measures its CPU time and memory. Linux only. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -30,7 +30,7 @@ export class ImportProcess {
     return this.#text;
   }
 
-  /** The most that was resident up to the last poll of `waitUntil` or `waitForSuccess`. */
+  /** The peak resident memory (VmHWM), as of the last poll by `waitUntil` or `waitForSuccess`. */
   get peakBytes(): number {
     return this.#peakBytes;
   }
@@ -69,7 +69,7 @@ export class ImportProcess {
 
   #readPeak(): void {
     if (this.#hasEnded) return;
-    // A process that has just ended has no such line.
+    // A process that has just exited has no VmHWM line.
     const kibibytes = /^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${this.#child.pid}/status`, "utf8"))?.[1];
     this.#peakBytes = Math.max(this.#peakBytes, 1024 * Number(kibibytes ?? 0));
   }

@@ -16,13 +16,13 @@ type Kind = "string" | "session" | "hash" | "list" | "set" | "zset";
 const FILL_KEYS = 20_000;
 const SESSION_SECONDS = 86_400;
 const COUNTERS = 100;
-/** Keys that the load creates and deletes. */
+/** The number of lock keys, which the load keeps creating and deleting. */
 const LOCKS = 100;
 const TICK_MS = 10;
-/** The comparison reads this many of the keys that were written last, and as many that are spread over all keys. */
+/** The comparison samples this many recently written keys, and the same number of random keys. */
 const COMPARED_KEYS = 10_000;
 
-/** It must agree with `kindOf`. Digests do not compress, so neither server gains from the values. */
+/** The script's choice of data types must match `kindOf`. Values are SHA-1 digests, so compression favours neither server. */
 const FILL_SCRIPT = `
 for n = tonumber(ARGV[1]), tonumber(ARGV[2]) do
   local key, digit, a = 'key:' .. n, n % 10, redis.sha1hex(n)
@@ -50,9 +50,9 @@ export async function fill(source: RespClient, keyCount: number): Promise<void> 
   }
 }
 
-/** Nine of ten writes change a random key. The others count, or create and delete a few keys. */
+/** A steady write load. 90 % of the writes change a random key. The rest increment counters, or create and delete lock keys. */
 export class WriteLoad {
-  /** The numbers of the keys that were written last. */
+  /** The indexes of the most recently written keys. */
   readonly recent: number[] = [];
   readonly #keyCount: number;
   #writeCount = 0;
@@ -65,11 +65,11 @@ export class WriteLoad {
 
   start(port: number, writesPerSecond: number): void {
     this.#running = this.#run(port, writesPerSecond);
-    // `stop` reports the failure.
+    // Avoid an unhandled rejection. `stop` rethrows the failure.
     this.#running.catch(() => {});
   }
 
-  /** Resolves after the last write was acknowledged, with the writes a second that were reached. */
+  /** Stops the load, and waits until the last write is acknowledged. Returns the achieved writes per second. */
   async stop(): Promise<number> {
     this.#isStopped = true;
     return (await this.#running) ?? 0;
@@ -115,7 +115,10 @@ export class WriteLoad {
   }
 }
 
-/** Compares the number of keys, and the values and expiries of a sample. Returns the size of the sample. @throws Error */
+/**
+ * Compares the source and the target: their key counts, and the values and expiries of a sample. Returns the sample size.
+ * @throws Error if they differ.
+ */
 export async function compareEnds(
   ends: readonly [RespClient, RespClient],
   keyCount: number,

@@ -1,7 +1,8 @@
 /**
- * Measures `pika import --follow` from a redis-server that takes writes into a node: the pause at `finish`, the import's memory
- * against a run with a tenth of the keys, and the rate of the first copy against the plain import of another checkout.
- * The two rates are taken with a tenth of the keys, in alternating rounds. Linux only.
+ * Benchmarks `pika import --follow` from a redis-server under write load into a node. Linux only. It measures:
+ * - the write pause that `finish` needs;
+ * - the import's peak memory, compared with a run with a tenth of the keys;
+ * - the rate of the first copy, compared with another checkout's plain import, in alternating rounds with a tenth of the keys.
  *
  *   node test/bench/import/run.ts CHECKOUT [--keys 5000000] [--writes 5000] [--rounds 3]
  */
@@ -38,7 +39,7 @@ interface Followed {
   readonly peakBytes: number;
 }
 
-/** The writes go on for this long after the import has caught up. */
+/** How long the writes continue after the import has caught up. */
 const FOLLOW_MS = 3000;
 const USAGE = "usage: node test/bench/import/run.ts CHECKOUT [--keys 5000000] [--writes 5000] [--rounds 3]";
 
@@ -98,7 +99,7 @@ async function withRound<Result>(
   }
 }
 
-/** Returns the keys a second, from the import's line about its target until the target has as many keys as were filled. */
+/** Returns the copy's keys per second, timed from the import's "target: " line until the target has all the filled keys. */
 async function measureCopy(name: string, { source, node, target, importer }: Round): Promise<number> {
   await importer.waitUntil(() => importer.text.includes("target: "));
   const readCpu = () => [importer, source.server, node].map((one) => one.cpuSeconds());
@@ -112,7 +113,7 @@ async function measureCopy(name: string, { source, node, target, importer }: Rou
   return keysPerSecond;
 }
 
-/** Its second pass, which looks for missing keys, does not count. */
+/** Measures the other checkout's plain import. Excludes its second pass, which looks for missing keys. */
 function measureOther(source: Source): Promise<number> {
   return withRound(source, { root: otherRoot, flags: [] }, (round) => measureCopy("the other import", round));
 }

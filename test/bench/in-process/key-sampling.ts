@@ -1,6 +1,8 @@
 /**
- * What sampling for hot and large keys costs, as a share of executing a cached GET on a slot: the cheapest command, without
- * decoding it or sending its reply. Both are timed within one run, in alternating rounds. Run: node test/bench/in-process/key-sampling.ts
+ * Measures the cost of sampling for hot and large keys, relative to the cheapest command: a cached GET, without request decoding
+ * or reply I/O. Both are timed in alternating rounds of one run.
+ *
+ *   node test/bench/in-process/key-sampling.ts
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -14,7 +16,7 @@ const KEYS = 20_000;
 const ROUNDS = 120;
 const WARM_ROUNDS = 20;
 const TURN_COMMANDS = 100;
-/** The load that the sampler is shown, in commands a second. */
+/** The command rates to simulate for the sampler, in commands per second. */
 const RATES = [1000, 10_000, 100_000, 500_000];
 
 const node = await new TestDataPlane(new TestDisk(), { cacheBytes: 64 * 1024 * 1024 }).lead(1);
@@ -33,7 +35,9 @@ function execute(): void {
   }
 }
 
-/** The lines of SlotShard.execute and ShardNode that sample, on a clock that runs at `perSecond`. */
+/**
+ * Replicates the sampling code of SlotShard.execute and ShardNode, on a fake clock that simulates `perSecond` commands a second.
+ */
 function createSampling(perSecond: number): () => void {
   const sampler = new KeySampler(() => undefined);
   let nowMs = 0;
@@ -50,7 +54,7 @@ function createSampling(perSecond: number): () => void {
   };
 }
 
-/** The mean of the thread's CPU time, in ns a command. */
+/** Returns the mean CPU time of each function on this thread, in nanoseconds per command. */
 function measure(works: readonly (() => void)[]): number[] {
   const times = works.map((): number[] => []);
   for (let round = 0; round < ROUNDS; round++) {

@@ -1,4 +1,8 @@
-/** `node test/bench/in-process/plan.ts`: time and memory of a plan of moves for 1,000 nodes and a million slots with two replicas. */
+/**
+ * Measures the time and memory needed to plan slot moves for 1,000 nodes and a million slots with two replicas each.
+ *
+ *   node test/bench/in-process/plan.ts
+ */
 
 import { GCProfiler } from "node:v8";
 import type { NodeId } from "../../../node/meta/ids.ts";

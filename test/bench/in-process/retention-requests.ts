@@ -1,9 +1,15 @@
-/** The requests of one table's retention in a day, on a virtual clock. Two LISTs an hour of these are shared by all tables. */
+/**
+ * Counts the object-store requests that one table's backup retention makes in a day, on a virtual clock.
+ * The counts include two LISTs per hour that all tables share.
+ */
 
 import { IDLE_SEAL_MS } from "../../../node/meta/api/backup-api.ts";
 import { RetentionDays } from "../../support/backup/retention-days.ts";
 
-/** A busy table's log objects of a week would take minutes, and the retention's length adds only pages of base copies. */
+/**
+ * The simulated tables. The busy ones retain only one day, because simulating a week of their log objects would take minutes.
+ * A longer retention would only add pages to the listing of base copies.
+ */
 const LIVES = {
   idle: { slots: 64, retentionDays: 7, sealMs: IDLE_SEAL_MS, copyHours: 24 },
   busy: { slots: 64, retentionDays: 1, sealMs: 2000, copyHours: 24 },

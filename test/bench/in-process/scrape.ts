@@ -1,6 +1,8 @@
 /**
- * `node test/bench/in-process/scrape.ts`: what a scrape costs the command thread of a node that knows 1,000 tables and leads 16,384 slots.
- * The node runs in this process over a disk in memory, so that the CPU time of each event-loop iteration can be read.
+ * Measures what a metrics scrape costs the command thread of a node that knows 1,000 tables and leads 16,384 slots.
+ * The node runs in this process on an in-memory disk, so that the CPU time of each event-loop iteration can be read.
+ *
+ *   node test/bench/in-process/scrape.ts
  */
 
 import { nextTurn, SystemClock } from "../../../node/base/clock.ts";
@@ -21,7 +23,7 @@ const SCRAPES = 21;
 const NO_STORAGE = { damage: {}, check: { checkedBytes: 0, finishedMs: 0 }, diskBytes: 0 };
 
 function cpuMs(): number {
-  // The kernel brings a running thread's time up to date for this call, and otherwise only at its ticks.
+  // This call makes the kernel update the running thread's CPU time, which it otherwise does only on scheduler ticks.
   process.cpuUsage();
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;
@@ -31,7 +33,7 @@ async function scrape(metrics: Metrics) {
   const begunMs = cpuMs();
   let [stepMs, lastMs] = [0, begunMs];
   let text: Buffer | undefined;
-  // The copy stands for the message to the HTTP thread.
+  // Copying the text into a Buffer simulates the cost of sending it to the HTTP thread.
   void metrics.text().then((read) => (text = Buffer.from(read)));
   while (text === undefined) {
     await nextTurn();

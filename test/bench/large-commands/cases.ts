@@ -1,4 +1,4 @@
-/** The cases of the part `large-commands`: single commands over many keys or elements, and the data that each needs. */
+/** The cases of the benchmark `large-commands`. Each is one command over many keys or elements, with the data that it needs. */
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
@@ -12,16 +12,16 @@ import { type CountingClient, request } from "../large-values/client.ts";
 export interface Target {
   readonly port: number;
   readonly isRedis: boolean;
-  /** For filling. It throws at an error reply. */
+  /** The client for setup commands. It throws on an error reply. */
   readonly client: RespClient;
-  /** For what is measured. It does not parse the replies. */
+  /** The client for the measured commands. It counts replies without decoding them. */
   readonly counting: CountingClient;
 }
 
 export interface LargeCase {
   readonly name: string;
   readonly title: string;
-  /** The client connects to a node that does not lead. */
+  /** Whether the client connects to a node that is not the leader, so that the command is forwarded. */
   readonly isForwarded?: boolean;
   /** Runs once, on an empty server. */
   readonly fill?: (target: Target) => Promise<unknown>;
@@ -42,7 +42,7 @@ const FILL_BATCH = 5000;
 const SEARCHES = 20;
 
 const member = (i: number) => `user:${i}`;
-/** Spread without order, with some ties. */
+/** Returns a pseudo-random score, with some ties. */
 const score = (i: number) => (i * 7919) % 100_003;
 const keys = () => Array.from({ length: KEYS }, (_, i) => `key:${i}`);
 const pairs = () => keys().flatMap((key) => [key, `value-of-${key}`]);
@@ -54,7 +54,7 @@ async function addAll({ client }: Target, head: readonly Word[], { count, partsO
   }
 }
 
-/** A payload for RESTORE. Numbers are the scores of a sorted set. */
+/** Builds a RESTORE payload. Numeric parts are encoded as sorted-set scores. */
 function payloadOf(type: number, { count, partsOf }: Elements): Buffer {
   const writer = new RdbWriter(type);
   writer.length(count);
@@ -78,10 +78,10 @@ const fillList = (target: Target, key: string, elementAt: (i: number) => string)
 const fillKeys = (target: Target) =>
   addAll(target, ["MSET"], { count: KEYS, partsOf: (i) => [`key:${i}`, `value-of-key:${i}`] });
 
-/** Sends one command, given as words. */
+/** Returns a function that sends the given space-separated command to a target. */
 const sending = (text: string) => (target: Target) => target.counting.send(request(text.split(" ")));
 
-/** Two sorted sets that have half of their members in common. */
+/** Creates two sorted sets that have half of their members in common. */
 async function fillOverlapping(target: Target): Promise<void> {
   await fillZset(target, "{z}a");
   await fillZset(target, "{z}b", { first: MEMBERS / 2 });
@@ -92,7 +92,7 @@ async function fillOverlappingSets(target: Target): Promise<void> {
   await fillSet(target, "{s}b", MEMBERS / 2);
 }
 
-/** `total` and `today` lie in different slots unless `tag` joins them. */
+/** Builds a ZUNIONSTORE case. Its two keys are in different slots, unless `tag` is a hash tag that puts them in one. */
 function union(name: string, tag: string, count: number): LargeCase {
   const [total, today] = [`${tag}total`, `${tag}today`];
   return {
@@ -106,7 +106,7 @@ function union(name: string, tag: string, count: number): LargeCase {
   };
 }
 
-/** A command whose result, the key that ends in `out`, is deleted before each round. */
+/** Builds a case for a command that stores its result in a key ending in `out`. That key is deleted before each round. */
 function storing(name: string, text: string, fill: (target: Target) => Promise<void>): LargeCase {
   const destination = present(
     text.split(" ").find((word) => word.endsWith("out")),
@@ -115,7 +115,7 @@ function storing(name: string, text: string, fill: (target: Target) => Promise<v
   return { name, title: text, fill, reset: ({ client }) => client.ask("DEL", destination), run: sending(text) };
 }
 
-/** A command that takes members out of a sorted set. */
+/** Builds a case for a command that removes members from a sorted set. */
 function removing(name: string, text: string): LargeCase {
   return {
     name,
@@ -126,7 +126,7 @@ function removing(name: string, text: string): LargeCase {
   };
 }
 
-/** Searches for elements near the end of a long list. */
+/** Builds a case that searches for elements near the end of a long list. */
 function searching(name: string, partsOf: (element: string) => string[]): LargeCase {
   const elements = Array.from({ length: SEARCHES }, (_, i) => `wanted:${i}`);
   return {
@@ -144,7 +144,9 @@ function searching(name: string, partsOf: (element: string) => string[]): LargeC
   };
 }
 
-/** Redis has no slots to move a value between. */
+/**
+ * Copies a value with DUMP and RESTORE in a script. On Redis, which has no slots, this is the baseline for a cross-slot RENAME.
+ */
 async function dumpAndRestore({ client }: Target, from: string, to: string): Promise<void> {
   const script = "redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]), 'REPLACE')";
   await client.ask("EVAL", script, 2, from, to);

@@ -1,6 +1,6 @@
 /**
- * The CPU time that one large command takes on the leader's command thread, against redis-server, with cached data.
- * The table is the quickstart's: one node leads all slots, and another follows it.
+ * Measures the CPU time of one large command on the leader's command thread, against redis-server, with cached data.
+ * As in the quickstart, one node leads all slots of the table, and another node follows it.
  */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
@@ -14,9 +14,9 @@ import { LARGE_CASES, type LargeCase, type Target } from "./cases.ts";
 
 export interface LargeCommandOptions {
   readonly rounds: number;
-  /** All cases where it is empty. */
+  /** The cases to run. If empty, all cases run. */
   readonly caseNames: readonly string[];
-  /** The checkout whose program runs; this one by default. */
+  /** The checkout whose `bin/pika` runs. Defaults to this checkout. */
   readonly root: string | undefined;
 }
 
@@ -26,12 +26,12 @@ interface Servers {
   readonly other: ClusterNode;
 }
 
-/** CPU time of command threads. */
+/** The CPU time that one round took on each server's command thread. */
 interface Sample {
   readonly redisMs: number;
-  /** Until the reply. */
+  /** The leader's CPU time until the client has the reply. */
   readonly leaderMs: number;
-  /** Until both nodes are idle again. */
+  /** The leader's CPU time until both nodes are idle again. */
   readonly leaderInAllMs: number;
   readonly otherMs: number;
 }

@@ -1,8 +1,8 @@
-/** A client that costs little beside the servers it loads: it counts replies and errors, and keeps none of their bytes. */
+/** A client that uses little CPU, so that it does not compete with the servers. It counts replies, and keeps only the errors. */
 
 import { connect, type Socket } from "node:net";
 
-/** A command as the pieces to write. Large values are shared between commands, not copied. */
+/** An encoded command, as a list of buffers to write. Commands share the buffers of large values instead of copying them. */
 export type Request = readonly Buffer[];
 
 export function request(parts: readonly (string | Buffer)[]): Request {
@@ -23,14 +23,14 @@ const [LF, DOLLAR, STAR, MINUS, ZERO] = [10, 36, 42, 45, 48];
 const READ_BUFFER = Buffer.allocUnsafeSlow(1024 * 1024);
 
 export class CountingClient {
-  /** Error replies, and one line for each request that a closed connection left unanswered. */
+  /** The error replies, plus "no reply" for each request that was pending when the connection closed. */
   readonly errors: string[] = [];
   readonly #socket: Socket;
   readonly #waiting: (() => void)[] = [];
-  /** Values that the current reply still lacks. */
+  /** The number of RESP values that remain to be read for the current reply. */
   #valuesLeft = 1;
   #skipBytes = 0;
-  /** Of the line that is being read: its first byte (0 between lines), its number, and its text if it is an error. */
+  /** The RESP line being parsed: its type byte (0 between lines), its numeric value, and its text if it is an error. */
   #type = 0;
   #number = 0;
   #text = "";
@@ -42,7 +42,7 @@ export class CountingClient {
     this.#socket.on("close", () => this.#abandon());
   }
 
-  /** Writes at once, and resolves when the reply has come or never will. */
+  /** Writes the request immediately. Resolves when its reply arrives or the connection closes. */
   send(pieces: Request): Promise<void> {
     return new Promise((resolve) => {
       this.#waiting.push(resolve);

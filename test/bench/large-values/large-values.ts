@@ -1,8 +1,9 @@
 /**
- * What small commands wait while others move large values: three nodes with default options and two replicas, beside
- * redis-server under the same load. Each scenario gets new servers, so that none pays for the one before.
- * `node test/bench/large-values/large-values.ts [scenario …] [--root checkout] [--memory 640Mi] [--rounds 3] [--no-redis]`
- * prints rows and writes no document.
+ * Measures the latency of small commands while other clients transfer large values.
+ * Compares a cluster of three nodes (default options, two replicas) with redis-server under the same load.
+ * Each scenario gets new servers, so that earlier scenarios cannot affect it. The results are only printed.
+ *
+ *   node test/bench/large-values/large-values.ts [scenario …] [--root checkout] [--memory 640Mi] [--rounds 3] [--no-redis]
  */
 
 import { fork } from "node:child_process";
@@ -19,9 +20,9 @@ import type { ProbePlan, ProbeResult } from "./probe.ts";
 import { LARGE_KEY, SCENARIOS, type Scenario } from "./scenarios.ts";
 
 const SLOT_COUNT = 16;
-/** Followers and the database work on behind the last reply, so the measuring does, too. */
+/** How long to keep measuring after the load's last reply, because followers and the database are still working then. */
 const AFTER_MS = 1000;
-/** A load that takes longer is ended, and its unanswered commands are errors. */
+/** The timeout of a load. Commands that are still unanswered then count as errors. */
 const LOAD_DEADLINE_MS = 60_000;
 
 const HEAD = `| load | server | GET p99 ms | GET max ms | load s | CPU s | peak RssAnon MB | errors | peer links closed |
@@ -31,7 +32,7 @@ last reply (DEL: two, EXPIRE: three). Every other GET is of the large keys' slot
 Latency and memory are those of the worst node; CPU is that of all three. Figures are medians of the runs, each with
 new servers, with the p99's spread in brackets. Errors and links are those of all runs.`;
 
-/** Servers under measurement. */
+/** The redis-server or Pika cluster being measured. */
 interface Target {
   readonly name: string;
   nodes(): ProbePlan["nodes"];
@@ -40,7 +41,7 @@ interface Target {
   endedLinkCount(): number;
 }
 
-/** What one run of a scenario gave. */
+/** The results of one run of a scenario. */
 interface Sample {
   readonly server: string;
   readonly p99Ms: number;
@@ -123,7 +124,9 @@ async function onCluster(scenario: Scenario, { root, memory }: Choice): Promise<
   });
 }
 
-/** Removes the servers after the work, and also when this process is told to end: a cluster runs detached. */
+/**
+ * Runs `work` and then removes the servers. Also removes them on SIGTERM or SIGINT, because a cluster's processes are detached.
+ */
 async function removingAfter(servers: { remove(): Promise<void> }, work: () => Promise<Sample>): Promise<Sample> {
   const ended = Promise.withResolvers<never>();
   const end = (signal: string) => ended.reject(new Error(`ended by ${signal}`));
@@ -136,7 +139,10 @@ async function removingAfter(servers: { remove(): Promise<void> }, work: () => P
   }
 }
 
-/** The other node is the slot's follower where that is known: its link carries the log beside the forwards. */
+/**
+ * Returns the port of the large keys' leader, or of another node.
+ * The other node is preferably the slot's follower, so that forwarded commands share a peer link with replication.
+ */
 async function findPort(cluster: BenchCluster, at: Scenario["at"]): Promise<number> {
   const ports = cluster.nodes.map(({ port }) => port);
   const client = await RespClient.connect(ports[0] as number);
@@ -164,7 +170,7 @@ async function fill(port: number, requests: Iterable<Request>): Promise<void> {
   if (client.errors.length > 0) throw new Error(`the fill failed: ${client.errors[0]}`);
 }
 
-/** Answers the errors. */
+/** Sends each client's requests at once, and returns the errors. */
 async function sendLoad(port: number, load: readonly Request[][]): Promise<string[]> {
   const clients = load.map(() => new CountingClient(port));
   const closeAll = () => {

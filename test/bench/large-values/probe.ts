@@ -1,7 +1,8 @@
 /**
- * The process that measures beside a load: one small GET every 10 ms at each port, whether or not the last one was
- * answered, so a stall counts for every GET that it delays. It is forked with a ProbePlan as its argument, says when it
- * measures, and answers the next message with a ProbeResult.
+ * A child process that measures latency during a load. It sends one small GET to each node every 10 ms without waiting for
+ * earlier replies, so a stall shows up in every GET that it delays.
+ * Fork it with a JSON ProbePlan as its argument.
+ * It sends "measuring" once it has started, and answers the parent's next message with a ProbeResult.
  */
 
 import { once } from "node:events";
@@ -10,21 +11,21 @@ import { CountingClient, request } from "./client.ts";
 
 export interface ProbePlan {
   readonly nodes: readonly { readonly port: number; readonly pid: number }[];
-  /** Asked for in turn. */
+  /** The keys to GET, in round-robin order. */
   readonly keys: readonly string[];
 }
 
 export interface ProbeResult {
-  /** For each node, ascending. */
+  /** The GET latencies of each node, in ascending order. */
   readonly latenciesMs: readonly (readonly number[])[];
-  /** Of the node that took most. */
+  /** The highest RssAnon of any node. */
   readonly peakRssAnonBytes: number;
   readonly errors: readonly string[];
 }
 
 const EVERY_MS = 10;
 const MEMORY_EVERY_MS = 50;
-/** How long the last GETs are waited for. */
+/** How long to wait for the replies to the last GETs. */
 const LAST_REPLY_MS = 10_000;
 
 process.on("disconnect", () => process.exit());

@@ -1,21 +1,21 @@
-/** The loads of large-values.ts. All their keys lie in one slot, so one node leads them all. */
+/** The loads of large-values.ts. All their keys are in one slot, so they have the same leader. */
 
 import { randomBytes } from "node:crypto";
 import { type Request, request } from "./client.ts";
 
 export interface Scenario {
   readonly title: string;
-  /** The node that the clients talk to: the one that leads their keys, or another. */
+  /** The node that the clients connect to: the leader of their keys, or another node. */
   readonly at: "leader" | "other";
-  /** What is written before, unmeasured. */
+  /** Returns the commands that create the data. They are sent before the measurement starts. */
   readonly fill?: () => Iterable<Request>;
-  /** The servers are restarted between the fill and the load. */
+  /** Whether to restart the servers between the fill and the load. */
   readonly restarts?: boolean;
-  /** For each client, the commands that it sends at once. */
+  /** Returns one list of commands per client. Each client sends its whole list as one pipeline. */
   readonly load: () => Request[][];
-  /** How long the measuring goes on behind the last reply, where that is more than usual. */
+  /** How long to keep measuring after the last reply. Defaults to one second. */
   readonly afterMs?: number;
-  /** It takes long, so it runs only where it is named. */
+  /** Whether the scenario runs only when it is named on the command line, because it is slow. */
   readonly isOptional?: boolean;
 }
 
@@ -26,7 +26,7 @@ function times<T>(count: number, make: (index: number) => T): T[] {
   return Array.from({ length: count }, (_, index) => make(index));
 }
 
-/** Random, so that the database cannot compress it away. */
+/** Returns random bytes as a string, so that the database cannot compress the value. */
 const textOf = (sizeBytes: number) => randomBytes(sizeBytes).toString("latin1");
 
 function* fillHash(sizeBytes: number): Iterable<Request> {

@@ -1,4 +1,4 @@
-/** How long another client's PING waits while a command works on a document of the largest size. */
+/** Measures how long another client's PING waits while a command processes a JSON document of the maximum size. */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { pause } from "../harness/server-process.ts";
@@ -7,13 +7,13 @@ import { CountingClient, type Request, request } from "../large-values/client.ts
 import { makeDocument } from "./loads.ts";
 
 const KEY = "large";
-/** Just below 16 MiB. */
+/** Enough orders to make the document just under 16 MiB. */
 const ORDER_COUNT = 162_000;
-/** It matches nothing but the last member, so the reply is small and the whole document is searched. */
+/** This path matches only the document's last member, so the whole document is searched but the reply is small. */
 const QUERY = "$..last";
 const PING_PAUSE_MS = 1;
 
-/** @returns a table with a row for each command. @throws Error for a wrong reply. */
+/** Returns a Markdown table with one row per command. Throws if a reply is wrong. */
 export async function benchLargeDocument(port: number, rounds: number): Promise<string> {
   const text = `${makeDocument(ORDER_COUNT).slice(0, -1)},"last":1}`;
   const requests = {

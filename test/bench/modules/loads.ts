@@ -1,4 +1,4 @@
-/** The data and the six loads of the part `modules`. */
+/** The data and the six loads of the benchmark `modules`. */
 
 import { randomBytes } from "node:crypto";
 import type { RespClient, Word } from "../../support/clients/resp-client.ts";
@@ -8,29 +8,29 @@ export interface ModuleLoad {
   readonly name: string;
   readonly makeRequest: RequestMaker;
   readonly isRight: ReplyCheck;
-  /** For its rate over that of Kvrocks. */
+  /** The floor and the goal are for Pika's rate divided by Kvrocks's. */
   readonly floor: number;
   readonly goal: number;
 }
 
 export interface Sizes {
-  /** Of each size. */
+  /** The number of 1 kB documents, and also the number of 10 kB documents. */
   readonly documentCount: number;
   readonly itemCount: number;
 }
 
 export const FILTER = "filter";
-/** Kvrocks rewrites a whole filter for each command, so the fill needs few and long ones. */
+/** Items per BF.MADD in the fill. The batches are large, because Kvrocks rewrites the whole filter for each command. */
 const FILL_ITEMS = 100_000;
 const FILL_DOCUMENTS = 100;
 const VARIANTS = 64;
-/** The paths lead into the middle of a document of 10 kB. */
+/** The array index that the JSON paths select. It is in the middle of a 10 kB document. */
 const MIDDLE = 50;
 
 const below = (limit: number) => Math.floor(Math.random() * limit);
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
 
-/** A document of 100 bytes for each order. Its names are sorted, because Kvrocks would sort them. */
+/** Builds a JSON document with 100 bytes per order. Its object keys are sorted, because Kvrocks returns them sorted. */
 export function makeDocument(orderCount: number): string {
   const orders = Array.from({ length: orderCount }, (_, index) => ({
     count: 1 + below(9),
@@ -46,7 +46,7 @@ export function makeDocument(orderCount: number): string {
 const SMALL = Array.from({ length: VARIANTS }, () => makeDocument(10));
 const MEDIUM = Array.from({ length: VARIANTS }, () => makeDocument(100));
 
-/** Writes the documents, and adds items until the filter counts `itemCount`. It has room for half as many again. */
+/** Writes the documents, and adds items to the Bloom filter until BF.CARD reaches `itemCount`, two thirds of its capacity. */
 export async function fill(client: RespClient, { documentCount, itemCount }: Sizes): Promise<void> {
   for (let from = 0; from < documentCount; from += FILL_DOCUMENTS) {
     const ids = Array.from({ length: FILL_DOCUMENTS }, (_, index) => from + index);
@@ -61,7 +61,7 @@ export async function fill(client: RespClient, { documentCount, itemCount }: Siz
   }
 }
 
-/** BF.ADD comes last, because it makes the filter larger. */
+/** Lists the loads in the order in which they run. BF.ADD comes last, because it grows the filter. */
 export function listLoads({ documentCount, itemCount }: Sizes): ModuleLoad[] {
   const load = (name: string, make: () => Word[], isRight: ReplyCheck) => ({
     name,

@@ -1,4 +1,6 @@
-/** The part `modules`: JSON documents and a Bloom filter beside Kvrocks. All data fit into the cache of each server. */
+/**
+ * The benchmark `modules` compares Pika with Kvrocks on JSON documents and a Bloom filter. All data fit in each server's cache.
+ */
 
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { RIVAL } from "../beyond-memory/servers.ts";
@@ -9,16 +11,16 @@ import { formatSpread, spreadOf } from "../harness/statistics.ts";
 import { benchLargeDocument } from "./large-document.ts";
 import { FILTER, fill, listLoads, type ModuleLoad } from "./loads.ts";
 
-/** It gives Kvrocks a block cache as large as a node's default cache. */
+/** Kvrocks gets a quarter of this as its block cache, which matches a node's default cache size. */
 const RIVAL_MEMORY_MIB = 1024;
 const CLIENTS = 50;
 const PIPELINE = 16;
-/** V8 compiles a command during its first thousands of calls. */
+/** The warm-up time for each load. V8 optimizes a command's code during its first few thousand calls. */
 const WARM_UP_SECONDS = 1;
 
 interface Slice {
   readonly rate: number;
-  /** The CPU time of the server's process for one request. */
+  /** The server process's CPU time per request. */
   readonly cpuMicros: number;
 }
 
@@ -36,7 +38,7 @@ export async function benchModules(options: { readonly rounds: number; readonly 
     for (const command of [pikaNode(), RIVAL.command(RIVAL_MEMORY_MIB)])
       servers.push(await ServerProcess.start(command));
     for (const { port } of servers) await withClient(port, (client) => fill(client, sizes));
-    // The flush of the fill should not fall into the first load.
+    // Flush the fill's writes with SAVE, so that the flush does not slow down the first load.
     await withClient((servers[0] as ServerProcess).port, (client) => client.ask("SAVE"));
     const judged: Judged[] = [];
     const rows: string[] = [];
@@ -79,9 +81,10 @@ async function withClient<Result>(port: number, work: (client: RespClient) => Pr
 }
 
 /**
- * Runs slices of equal time, since the rates can differ a thousandfold. The other server is suspended meanwhile, so that its
- * compactions take no CPU. The order is reversed after each round.
- * @returns for each server, its slice of each round.
+ * Runs a load on each server in turn.
+ * Slices have a fixed duration and not a fixed request count, because the servers' rates can differ a thousandfold.
+ * The other server is suspended during a slice, so that its compactions take no CPU. The order is reversed after each round.
+ * @returns the slices, by server and then by round.
  */
 async function alternate(servers: readonly ServerProcess[], load: ModuleLoad, pace: Pace): Promise<Slice[][]> {
   const runs = servers.map((server) => ({ server, rate: 0, slices: [] as Slice[] }));
@@ -101,7 +104,10 @@ async function alternate(servers: readonly ServerProcess[], load: ModuleLoad, pa
   return runs.map(({ slices }) => slices);
 }
 
-/** Requests are encoded before the clock starts, so their number is estimated. A slice that ends too early is continued. */
+/**
+ * Runs the load for about `seconds`. Requests must be encoded in advance, so their number is estimated from `expectedRate`.
+ * If they finish too early, more are sent.
+ */
 async function runSlice(
   server: ServerProcess,
   load: ModuleLoad,

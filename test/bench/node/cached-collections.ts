@@ -1,7 +1,12 @@
 /**
- * `node test/bench/node/cached-collections.ts CHECKOUT [rounds] [pattern]`: the CPU of commands on cached collections of some kB,
- * against another checkout. Most collections are at both inline limits, where one record is dearest. The nodes take turns,
- * and the CPU time includes the flush. `--keys` sets the number of collections, and `--length 3` sends three times as many requests.
+ * Compares the CPU cost of commands on cached collections of several kB with that of another checkout.
+ * Most collections are at the count and size limits for storage in a single record, where that record is the most expensive.
+ * The two nodes take turns, and the CPU time includes the flush.
+ *
+ *   node test/bench/node/cached-collections.ts CHECKOUT [rounds] [pattern]
+ *
+ *   --keys 100    the number of collections
+ *   --length 3    sends three times as many requests
  */
 
 import { resolve } from "node:path";
@@ -16,9 +21,9 @@ type Command = readonly Word[];
 
 interface Case {
   readonly name: string;
-  /** Creates each key before the rounds. */
+  /** Returns the command that creates a key before the rounds start. */
   readonly fill?: (key: string) => Command;
-  /** Leaves the key at its size. */
+  /** Returns the commands of one request. Together they must leave the collection's size unchanged. */
   readonly request: (key: string) => readonly Command[];
   readonly requestCount?: number;
 }
@@ -31,7 +36,7 @@ const [other = ROOT, rounds = "5", pattern = ""] = positionals;
 const keyCount = Number(values.keys);
 const random = new Prng(1);
 
-/** One more element still fits into the record. */
+/** Elements per collection. One more element can be added before the collection outgrows a single record. */
 const COUNT = 255;
 const anyIndex = (): number => random.nextBelow(COUNT);
 const text = (i: number, size: number): string => "".padEnd(size, (Math.imul(i + 1, 0x9e3779b1) >>> 0).toString(36));
@@ -41,11 +46,13 @@ const many = <T>(count: number, make: (i: number) => readonly T[]): T[] =>
 const hash = (key: string): Command => ["HSET", key, ...many(COUNT, (i) => [`field:${i}`, text(i, 52)])];
 const set = (key: string): Command => ["SADD", key, ...many(COUNT, (i) => [text(i, 62)])];
 const zset = (key: string): Command => ["ZADD", key, ...many(COUNT, (i) => [i, text(i, 54)])];
-/** Elements of different lengths are the slowest to walk. */
+/** Builds a list whose elements vary in length, because such a list is the slowest to traverse. */
 const list = (key: string, count = COUNT): Command => ["RPUSH", key, ...many(count, (i) => [text(i, 62 - (i % 3))])];
 let serial = COUNT;
 
-/** A queue that grows to one element beyond the limit, and shrinks by `swing`. */
+/**
+ * Builds a case in which a list grows to 257 elements, one over the single-record limit, and then shrinks by `swing` elements.
+ */
 function queueCase(swing: number): Case {
   return {
     name: `queue of ${257 - swing} to 257`,
@@ -103,7 +110,7 @@ async function send({ port }: ServerProcess, commands: readonly Command[]): Prom
   await runOwnLoad({ port, makeRequest: () => commands, requests: 1, pipeline: 1, clients: 1 });
 }
 
-/** Microseconds of CPU for a request. One client sends them, so that no two requests overlap on a key. */
+/** Returns the CPU microseconds per request. A single client sends all requests, so that none overlap on a key. */
 async function sample(server: ServerProcess, { request, requestCount }: Case): Promise<number> {
   const requests = Number(values.length) * (requestCount ?? 100_000 / request("").length);
   const makeRequest = () => request(`key:${random.nextBelow(keyCount)}`);

@@ -1,7 +1,9 @@
 /**
- * `node test/bench/node/counting-share.ts`: the share of a node's command thread that counting by table takes, by V8's sampling
- * profiler, which also attributes inlined code. It resolves differences that are too small for against.ts.
- * The node runs in this process over a disk in memory.
+ * Measures the share of a node's command thread that is spent on per-table statistics.
+ * It uses V8's sampling profiler, which also attributes inlined code, and so can show costs that are too small for against.ts.
+ * The node runs in this process on an in-memory disk.
+ *
+ *   node test/bench/node/counting-share.ts
  */
 
 import type { Profiler } from "node:inspector";
@@ -12,7 +14,9 @@ import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
 const ROUNDS = 3;
 const REQUESTS = 160_000;
-/** `countLookups` also adds to the node's own hits and misses, so the share is a little too high. */
+/**
+ * Matches the per-table counting functions. `countLookups` also updates node-wide counters, so the share is slightly overstated.
+ */
 const COUNTING = /(command-counts\.ts|durations\.ts) |statistics\.ts countTimed$|shard-node\.ts countLookups$/;
 
 function shareOfCounting({ nodes }: Profiler.Profile): number {
@@ -45,7 +49,7 @@ for (const command of ["set", "get"]) {
     await runRedisBenchmark({ ...load, requests: REQUESTS });
     shares.push(shareOfCounting((await session.post("Profiler.stop")).profile));
   }
-  // The first round compiles the code.
+  // Discard the first round, which warms up the JIT.
   process.stdout.write(`| ${command.toUpperCase()} P=16 | ${formatSpread(spreadOf(shares.slice(1)), 2)} |\n`);
 }
 await node.stop();

@@ -1,4 +1,4 @@
-/** 16,384 empty slots on one node: time until it answers, and its anonymous memory. */
+/** Measures the startup time and anonymous memory of a node with 16,384 empty slots. */
 
 import { formatJudgement } from "../harness/judgement.ts";
 import { pikaNode, ServerProcess } from "../harness/server-process.ts";
@@ -7,7 +7,7 @@ import { formatSpread, spreadOf } from "../harness/statistics.ts";
 const SLOTS = 16_384;
 const MIB = 2 ** 20;
 
-/** Milliseconds of the first start and of `rounds` later ones. */
+/** Times the first start of a node with `slots` slots, and `rounds` restarts. */
 async function startTimes(slots: number, rounds: number) {
   const server = await ServerProcess.start(pikaNode({ extra: ["--standalone-slots", `${slots}`] }));
   try {

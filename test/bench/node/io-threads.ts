@@ -1,7 +1,11 @@
 /**
- * `node test/bench/node/io-threads.ts CHECKOUT [rounds]`: the CPU time of a cached GET and SET of 50 clients without a pipeline,
- * with and without I/O threads, against another checkout. The three nodes get the same load at the same time, so whatever
- * slows the machine slows all. `--requests` sets the length of a round, and `--only plain` or `--only tls` omits the other.
+ * Compares the CPU time of a cached GET and SET, with and without I/O threads, with that of another checkout.
+ * The load is 50 clients without pipelining. All three nodes get it at the same time, so a slow machine affects them equally.
+ *
+ *   node test/bench/node/io-threads.ts CHECKOUT [rounds]
+ *
+ *   --requests 100000   the requests per round
+ *   --only plain        runs only without TLS. `--only tls` runs only with TLS.
  */
 
 import { readFileSync } from "node:fs";
@@ -21,7 +25,7 @@ const { values, positionals } = parseArgs({
 const [other = ROOT, rounds = "3"] = positionals;
 const requests = Number(values.requests);
 
-/** Microseconds for one request. */
+/** CPU microseconds per request, of the command thread and of the whole process. */
 interface Cost {
   readonly thread: number;
   readonly whole: number;

@@ -1,4 +1,4 @@
-/** Anonymous memory of a node with a small cache and far more data. */
+/** Measures the anonymous memory of a node whose data are far larger than its cache. */
 
 import { formatJudgement } from "../harness/judgement.ts";
 import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
@@ -14,7 +14,7 @@ export async function benchMemory(options: { readonly isLong: boolean }): Promis
   const server = await ServerProcess.start(pikaNode({ extra: ["--cache-bytes", "64Mi"] }));
   try {
     const seen: number[] = [];
-    // Random keys: of as many writes as keys, two thirds are keys; written half as often again, it is the amount.
+    // The keys are random and can repeat. Sending 1.5 times as many SETs as there are keys creates about 78 % of them.
     for (let step = 0; step < STEPS; step++) {
       await load(server, { what: "set", requests: Math.round((1.5 * keys) / STEPS), keys });
       seen.push(server.rssAnonBytes());

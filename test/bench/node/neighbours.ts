@@ -1,4 +1,4 @@
-/** What one table feels of another on the same node: the latency of a quiet table, and the shares of two busy ones. */
+/** Measures how tables on one node affect each other: a quiet table's latency, and the throughput shares of two busy tables. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,18 +10,18 @@ import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { pause } from "../harness/server-process.ts";
 import { percentileOf } from "../harness/statistics.ts";
 
-/** The table that is measured. Its neighbour is `default`. */
+/** The table being measured. The table `default` is its noisy neighbour. */
 const OWN = "own";
 const WARM_UP_MS = 700;
 const MEASURE_MS = 4_000;
 const QUIET_GAP_MS = 5;
-/** A load that nobody stops ends after this time. */
+/** The timeout after which redis-benchmark is killed, in case its load is never stopped. */
 const LOAD_DEADLINE_MS = 30_000;
 const SCRIPT_MS = 20;
 const SPIN = "local sum = 0 for i = 1, tonumber(ARGV[1]) do sum = sum + i % 7 end return sum";
 const ENDLESS_LIBRARY = "#!lua name=endless\nwhile true do end";
 
-/** Starts a load, and returns how to stop it. */
+/** Starts a load, and returns a function that stops it. */
 type Load = (port: number) => () => Promise<void>;
 
 function repeat(command: readonly Word[], shape: { clients: number; pipeline?: number; table?: string }): Load {
@@ -68,7 +68,10 @@ async function beside<Result>(port: number, loads: readonly Load[], measure: () 
   }
 }
 
-/** Sends at a fixed rate without waiting for replies. A command that is never answered counts with its age at the end. */
+/**
+ * Sends commands at a fixed rate without waiting for replies, and returns their latencies.
+ * For a command that is never answered, the latency is the time from sending it until the probe ends.
+ */
 async function probe(socket: Socket, value = "v"): Promise<number[]> {
   const sentMs: number[] = [];
   const latenciesMs: number[] = [];
@@ -108,7 +111,7 @@ async function judgeQuiet(what: string, latencies: Promise<number[]>): Promise<J
   return { what: `p99 ms of a quiet table ${what}`, value, text, floor: 50, goal: 10, isCost: true };
 }
 
-/** How fast the counter of each client's table grows, per second. */
+/** Returns the increments per second of the counter `n` in each client's table. */
 async function countRates(clients: readonly RespClient[]): Promise<number[]> {
   const read = async (client: RespClient) => ({ count: Number(await client.ask("GET", "n")), ms: performance.now() });
   return await Promise.all(
@@ -125,7 +128,7 @@ function judgeShare(what: string, share: number, detail: string): Judged {
   return { what, value: 100 * share, text: `${(100 * share).toFixed(1)} (${detail})`, floor: 35, goal: 45 };
 }
 
-/** The rounds for which SPIN takes SCRIPT_MS. */
+/** Returns the number of loop iterations for which the script `SPIN` takes `SCRIPT_MS`. */
 async function calibrate(client: RespClient): Promise<number> {
   const rounds = 200_000;
   let fastestMs = Number.POSITIVE_INFINITY;
@@ -177,7 +180,7 @@ async function measureAll(port: number, neighbour: RespClient, own: RespClient):
 }
 
 export async function benchNeighbours(ioThreads: number): Promise<string> {
-  // A further table is named by its quota. This one is never reached.
+  // BenchCluster creates extra tables from `quotas`, so the table needs a quota. This limit is never reached.
   const quotas = { [OWN]: { maxConnections: 1000 } };
   const shape = { nodeCount: 1, slotCount: 4, replicaCount: 1, memory: "640Mi" };
   const cluster = new BenchCluster({ ...shape, ioThreads, quotas });

@@ -1,6 +1,6 @@
 /**
- * The rate and the peak memory of `pika import FILE` into a node on this machine, and with --export of an export from it.
- * The file has strings of 1,000 random bytes. The temporary directory needs about four times its size. Linux only.
+ * Measures the throughput and peak memory of `pika import FILE` into a local node. With --export, also measures `pika export`.
+ * The file holds strings of 1,000 random bytes. The temporary directory needs about four times the file's size. Linux only.
  *
  *   node test/bench/node/rdb-import.ts MEGABYTES [--export]
  */
@@ -20,7 +20,7 @@ const BATCH_KEYS = 1000;
 const SAMPLE_MS = 50;
 const clock = new SystemClock();
 
-/** Returns the number of keys. */
+/** Writes an RDB file of at least `sizeBytes`, and returns the number of keys in it. */
 function writeFile(path: string, sizeBytes: number): number {
   const fd = openSync(path, "w");
   const writer = new RdbWriter();
@@ -52,7 +52,7 @@ function writeFile(path: string, sizeBytes: number): number {
   return keyCount;
 }
 
-/** The most that the process has had resident so far; 0 once it has ended. */
+/** Returns the process's peak resident memory so far, or 0 if it has exited. */
 function peakBytesOf(pid: number | undefined): number {
   try {
     return 1024 * Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0);
@@ -61,7 +61,7 @@ function peakBytesOf(pid: number | undefined): number {
   }
 }
 
-/** Runs a verb with its output on stderr, and prints its figures. */
+/** Runs a `pika` subcommand with its output redirected to stderr, and prints its throughput and peak memory. */
 async function measure(args: readonly string[], file: { path: string; keyCount: number }): Promise<void> {
   const startMs = clock.monotonicMs();
   const child = spawn(join(ROOT, "bin/pika"), args, { stdio: ["ignore", 2, 2] });

@@ -1,11 +1,13 @@
-/** A node that is killed with SIGKILL while clients write as fast as they can: how long until it answers again. */
+/** Measures how long a node takes to answer again after SIGKILL under full write load. */
 
 import { formatJudgement } from "../harness/judgement.ts";
 import { runRedisBenchmark } from "../harness/redis-benchmark.ts";
 import { pause, pikaNode, ServerProcess } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
 
-/** Writes before each kill; longer than the age at which records are flushed, so that flushes are under way. */
+/**
+ * How long to write before each kill. It exceeds the age at which records are flushed, so flushes are in progress at the kill.
+ */
 const LOAD_MS = 10_000;
 
 export async function benchRestart(options: { readonly rounds: number }): Promise<string> {

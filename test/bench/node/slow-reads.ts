@@ -1,4 +1,7 @@
-/** GET over ten times the cache on a database whose reads take a millisecond longer, and what hits feel of it. */
+/**
+ * Measures GETs on data ten times the size of the cache, with 1 ms added to each database read.
+ * Also measures how these cache misses affect the latency of cache hits.
+ */
 
 import { formatJudgement } from "../harness/judgement.ts";
 import { type BenchmarkResult, runRedisBenchmark } from "../harness/redis-benchmark.ts";
@@ -8,7 +11,7 @@ import { spreadOf } from "../harness/statistics.ts";
 const CACHE_MIB = 16;
 const KEYS = Math.floor((10 * CACHE_MIB * 2 ** 20) / 140);
 const HOT_KEYS = 1000;
-/** Enough commands on their way that a millisecond each does not bound the rate. */
+/** Enough concurrent clients that the 1 ms read delay does not limit the rate. */
 const CLIENTS = 200;
 const READS = 200_000;
 const HITS = 20_000;
@@ -45,7 +48,7 @@ export async function benchSlowReads(options: { readonly rounds: number }): Prom
   }
 }
 
-/** Many connections that read `keyspace` keys, and a few that read cached ones meanwhile. */
+/** Runs two GET loads at once: many connections over `keyspace` keys, and four connections over cached keys. */
 async function both(server: ServerProcess, keyspace: number): Promise<readonly [BenchmarkResult, BenchmarkResult]> {
   const many = run(server, { what: "get", requests: READS, keyspace, pipeline: 1, clients: CLIENTS });
   const few = await hits(server);

@@ -1,7 +1,10 @@
 /**
- * `node test/bench/node/uncached-reads.ts CHECKOUT [rounds] [-- node option …]`: the CPU for an uncached GET in this checkout
- * against another. Both nodes get the same load at the same time, so whatever slows the machine slows both.
- * The options go to this checkout's node alone. The floor and the goal are set against 0.3.0, for a node with I/O threads.
+ * Compares the CPU cost of an uncached GET in this checkout with that in another one.
+ * Both nodes get the same load at the same time, so anything that slows the machine slows both.
+ *
+ *   node test/bench/node/uncached-reads.ts CHECKOUT [rounds] [-- node option …]
+ *
+ * The node options apply only to this checkout. The floors and goals assume a node with I/O threads, compared with release 0.3.0.
  */
 
 import { execFile } from "node:child_process";
@@ -26,7 +29,7 @@ const LOADS = [
 ];
 type Load = (typeof LOADS)[number];
 
-/** µs of CPU for one command. */
+/** CPU microseconds per command, of the command thread and of the whole process. */
 interface Cost {
   readonly threadUs: number;
   readonly processUs: number;
@@ -40,7 +43,7 @@ function startNode(root: string, options: readonly string[]): Promise<ServerProc
   return ServerProcess.start({ ...node, args: (port, directory) => node.args(port, directory).map(rooted) });
 }
 
-/** Writes the keys that redis-benchmark asks for. The restart moves the last of them from the memtable to files. */
+/** Writes the keys that redis-benchmark will read. Then restarts the node, so that it flushes its memtable to SST files. */
 async function fill(server: ServerProcess): Promise<void> {
   let next = 0;
   const key = () => `key:${`${next++ % KEYS}`.padStart(12, "0")}`;

@@ -1,7 +1,8 @@
 /**
- * What 1,000 clusters' managers would answer, in one process: an HTTP server on a port of its own for each cluster, with
- * the proof of a secret as real managers have it, so that the operator pays for connections, proofs and JSON as usual.
- * A cluster always matches its desired state: its nodes are ready, its tables have a leader for every slot.
+ * Fakes the managers of up to 1,000 clusters in one process. Each cluster gets an HTTP server on its own port.
+ * Requests and replies are authenticated as with real managers, so the operator pays the usual cost
+ * of connections, MACs and JSON.
+ * Every fake cluster always matches its desired state: its nodes are ready, and every slot has a leader.
  */
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -16,7 +17,7 @@ import type {
   TableReply,
 } from "../../../node/meta/api/manager-api.ts";
 
-/** Of all clusters: the bench gives it to the operator's clients in place of each cluster's own. */
+/** The cluster secret of all fake clusters. The operator's manager clients use it instead of each cluster's own secret. */
 export const BENCH_SECRET = "bench-of-the-operator";
 
 interface Fake {
@@ -28,11 +29,11 @@ interface Fake {
 }
 
 export interface FakeManagersOptions {
-  /** The first cluster's port; the others follow. */
+  /** The first cluster's port. Cluster `i` listens on `basePort + i`. */
   readonly basePort: number;
   readonly nodes: number;
   readonly nameOf: (index: number) => string;
-  /** The id that the operator gave it. */
+  /** Returns the cluster id that the operator assigned to the cluster with this index. */
   readonly clusterIdOf: (index: number) => Promise<string>;
 }
 
@@ -52,7 +53,7 @@ export class FakeManagers {
     this.#options = options;
   }
 
-  /** Listens for this many clusters. */
+  /** Starts more servers until there is one for each of `count` clusters. */
   async grow(count: number): Promise<void> {
     for (let index = this.#servers.length; index < count; index++) {
       const server = createServer({ keepAliveTimeout: 60_000 }, (request, response) => {

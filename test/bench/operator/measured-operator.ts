@@ -1,4 +1,6 @@
-/** The operator's process as the bench sees it: its writes in time, its metrics, its memory and CPU. */
+/**
+ * Runs the operator as a child process, and observes its API writes with their timestamps, its metrics, its memory and its CPU.
+ */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -8,7 +10,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import type { OperatorProcessOptions } from "./operator-process.ts";
 
 export interface Write {
-  /** Of the machine's monotonic clock, when it was sent. */
+  /** When the write was sent, on the machine's monotonic clock. */
   readonly atMs: number;
   readonly verb: string;
   readonly path: string;
@@ -16,14 +18,14 @@ export interface Write {
 
 export interface Footprint {
   readonly rssMiB: number;
-  /** Resident at most since its start. */
+  /** The peak resident memory since the process started. */
   readonly peakMiB: number;
   readonly heapUsedMiB: number;
   readonly cpuSeconds: number;
 }
 
 const MIB = 1 << 20;
-/** As the image starts it, in the chart's pod: its heap is 60 % of 512 MiB. */
+/** The Node flags that the image uses in the chart's pod. The heap limit is 60 % of the pod's 512 MiB. */
 const NODE_FLAGS = ["--max-semi-space-size=16", "--max-old-space-size=307"];
 
 export class MeasuredOperator {
@@ -35,12 +37,14 @@ export class MeasuredOperator {
     this.#options = options;
   }
 
-  /** Resolves when it is ready: all its caches have synced. Gives the time from its start, ms. */
+  /**
+   * Starts the operator, and waits until it is ready, which means that its caches have synced. Returns the milliseconds taken.
+   */
   async start(): Promise<number> {
     const program = join(import.meta.dirname, "operator-process.ts");
     const flags = [...NODE_FLAGS, program, JSON.stringify(this.#options)];
     const startMs = performance.now();
-    // It ends with the bench, also where that is killed.
+    // --pdeathsig kills the operator when the benchmark exits, even if the benchmark is killed.
     const command = ["--pdeathsig", "SIGKILL", process.execPath, ...flags];
     const child = spawn("setpriv", command, { stdio: ["ignore", "pipe", "inherit"] });
     this.#child = child;
@@ -66,13 +70,13 @@ export class MeasuredOperator {
     await ended;
   }
 
-  /** The sum of a metric over its labels that have this text. */
+  /** Returns the sum of the metric's series whose line contains the text `having`. */
   async metric(name: string, having = ""): Promise<number> {
     const lines = (await this.#metrics()).filter((line) => line.startsWith(name) && line.includes(having));
     return lines.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" ") + 1)), 0);
   }
 
-  /** Requests to the API server so far, by verb; the Lease apart. */
+  /** Returns the number of API server requests so far, by verb. Requests for the leader-election Lease are counted separately. */
   async requests(): Promise<Readonly<Record<string, number>>> {
     const counts: Record<string, number> = {};
     for (const line of await this.#metrics()) {

@@ -1,7 +1,8 @@
 /**
- * The operator that is measured, as a process of its own: what `pika operator` puts together, with two differences. Its
- * clients of managers reach the fake ones (fake-managers.ts), and each write to the API server is printed on standard output
- * as it is sent: a line `<monotonic ns> <verb> <path>`. Its argument is JSON: OperatorProcessOptions.
+ * The operator process that the benchmark measures. It is wired like `pika operator`, with two differences:
+ * - Its manager clients connect to the fake managers of fake-managers.ts.
+ * - It prints each write to the API server on stdout as it is sent, as the line `<monotonic ns> <verb> <path>`.
+ * Its only argument is an OperatorProcessOptions object in JSON.
  */
 
 import { readFileSync } from "node:fs";
@@ -18,11 +19,11 @@ import { BENCH_SECRET } from "./fake-managers.ts";
 
 export interface OperatorProcessOptions {
   readonly server: string;
-  /** With ca.crt, admin.crt and admin.key. */
+  /** The directory that holds ca.crt, admin.crt and admin.key. */
   readonly certificates: string;
   readonly namespace: string;
   readonly httpPort: number;
-  /** The first cluster's manager; that of cluster `c-7` is seven ports on. */
+  /** The port of the first cluster's fake manager. The manager of cluster `c-7` is on this port plus 7. */
   readonly managerPort: number;
 }
 
@@ -43,7 +44,9 @@ function reportWrites(transport: Transport): Transport {
 
 const options = JSON.parse(process.argv[2] ?? "{}") as OperatorProcessOptions;
 const read = (file: string): string => readFileSync(join(options.certificates, file), "utf8");
-/** Those of a kubeconfig are loaded with a library that takes 80 MB, which a pod does without: so does this. */
+/**
+ * The credentials are read directly. Loading a kubeconfig needs a library that takes 80 MB, which the operator avoids in a pod.
+ */
 const endpoint: ApiEndpoint = {
   url: options.server,
   ca: read("ca.crt"),

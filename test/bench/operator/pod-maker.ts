@@ -1,7 +1,7 @@
 /**
- * Stands for the StatefulSet controller and the kubelets where there are too many clusters for them: makes the pods and
- * volumes of StatefulSets that have none, ready and bound from the start, and their status. It polls while it is
- * asked to; pods that go are made again at the next poll.
+ * Replaces the StatefulSet controller and the kubelets, which could not handle the benchmark's number of clusters.
+ * Between `start` and `stop`, it polls the StatefulSets and updates their status. For each new StatefulSet, it creates the pods
+ * as Ready and the volume claims as Bound. It does not recreate pods that are deleted.
  */
 
 import { setTimeout as pass } from "node:timers/promises";
@@ -27,7 +27,7 @@ const REVISION = "bench";
 export class PodMaker {
   readonly #api: KubeApi;
   readonly #namespace: string;
-  /** StatefulSets that have all, by UID and generation. */
+  /** The last generation that was handled for each StatefulSet, by UID. */
   readonly #done = new Map<string, number>();
   #isStopping = false;
   #working: Promise<void> = Promise.resolve();
@@ -96,7 +96,7 @@ export class PodMaker {
       apiVersion: "v1",
       kind: "Pod",
       metadata: { ...template.metadata, name, labels, ownerReferences: [{ ...owner, controller: true }] },
-      // Nobody looks for a Kubernetes node to put it on.
+      // No scheduler has this name, so the real scheduler ignores the pod.
       spec: { ...template.spec, schedulerName: "bench", volumes: [...(template.spec.volumes ?? []), ...volumes] },
     });
     const conditions = ["Initialized", "PodScheduled", "ContainersReady", "Ready"].map((type) => {

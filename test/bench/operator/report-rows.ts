@@ -1,10 +1,10 @@
-/** The bench of the operator as text: what was measured for each number of clusters, and beside what is aimed at. */
+/** Formats the operator benchmark's report: the measurements for each number of clusters, and the comparison with the targets. */
 
 import { formatJudgement } from "../harness/judgement.ts";
 import type { Footprint } from "./measured-operator.ts";
 import type { OperatorRow } from "./scene.ts";
 
-/** Of ascending values. */
+/** Returns a percentile of values that are sorted in ascending order. `share` is between 0 and 1. */
 function percentile(values: readonly number[], share: number): number {
   return values[Math.min(values.length - 1, Math.floor(values.length * share))] ?? Number.NaN;
 }
@@ -52,7 +52,7 @@ export function formatMeasured(rows: readonly OperatorRow[]): string {
   ].join("\n");
 }
 
-/** Of the largest number of clusters. */
+/** Compares the last row, which has the most clusters, with the floors and goals. */
 export function judgeOperator(rows: readonly OperatorRow[]): string {
   const last = rows.at(-1);
   if (!last) return "";

@@ -1,7 +1,7 @@
 /**
- * `make bench PART=operator`: the operator as a process of its own against a real API server, with the StatefulSet controller
- * off; pods come from pod-maker.ts, managers' answers from fake-managers.ts.
- * `--clusters 200,1000` are the sizes (each builds on the one before).
+ * `make bench PART=operator` runs the operator in its own process against a real API server.
+ * The StatefulSet controller is off. pod-maker.ts creates the pods, and fake-managers.ts plays the managers.
+ * `--clusters 200,1000` lists the cluster counts to measure. Each step adds clusters to those of the previous step.
  */
 
 import { parseArgs } from "node:util";
@@ -22,15 +22,18 @@ const { values } = parseArgs({
 const METHOD = `Each cluster has three nodes, three managers, three etcd members and one table. The API server, its etcd and the other controllers are real,
 and share the cores with the operator. Pods, volumes and managers are simulated, and the managers answer without TLS.`;
 
-/** No pods but ours, no volumes but ours; budgets and garbage are tended as usual. */
+/**
+ * Disables the controllers that would interfere with the fake pods and volumes.
+ * The disruption controller and the garbage collector still run.
+ */
 const CONTROLLERS = "*,-statefulset-controller,-persistentvolume-binder-controller,-node-lifecycle-controller";
 
-// The clock's timers keep no process alive.
+// Keep the process alive, because the clock's timers are unref'd.
 const hold = setInterval(() => undefined, 60_000);
 const plane = new ControlPlane({
   hasControllers: true,
   controllers: CONTROLLERS,
-  // Each cluster has an address; the range is that of benchmarks (RFC 2544).
+  // Each cluster's Service needs an IP address. This range is reserved for benchmarks (RFC 2544).
   apiServerFlags: ["--service-cluster-ip-range=198.18.0.0/16"],
 });
 await plane.start();

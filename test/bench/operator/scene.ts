@@ -1,4 +1,6 @@
-/** What `make bench PART=operator` measures, in the order in which it does: create, rest, edits, a storm of edits, restart. */
+/**
+ * The phases of `make bench PART=operator`, in order: creating clusters, idling, single edits, a storm of edits, and a restart.
+ */
 
 import { setTimeout as pass } from "node:timers/promises";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
@@ -13,10 +15,10 @@ const NAMESPACE = "bench";
 const CUSTOM = `/apis/pika.io/v1alpha1/namespaces/${NAMESPACE}`;
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const NODES = 3;
-/** Below the range that the kernel gives to clients. */
+/** The first fake manager's port. It is below the kernel's ephemeral port range. */
 const MANAGER_PORT = 21_000;
 const WORKERS = 16;
-/** A change may take so long before its time is not counted but the bench fails. */
+/** The timeout for an API request, and for the operator's reaction to an edit. Exceeding it fails the benchmark. */
 const LONG_MS = 60_000;
 
 export interface OperatorRow {
@@ -30,13 +32,13 @@ export interface OperatorRow {
   readonly restRequestsPerMinute: Readonly<Record<string, number>>;
   readonly restManagerCallsPerMinute: number;
   readonly restCpuPercent: number;
-  /** From the sending of an edit to that of the first write of a child, sorted, ms. */
+  /** The time from sending each edit until the operator writes the cluster's Service, in ascending order. */
   readonly editMs: readonly number[];
   readonly stormSeconds: number;
   readonly stormEditMs: readonly number[];
-  /** From the process's start until its caches have synced, ms. */
+  /** The time from the operator's restart until its caches have synced. */
   readonly syncMs: number;
-  /** … until it has reconciled every cluster and table once. */
+  /** The time from the operator's restart until it has reconciled every cluster and table once. */
   readonly reconciledMs: number;
   readonly restartWrites: number;
   readonly afterRestart: Footprint;
@@ -133,12 +135,12 @@ export class BenchScene {
     };
   }
 
-  /** What is measured so far, for who watches: all of it takes a while. */
+  /** Prints intermediate results, because the whole benchmark takes a long time. */
   #say(measured: object): void {
     process.stdout.write(`${this.#count} clusters: ${JSON.stringify(measured)}\n`);
   }
 
-  /** Until all are ready. Gives the seconds. */
+  /** Adds clusters until there are `count`, and waits until all are Ready. Returns the seconds taken. */
   async #create(count: number): Promise<number> {
     await this.#managers.grow(count);
     const fromMs = performance.now();
@@ -173,7 +175,7 @@ export class BenchScene {
     return true;
   }
 
-  /** After ten seconds without a write. */
+  /** Waits until the operator has written nothing for ten seconds, and then measures it while idle for `restSeconds`. */
   async #rest(restSeconds: number) {
     await this.#quiet(10_000);
     const [requests, calls, cpu] = [await this.#operator.requests(), this.#managers.callCount, await this.#cpu()];
@@ -208,7 +210,10 @@ export class BenchScene {
     await waitFor(isQuiet, { timeoutMs: 300_000, what: `${forMs} ms without a write` });
   }
 
-  /** Edits clusters in turn; from each edit to the first write of one of its children, sorted, ms. */
+  /**
+   * Makes `count` edits, round-robin over the clusters.
+   * Returns the milliseconds from each edit until the operator writes that cluster's Service, in ascending order.
+   */
   async #edit(count: number, workers: number): Promise<number[]> {
     const times: number[] = [];
     const indexes = Array.from({ length: count }, (_, i) => i % this.#count);

@@ -1,5 +1,5 @@
 /**
- * `make bench PART=pattern-delete`: a loop of PKPATTERNMATCHDEL against SCAN with UNLINK, where a tenth of the keys match.
+ * `make bench PART=pattern-delete` compares repeated PKPATTERNMATCHDEL with SCAN plus UNLINK, when a tenth of the keys match.
  *
  *   node test/bench/ordered/pattern-delete.ts [--keys 1000000] [--rounds 3]
  */
@@ -19,13 +19,16 @@ const { values } = parseArgs({
 });
 const [keyCount, rounds] = [Number(values.keys), Number(values.rounds)];
 assert(keyCount >= 1000 && rounds >= 1, "--keys must be at least 1000, and --rounds at least 1");
-/** One more than a multiple of 100 is the worst case, in which the last two calls both read the whole table. */
+/**
+ * The number of matching keys. A multiple of 100 plus one is the worst case, because the last two calls
+ * both scan the whole table.
+ */
 const matchCount = 100 * Math.floor(keyCount / 1000) + 1;
 const PATTERN = "old:*";
 const BATCH_KEYS = 1000;
 const PROBE_PAUSE_MS = 10;
 
-/** Returns the number of deleted keys. */
+/** Deletes all keys that match `PATTERN`, and returns their number. */
 type Loop = (client: RespClient) => Promise<number>;
 
 async function patternDelete(client: RespClient): Promise<number> {
@@ -56,7 +59,7 @@ async function writeMatches(client: RespClient): Promise<void> {
   }
 }
 
-/** The latencies of another client's GETs until the signal comes, in ms. */
+/** Sends GETs on a separate connection until the signal aborts. Returns their latencies in milliseconds. */
 async function probe(port: number, signal: AbortSignal): Promise<number[]> {
   const client = await RespClient.connect(port);
   const times: number[] = [];
@@ -70,7 +73,7 @@ async function probe(port: number, signal: AbortSignal): Promise<number[]> {
   return times;
 }
 
-/** The milliseconds of each loop in each round. */
+/** Returns the duration of each deletion method in milliseconds, by method and then by round. */
 async function measure(kind: TableKind, otherKeys: number, loops: readonly Loop[]): Promise<number[][]> {
   const cluster = createCluster(kind, String);
   const times = loops.map((): number[] => []);

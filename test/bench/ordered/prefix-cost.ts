@@ -1,4 +1,6 @@
-/** The time to list a prefix of 100 keys in a large table: against a small table, and against redis-server's KEYS. */
+/**
+ * Measures the time to list the 100 keys of a prefix in a large table, compared with a small table and with redis-server's KEYS.
+ */
 
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -16,12 +18,12 @@ export interface PrefixOptions {
   readonly largeKeys: number;
   readonly smallKeys: number;
   readonly rounds: number;
-  /** Prefixes of a round. */
+  /** The number of prefixes to query in each round. */
   readonly prefixes: number;
-  /** Writes a second on each table in the rounds under load; 0 omits those rounds. */
+  /** Writes per second on each table during the rounds under load. 0 skips those rounds. */
   readonly writes: number;
   readonly hasRedis: boolean;
-  /** Filled tables are kept here, and used again by the next run. */
+  /** The directory that keeps the filled tables, so that the next run can reuse them. */
   readonly directory: string;
 }
 
@@ -46,10 +48,10 @@ const QUERIES: Readonly<Record<string, Query>> = {
 };
 
 const REDIS_PREFIXES = 3;
-/** The write load runs for so long before the first round, until it deletes as much as it creates. */
+/** How long the write load runs before the first round. By then it deletes keys as fast as it creates them. */
 const LOAD_LEAD_MS = 6000;
 
-/** A filled server. Each query asks it for the next user. */
+/** A server that holds the benchmark's keys. Each query lists the keys of a different user. */
 class Target {
   readonly port: number;
   readonly userCount: number;
@@ -60,7 +62,7 @@ class Target {
     this.userCount = Math.ceil(keyCount / KEYS_PER_USER);
   }
 
-  /** The milliseconds of `count` queries, one after the other. @throws unless each returns its user's keys. */
+  /** Runs `count` queries in sequence, and returns the milliseconds of each. Throws if a query returns the wrong keys. */
   async time(query: Query, count: number): Promise<number[]> {
     const client = await RespClient.connect(this.port);
     const times: number[] = [];
@@ -111,7 +113,10 @@ export async function measurePrefixCost(options: PrefixOptions): Promise<Judged[
   return rows;
 }
 
-/** Fills the table unless an earlier run has. The node is started after the fill, so that its data are on disk. */
+/**
+ * Starts a cluster with a filled table, reusing an earlier run's data if present.
+ * After a fill, the node is restarted, so that the queries read from disk.
+ */
 async function openTable(
   { kind, keyCount, directory: parent }: { kind: TableKind; keyCount: number; directory: string },
   started: BenchCluster[],

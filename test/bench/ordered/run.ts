@@ -1,5 +1,6 @@
 /**
- * `make bench PART=ordered`: what ordered keys gain and cost, as ratios within one run (docs/benchmarks.md, "Ordered keys").
+ * `make bench PART=ordered` measures the benefit and the cost of ordered keys, as ratios within one run.
+ * The results are in docs/benchmarks.md, "Ordered keys".
  *
  *   node test/bench/ordered/run.ts [prefix] [set] [--table hash] [--table range] [--rounds 7]
  *     prefix:  [--keys 10000000] [--small 100000] [--prefixes 200] [--writes 10000] [--no-redis] [--keep DIRECTORY]

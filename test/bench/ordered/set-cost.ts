@@ -1,4 +1,4 @@
-/** The CPU of a whole node for a SET of a new key, with the index against without. Flushes and compactions are included. */
+/** Compares a node's CPU time for a SET of a new key with and without the ordered index, including flushes and compactions. */
 
 import type { ClusterNode } from "../harness/bench-cluster.ts";
 import type { Judged } from "../harness/judgement.ts";
@@ -11,11 +11,11 @@ export interface SetOptions {
   readonly kinds: readonly TableKind[];
   readonly pipelines: readonly number[];
   readonly rounds: number;
-  /** SETs of a round with a pipeline. A round without one has a quarter. */
+  /** The number of SETs in a pipelined round. A round without pipelining sends a quarter as many. */
   readonly requests: number;
 }
 
-/** redis-benchmark draws its keys from so many, so they come in random order and hardly ever repeat. */
+/** The range of redis-benchmark's random keys. It is large enough that keys hardly ever repeat. */
 const KEYSPACE = 2 ** 31 - 1;
 const keyAt = (share: number) => `key:${String(Math.floor(share * KEYSPACE)).padStart(12, "0")}`;
 const sum = (values: readonly number[]) => values.reduce((total, value) => total + value, 0);
@@ -26,7 +26,7 @@ export async function measureSetCost(options: SetOptions): Promise<Judged[]> {
     const [plain = [], ...indexed] = await runRounds(options, pipeline);
     for (const [i, kind] of options.kinds.entries()) {
       const own = indexed[i] ?? [];
-      // A compaction falls into one round and pays for several, so the figure is the ratio of the sums.
+      // Divide the sums over all rounds, because a compaction runs in one round but covers the writes of several.
       const value = sum(own) / sum(plain);
       const { min, max } = spreadOf(own.map((micros, round) => micros / (plain[round] as number)));
       const costs = [own, plain].map((all) => (sum(all) / all.length).toFixed(1)).join(" against ");
@@ -38,7 +38,7 @@ export async function measureSetCost(options: SetOptions): Promise<Judged[]> {
   return rows;
 }
 
-/** Microseconds for a SET in each round, for the table without the index and then for each kind. */
+/** Returns the CPU microseconds per SET, by table and then by round. The table without an index comes first, then `kinds`. */
 async function runRounds({ kinds, rounds, requests }: SetOptions, pipeline: number): Promise<number[][]> {
   const tables = (["plain", ...kinds] as const).map((kind) => ({
     cluster: createCluster(kind, keyAt),

@@ -17,7 +17,7 @@ const SLOTS = 64;
 const IDLE_MS = 500;
 const IDLE_SHARE = 0.1;
 
-/** @param keyAt the key that has this share of the table's keys before it. */
+/** @param keyAt returns the key at a given fraction (0 to 1) of the sorted keys. It determines a Range table's split keys. */
 export function createCluster(kind: TableKind, keyAt: (share: number) => string, directory?: string): BenchCluster {
   const splitKeys = Array.from({ length: SLOTS - 1 }, (_, i) => keyAt((i + 1) / SLOTS));
   const table = { plain: {}, hash: { orderedKeys: true }, range: { distribution: "Range", splitKeys } }[kind];

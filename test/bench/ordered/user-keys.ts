@@ -1,4 +1,4 @@
-/** The data of the prefix benchmark: 100 keys `user:<id>:<nn>` for each user, and a load of writes among them. */
+/** The data of the prefix benchmark: 100 keys `user:<id>:<nn>` per user, and a write load on keys that sort between them. */
 
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -9,20 +9,20 @@ import { pause } from "../harness/server-process.ts";
 export const KEYS_PER_USER = 100;
 const VALUE = "x".repeat(100);
 const ID_DIGITS = 8;
-/** A prime above any number of users, so that its multiples visit each user once. */
+/** A prime larger than any user count, so that its multiples modulo that count visit each user exactly once. */
 const STRIDE = 15_485_863;
 const FILL_CONNECTIONS = 4;
 const FILL_BATCH = 1000;
 const OK_BYTES = "+OK\r\n".length;
 const WRITE_EVERY_MS = 10;
-/** A key of the write load lives for so many batches, which is long enough to be flushed. */
+/** The write load deletes each key after this many batches, which is long enough for the key to be flushed. */
 const LIFE_BATCHES = 500;
 
 export function prefixOf(user: number): string {
   return `user:${String(user).padStart(ID_DIGITS, "0")}:`;
 }
 
-/** The users in a scattered order that repeats only after all of them. */
+/** Returns the user at `index` in a scattered order that visits every user before it repeats. */
 export function userAt(index: number, userCount: number): number {
   return ((index % userCount) * STRIDE) % userCount;
 }
@@ -31,7 +31,7 @@ export function keysOf(user: number): string[] {
   return Array.from({ length: KEYS_PER_USER }, (_, item) => prefixOf(user) + String(item).padStart(2, "0"));
 }
 
-/** Writes one key of each user, then the next one of each. A user's keys are thus spread over all flushes. */
+/** Writes the first key of every user, then the second, and so on. This spreads each user's keys over all flushes. */
 export async function fill(port: number, userCount: number): Promise<void> {
   const keyCount = userCount * KEYS_PER_USER;
   const template = encodeText(["SET", `${prefixOf(0)}00`, VALUE]);
@@ -67,8 +67,9 @@ function writeDigits(field: Buffer, number: number): void {
 }
 
 /**
- * Creates keys between those of the users, and deletes each some seconds later, until the signal comes. It leaves none behind.
- * @returns the writes a second that it reached.
+ * Creates keys that sort between the users' keys, and deletes each a few seconds later.
+ * When the signal aborts, it deletes the remaining ones and stops.
+ * @returns the achieved writes per second.
  */
 export async function churn(
   { port, userCount }: { readonly port: number; readonly userCount: number },

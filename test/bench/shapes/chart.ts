@@ -1,6 +1,7 @@
 /**
- * The tables of shapes in docs/benchmarks.md, and their chart. The benchmark's results go into their disk's table, and the chart is
- * drawn from the tables, so a run of some shapes keeps the figures of the others.
+ * Updates the result tables of the benchmark `shapes` in docs/benchmarks.md, and draws their chart.
+ * There is one table per disk type.
+ * The chart is drawn from the tables, so a run that covers only some data shapes keeps the figures of the others.
  */
 
 import { z } from "zod";
@@ -37,13 +38,13 @@ type FindPhase = (phase: string) => readonly [Row, Row];
 
 interface Disk {
   readonly title: string;
-  /** The variable `VOLUME` of its runs. */
+  /** The value of the environment variable `VOLUME` in runs on this disk. */
   readonly volume: string | undefined;
-  /** The first cell of its table's header. */
+  /** The first header cell of this disk's Markdown table, by which the table is found. */
   readonly heading: string;
-  /** The columns with the ratios of writes and of reads. */
+  /** The indexes of the columns that hold the write ratio and the read ratio. */
   readonly ratioColumns: readonly [number, number];
-  /** Returns the cells after a shape's name. */
+  /** Returns a table row's cells, except for the first, which is the shape's name. */
   readonly figuresOf: (find: FindPhase) => string[];
 }
 
@@ -91,7 +92,10 @@ function readTable(page: string, heading: string): string[][] {
     .map((line) => line.slice(2, -2).split(" | "));
 }
 
-/** Returns the page with new figures for the measured disk and shapes. @param results the benchmark's `--json` file, parsed. */
+/**
+ * Returns the page with new figures for the measured disk and shapes.
+ * @param results the parsed contents of the benchmark's `--json` file.
+ */
 export function updateTable(page: string, results: unknown): string {
   const { rows, volume } = resultsSchema.parse(results);
   const disk = DISKS.find((one) => one.volume === volume);
@@ -119,7 +123,7 @@ function bar([x, y]: readonly [number, number], width: number, color: string): s
   return `<rect x="${x}" y="${y}" width="${width}" height="15" fill="${color}"/>`;
 }
 
-/** Draws one disk's bars. `ratios` has those of writes and of reads for each shape, and the axis ends at `most`. */
+/** Draws the bars for one disk. `ratios` holds each shape's write and read ratio, and `most` is the maximum of the axis. */
 function drawPanel(left: number, ratios: readonly (readonly number[])[], most: number): string[] {
   const xOf = (ratio: number): number => Math.round(left + (ratio / most) * PANEL.width);
   const bottom = TOP + ratios.length * ROW_HEIGHT;

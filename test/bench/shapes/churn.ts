@@ -1,4 +1,4 @@
-/** Runs the load of ../beyond-memory/churn.go, samples the servers each second, and sums the samples up. */
+/** Runs the expiring-keys load of ../beyond-memory/churn.go, and summarizes the samples that are taken each second. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -17,19 +17,22 @@ export interface ChurnOptions {
   readonly gets: number;
 }
 
-/** The counts of the load since its start. */
+/** The load generator's cumulative counters, which it reports once per second. */
 export interface ChurnProgress {
   readonly seconds: number;
   readonly writtenCount: number;
   readonly getCount: number;
-  /** The keys that were written less than a TTL ago. */
+  /** The number of keys that were written less than one TTL ago. */
   readonly liveCount: number;
   /** The duration of each GET in the last second. */
   readonly waitsUs: readonly number[];
 }
 
 export interface ChurnSample extends ChurnProgress {
-  /** The keys that the server has not removed yet. It is NaN for Kvrocks, which does not count them. */
+  /**
+   * The number of keys on the server, including expired keys that it has not removed yet.
+   * NaN for Kvrocks, which has no such count.
+   */
   readonly storedCount: number;
   readonly databaseBytes: number;
   readonly diskReads: number;
@@ -39,27 +42,27 @@ export interface ChurnSummary {
   readonly writeRate: number;
   readonly getRate: number;
   readonly p99Ms: number;
-  /** The stored keys against the live keys. */
+  /** The number of stored keys divided by the number of unexpired keys: the mean and the maximum over the samples. */
   readonly meanRatio: number;
   readonly worstRatio: number;
   readonly meanDatabaseBytes: number;
-  /** See `measureGrowth`. */
+  /** The growth of the database's size, as computed by `measureGrowth`. */
   readonly growth: number;
   readonly readRate: number;
-  /** The keys that were removed in a second. For Kvrocks, these are the keys that became due. */
+  /** The keys removed per second. For Kvrocks, which does not report removals, the keys that expired per second. */
   readonly removalRate: number;
 }
 
 export interface SteadySummary extends ChurnSummary {
   readonly readsPerExpired: number;
-  /** The rate of reads shortly before the first expiry, which the GETs and the compactions of new keys cause. */
+  /** The baseline: disk reads per second just before the first key expires. Only GETs and compactions of new keys cause them. */
   readonly baseReadRate: number;
-  /** Without the reads of that base. */
+  /** The disk reads per expired key, after subtracting `baseReadRate`. */
   readonly netReadsPerExpired: number;
 }
 
 const VALUE_BYTES = 500;
-/** The base is measured in this last share of the first TTL, when the server has nearly all its live keys. */
+/** The baseline read rate is measured over this final fraction of the first TTL period, when nearly all live keys are present. */
 const BASE_SHARE = 1 / 6;
 
 /** Yields the load's progress each second. @throws if a command failed, or a live key was missing. */
@@ -81,7 +84,7 @@ export async function* sendChurn(target: LoadTarget, options: ChurnOptions): Asy
   }
 }
 
-/** Sums up the time from the first sample to the last. */
+/** Summarizes the period from the first sample to the last. */
 export function summarize(samples: readonly ChurnSample[]): ChurnSummary {
   const [first, last] = [present(samples[0], "a sample"), present(samples.at(-1), "a sample")];
   const rateOf = (count: (sample: ChurnSample) => number): number =>
@@ -102,16 +105,18 @@ export function summarize(samples: readonly ChurnSample[]): ChurnSummary {
   };
 }
 
-/** The summary begins a minute after the first expiry, or one TTL after it if that is shorter. */
+/**
+ * Returns the second at which the steady state begins: one minute after the first expiry, or one TTL after it if that is sooner.
+ */
 export function findSteadySeconds(ttl: number): number {
   return ttl + Math.min(60, ttl);
 }
 
-/** @param samples one for each second of a whole run. */
+/** Summarizes the steady state. `samples` must have one entry for each second of the whole run. */
 export function summarizeSteady(samples: readonly ChurnSample[], ttl: number): SteadySummary {
   const base = summarize(samples.slice(Math.floor((1 - BASE_SHARE) * ttl) - 1, ttl));
   const steady = summarize(samples.slice(findSteadySeconds(ttl) - 1));
-  // A server that serves fewer GETs later also reads less for them.
+  // Scale the baseline down if the server handles fewer GETs in the steady state, because fewer GETs cause fewer reads.
   const baseReadRate = base.readRate * Math.min(1, steady.getRate / base.getRate);
   return {
     ...steady,

@@ -1,4 +1,4 @@
-/** The servers that `--servers` names, each with a memory limit that includes the page cache. */
+/** Builds and starts the servers listed in `--servers`. Each has a memory limit that includes the page cache. */
 
 import { cpSync, mkdtempDisposableSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,9 @@ import { type Contender, LimitedServer, PIKA, RIVAL } from "../beyond-memory/ser
 import { checkOut } from "../harness/flags.ts";
 import { pikaNode } from "../harness/server-process.ts";
 
-/** Kvrocks gets 256 of 640 MiB for blocks. Like a node, it compresses with LZ4 and archives no write-ahead logs. */
+/**
+ * Kvrocks with a block cache of 40 % of the memory limit. Like a Pika node, it uses LZ4 and does not archive write-ahead logs.
+ */
 const KVROCKS_WITH_LZ4: Contender = {
   ...RIVAL,
   command: (limitMib) => {
@@ -22,8 +24,9 @@ const KVROCKS_WITH_LZ4: Contender = {
 };
 
 /**
- * @param list `pika`, `kvrocks`, commits and checkouts, with commas between them. `approximate` is `pika` with approximate key counts.
- * @param extra further flags for the nodes.
+ * @param list a comma-separated list of `pika`, `kvrocks`, `approximate` (Pika with approximate
+ * key counts), commits and checkouts.
+ * @param extra extra flags for the Pika nodes.
  */
 export function parseContenders(list: string, extra: readonly string[] = []): Promise<Contender[]> {
   const contenders = list.split(",").map(async (name) => {
@@ -35,7 +38,10 @@ export function parseContenders(list: string, extra: readonly string[] = []): Pr
   return Promise.all(contenders);
 }
 
-/** Returns a directory with the bundled program, which users run. The sources would take 40 MiB from the page cache. */
+/**
+ * Bundles the program into a temporary directory, as users run it.
+ * Running from source would leave 40 MiB less for the page cache.
+ */
 async function pack(root: string): Promise<string> {
   const { path, remove } = mkdtempDisposableSync(join(tmpdir(), "pika-bench-"));
   process.once("exit", remove);
@@ -45,7 +51,10 @@ async function pack(root: string): Promise<string> {
   return path;
 }
 
-/** Starts empty servers for `use`, and removes them afterwards. A signal removes them too, since a suspended server would stay forever. */
+/**
+ * Starts empty servers, runs `use`, and removes the servers.
+ * Also removes them on SIGINT or SIGTERM, because a suspended server would otherwise stay forever.
+ */
 export async function withServers<Result>(
   contenders: readonly Contender[],
   limitMib: number,

@@ -1,8 +1,8 @@
 /**
- * `make bench PART=shape-copies ARGS="--against VERSION"`: the time of a base copy and of a slot move for each shape. It needs Go.
- * Each version gets two nodes and a table of one slot, and the versions alternate. Moves have no bandwidth limit.
- * The data are in the page cache. The end of a move takes the same time at any size, so the time until the hand-over has its own row.
- * The CPU time of a move includes deleting the old replica, and that of a base copy includes the archiver's start.
+ * `make bench PART=shape-copies ARGS="--against VERSION"` times a base copy and a slot move for each data shape. It needs Go.
+ * Each version gets two nodes and a one-slot table, and the versions take turns. The data are in the page cache.
+ * Moves have no bandwidth limit. Their final phase takes a fixed time, so the time until the hand-over is reported separately.
+ * A move's CPU time includes deleting the old replica. A base copy's CPU time includes the archiver's startup.
  *
  *   --against VERSION     a commit or a checkout
  *   --shapes feeds,tags   see shapes.ts
@@ -86,7 +86,7 @@ for (const shape of shapes) {
   );
   try {
     const starts = clusters.map((cluster) => startFilled(cluster, shape));
-    // A cluster that is still starting could not be removed.
+    // Let both starts finish before throwing, because a cluster cannot be removed while it is starting.
     await Promise.allSettled(starts);
     await Promise.all(starts);
     await compare(clusters, `${shape.name}: base copy`, copyBase);

@@ -1,16 +1,16 @@
 /**
- * `make bench PART=expiry-cpu`: the CPU time of all threads for a key that is stored and then expires. It needs root, Go and micromamba.
+ * `make bench PART=expiry-cpu` measures the CPU time, over all threads, of storing a key and removing it after it expires.
+ * It needs root, Go and micromamba. Each case starts with a warm-up round that is not counted.
  *
- * In the cases `cached` and `cold`, the servers alternate. Each stores strings with SETEX while active expiry is off, and then removes them.
- * Kvrocks removes expired keys only in compactions, so it is sent COMPACT. For cold keys, a node has a cache of 8 MiB,
- * and the page cache is emptied before the removal.
- * In the case `steady`, all servers get new keys at the same time and rate, while older keys expire. Kvrocks compacts when it wants to.
- * In each case, a first round warms the servers up and is not counted.
+ * - `cached`: the servers take turns. Each stores strings with SETEX while active expiry is off, and then removes them.
+ *   Kvrocks removes expired keys only in compactions, so it is sent COMPACT.
+ * - `cold`: like `cached`, but a node has a cache of only 8 MiB, and the page cache is dropped before the removal.
+ * - `steady`: all servers get new keys at the same time and rate while older keys expire. Kvrocks schedules its own compactions.
  *
  *   --servers pika,kvrocks   also commits and checkouts. The first server is compared with each other one
  *   --cases cached,cold,steady
- *   --keys 200000            of a round of `cached` or `cold`
- *   --rate 5000              keys a second in `steady`
+ *   --keys 200000            the keys per round in `cached` and `cold`
+ *   --rate 5000              the new keys per second in `steady`
  *   --bytes 100 --rounds 5
  */
 
@@ -36,7 +36,7 @@ const NODE_FLAGS: Readonly<Record<string, readonly string[]>> = {
 };
 const LIMIT_MIB = 640;
 const TTL_SECONDS = 1;
-/** A node flushes a key within 15 s, so these keys reach the database. */
+/** A node flushes a key within 15 s, so with a TTL of 20 s the keys reach the database before they expire. */
 const STEADY = { ttlSeconds: 20, roundSeconds: 15 };
 const POLL_MS = 250;
 
@@ -60,7 +60,7 @@ async function removeExpired(server: LimitedServer, client: RespClient): Promise
     await client.ask("DEBUG", "SET-ACTIVE-EXPIRE", "1");
     await until(POLL_MS, async () => Number(await client.ask("DBSIZE")) === 0);
   } else {
-    // Kvrocks rounds an expiry to seconds.
+    // Wait an extra second, because Kvrocks rounds expiry times to whole seconds.
     await pause(1000 * (TTL_SECONDS + 1));
     await client.ask("COMPACT");
     await until(POLL_MS, async () => String(await client.ask("INFO", "rocksdb")).includes("is_compacting:no"));

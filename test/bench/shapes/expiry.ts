@@ -1,7 +1,7 @@
 /**
- * `make bench PART=expiry`: a store of sessions whose keys expire as fast as they arrive. It needs root, Go and micromamba.
- * Eight connections write new keys with random names and the values of the shape `sessions`, in pipelines of 8.
- * Fifty connections send GETs for live keys. The servers run one after the other, each on a gp3 unless `VOLUME` names another kind.
+ * `make bench PART=expiry` simulates a session store whose keys expire as fast as they arrive. It needs root, Go and micromamba.
+ * Eight connections write new random keys with 500-byte values, in pipelines of 8. Fifty connections GET unexpired keys.
+ * The servers run one after the other, each on a simulated gp3 volume unless `VOLUME` names another type.
  * An error or a missing live key fails the run.
  *
  *   --servers pika,kvrocks   also `approximate`, commits and checkouts
@@ -81,7 +81,7 @@ function formatSummary(name: string, samples: readonly ChurnSample[]): string {
   ]);
 }
 
-/** Returns the server's row of the summary. */
+/** Runs the load on one server and prints its progress. Returns the server's row of the summary table. */
 async function measure(server: LimitedServer): Promise<string> {
   const { name, port } = server.process;
   process.stdout.write(`== ${name}\n${tableOf(LINE_COLUMNS, [])}\n`);

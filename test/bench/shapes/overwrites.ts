@@ -1,16 +1,16 @@
 /**
- * `make bench PART=overwrites`: SETEX over sessions that exceed a server's memory. It needs root, Go and micromamba.
- * Each server has a gp3 unless `VOLUME` names another kind. One fill, without the volume's limits, serves three steps:
- * 1. Rounds of SETEX, in which the servers alternate. A first round starts the sweeps, and is not counted.
- * 2. The servers get one further key of 100 kB for each thousand, restart, and are written at a steady rate. Then the rounds repeat.
- * 3. Each approximate node gets keys that are due at the end of a last round. The step lasts until its counts are exact.
+ * `make bench PART=overwrites` overwrites session keys with SETEX, on data larger than memory. It needs root, Go and micromamba.
+ * Each server has a simulated gp3 volume unless `VOLUME` names another type. After one unthrottled fill, there are three steps:
+ * 1. The servers take turns in rounds of SETEX. An uncounted first round starts the sweeps that correct approximate key counts.
+ * 2. Each server gets one extra 100 kB key per 1,000 keys, restarts, and takes writes at a steady rate. Then the rounds repeat.
+ * 3. Each node with approximate counts gets keys that expire as a final round ends. The step times how soon its counts are exact.
  *
  *   --servers approximate,kvrocks   also `pika`, commits and checkouts. The first server is compared with each other one
  *   --keys 3000000
  *   --memory 384                    each server's limit in MiB, including the page cache
  *   --rounds 5 --seconds 10
  *   --restart-seconds 300           the time from the restart to the rounds
- *   --restart-rate 5000             SETEX a second in that time
+ *   --restart-rate 5000             SETEX per second between the restart and the rounds
  */
 
 import { parseArgs } from "node:util";
@@ -27,7 +27,7 @@ import { parseContenders, withServers } from "./contenders.ts";
 import { FILL_SECONDS } from "./shapes.ts";
 
 const LARGE = { share: 0.001, bytes: 100_000, ttl: 86_400 };
-/** The last round lasts as long as the TTL of these keys, which is long enough for them to reach the database. */
+/** The expiring keys of step 3. Their TTL, which is also the length of the final round, lets them reach the database first. */
 const DUE = { share: 0.01, bytes: 500, ttl: 20 };
 const LINE_SECONDS = 30;
 const POLL_MS = 500;
@@ -66,7 +66,7 @@ function announce(step: string): void {
   print(`\n== ${step} (at ${((performance.now() - startMs) / 1000).toFixed(0)} s)`);
 }
 
-/** Returns the load that adds a share of further keys, from the number `from` on. */
+/** Returns a load that adds `share` × `keyCount` new keys, numbered upwards from `from`. */
 function furtherKeys(from: number, { share, bytes, ttl }: typeof LARGE): LoadFlags {
   return { load: "expiring", from, keys: from + Math.ceil(share * keyCount), bytes, ttl, seconds: FILL_SECONDS };
 }
@@ -87,7 +87,7 @@ async function countSwept(server: LimitedServer): Promise<number> {
   return isApproximate(server) ? await readMetric({ httpUrl }, "pika_node_swept_records_total") : 0;
 }
 
-/** The costs are for one SETEX, and include the compactions and sweeps that follow the last round. */
+/** Runs the rounds and prints the results. Costs are per SETEX, and include the compactions and sweeps after the last round. */
 async function measureRounds(servers: readonly LimitedServer[]): Promise<void> {
   const sweptBefore = await Promise.all(servers.map(countSwept));
   const results = await alternate(servers, new Array<LoadFlags>(rounds).fill(writes));

@@ -1,6 +1,6 @@
 /**
- * `node test/bench/shapes/publish.ts [FILE…]` puts the `--json` files of run.ts into docs/benchmarks.md, and draws the chart.
- * Check the method and the README's figures afterwards, because it does not change them.
+ * `node test/bench/shapes/publish.ts [FILE…]` copies results from the `--json` files of run.ts into docs/benchmarks.md.
+ * It also redraws the chart. It does not update the description of the method or the README's figures, so check those afterwards.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";

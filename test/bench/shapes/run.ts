@@ -1,24 +1,26 @@
 /**
- * `make bench PART=shapes`: ordinary data that exceed a server's memory. It needs root, Go and micromamba.
- * Each shape gets new servers and one fill, and then rounds of writes, of reads and of SCAN. Keys are drawn uniformly,
- * by 16 connections with pipelines of 8. The servers alternate, and those that wait are suspended with their compactions.
- * Costs include the compactions that follow a phase. An error or an empty reply fails the run.
+ * `make bench PART=shapes` benchmarks typical application data that exceed a server's memory. It needs root, Go and micromamba.
+ * Each data shape gets new servers and one fill, followed by rounds of writes, of reads and of SCAN.
+ * Sixteen connections with pipelines of 8 pick keys uniformly at random. An error or an empty reply fails the run.
+ * The servers take turns. Waiting servers are suspended, which also pauses their compactions.
+ * The costs of a phase include the compactions that follow it.
  *
  *   --servers pika,kvrocks     also commits and checkouts. The first server is compared with each other one
  *   --shapes feeds,tags        see shapes.ts
- *   --phases write,read,scan   what follows the fill; "" for nothing
- *   --megabytes 1200           the data of a shape
+ *   --phases write,read,scan   the phases after the fill; "" for none
+ *   --megabytes 1200           the data size of each shape
  *   --memory 640               each server's limit in MiB, including the page cache
  *   --rounds 5 --seconds 3 --scan-seconds 0.5
  *   --write-seconds 12         the length of a round of writes, if it differs from --seconds
- *   --warm-seconds 5           unmeasured reads before the writes and before the reads, without a volume's limits
- *   --aged                     after the fill, the nodes get the unmeasured writes of `agingOf` in shapes.ts
- *   --together write           the phases in which the servers run at once, for loads that only wait for their volumes
- *   --keep DIRECTORY           saves the filled data there. A later run starts from them, and skips the fill
- *   --node-flags="--a b"       further flags for the nodes
+ *   --warm-seconds 5           unmeasured, unthrottled reads before the write phase and before the read phase
+ *   --aged                     after the fill, brings the nodes' records to a steady state (see `agingOf` in shapes.ts)
+ *   --together write           the phases in which the servers run at once, for disk-bound loads
+ *   --keep DIRECTORY           saves the filled data there, so that a later run can skip the fill
+ *   --node-flags="--a b"       extra flags for the Pika nodes
  *   --json FILE                the results, rewritten after each shape. publish.ts puts them into the manual
  *
- * With `VOLUME=gp3`, `small` or `degraded`, each server has such a volume, and its operations for each command are shown too.
+ * With `VOLUME=gp3`, `small` or `degraded`, each server gets such a throttled volume, and the report
+ * adds disk operations per command.
  */
 
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
@@ -39,9 +41,9 @@ interface Row extends LoadResult {
   readonly shape: string;
   readonly phase: string;
   readonly server: string;
-  /** The database after the phase, without logs. */
+  /** The database's size after the phase, excluding write-ahead logs. */
   readonly diskBytes: number;
-  /** The first server's rate against this server's. A fill counts as one round. */
+  /** The first server's rate divided by this server's, over the rounds. A fill counts as one round. */
   readonly ratio: Spread;
 }
 
@@ -109,7 +111,9 @@ function slicesOf(shape: Shape, phase: string): LoadFlags[] {
   return Array.from({ length: rounds }, () => ({ ...fill, ...turn }));
 }
 
-/** Gives the servers their data. Returns the rows of the fill, or none if an earlier run has kept the data. */
+/**
+ * Fills the servers, or loads the data that an earlier run has kept. Returns the fill's result rows, or none if it was skipped.
+ */
 async function prepare(servers: readonly LimitedServer[], shape: Shape): Promise<Row[]> {
   const { keep, aged } = values;
   const keptPathOf = ({ isNode }: LimitedServer): string =>

@@ -1,14 +1,17 @@
-/** The data shapes of ordinary applications. ../beyond-memory/shapes.go has their commands. */
+/** The data shapes of typical applications, such as sessions and feeds. ../beyond-memory/shapes.go implements their commands. */
 
 import type { LoadFlags } from "../beyond-memory/load.ts";
 
 export interface Shape {
   readonly name: string;
-  /** The data, the write and the read. */
+  /** Describes the shape for the report, in the form "data: write command; read command". */
   readonly about: string;
-  /** The size of one key's data. The members of a sorted set count twice, as Kvrocks stores them. */
+  /** The size of one key's data. A sorted set's members count twice, because Kvrocks stores them twice. */
   readonly keyBytes: number;
-  /** After about this many writes, a node stores the record's body again. Unset if writes do not make its head grow. */
+  /**
+   * A node stores a long record as a body plus a small head that collects recent changes.
+   * It rewrites the body after about this many writes. Unset if this shape's writes do not make the head grow.
+   */
   readonly writesPerBody?: number;
 }
 
@@ -29,12 +32,14 @@ const SHAPES: readonly Shape[] = [
 ];
 
 export const DEFAULT_SHAPES = "profiles,timelines,feeds,records,sessions,pages,mixed";
-/** A fill ends when it has written its keys, long before this limit. */
+/** The time limit of a fill. It is never reached, because a fill ends once it has written its keys. */
 export const FILL_SECONDS = 24 * 3600;
-/** As in shapes.go. More writes to one key between two flushes would make a node store its body early. */
+/**
+ * Must match `writesPerPass` in shapes.go. With more writes to a key between two flushes, a node would rewrite its body early.
+ */
 const WRITES_PER_PASS = 4;
 
-/** @param list names with commas between them. */
+/** @param list comma-separated shape names. */
 export function parseShapes(list: string): Shape[] {
   return list.split(",").map((name) => {
     const shape = SHAPES.find((one) => one.name === name);
@@ -53,8 +58,9 @@ export function fillOf({ name, keyBytes }: Shape, megabytes: number): LoadFlags 
 }
 
 /**
- * The loads that leave a node's heads as lasting writes would: evenly spread between empty and full. From then on, writes store
- * bodies at their lasting rate. Random writes would take many minutes on gp3 to get there.
+ * Returns the loads that bring a node's long records to their steady state, which random writes would take many minutes to reach
+ * on gp3. In that state, the records' heads (their recent changes) range evenly from empty to full, so later writes cause body
+ * rewrites at the long-term rate.
  */
 export function agingOf(shape: Shape, megabytes: number): LoadFlags[] {
   const { name, writesPerBody: period = 1 } = shape;

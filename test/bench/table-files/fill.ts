@@ -1,6 +1,7 @@
 /**
- * Builds a very large database with the product's store as cheaply as possible. The keys are written in order, so LevelDB
- * moves tables from level to level and merges none. A full memtable makes a table of nearly the product's table size.
+ * Builds a very large database with the product's LevelStore, as cheaply as possible.
+ * Keys are written in order, so LevelDB moves SST files between levels without merging them.
+ * A full memtable yields an SST file of nearly the size that the product uses.
  */
 
 import { statfsSync } from "node:fs";
@@ -16,10 +17,10 @@ interface Fill {
 }
 
 const BATCH_RECORDS = 250;
-/** The fill stops before the disk has less room than this. */
+/** The fill stops when the free disk space falls to this level. */
 const LEAST_FREE_BYTES = 20e9;
 
-/** Returns how many records were written: fewer than were asked for if the time or the room on the disk ran out. */
+/** Returns the number of records written, which is below `records` if time or disk space ran out. */
 export async function fillInOrder({ location, records, valueBytes, timeoutMs }: Fill): Promise<number> {
   const store = new LevelStore({
     location,

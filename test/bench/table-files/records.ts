@@ -1,11 +1,11 @@
-/** The keys and values that the benchmarks of the database's tables write. */
+/** The keys and values that the SST file benchmark (`large-database`) writes. */
 
 import { randomBytes } from "node:crypto";
 
 const text = makeText(16 * 1024 * 1024);
 let seed = 1;
 
-/** A key like a record's: the generation, a kind, four bytes of hash, the user's key. */
+/** Builds a key with the layout of a real record's key: the generation, a kind byte, a four-byte hash, and the user's key. */
 export function keyOf(hash: number): Buffer {
   const key = Buffer.alloc(25);
   key.writeUInt32BE(1, 4);
@@ -19,13 +19,13 @@ export function newValue(sizeBytes: number): Buffer {
   return text.subarray(at, at + sizeBytes);
 }
 
-/** Every process draws the same numbers, so the settings that are compared read the same keys. */
+/** Returns a pseudo-random integer from a fixed seed, so that the runs with different settings read the same keys. */
 export function randomBelow(limit: number): number {
   seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
   return Math.floor((seed / 2 ** 32) * limit);
 }
 
-/** The text is JSON as applications keep it, which Snappy makes half as large. */
+/** Generates typical application JSON, which Snappy compresses to half its size. */
 function makeText(sizeBytes: number): Buffer {
   const all = Buffer.alloc(sizeBytes, " ");
   for (let at = 0, id = 0; at < sizeBytes; id++) {
@@ -34,5 +34,5 @@ function makeText(sizeBytes: number): Buffer {
   return all;
 }
 
-/** Record number `i` has the hash `i * HASH_STEP`. The hashes between are left for new keys. */
+/** Record `i` has the hash `i * HASH_STEP`. The hashes in between are free for new keys. */
 export const HASH_STEP = 64;

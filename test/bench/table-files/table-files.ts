@@ -1,4 +1,4 @@
-/** What the number of open SST files costs LevelDB: a database of 100 GB, read and written with room for a part of them. */
+/** Measures how LevelDB's limit on open SST files affects reads and writes in a 100 GB database that has more files than that. */
 
 import { execFileSync } from "node:child_process";
 import { copyFileSync, linkSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
@@ -10,12 +10,12 @@ import { fillInOrder } from "./fill.ts";
 import type { TableFigures, TableWork } from "./work.ts";
 
 const KIB = 1024;
-/** These are 100 GB. One record fills a block, which makes the fewest records for indexes of the usual size. */
+/** 100 GB of data. Each record fills one block, which yields block indexes of the usual size with the fewest records. */
 const LARGE = { records: 24_500_000, valueBytes: 4096, timeoutMs: 3_600_000 };
 const LEVELDB_OPEN_FILES = 1000;
 const MEMORY_LIMITS_MIB = [640, 4096, 16_384];
 
-/** Needs 65 GB of free disk and some twenty minutes; with less room it measures the size that it reached. */
+/** Needs 65 GB of free disk and about twenty minutes. With less free space, it measures a smaller database. */
 export async function benchLargeDatabase(): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "pika-tables-"));
   const location = join(directory, "database");
@@ -53,7 +53,7 @@ function listTables(location: string): string[] {
   return readdirSync(location).filter((name) => name.endsWith(".ldb"));
 }
 
-/** Measures on a copy, so that every setting meets the same database. */
+/** Measures on a copy, so that every setting starts from the same database. */
 function measureCopy(work: TableWork): TableFigures {
   const location = copyOf(work.location);
   const found = JSON.parse(run({ ...work, location })) as TableFigures;
@@ -66,7 +66,7 @@ function run(work: TableWork): string {
   return execFileSync(process.execPath, args, { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
 }
 
-/** Tables are never changed, so a copy shares them. */
+/** Copies the database. SST files are immutable, so they are hard-linked. */
 function copyOf(location: string): string {
   const copy = `${location}-copy`;
   mkdirSync(copy);

@@ -1,4 +1,7 @@
-/** Reads and writes the database of table-files.ts in a process of its own, so that CPU time and memory are its alone. */
+/**
+ * Reads and writes the database for table-files.ts.
+ * It is a separate process, so that its CPU time and memory can be measured alone.
+ */
 
 import { readFileSync } from "node:fs";
 import { ClassicLevel } from "classic-level";
@@ -11,11 +14,11 @@ export interface TableWork {
   readonly blockBytes: number;
   readonly openTables: number;
   readonly records: number;
-  /** Reads, and writes of new keys, that are measured. */
+  /** The number of reads to measure, and also the number of writes of new keys. */
   readonly operations: number;
 }
 
-/** CPU microseconds for each read, and each write of a new key; memory that is no page cache; the longest synced write. */
+/** The CPU microseconds per read and per new key, the process's RssAnon, and the duration of the slowest synced write. */
 export interface TableFigures {
   readonly readUs: number;
   readonly writeUs: number;
@@ -24,7 +27,7 @@ export interface TableFigures {
 }
 
 const VALUE_BYTES = 1000;
-/** As a flush's batch: sorted, synced. */
+/** Records per write batch. Each batch is sorted and synced, like a node's flush. */
 const BATCH_RECORDS = 1000;
 const work = JSON.parse(process.argv[2] as string) as TableWork;
 const { records, operations } = work;
@@ -46,7 +49,7 @@ async function measure(): Promise<TableFigures> {
   const read = (record: number) => {
     if (db.getSync(keyOf(record * HASH_STEP)) === undefined) throw new Error("a record is missing");
   };
-  // Evenly spaced reads open every table once before anything is measured.
+  // Warm up with evenly spaced reads, which open every SST file once.
   for (let i = 0; i < operations; i++) read(Math.floor((i * records) / operations));
   const readUs = await cpuOf(async () => {
     for (let i = 0; i < operations; i++) read(randomBelow(records));
@@ -56,7 +59,7 @@ async function measure(): Promise<TableFigures> {
   const writeUs = await cpuOf(async () => {
     for (let at = 0; at < operations; at += BATCH_RECORDS) {
       const hashes = Array.from({ length: BATCH_RECORDS }, () => randomBelow(records * HASH_STEP) | 1);
-      // A command checks whether there is such a record.
+      // Look up each key first, as a real write command does.
       for (const hash of hashes) db.getSync(keyOf(hash));
       const batch = db.batch();
       for (const hash of hashes.sort((a, b) => a - b)) batch.put(keyOf(hash), newValue(VALUE_BYTES));
