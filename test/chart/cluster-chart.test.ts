@@ -1,4 +1,4 @@
-/** What the chart for a cluster renders, and its test's script against a real node. */
+/** Tests the output of the cluster chart (charts/pika), and runs its `helm test` script against a real node. */
 
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -143,7 +143,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     await node.start();
     const pod = specOf("Pod", { "cluster.spec.tls.clientCertificates.caSecretRef": { name: "ca", key: "ca.crt" } });
     const [{ args }] = (pod as { containers: [{ args: string[] }] }).containers;
-    // Kubernetes would expand these.
+    // The arguments must not contain `$$` or `$(`, which Kubernetes would expand.
     expect(args.join()).not.toMatch(/\$[$(]/);
     const run = async (changes: object = {}): Promise<string> => {
       const local = { host: "127.0.0.1", port: node.clientPort, directory, timeoutSeconds: 0 };

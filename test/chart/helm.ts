@@ -1,4 +1,4 @@
-/** Runs the helm of the test tools, or the one on the PATH, with the chart of this checkout. */
+/** Runs Helm on this checkout's charts. Uses the Helm from `make test-tools`, or the one on the PATH. */
 
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { canRun } from "../support/not-run.ts";
 export const CHART = join(import.meta.dirname, "../../charts/pika-operator");
 export const CLUSTER_CHART = join(import.meta.dirname, "../../charts/pika");
 
-/** What a chart renders, as far as tests look at it. */
+/** A Kubernetes object that a chart renders. Only the fields that the tests use are typed. */
 export interface Rendered {
   readonly kind: string;
   readonly metadata: {
@@ -21,13 +21,13 @@ export interface Rendered {
   readonly [field: string]: unknown;
 }
 
-/** Says so where there is no helm, and throws there under CI=true. */
+/** Returns whether Helm is available. If it is missing, prints a notice, or throws under CI=true. */
 export function hasHelm(): boolean {
   const isThere = missingPrograms(["helm"]).length === 0;
   return canRun("tests of the chart", isThere ? "" : "no Helm 4: run make test-tools, or put it on the PATH");
 }
 
-/** @throws with what helm said where it failed. */
+/** Runs Helm and returns its stdout. Throws with Helm's error output if it fails. */
 export function helm(args: readonly string[]): string {
   const { status, stdout, stderr, error } = spawnSync(programPath("helm"), args, {
     encoding: "utf8",
@@ -37,7 +37,7 @@ export function helm(args: readonly string[]): string {
   return stdout;
 }
 
-/** Values as the flags of helm. */
+/** Converts a map from value paths to values into Helm's `--set-json` flags. */
 export function valueFlags(values: Readonly<Record<string, unknown>>): string[] {
   return Object.entries(values).flatMap(([path, value]) => ["--set-json", `${path}=${JSON.stringify(value)}`]);
 }
@@ -47,13 +47,13 @@ interface RenderOptions {
   readonly flags?: readonly string[];
 }
 
-/** The text that the chart gives for these values, by their paths. */
+/** Renders the operator's chart to YAML. The keys of `values` are paths such as `crds.install`. */
 export function render(values: Readonly<Record<string, unknown>>, options: RenderOptions = {}): string {
   const { release = "pika-operator", flags = [] } = options;
   return helm(["template", release, CHART, "--namespace", "pika-system", ...flags, ...valueFlags(values)]);
 }
 
-/** The objects in it. */
+/** Parses multi-document YAML into objects, skipping empty documents. */
 export function readObjects(text: string): readonly Rendered[] {
   return parseAllDocuments(text)
     .map((document) => ("toJS" in document ? (document.toJS() as Rendered | null) : null))

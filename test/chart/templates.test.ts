@@ -1,4 +1,6 @@
-/** What the chart renders, as files that are read in review (`vitest -u` writes them), and what must hold in all. */
+/**
+ * Compares the operator chart's output with golden files (`vitest -u` updates them), and checks rules that the output must meet.
+ */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +17,7 @@ import { CHART, hasHelm, type Rendered, readObjects, render } from "./helm.ts";
 
 const DIGEST = `sha256:${"0".repeat(64)}`;
 
-/** Values by their paths. */
+/** The chart values for each golden file. Keys are value paths, as for Helm's `--set`. */
 const CASES: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   default: { "crds.install": false },
   everything: {
@@ -146,7 +148,7 @@ describe.runIf(hasHelm())("the chart", () => {
     const ofTheWhole = (values: object) =>
       readObjects(render({ ...values })).filter(({ kind }) => OF_THE_WHOLE.test(kind));
     const { namespaced, least } = CASES;
-    // It can take its finalizer off tables, and nothing else.
+    // The only ClusterRole lets the operator patch PikaTables, so that it can remove its finalizer from them.
     const [role, ...bindings] = ofTheWhole(namespaced ?? {});
     expect(role?.rules).toEqual([{ apiGroups: ["pika.io"], resources: ["pikatables"], verbs: ["patch"] }]);
     expect(bindings.map(({ kind }) => kind)).toEqual(["ClusterRoleBinding"]);
@@ -283,7 +285,7 @@ describe.runIf(hasHelm())("the chart", () => {
     const roles = objects.filter(({ kind }) => /^(Cluster)?Role$/.test(kind));
     const rules = roles.flatMap((role) => role.rules as Rule[]);
     const resources = new Set(rules.flatMap((rule) => rule.resources));
-    // Only the role for users of the plugin may forward ports, and the chart gives that role to nobody.
+    // Only the role for kubectl plugin users may forward ports, and the chart binds that role to nobody.
     const forwarding = roles.filter((role) => JSON.stringify(role.rules).includes("pods/portforward"));
     expect(forwarding.map(({ metadata }) => metadata.name)).toEqual([expect.stringMatching(/:plugin$/)]);
     expect(JSON.stringify(forwarding[0]?.metadata)).not.toContain("aggregate-to");

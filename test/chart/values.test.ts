@@ -1,4 +1,4 @@
-/** Values that make no sense are refused with their path, before anything is rendered. */
+/** Checks that the chart's schema rejects invalid values before rendering, with an error that names the value. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
 import { CHART, hasHelm, render } from "./helm.ts";
 
-/** Path, value, and what the refusal names. */
+/** Invalid values: the value's path, the value, and a word that the error message must contain. */
 const REFUSED: readonly (readonly [path: string, value: unknown, words: string])[] = [
   ["replica", 2, "replica"],
   ["replicas", "two", "replicas"],
@@ -62,7 +62,7 @@ describe.runIf(hasHelm())("the chart's values", () => {
     const schema = JSON.parse(readFileSync(join(CHART, "values.schema.json"), "utf8")) as Schema;
     const values = parse(readFileSync(join(CHART, "values.yaml"), "utf8")) as Record<string, object>;
     const { global, enabled, ...properties } = schema.properties ?? {};
-    // What a parent chart sets in the values of its dependencies.
+    // The schema must also allow `global` and `enabled`, which a parent chart sets in the values of its dependencies.
     expect([global, enabled]).toEqual([expect.anything(), expect.anything()]);
     expect(Object.keys(values)).toEqual(
       Object.keys(properties).toSorted((a, b) => order(values, a) - order(values, b)),

@@ -1,4 +1,7 @@
-/** A leader and a follower on gp3 hold an approximate table, whose keys of all kinds are overwritten five times by sessions. */
+/**
+ * Tests a table with approximate key counts, on a leader and a follower with gp3 volumes.
+ * The table starts with keys of all storage forms, and SETEX then overwrites every key five times.
+ */
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -16,13 +19,13 @@ import { waitFor } from "../support/wait-for.ts";
 const MACHINES = { volume: "unlimited", nodeCount: 2, memoryMib: 256, nodeFlags: SMALL_CACHE } as const;
 const KEY_COUNT = scaled(300_000);
 const SESSIONS: LoadFlags = { load: "sessions:fill", keys: KEY_COUNT, bytes: 500, seconds: FILL_SECONDS };
-/** Each of these loads of shapes.go fills one key in a thousand. They make long records, trees, and strings in tree form. */
+/** Loads from shapes.go that each write 0.1 % of the keys. They create long records, B+tree collections and B+tree strings. */
 const OTHER_LOADS = ["profiles:fill", "timelines:fill", "feeds:fill", "tags:fill", "pages:fill", "expiring"];
 const OTHER = { count: Math.ceil(KEY_COUNT / 1000), bytes: 100_000, ttl: 86_400 };
 const PASSES = 5;
 const DROP_MS = 1000;
 const EXACT_MS = 300_000;
-/** The kind bytes of docs/formats/keys.md. */
+/** The byte that identifies each kind of database entry. See docs/formats/keys.md. */
 const KINDS = { bodies: 0x00, records: 0x01, pages: KIND_PAGE, expiries: 0x03, droppedTrees: KIND_DROPPED_TREE };
 const KIND_OFFSET = 8;
 
@@ -50,7 +53,7 @@ test("overwrites read no disk and leave nothing behind, and the counts become ex
   const names = await cluster.byLeads();
   const databaseOf = (name: string) => join(cluster.dataOf(name), "database");
   buildLoad(cluster.directory);
-  /** Returns when the follower has applied the load. */
+  /** Sends a load to the leader, and waits until the follower has applied it. */
   const send = async (flags: LoadFlags) => {
     const [leader = "", follower = ""] = await cluster.byLeads();
     const report = await sendLoad({ ...cluster.member(leader), directory: cluster.directory }, flags);
@@ -79,13 +82,14 @@ test("overwrites read no disk and leave nothing behind, and the counts become ex
   await cluster.bringBack(...names);
   for (const name of names) await cloud.volume(name).limit("gp3");
 
-  /** Returns each node's reads for a command, and the largest size of its database. */
+  /** Runs a load, and returns each node's disk reads per command and the peak size of its database. */
   const measure = async (flags: LoadFlags) => {
     const nodes = names.map((name) => ({ name, readsBefore: cloud.volume(name).counts.reads, peakBytes: 0 }));
     const sampler = Repeater.start(DROP_MS, async () => {
       for (const node of nodes) {
         node.peakBytes = Math.max(node.peakBytes, measureDatabaseBytes(databaseOf(node.name)));
-        // These few keys would fit the page cache, and a read of the old record would then cost nothing.
+        // Drop the page cache. This small data set would fit in it, and reading an old record would then not
+        // count as a disk read.
         await dropCleanPages(databaseOf(node.name));
       }
     });
@@ -98,7 +102,7 @@ test("overwrites read no disk and leave nothing behind, and the counts become ex
   };
   const passes = [];
   for (let pass = 0; pass < PASSES; pass++) passes.push(await measure(SESSIONS));
-  // The first pass reads each slot's old records until a sweep has found the slot's trees.
+  // Ignore the first pass. Its overwrites still read the old records, until a sweep has found which keys of the slot are B+trees.
   const reads = passes.slice(1).flatMap((pass) => pass.reads);
   expect.soft(Math.max(...reads), "the reads for a SETEX").toBeLessThanOrEqual(0.1);
   for (const [i, name] of names.entries()) {

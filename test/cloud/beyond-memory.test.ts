@@ -1,6 +1,7 @@
 /**
- * Three nodes on gp3, 2 ms apart, each with three times as much data as memory. `MEGABYTES` sets another size.
- * Both tables have three replicas, so that WAIT finds a follower while a node is down.
+ * Runs three nodes on gp3 with a 2 ms round trip, each holding three times as much data as it has memory.
+ * The environment variable `MEGABYTES` sets the data size.
+ * Both tables have three replicas, so that WAIT still finds a follower while a node is down.
  */
 
 import { expect, onTestFinished, test } from "vitest";
@@ -58,7 +59,7 @@ test("data beyond memory equal Redis's after a kill, a catch-up and a scale-out"
     const isSpread = async () => {
       const status = await readStatus();
       const { running, pending } = status.moves ?? {};
-      // After a restart, the manager would postpone these moves for a minute.
+      // Request the rebalance explicitly, because after a node restart the manager would postpone it for a minute.
       if (isReady(status) && running === 0 && pending !== 0) await cluster.ask((client) => client.rebalance());
       return isReady(status) && running === 0 && pending === 0 && (await cluster.leadsOf(name)) > 0;
     };

@@ -1,4 +1,4 @@
-/** Read-ahead in hundreds of blob files that a scan reads at once, with a page cache of about a fifth of their size. */
+/** Tests read-ahead when a scan reads hundreds of blob files at once, and the page cache holds only about a fifth of them. */
 
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

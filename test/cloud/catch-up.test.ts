@@ -1,4 +1,4 @@
-/** A follower catches up from log that has left its leader's page cache. */
+/** Tests a follower's catch-up from log entries that are no longer in the leader's page cache. */
 
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -9,17 +9,17 @@ import { printFigures, startInCloud } from "../support/cloud/scenario.ts";
 const clock = new SystemClock({ keepsAlive: true });
 const MB = 1_000_000;
 const LOG_BYTES = 150 * MB;
-/** With its header, an entry takes about 1,000 bytes. The keys are few, so that the database reads nothing. */
+/** With its header, a log entry takes about 1,000 bytes. There are few keys, so the writes cause no database reads. */
 const VALUE_BYTES = 910;
 const KEY_COUNT = 2000;
 const PING_EVERY_MS = 10;
 
-/** The bytes that the process has read, whether from the disk or from the page cache. */
+/** Returns the bytes that the process has read, whether from the disk or from the page cache. */
 function readBytesOf(pid: number): number {
   return Number(/^rchar: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
 }
 
-/** How long the command thread has run, and how long it has waited for a core. */
+/** Returns the milliseconds for which the command thread has run, and those for which it has waited for a core. */
 function threadMsOf(pid: number): number[] {
   const [runNs, waitNs] = readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ");
   return [runNs, waitNs].map((ns) => Math.round(Number(ns) / 1e6));
@@ -49,7 +49,8 @@ test("a leader on gp3 reads 150 MB of cold log for 64 slots at most three times,
   const waited = Promise.all([redis.wait(1, 80_000), cluster.bringBack(follower)]).finally(() => {
     isCaughtUp = true;
   });
-  // PINGs count from the first reads on. They do not wait for each other, so a pause of the leader counts for as long as it lasts.
+  // Start the PINGs once the leader has begun to read its log.
+  // Send each without waiting for the previous reply, so that a stall of the leader shows up in every PING that it delays.
   let startMs: number | undefined;
   const pings: Promise<number>[] = [];
   for (; !isCaughtUp; await delay(clock, PING_EVERY_MS)) {

@@ -1,4 +1,7 @@
-/** Copies, base backups and `pika verify` read cold values of blob files with few operations of gp3. `MEGABYTES` sets another size. */
+/**
+ * Checks that replica copies, base backups and `pika verify` need few gp3 operations to read uncached values from blob files.
+ * The environment variable `MEGABYTES` sets the data size.
+ */
 
 import { randomBytes, randomInt } from "node:crypto";
 import type { Redis } from "ioredis";
@@ -45,7 +48,7 @@ test.each([
     for (const { name } of cluster.nodes) await cloud.volume(name).dropPageCache();
     const before = volume.counts;
     const readShare = () => (volume.counts.readBytes - before.readBytes) / DATA_BYTES;
-    // The time runs from the first reads on, so it leaves out the start of a process.
+    // Start timing at the first disk reads, to exclude the startup time of a process.
     const started = waitFor(() => readShare() > 0.01, { timeoutMs: TIMEOUT_MS }).then(() => performance.now());
     const [startMs] = await Promise.all([started, run()]);
     const megabytesPerSecond = Math.round(DATA_BYTES / 100 / (performance.now() - startMs)) / 10;
@@ -58,7 +61,8 @@ test.each([
   await measure("a new replica", async () => {
     await cluster.putTable("default", { ...TABLE, replicas: 2 });
     const isCopied = async () => {
-      // The manager promotes a learner a moment after the status is ready, and `pika verify` skips learners.
+      // Wait until no replica is a learner, because `pika verify` skips learners.
+      // Their promotion lags slightly behind the status.
       const { assignments } = await cluster.ask((client) => client.topology());
       const slots = [...assignments.values()].flat();
       return slots.every(({ replicas }) => replicas.filter(({ isLearner }) => !isLearner).length === 2);
@@ -69,7 +73,7 @@ test.each([
     const verify = cluster.start([["verify", "default"], cluster.managerFlags]);
     expect(await verify.ended(), verify.output).toBe(0);
   });
-  // The archiver would read from the follower.
+  // Stop the follower, so that the archiver reads from the leader, whose volume is being measured.
   await cluster.end(
     "SIGTERM",
     cluster.nodes.map(({ name }) => name).filter((name) => name !== leader),

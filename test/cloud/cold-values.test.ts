@@ -1,4 +1,6 @@
-/** One node runs commands on large values that only its volume has, while a client of another table reads a cached key. */
+/**
+ * Runs commands on large values that must be read from disk, while a client of another table on the same node reads a cached key.
+ */
 
 import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
@@ -13,11 +15,14 @@ const NODE = "node-0";
 const ELEMENTS = 30_000;
 const ELEMENT_BYTES = 400;
 const USERS = 3000;
-/** Records of this size lie in blob files, so each costs its own disk read. */
+/** Values of this size are stored in blob files, so each needs a separate disk read. */
 const USER_BYTES = 4096;
 const BATCH = 500;
 const MAX_WAIT_MS = 500;
-/** Reads that do not overlap reach at most 48 % of gp3's IOPS. ZUNIONSTORE spends much of its time computing. */
+/**
+ * The minimum share of gp3's IOPS that each command must use. Reads issued one at a time reach at most 48 %, so 0.5 proves that
+ * reads overlap. ZUNIONSTORE's minimum is lower, because it spends much of its time computing.
+ */
 const LEAST_GP3_SHARE = { HGETALL: 0.5, LREM: 0.5, ZUNIONSTORE: 0.3, SORT: 0.5 };
 const POLL_MS = 10;
 const COMMANDS = [

@@ -1,4 +1,7 @@
-/** What the command thread of a real node waits for on a small volume. test/cold-data checks each command in virtual time. */
+/**
+ * Checks which disk operations block a real node's command thread on a slow volume. test/cold-data checks
+ * each command in virtual time.
+ */
 
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
@@ -23,7 +26,7 @@ test("under writes, the command thread changes no file but the binlog's segments
   const { cluster, volume } = await startNode();
   const redis = cluster.client("node-0");
   const value = randomBytes(200_000);
-  // The first flush sets the data directory's engine and format, which happens once.
+  // Trigger the first flush before tracing, because it also records the data directory's engine and format, a one-time write.
   await redis.set("long", randomBytes(8000));
   await waitFor(() => readFileSync(join(cluster.dataOf("node-0"), "database", LAST_BATCH_FILE)));
   const calls = "%file,write,pwrite64,fsync,fdatasync,ftruncate";
@@ -48,7 +51,7 @@ test("under writes, the command thread changes no file but the binlog's segments
   printFigures(longestMs);
   const names = Object.keys(longestMs);
   expect(names).toContainEqual(expect.stringMatching(/^openat .*binlog/));
-  // A local file system answers statfs from memory.
+  // statfs is allowed, because a local file system answers it from memory.
   expect(names.filter((name) => !/^statfs|binlog/.test(name))).toEqual([]);
 });
 

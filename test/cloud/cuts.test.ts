@@ -1,4 +1,4 @@
-/** What clients and load balancers see when a node is cut off from everything, or from one peer. */
+/** Tests what clients and load balancers see when a node is partitioned from the whole cluster, or from one peer. */
 
 import type { Redis } from "ioredis";
 import { expect, test } from "vitest";
@@ -9,7 +9,7 @@ import { waitFor } from "../support/wait-for.ts";
 
 const clock = new SystemClock({ keepsAlive: true });
 const KEYS = Array.from({ length: 30 }, (_, index) => `key:${index}`);
-/** The longest gap between two attempts to connect, and the handshake on a busy machine. */
+/** The time allowed for reconnecting: the longest interval between connection attempts, plus a handshake on a busy machine. */
 const RECONNECT_MS = 3000;
 
 async function measureUntil(isReached: () => Promise<boolean>): Promise<number> {

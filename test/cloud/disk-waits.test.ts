@@ -1,6 +1,6 @@
 /**
- * Automatic scaling and leader balancing tell a wait for the disk from CPU load.
- * Their rules need up to a quarter of an hour, so they get a real node's report, and run in virtual time.
+ * Checks that autoscaling and leader balancing distinguish disk waits from CPU load.
+ * Their rules take up to 15 minutes to trigger, so the tests take one load report from a real node and replay it in virtual time.
  */
 
 import { readFileSync } from "node:fs";
@@ -25,7 +25,9 @@ const TABLE = { slots: 4, replicas: 1, leaders: "Spread" } as const;
 const NODE_COUNT = 3;
 const LIMIT = { timeout: 400_000 };
 
-/** Returns the node's report once its thread has so little idle time that it would count as busy. */
+/**
+ * Waits until the command thread's CPU time plus its disk waits exceed the busy threshold, and returns the node's load report.
+ */
 async function awaitFullThread(cluster: ProcessCluster): Promise<ThreadReport> {
   const read = async () => (await cluster.ask((client) => client.nodes()))[0]?.load?.thread;
   const isFull = (thread: ThreadReport | undefined) =>
@@ -33,13 +35,13 @@ async function awaitFullThread(cluster: ProcessCluster): Promise<ThreadReport> {
   return present(await eventually(read, isFull, 240_000), "a report");
 }
 
-/** Returns the kernel's total of the time in which the command thread has run, or has waited for a core. */
+/** Returns the total time for which the command thread has been running or waiting for a core, according to the kernel. */
 function readAwakeMs(cluster: ProcessCluster): number {
   const [runNs, waitNs] = readFileSync(`/proc/${cluster.member(NODE).process.pid}/schedstat`, "utf8").split(" ");
   return (Number(runNs) + Number(waitNs)) / 1e6;
 }
 
-/** Returns the number of nodes that more nodes would relieve, if all keep reporting this. */
+/** Returns how many nodes the autoscaler would see as overloaded and helped by scaling out, if all kept sending this report. */
 function countPressedNodes({ busyPercent, tables }: ThreadReport): number {
   const state = placedCluster(Array(NODE_COUNT).fill(""), [{ slots: 16, replicas: 2 }]);
   const percent = tables?.[0]?.[1] ?? 0;
@@ -50,7 +52,9 @@ function countPressedNodes({ busyPercent, tables }: ThreadReport): number {
   return pressures.filter((node) => node.busyPercent !== undefined && node.threadBlocker === undefined).length;
 }
 
-/** Returns the number of hand-overs by load, if one node keeps reporting this and the others are idle. */
+/**
+ * Returns how many load-based hand-overs the manager would start, if one node kept sending this report and the others were idle.
+ */
 function countHandOvers({ busyPercent, led }: ThreadReport): number {
   const percentOf = (slot: number) => led?.slots.find(([, index]) => index * NODE_COUNT === slot)?.[2] ?? 0;
   const size = { nodeCount: NODE_COUNT, slotCount: NODE_COUNT * TABLE.slots, replicas: NODE_COUNT };
@@ -70,7 +74,8 @@ test("a node that waits for its syncs and cold reads gets no further nodes, and 
   for (let index = 0; index < 8; index++) {
     const [reader, writer] = [cluster.client(NODE), cluster.client(NODE)];
     Repeater.start(1, () => reader.getBuffer(drawColdKey()));
-    // Different pauses keep the writers from sharing one sync, and then all leaving the thread idle.
+    // Each writer pauses for a different time.
+    // Otherwise all would share one fsync and then pause together, leaving the thread idle.
     Repeater.start(1, () => writer.incr(`counter:${index}`).then(() => delay(clock, 2 * index)));
   }
   const [fromMs, awakeMs] = [clock.monotonicMs(), readAwakeMs(cluster)];

@@ -1,4 +1,4 @@
-/** A leader and a follower on gp3 get new keys faster than their volumes could read the expired ones. */
+/** Tests expiry on a leader and a follower on gp3, with keys that expire faster than the volumes could read them back. */
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -8,7 +8,7 @@ import { LEVEL_GROWTH, measureDatabaseBytes } from "../support/cloud/disk-use.ts
 import { parseInfoNumber, readMetric } from "../support/cloud/node-figures.ts";
 import { printFigures, scaled, startInCloud } from "../support/cloud/scenario.ts";
 
-/** The live keys take 180 MB on the disk, which is several times the page cache. */
+/** With this load, the unexpired keys take 180 MB on disk, which is several times the size of the page cache. */
 const LOAD = { seconds: scaled(420), ttl: scaled(120), rate: 5000, gets: 500 };
 const MEMORY_MIB = 256;
 
@@ -26,7 +26,7 @@ test("expiry keeps up with new sessions on the leader and on the follower", asyn
 
   for await (const progress of sendChurn({ ...cluster.member(leader), directory: cluster.directory }, LOAD)) {
     for (const { name, redis, samples } of nodes) {
-      // DBSIZE counts the leader's keys at every node, whereas this field counts the node's own removals.
+      // Use `expired_keys`, which counts this node's own removals. DBSIZE would return the leader's key count on every node.
       const storedCount = progress.writtenCount - parseInfoNumber(await redis.info("stats"), "expired_keys");
       const databaseBytes = measureDatabaseBytes(join(cluster.dataOf(name), "database"));
       samples.push({ ...progress, storedCount, databaseBytes, diskReads: cloud.volume(name).counts.reads });

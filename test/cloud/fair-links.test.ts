@@ -1,4 +1,4 @@
-/** A busy table fills its leader's link of 10 Mbit/s, and the nearly idle tables beside it hardly notice. */
+/** Checks that a busy table that saturates its leader's 10 Mbit/s link barely affects the quiet tables on the same node. */
 
 import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";

@@ -1,4 +1,7 @@
-/** One table saturates a small volume with cold reads. Other clients are still served promptly, and the status names that table. */
+/**
+ * Checks that other clients are still served promptly while one table saturates a slow volume with uncached reads, and that the
+ * cluster status names that table.
+ */
 
 import { randomBytes, randomInt } from "node:crypto";
 import { expect, test } from "vitest";
@@ -98,7 +101,8 @@ test("a thread that waits for its syncs reports no CPU load to the manager", { t
   const readThread = async () => (await cluster.ask((client) => client.nodes()))[0]?.load?.thread;
   const endMs = clock.monotonicMs() + 150_000;
   const writers = Array.from({ length: 8 }, async (_, index) => {
-    // Different pauses keep the writers from sharing one sync, and then all leaving the thread idle.
+    // Each writer pauses for a different time.
+    // Otherwise all would share one fsync and then pause together, leaving the thread idle.
     for (const writer = cluster.client(NODE); clock.monotonicMs() < endMs; await delay(clock, 2 * index))
       await writer.incr("counter");
   });

@@ -1,4 +1,7 @@
-/** The limits of test/support/cloud are real. A busy machine only slows things down, so each time has only a lower bound. */
+/**
+ * Checks that the resource limits of test/support/cloud take effect.
+ * Durations have only lower bounds, because a busy machine can make anything slower.
+ */
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -66,7 +69,7 @@ test("a cluster feels the limits of its links, volumes and CPU, a cut and a stal
   const cpuBefore = cpuSecondsOf(pid);
   const throttledMs = await measureMs(compute);
   const millicores = Math.round((1e6 * (cpuSecondsOf(pid) - cpuBefore)) / throttledMs);
-  // The kernel counts CPU time in steps of 10 ms.
+  // Allow twice the limit of 50 millicores, because the kernel counts CPU time in steps of 10 ms.
   expect(millicores).toBeLessThan(100);
   cloud.limitCpu(cluster.member(leader), Infinity);
 

@@ -1,4 +1,4 @@
-/** Many connections write large values faster than gp3 can store them, in a node of 384 MiB. */
+/** Tests a node with 384 MiB of memory while many connections write large values faster than gp3 can store them. */
 
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";

@@ -1,4 +1,7 @@
-/** One node on gp3 has values of 8 kB. Their heads are in the page cache, and their bodies only on the volume. */
+/**
+ * Checks which operations on 8 kB values avoid reading the value from disk. A node stores such a value as a small head (in an SST
+ * file) and a body (in a blob file). In this test, the heads are in the page cache, and the bodies are only on the gp3 volume.
+ */
 
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -16,18 +19,18 @@ import { waitFor } from "../support/wait-for.ts";
 
 const NODE = "node-0";
 const TABLE = { slots: 8, replicas: 1 };
-/** The background check would read the volume during a measurement. */
+/** The background data check is off, because its disk reads would distort the measurements. */
 const NODE_FLAGS = [...SMALL_CACHE, "--data-check-seconds", "0"];
 const VALUE_BYTES = 8000;
 const BATCH_KEYS = 100;
-/** Each command has a group of keys that no other command has touched. */
+/** The number of keys per group. Each command gets its own group, so that no earlier command has cached its keys. */
 const GROUP_KEYS = BATCH_KEYS * scaled(40);
 const COMMANDS = ["GET", "EXISTS", "TYPE", "TTL", "DEL"];
-/** The node restarts within this time. */
+/** The TTL of the keys for the expiry measurement. It must outlast the node's restart. */
 const TTL_SECONDS = 20;
 const MAX_READS = 0.2;
 const REPEATS = { rounds: 7, commands: scaled(200_000) };
-/** Rounds of the same command differ by about this much. */
+/** The allowed ratio of CPU time between a long and a short value. It matches the noise between rounds of the same command. */
 const MAX_REPEAT_RATIO = 1.2;
 const TIMEOUT_MS = 120_000;
 
@@ -36,7 +39,7 @@ async function forGroup(group: string, send: (key: string) => Promise<unknown>):
     await Promise.all(Array.from({ length: BATCH_KEYS }, (_, i) => send(`${group}:${first + i}`)));
 }
 
-/** Returns the command thread's time for one of many pipelined repetitions. */
+/** Repeats a command in pipelines, and returns the command thread's CPU microseconds per repetition. */
 async function measureRepeatUs({ host, port, process }: ClusterMember, command: readonly string[]): Promise<number> {
   const readNs = () => Number.parseInt(readFileSync(`/proc/${process.pid}/task/${process.pid}/schedstat`, "utf8"), 10);
   const beforeNs = readNs();
@@ -57,7 +60,10 @@ test("a head is enough for DEL, EXISTS, TYPE, TTL, expiry and eviction", async (
   await cluster.bringBack(NODE);
   const [node, redis] = [cluster.member(NODE), cluster.client(NODE)];
 
-  /** Returns the volume's reads for each key that `work` reports. They include the flush, and any compaction. */
+  /**
+   * Runs `work`, which returns a key count, and returns the disk reads per key.
+   * The reads include those of the flush and any compaction.
+   */
   const measure = async (what: string, work: () => Promise<number>) => {
     await volume.limit("unlimited");
     await volume.dropPageCache();

@@ -1,4 +1,7 @@
-/** Bulk data cross a link of 60 ms in few round trips, and the large window that this takes causes no failover. */
+/**
+ * Checks that bulk data cross a link with a 60 ms round trip in few round trips.
+ * This needs a large send window, which must not cause a failover when the link slows down.
+ */
 
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
@@ -10,7 +13,7 @@ const clock = new SystemClock({ keepsAlive: true });
 const TOTAL_BYTES = 20_000_000;
 const TRIP_MS = 60;
 const MAX_TRIPS = 30;
-/** After this long, both TCP and the link have forgotten their windows. */
+/** The pause before each measurement. After this much idle time, TCP and the peer link have both reset their send windows. */
 const IDLE_MS = 2200;
 const SHAPES = [
   { name: "one value", valueBytes: TOTAL_BYTES, tag: "" },
@@ -19,7 +22,10 @@ const SHAPES = [
   { name: "10 kB values in many slots", valueBytes: 10_000, tag: "" },
 ];
 
-/** Divides the time of the work by the round trip. The work may call `restart` after a part that does not use the link. */
+/**
+ * Returns the duration of `work` in round trips.
+ * `work` can call `restart` to exclude an initial phase that does not use the link.
+ */
 async function countTrips(work: (restart: () => void) => Promise<unknown>): Promise<number> {
   await delay(clock, IDLE_MS);
   let startMs = clock.monotonicMs();
@@ -39,19 +45,20 @@ test.each([
   { way: "replicated", replicas: 2 },
   { way: "forwarded", replicas: 1 },
 ])("20 MB are $way in at most 30 round trips", async ({ replicas }) => {
-  // The delay is there from the start. If it were added to an open connection, CUBIC would take it for congestion.
+  // Configure the delay before any connection opens. TCP CUBIC would mistake a delay that is added later for congestion.
   const { cluster } = await startInCloud({ nodeCount: 2, link: { delayMs: TRIP_MS / 2 } });
   await cluster.create({ slots: 16, replicas, leaders: "Together" });
   const [leader = "", other = ""] = await cluster.byLeads();
   const trips: Record<string, number> = {};
   for (const shape of SHAPES) {
-    // Each shape has its own client, because one that has just received a huge reply may forward only a few commands at once.
+    // Use a new client for each shape. After a huge reply, a node may forward only a few of that client's commands at a time.
     const redis = cluster.client(replicas > 1 ? leader : other);
     const value = randomBytes(shape.valueBytes);
     const keys = keysOf(shape);
     trips[`SET of ${shape.name}`] = await countTrips(async (restart) => {
       await Promise.all(keys.map((key) => redis.set(key, value)));
-      // A leader begins to replicate a value in the turn in which it replies. Until then it only receives and logs the value.
+      // For a single value, start timing at the reply. The leader only receives and logs the value until then, and starts
+      // replicating it in the event-loop iteration in which it replies.
       if (replicas > 1 && keys.length === 1) restart();
       if (replicas > 1) expect(await redis.wait(1, 30_000)).toBe(1);
     });

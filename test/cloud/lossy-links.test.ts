@@ -1,4 +1,4 @@
-/** The status names a link that loses packets, and no link that is only slow or full. */
+/** Checks that the cluster status reports a link with packet loss, but not a link that is only slow or saturated. */
 
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
@@ -10,7 +10,10 @@ import type { ProcessCluster } from "../support/processes/process-cluster.ts";
 const clock = new SystemClock({ keepsAlive: true });
 const WATCH_MS = 60_000;
 
-/** Polls the status for WATCH_MS. Returns when the finding appeared and disappeared, and its last form. */
+/**
+ * Polls the status for `WATCH_MS`.
+ * Returns the times at which the PeerLinkLossy finding appeared or disappeared, and its last value.
+ */
 async function watchFinding(cluster: ProcessCluster): Promise<{ changesMs: number[]; last: Finding | undefined }> {
   const startMs = clock.monotonicMs();
   const changesMs: number[] = [];
@@ -25,7 +28,7 @@ async function watchFinding(cluster: ProcessCluster): Promise<{ changesMs: numbe
   return { changesMs, last };
 }
 
-/** Offers 1.6 MB/s of writes to the node until the test ends. */
+/** Sends up to 1.6 MB/s of writes to the node until the test ends. */
 function startWriters(cluster: ProcessCluster, name: string): void {
   const value = randomBytes(100_000);
   const write = async (key: string) => {
@@ -55,7 +58,7 @@ test.each(["idle", "busy"])(
 test("a saturated link, a long round trip and a starved node are not reported as lossy", async () => {
   const { cluster, cloud } = await startInCloud({ nodeCount: 5, link: { delayMs: 1 } });
   await cluster.create({ slots: 16, replicas: 3 });
-  // TCP loses over a tenth of its packets when this many connections share so narrow a link.
+  // With this many connections on such a narrow link, congestion alone makes TCP lose over a tenth of its packets.
   await cloud.link("node-0").limit({ delayMs: 1, megabitsPerSecond: 2 });
   await cloud.link("node-1").limit({ delayMs: 300 });
   cloud.limitCpu(cluster.member("node-2"), 50);

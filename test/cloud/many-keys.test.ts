@@ -1,4 +1,7 @@
-/** Commands over many cold keys whose values exceed the cache, while another table reads a cached key at every node. */
+/**
+ * Runs commands over many uncached keys whose values exceed the cache, while a client of another table reads a
+ * cached key on every node.
+ */
 
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -12,7 +15,7 @@ import type { VolumeKind } from "../support/cloud/volume.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const clock = new SystemClock({ keepsAlive: true });
-/** Values of this size lie in blob files, so each costs its own disk read. */
+/** Values of this size are stored in blob files, so each needs a separate disk read. */
 const VALUE_BYTES = 4096;
 const CACHE_BYTES = 16 * 1024 * 1024;
 const BATCH_KEYS = 200;
@@ -25,7 +28,7 @@ const RANGES: Partial<TableSpec> = { slots: 2, replicas: 3, consistency: "Consis
 
 const keysOf = (count: number, prefix = "key") => Array.from({ length: count }, (_, i) => `${prefix}:${i}`);
 
-/** Three nodes that have stored the keys, and have just restarted. */
+/** Starts three nodes, writes the keys, and restarts the nodes so that their caches are empty. */
 async function startCold(keys: readonly string[], table: Partial<TableSpec>, volume: VolumeKind) {
   const { cluster, cloud } = await startInCloud({
     volume: "unlimited",
@@ -43,7 +46,8 @@ async function startCold(keys: readonly string[], table: Partial<TableSpec>, vol
   await cluster.bringBack(...names);
   await cluster.putTable("other", { slots: 1, replicas: 3 });
   await cluster.putCluster(DEFAULT_FAILOVER);
-  // Leader balancing begins STEADY_MS after the restart, and must not be taken for an effect of the commands.
+  // Wait out the leader balancing that starts STEADY_MS after the restart, so that it is not mistaken for
+  // an effect of the commands.
   await delay(clock, 1.5 * STEADY_MS);
   await cluster.whenReady();
   const [leader = "", , forwarder = ""] = await cluster.byLeads();
@@ -59,7 +63,10 @@ async function startCold(keys: readonly string[], table: Partial<TableSpec>, vol
   const countReads = () => names.map((name) => cloud.volume(name).counts.reads);
   const readEpoch = async () => (await cluster.ask((client) => client.status())).epoch;
 
-  /** Runs the command at a node, and waits for its replay. The other table must not wait, and no leader may change. */
+  /**
+   * Runs a command on a node, and waits until the followers have applied it.
+   * Asserts that the other table was not delayed, and that no leader changed.
+   */
   const measure = async <Reply>(what: string, at: string, command: (redis: Redis) => Promise<Reply>) => {
     for (const name of names) await cloud.volume(name).dropPageCache();
     const [before, epoch] = [countReads(), await readEpoch()];
@@ -84,7 +91,10 @@ async function startCold(keys: readonly string[], table: Partial<TableSpec>, vol
   return { leader, forwarder, measure };
 }
 
-/** `coreWaitMs` is the longest that a node's command thread lacked a core during that wait. It shows a machine that is too busy. */
+/**
+ * Returns the slowest GET's latency. `coreWaitMs` is the longest that any node's command thread waited for a core during that
+ * GET. A high value means that the test machine is overloaded.
+ */
 async function findLongestWait(redis: Redis, pids: readonly number[], isOver: () => boolean) {
   const readCoreWaits = () =>
     pids.map((pid) => Number(readFileSync(`/proc/${pid}/schedstat`, "utf8").split(" ")[1]) / 1e6);

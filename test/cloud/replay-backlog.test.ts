@@ -1,4 +1,7 @@
-/** One follower has 200 IOPS and the other nodes gp3, while a client overwrites keys that no node has cached. */
+/**
+ * Tests a follower that falls behind in applying its log.
+ * Its volume has 200 IOPS, the other nodes have gp3, and a client overwrites keys that no node has cached.
+ */
 
 import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
@@ -10,16 +13,19 @@ import { waitFor } from "../support/wait-for.ts";
 
 const clock = new SystemClock({ keepsAlive: true });
 const SLOTS = 8;
-/** Values of this size lie in blob files, so each overwrite costs its own disk read. */
+/** Values of this size are stored in blob files, so each overwrite needs a separate disk read. */
 const VALUE_BYTES = 4096;
 const KEY_COUNT = 20_000;
 const BATCH_KEYS = 100;
 const OVERWRITE_MS = 20_000;
 const RESUMED_MS = 10_000;
-/** Steps through all keys, far from the previous one. */
+/** A prime step that visits every key, and keeps consecutive keys far apart. */
 const STRIDE = 7919;
 
-/** Fills the table, empties all caches, slows a follower, and overwrites each key at most once, at up to 1,000 a second. */
+/**
+ * Builds a replay backlog on one follower. Fills the table, empties all caches, throttles that follower's volume, and then
+ * overwrites each key at most once, at up to 1,000 keys per second.
+ */
 async function buildBacklog(table: Partial<TableSpec>) {
   const { cluster, cloud } = await startInCloud({ volume: "unlimited" });
   await cluster.create({ slots: SLOTS, replicas: 3, ...table });
@@ -60,7 +66,8 @@ test.each<[string, Partial<TableSpec>]>([
   const backlogEntries = await readMetric(slow, "pika_node_replay_backlog_entries");
   const stoppedMs = clock.monotonicMs();
   cluster.signal("SIGSTOP", [leader]);
-  // Attempts overlap, each on its own connection. An early one waits for the hanging leader, and a commit for the slow disk.
+  // Start a new attempt every 200 ms on its own connection, without waiting for earlier ones.
+  // An early attempt can be stuck on the hung leader, and its commit can be stuck on the slow disk.
   let resumedMs: number | undefined;
   const writeAll = async (redis: Redis) => {
     await Promise.all(Array.from({ length: 4 * SLOTS }, (_, i) => redis.set(`probe:${i}`, 1)));
@@ -75,7 +82,7 @@ test.each<[string, Partial<TableSpec>]>([
   printFigures({ backlogEntries, pauseMs, slowLeads });
   expect(pauseMs).toBeLessThan(RESUMED_MS);
   expect(slowLeads).toBe(0);
-  // A shorter backlog would have let either follower meet the limit.
+  // Check the test's premise: at 200 IOPS, the slow follower could not have applied its backlog within RESUMED_MS.
   expect(backlogEntries).toBeGreaterThan((200 * RESUMED_MS) / 1000);
 });
 

@@ -1,4 +1,7 @@
-/** `pika apply` restarts two nodes in turn to change their zones, while the second has a replay backlog on a slow volume. */
+/**
+ * Tests a rolling update of two nodes while the second has a replay backlog on a slow volume.
+ * `pika apply` triggers the update by changing the nodes' zones.
+ */
 
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
@@ -11,11 +14,14 @@ import { waitFor } from "../support/wait-for.ts";
 
 const IOPS = 200;
 const KEY_COUNT = 8000;
-/** Values of this size lie in blob files, so each overwrite costs its own disk read. */
+/** Values of this size are stored in blob files, so each overwrite needs a separate disk read. */
 const VALUE_BYTES = 4096;
-/** Steps through all keys, far from the previous one. */
+/** A prime step that visits every key, and keeps consecutive keys far apart. */
 const STRIDE = 3571;
-/** A restart waits while the successor needs over 5 s to replay. The limit is twice that, because the time is an estimate. */
+/**
+ * The largest backlog allowed when the leader restarts: 10 s of disk reads.
+ * The update waits while the follower needs over 5 s to replay, and the test doubles that because the time is an estimate.
+ */
 const MOST_LEFT_ENTRIES = 10 * IOPS;
 
 test("a rolling update restarts a leader only when its follower has nearly applied its log", async () => {
@@ -42,7 +48,7 @@ test("a rolling update restarts a leader only when its follower has nearly appli
   const keysOf = (tag: string) => Array.from({ length: KEY_COUNT }, (_, i) => `{${tag}}${(i * STRIDE) % KEY_COUNT}`);
 
   expect(await cluster.up(manifest("a", "b"))).toMatchObject({ code: 0 });
-  // Both slots are filled, because either may be led by the first node after the restart that empties the caches.
+  // Fill both slots, because the first node may lead either of them after the restart that empties the caches.
   const filler = cluster.client(0);
   for (const tag of [...(await cluster.keysLedBy(0, 1)), ...(await cluster.keysLedBy(1, 1))])
     await Promise.all(keysOf(tag).map((key) => filler.set(key, randomBytes(VALUE_BYTES))));

@@ -1,4 +1,7 @@
-/** Pipelines and walks through a node that is 200 ms away from the others. The delay is so long that round trips outweigh CPU time. */
+/**
+ * Counts the round trips of pipelines, SCAN and KEYS through a node that is 200 ms away from the others.
+ * With such a long delay, CPU time is negligible.
+ */
 
 import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";

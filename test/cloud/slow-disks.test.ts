@@ -1,4 +1,4 @@
-/** Slots leave a degraded volume, and stay on healthy volumes that their clients saturate. */
+/** Checks that leadership moves away from a node with a degraded volume, but not from a healthy volume that clients saturate. */
 
 import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
@@ -49,7 +49,8 @@ test.each<[string, string, string, Partial<TableSpec>]>([
 ])("a finding names a degraded volume, and its slots move: %s, fsync %s, %s load", async (_, fsync, load, table) => {
   const { cluster, cloud, leader, other, repeatAt } = await startCold(table, { volume: "gp3", fsync });
   await cluster.at(leader, (redis) => redis.set("cached", 1));
-  // A disk counts as slow only if it, or a peer, has done twice as much before. dd shows that with little CPU.
+  // A disk is reported as slow only if it, or a peer's disk, has reached twice the throughput before.
+  // dd sets that record cheaply.
   const file = `of=${cloud.volume(leader).path}/best-minute`;
   await runTool(["dd", "if=/dev/zero", file, "bs=32k", "count=12000", "oflag=direct"]);
   if (load === "heavy") {
@@ -84,10 +85,10 @@ test.each<[string, string, string, Partial<TableSpec>]>([
 });
 
 test("no leader changes while clients saturate healthy disks for ten minutes", async () => {
-  // The caps are low, so that little CPU reaches them.
+  // The volume's limits are low, so that the clients can saturate it with little CPU.
   const volume = { iops: 100, megabytesPerSecond: 3, latencyMs: 2 };
   const { cluster, leader, repeatAt } = await startCold({}, { volume, fsync: "everysec" });
-  // Each node leads slots that it could lose.
+  // Add a Spread table, so that every node leads slots that it could lose.
   await cluster.putTable("spread", { slots: 4, replicas: 3 });
   await cluster.whenReady();
   await cluster.at(leader, (redis) => redis.set("cached", 1));
@@ -108,7 +109,7 @@ test("no leader changes while clients saturate healthy disks for ten minutes", a
     ],
     "large writes and reads": () => [...repeatAt(leader, 2, 25)(writeLarge), ...repeatAt(leader, 16, 1)(readCold)],
   };
-  // Leader balancing begins 10 s after the restart.
+  // Wait for leader balancing, which starts 10 s after the restart, before recording the terms.
   await delay(clock, 15_000);
   const terms = await readTerms();
   const saturated = new Set<string>();

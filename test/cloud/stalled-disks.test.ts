@@ -1,4 +1,4 @@
-/** The disk calls of a leader stall, while a client writes through another node over one connection. */
+/** Tests a leader whose disk system calls hang, while a client writes through another node over one connection. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
@@ -14,7 +14,7 @@ import { waitFor } from "../support/wait-for.ts";
 
 const clock = new SystemClock({ keepsAlive: true });
 const RESUMED_MS = 12_000;
-/** A node that has returned from any other fault gets slots again after 10 s. */
+/** The wait after a stall. It exceeds the 10 s after which a node that recovered from any other fault would get slots back. */
 const RETURN_MS = 15_000;
 const TABLE = { slots: 4, replicas: 3 };
 const TABLES: Record<string, Partial<TableSpec>> = {
@@ -67,7 +67,8 @@ test.each(Object.keys(TABLES).flatMap((kind) => ["blocking", "background"].map((
     await fillColdKeys(cluster);
     await cluster.putCluster(DEFAULT_FAILOVER);
     const [leader = "", other = ""] = await cluster.byLeads();
-    // A node reads on its own thread while the page cache answers, and in the background once its disk does.
+    // A node reads on its command thread as long as reads hit the page cache, and switches to background reads
+    // once they hit the disk.
     if (reads === "background") await cloud.volume(leader).dropPageCache();
     await cloud.volume(leader).limit("small");
     const redis = cluster.client(other);
@@ -111,7 +112,7 @@ test("pika status prints the manager's answer and exits, although listing a node
   const manifest = cluster.manifestOf({ nodes: { replicas: 1 } }, { default: { slots: 2, replicas: 1 } });
   expect(await cluster.up(cluster.writeManifest(manifest))).toMatchObject({ code: 0 });
   const hold = ["--trace=getdents64", "--inject=getdents64:delay_enter=30s", "-P", cluster.dataOf("node-0")];
-  // strace outlives the command while it holds a call, so the shell notes when the command has ended.
+  // strace keeps running while it delays a system call, so a shell wrapper reports when the command itself exits.
   const timed = [
     "bash",
     "-c",

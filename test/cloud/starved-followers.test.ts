@@ -1,4 +1,7 @@
-/** A busy table offers more than a leader's link or a follower's CPU can take, while a quiet table counts ten times a second. */
+/**
+ * Tests a busy table that writes more than the leader's link or a follower's CPU can handle.
+ * A quiet table increments a counter ten times per second, and so does the busy one.
+ */
 
 import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
@@ -12,10 +15,10 @@ import { waitFor } from "../support/wait-for.ts";
 const clock = new SystemClock({ keepsAlive: true });
 const LOAD_MS = 25_000;
 const TICK_MS = 100;
-/** With one write of each key in each tick, the busy table offers 2 MB/s. */
+/** The busy table writes each of these keys once per tick, which makes 2 MB/s. */
 const BUSY_KEYS = 20;
 const VALUE_BYTES = 10_000;
-/** `detectionSeconds` + 4 s. */
+/** The loss window: the longest span of writes that a failover may lose. It is `detectionSeconds` + 4 s. */
 const WINDOW_MS = 6000;
 const MAX_AGE_MS = 1000;
 const PASSWORD = "secret";
@@ -28,7 +31,7 @@ const LOCAL_USER = {
 const TABLES = ["busy", "quiet"] as const;
 type Table = (typeof TABLES)[number];
 
-/** Starts three nodes, of which one leads both tables. */
+/** Starts three nodes, one of which leads all slots of both tables. */
 async function start() {
   const { cluster, cloud } = await startInCloud({ link: { delayMs: 1 } });
   await cluster.putCluster(DEFAULT_FAILOVER);
@@ -51,7 +54,7 @@ function connect(cluster: ProcessCluster, node: string, username: string): Redis
   return cluster.client(node, { username, password: PASSWORD });
 }
 
-/** Counts in both tables, and notes when each count was acknowledged. */
+/** Sends the busy table's writes, increments a counter in both tables, and records when each counter value was acknowledged. */
 class Load {
   readonly #acknowledgedMs: Record<Table, number[]> = { busy: [], quiet: [] };
   readonly #clients: Record<Table, Redis>;
@@ -74,7 +77,10 @@ class Load {
     for (const table of TABLES) this.#clients[table].disconnect();
   }
 
-  /** Returns for how long a higher count had been acknowledged at `atMs`. By default, that is the time of the last one. */
+  /**
+   * Returns how stale `count` was at `atMs`: the time since the next counter value was acknowledged.
+   * `atMs` defaults to the time of the last acknowledgement.
+   */
   measureAgeMs(table: Table, count: string | null, atMs = this.#acknowledgedMs[table].at(-1) ?? 0): number {
     return Math.round(Math.max(0, atMs - (this.#acknowledgedMs[table][Number(count) + 1] ?? atMs)));
   }

@@ -1,6 +1,6 @@
 /**
- * The pause of writes in a hand-over with warming, against that of 0.6.0, which does not warm. The two clusters take turns.
- * A sample is the longest time between two acknowledged writes of one client, from the request until the leader has no slots.
+ * Compares the write pause of a hand-over with cache warming against release 0.6.0, which has none. The two clusters take turns.
+ * A sample is the longest gap between two acknowledged writes of one client, from the request until the old leader has no slots.
  */
 
 import { expect, test } from "vitest";
@@ -64,7 +64,7 @@ test.each(["Together", "Spread"] as const)(
 
 interface Sample {
   readonly pauseMs: number;
-  /** The records that the new leader took into its cache. */
+  /** The number of warmed records that the new leader accepted into its cache. */
   readonly accepted: number;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The disk reads in the 8 s after a hand-over on gp3, with a hot set of half the cache. Clients use the nodes that do not lead.
- * `CACHE_MIB`, `VALUE_BYTES` (of strings) and `DATA_FACTOR` (all data, as a multiple of the cache) set other sizes.
+ * Checks cache warming by counting the disk reads in the 8 s after a hand-over on gp3.
+ * The hot keys fill half of the cache, and clients connect to the nodes that are not the initial leader.
+ * The variables `CACHE_MIB`, `VALUE_BYTES` (for strings) and `DATA_FACTOR` (data size / cache size) override the sizes.
  */
 
 import { afterAll, expect, test } from "vitest";
@@ -33,8 +34,8 @@ const BEFORE_MS = 3000;
 const AFTER_MS = 8000;
 const TIMEOUT_MS = 1_800_000;
 /**
- * A cold node that has loaded a small hot set serves so many reads that it could meet the limit for each read.
- * So the disk reads for each hot key are limited too.
+ * The limit on disk reads per hot key. The limit per read command is not enough by itself: an unwarmed node could load the small
+ * hot set from disk, and then serve so many cached reads that it still passes.
  */
 const MOST_DISK_READS_PER_KEY = 0.25;
 
@@ -44,15 +45,15 @@ afterAll(() => fills.remove());
 
 interface Case {
   readonly name: string;
-  /** The most disk reads for each read command. */
+  /** The maximum number of disk reads per read command. */
   readonly limit: number;
   readonly shape?: typeof HASHES;
   readonly table?: typeof CONSISTENT;
-  /** By default, the followers' caches are full of other keys. */
+  /** Whether the followers' caches start empty. By default, they are full of other keys. */
   readonly isEmpty?: boolean;
   readonly isStopped?: boolean;
   readonly writeShare?: number;
-  /** Another client writes new keys as fast as it can until the leader has changed, so slots flush all the time. */
+  /** Whether another client writes new keys at full speed until the leader changes, which keeps the slots flushing. */
   readonly isFlooded?: boolean;
 }
 
@@ -90,7 +91,8 @@ test.each(CASES)("$name: a read takes at most $limit disk reads", { timeout: TIM
 
   const startMs = clock.monotonicMs();
   const ended = isStopped ? cluster.end("SIGTERM", [leader.name]) : handOver(cluster, leader.name);
-  // Disk reads count from the last poll before the change of leader, and commands from the first poll after it.
+  // Count disk reads from the last poll before the leader changes, and commands from the first poll after it.
+  // Both err on the strict side.
   let firstDiskReads = countDiskReads();
   const isMoved = async () => {
     const diskReads = countDiskReads();
@@ -112,7 +114,7 @@ test.each(CASES)("$name: a read takes at most $limit disk reads", { timeout: TIM
   printFigures(listWarmingLines(leader));
   expect([load.wrongReplies, load.closedCount]).toEqual([[], 0]);
   expect.soft(diskReadsPerRead).toBeLessThanOrEqual(limit);
-  // The compactions after a flood read too.
+  // Skip this check after a write flood, because the compactions that follow it also read from disk.
   if (!isFlooded) expect.soft(diskReads / keyCount).toBeLessThanOrEqual(MOST_DISK_READS_PER_KEY);
   for (const { name } of followers) await scenario.cloud.volume(name).limit("unlimited");
   await readAll(hotSet, cluster.member((await cluster.byLeads())[0] ?? ""));

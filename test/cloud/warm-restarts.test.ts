@@ -1,7 +1,7 @@
 /**
- * A rolling restart of three nodes at 640Mi on gp3, under pipelined GETs of a hot set that takes half of one cache.
- * Each restart loses its page cache. The clients connect as through a Service, so the nodes forward most commands.
- * The links have no delay, because delaying that traffic would take CPU from the nodes.
+ * Tests a rolling restart of three nodes with 640 MiB each on gp3, under pipelined GETs of hot keys that fill half of one cache.
+ * A restarted node loses its page cache. Clients connect to any ready node, as through a Service, so most commands are forwarded.
+ * The links have no added delay, because simulating it for this much traffic would take CPU from the nodes.
  */
 
 import { afterAll, expect, test } from "vitest";
@@ -84,7 +84,7 @@ test.each([
     ready.add(name);
   }
   note("all are ready");
-  // Leaders return to a node STEADY_MS after its restart.
+  // Leader balancing gives slots back to a node STEADY_MS after its restart.
   await delay(clock, 1.5 * STEADY_MS);
   await waitFor(hasBalance, { timeoutMs: 180_000, what: "the leaders to return" });
   await cluster.whenReady();
@@ -101,7 +101,7 @@ test.each([
   expect(load.wrongReplies).toEqual([]);
   expect(names.map((name) => cloud.memory(name).oomKillCount)).toEqual([0, 0, 0]);
   expect(steadyShare, "the machine sustains the rate without a restart").toBeGreaterThan(0.9);
-  // After SIGTERM alone, the warming ends when its time is over, however far it has come.
+  // Assert the rate only after an explicit hand-over. With SIGTERM alone, warming stops at its deadline even if it is incomplete.
   if (how === "a hand-over first") expect(worst.share).toBeGreaterThanOrEqual(LEAST_SHARE);
 });
 

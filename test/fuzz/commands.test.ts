@@ -1,6 +1,7 @@
 /**
- * Random commands over real sockets to a live node: each is answered once, with well-formed RESP, nothing is logged as
- * an error, and a second data plane that runs the log has the same data. `TEST_BUDGET=20` for a long run.
+ * Sends random commands over real sockets to a node. Use `TEST_BUDGET=20` for a long run.
+ * Each command must get exactly one well-formed reply, and the node must log no error.
+ * Replaying the node's log into a second data plane (engine, binlog and replicas) must produce the same data.
  */
 
 import { setTimeout as wait } from "node:timers/promises";
@@ -18,7 +19,7 @@ const BATCH_COMMANDS = 25;
 let node: LiveNode | undefined;
 afterEach(() => node?.stop());
 
-/** Sends batches and sees that each command has one reply; a control connection lets go of what blocks. */
+/** Sends batches of random commands, and checks that each gets one reply. A second connection unblocks any blocking command. */
 async function attack(live: LiveNode, protocol: 2 | 3, seed: number): Promise<void> {
   const random = new RandomSource(seed);
   const client = await RespClient.connect(live.port, { protocol, timeoutMs: 30_000 });

@@ -1,7 +1,7 @@
 /**
- * Requests that nobody should send to the HTTP ports of a manager and of a node, over bare sockets and with a right
- * proof: every answer is one, faults are JSON with a code, nothing fails with 500, no refused call writes metadata,
- * and the port serves others afterwards. `TEST_BUDGET=20` for a long run.
+ * Fuzzes the HTTP ports of a manager and a node, with malformed requests over raw sockets and with authenticated random requests.
+ * Every response must be valid HTTP, API errors must be JSON with a code, and no request may fail with status 500.
+ * A rejected request must not change the metadata, and the port must keep serving. Use `TEST_BUDGET=20` for a long run.
  */
 
 import { connect } from "node:net";
@@ -54,7 +54,7 @@ function call(method: string, path: string, body?: string) {
   return caller.call({ baseUrl: manager.url, method, path, body, timeoutMs: 10_000 });
 }
 
-/** What is stored, but for what elections and registrations of managers write by themselves. */
+/** Lists the metadata keys with their revisions. Omits the election and manager registration keys, which change by themselves. */
 async function stored(): Promise<readonly string[]> {
   const { entries } = await store.list("/pika/test/demo/");
   return entries
@@ -62,7 +62,7 @@ async function stored(): Promise<readonly string[]> {
     .map(({ key, modifiedRevision }) => `${key} ${modifiedRevision}`);
 }
 
-/** Sends pieces and ends its half; everything that came until the port closed or was silent for the rest of the time. */
+/** Sends the pieces, and then half-closes the socket, or destroys it if `isCut`. Returns everything received until it closed. */
 async function exchange(port: number, pieces: readonly Buffer[], isCut: boolean): Promise<string> {
   const socket = connect({ host: "127.0.0.1", port, allowHalfOpen: true });
   let received = "";
@@ -86,11 +86,11 @@ async function exchange(port: number, pieces: readonly Buffer[], isCut: boolean)
 interface Answer {
   readonly status: number;
   readonly body: string;
-  /** Not cut by the end of the connection, and not the answer to a HEAD. */
+  /** Whether the body is complete. False for a truncated response, a chunked one, and a response to HEAD. */
   readonly isWhole: boolean;
 }
 
-/** The answers in what a port sent, by their content-length. @throws Error at what is none. */
+/** Splits received bytes into HTTP responses by their Content-Length. Throws if the bytes are not HTTP responses. */
 function answersIn(received: string): Answer[] {
   const answers: Answer[] = [];
   let rest = received;
@@ -171,9 +171,9 @@ const request = fc
     return Buffer.concat([Buffer.from(`${lines.join("\r\n")}\r\n\r\n`, "latin1"), body]);
   });
 const attack = fc.record({
-  /** Pipelined. */
+  /** The requests to send as one pipeline. */
   requests: fc.array(fc.oneof({ weight: 5, arbitrary: request }, bytes), { minLength: 1, maxLength: 4 }),
-  /** Cut where: a request that never ends. */
+  /** The fraction of the bytes to send. Below 1, the input is truncated, usually in the middle of a request. */
   keep: fc.oneof(fc.constant(1), fc.double({ min: 0, max: 1, noNaN: true })),
   isInPieces: fc.boolean(),
   isCut: fc.boolean(),
@@ -248,7 +248,7 @@ test("when a manager refuses a random authenticated request, it returns a JSON e
   await fc.assert(
     fc.asyncProperty(verb, routePath, body, async (how, where, text) => {
       const before = await stored();
-      // As the client writes it.
+      // Normalize the path as the HTTP client will send it.
       const { pathname, search } = new URL(where, manager.url);
       const reply = await call(how, pathname + search, how === "GET" ? undefined : text);
       const answer = JSON.parse(reply.body.toString("utf8"));
@@ -275,14 +275,15 @@ test("a manager bounds the memory for large unauthenticated request bodies, and 
     socket.on("data", (chunk: Buffer) => {
       received += chunk.toString("latin1");
     });
-    // Some show no proof at all; the others a wrong one, which only the whole body can show.
+    // Every fourth request has no proof header.
+    // The others have a wrong proof, which the manager can detect only from the whole body.
     socket.write(head(i % 4 === 0 ? "" : "pika-proof: wrong\r\n"));
     socket.write(piece);
     return { socket, received: () => received };
   });
   const isAnswered = (code: string) => sockets.filter(({ received }) => received().includes(`"${code}"`)).length;
   await waitFor(() => isAnswered("ProofMissing") === 4 && isAnswered("Busy") >= 1, { what: "refusals" });
-  // Its own side of what is unsent is gone by now.
+  // Wait until the test's own send buffers are empty, so that they do not count in the memory measurement.
   await waitFor(() => sockets.every(({ socket }) => socket.writableLength === 0), { what: "all to be sent" });
   expect(measureHeldBuffers() - before).toBeLessThan(300 * MIB);
   expect((await fetch(`${manager.url}/readyz`)).status).toBe(200);

@@ -1,4 +1,4 @@
-/** Damaged JSON paths and random regular expressions. JavaScript's own expressions are the reference for the matcher. */
+/** Fuzzes JSONPath with mutated paths, and its regex matcher with random patterns, using JavaScript's RegExp as the reference. */
 
 import { expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";

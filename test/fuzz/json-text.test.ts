@@ -1,4 +1,7 @@
-/** Damaged JSON texts: the validator accepts exactly what the model does, with the same result. `TEST_BUDGET=100` for a long run. */
+/**
+ * Fuzzes the JSON validator with mutated texts. It must accept exactly the texts that the reference model accepts, and produce
+ * the same output. Use `TEST_BUDGET=100` for a long run.
+ */
 
 import { expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
@@ -23,7 +26,7 @@ test("the JSON validator accepts and rejects the same mutated texts as the refer
     for (let count = 1 + random.nextBelow(2); count > 0; count--) {
       const at = random.nextBelow(text.length + 1);
       const piece = PIECES[random.nextBelow(PIECES.length + 8)] ?? "";
-      // A text that is cut off is followed by its rest, which the validator must not read.
+      // Sometimes truncate the text, and leave the rest behind it in the buffer. The validator must not read past the end.
       if (random.nextBelow(8) === 0) [text, behind] = [text.slice(0, at), text.slice(at)];
       else text = text.slice(0, at) + piece + text.slice(at + random.nextBelow(2));
     }

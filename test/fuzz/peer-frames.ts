@@ -1,4 +1,4 @@
-/** Random frames of the peer protocol, for a node whose table 1 has SLOTS slots, and ways to spoil one. */
+/** Generates random peer protocol frames for a node whose table 1 has `SLOTS` slots, and lists ways to corrupt a frame. */
 
 import fc from "fast-check";
 import { Argv } from "../../node/base/argv.ts";
@@ -24,7 +24,7 @@ export function frameOf(type: number, id: number, payload: Buffer): Buffer {
   return frame;
 }
 
-/** The frame of a message's part that is not its last. */
+/** Builds a frame for a non-final part of a multi-part message. */
 export function partOf(type: number, id: number, payload: Buffer): Buffer {
   const frame = frameOf(type, id, payload);
   frame[9] = 1;
@@ -182,7 +182,7 @@ const standby = fc.oneof(
   callOf("standbyCopyEnd", fc.record({ copy: smallId, chunkCount: u32, cut })),
   callOf("standbyCopyAbort", fc.record({ copy: smallId })),
 );
-/** Frames that are right; what they carry may be anything. */
+/** Generates frames with a valid header and checksum. Their type and payload may be invalid. */
 export const frame = fc.oneof(
   { weight: 4, arbitrary: forward },
   { weight: 2, arbitrary: forwardRun },
@@ -200,11 +200,11 @@ export const frame = fc.oneof(
   fc.constantFrom(...Object.values(HANDSHAKE_MESSAGES).map(({ type }) => frameOf(type, 0, Buffer.alloc(40)))),
 );
 
-/** How the last of the frames is spoilt; a link is closed at each. */
+/** Ways to corrupt a frame or replace it with an illegal one. Each must make the node close the link. */
 export const spoilers: Record<string, (whole: Buffer, where: number) => Buffer> = {
   "a flipped bit": (whole, where) => {
     const spoilt = Buffer.from(whole);
-    // Behind the length: a longer one would be waited for.
+    // Never flip a bit of the 32-bit length field, because the node would just wait for the rest of a longer frame.
     const bit = 32 + (where % (8 * (whole.length - 4)));
     spoilt[bit >> 3] = (spoilt[bit >> 3] as number) ^ (1 << (bit & 7));
     return spoilt;

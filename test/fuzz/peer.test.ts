@@ -1,7 +1,7 @@
 /**
- * What no peer should send, over TCP to the peer port of a node with its data plane, replication and forwards: before
- * a handshake and behind a right one. Faults close the connection with a reason in the log, nothing fails, memory
- * stays bounded, and another peer's link goes on working through it all. `TEST_BUDGET=20` for a long run.
+ * Fuzzes a node's peer port over TCP, both before and after a valid handshake. Use `TEST_BUDGET=20` for a long run.
+ * On a protocol violation, the node must close the connection and log the reason. It must not crash or use unbounded memory.
+ * The link of a well-behaved peer must keep working throughout.
  */
 
 import { once } from "node:events";
@@ -32,7 +32,7 @@ const RUNS = budget(150);
 const MIB = 1024 * 1024;
 const SECRET = "secret";
 const LIMITS = { ...DEFAULT_LINK_LIMITS, maxQueuedBytes: 2 * MIB, pingIntervalMs: 250, handshakeMs: 1000 };
-/** Where what ends well may end too: the attacker hangs up. */
+/** Matches the reasons that the node logs when the attacker closes the connection, rather than the node itself. */
 const HUNG_UP = /closed the connection|ECONNRESET|EPIPE/;
 
 interface Ending {
@@ -98,7 +98,7 @@ afterAll(async () => {
   process.off("unhandledRejection", onFailure);
 });
 
-/** The good link answers, it is the same as ever, and nothing was logged that should not be. */
+/** Asserts that the well-behaved peer's link still works and has never closed, and that the node has reported no error. */
 async function expectUnharmed(): Promise<void> {
   expect(await good.ask(LOG_IDENTITY.node, Argv.of("SET", "good", ++goodCount))).toBe("+OK\r\n");
   expect(good.closed).toEqual([]);
@@ -106,13 +106,13 @@ async function expectUnharmed(): Promise<void> {
   expect(live.complaints).toEqual([]);
 }
 
-/** A connection to the peer port, with what is needed to prove itself. */
+/** A raw connection to the peer port. It knows the cluster secret, so `prove` can complete a valid handshake. */
 class Attacker {
   readonly socket: Socket;
   readonly node: NodeId = nodeIdOf(1000 + ++attackerCount);
   readonly closed: Promise<unknown>;
   isProven = false;
-  /** What it said in the handshake. */
+  /** The frames that this connection sent during the handshake. */
   readonly said: Buffer[] = [];
   #from = "";
   #onWelcome: () => void = () => {};
@@ -164,7 +164,7 @@ class Attacker {
     this.socket.write(frame);
   }
 
-  /** Resolves with the reason in the log for which the node has ended the connection. */
+  /** Waits for the connection to close, and returns the reason that the node logged. */
   async ended(): Promise<string> {
     await this.closed;
     return await this.reason();
@@ -179,7 +179,7 @@ class Attacker {
 const attack = fc.record({
   isProven: fc.boolean(),
   frames: fc.array(frame, { minLength: 1, maxLength: 8 }),
-  /** Frames sent twice and in another order. */
+  /** Indexes into `frames`, which reorder and repeat the frames. If absent, each frame is sent once, in order. */
   order: fc.option(fc.array(fc.nat(7), { minLength: 1, maxLength: 12 }), { nil: undefined }),
   spoiler: fc.option(fc.constantFrom(...Object.keys(spoilers)), { nil: undefined }),
   where: fc.nat(0x7fffffff),
@@ -300,7 +300,8 @@ test("the peer server stops reading from a peer that reads no replies, and then 
       watchId: undefined,
     });
   attacker.socket.write(asked(1, [Argv.of("SET", "large", "v".repeat(VALUE_BYTES))]));
-  // One is as long as half of what is read at once. Each has an id of its own, since a slow machine has several open at a time.
+  // Each request is padded to about half the size of a socket read.
+  // Each has its own id, because on a slow machine several are in flight at once.
   const pads = Array.from({ length: 2000 }, (_, i) =>
     asked(2 + i, [Argv.of("GET", "large"), Argv.of("EXISTS", "k".repeat(30_000))]),
   );

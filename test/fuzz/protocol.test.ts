@@ -1,6 +1,7 @@
 /**
- * Bytes that are no RESP over real sockets to a live node: what it answers is well-formed, it lets go of every
- * connection, claimed sizes take no memory, and others are served meanwhile. `TEST_BUDGET=20` for a long run.
+ * Sends malformed RESP over real sockets to a node. Use `TEST_BUDGET=20` for a long run.
+ * The node must send only well-formed replies, release every connection, and keep serving other clients.
+ * It must not allocate memory for lengths that a request merely declares.
  */
 
 import { once } from "node:events";
@@ -65,7 +66,7 @@ function hostileBytes(random: RandomSource): Buffer {
   return valid;
 }
 
-/** Sends bytes in pieces, then cuts the connection or ends its half; answers what came as replies. */
+/** Sends hostile bytes in pieces, and then destroys or half-closes the socket. Throws if the node's replies are malformed. */
 async function attack(random: RandomSource): Promise<void> {
   const socket = connect({ host: "127.0.0.1", port: node.port, allowHalfOpen: true });
   let wasReset = false;
@@ -81,7 +82,7 @@ async function attack(random: RandomSource): Promise<void> {
       failure ??= error;
     }
   });
-  // A node that closes while bytes are on their way makes a reset of it: an error of the socket is no failure.
+  // A socket error does not fail the test, because the connection is reset if the node closes it while bytes are in flight.
   const ended = new Promise<void>((resolve) => socket.once("close", () => resolve()));
   await new Promise<void>((resolve) => socket.once("connect", resolve));
   const bytes = hostileBytes(random);
@@ -109,7 +110,10 @@ async function sendInPieces(socket: Socket, bytes: Buffer, random: RandomSource)
   }
 }
 
-/** A connection whose half was ended while a command of it blocks is closed; this is for those behind a pause. */
+/**
+ * Ends any CLIENT PAUSE, which would keep half-closed connections open.
+ * The node itself closes those that wait in a blocking command.
+ */
 function unblockAll(): void {
   void control.call(["client", "unpause"]);
 }

@@ -1,7 +1,7 @@
 /**
  * Compares our command decoder, reply writer and reply parser with `redis-parser`, an independent RESP2 decoder.
- * Our decoders get the bytes in random pieces. `redis-parser` gets them whole, so the expected result cannot depend on the cuts.
- * The generated sizes lie on both sides of each threshold at which our code takes another path.
+ * Our decoders get the bytes in random pieces. `redis-parser` gets them whole, so the expected result cannot depend on the split.
+ * The generated sizes lie on both sides of each threshold at which our code takes a different path.
  */
 
 import assert from "node:assert/strict";
@@ -206,7 +206,8 @@ test("the command decoder finds the same commands as redis-parser, however the i
   const property = fc.property(commands, pieceSizes, actions, (sent, sizes, plan) => {
     const bytes = toBytes(sent.join(""));
     const decoder = new Decoder();
-    // The arguments are views that are compared at the end, so overwriting an earlier command fails too.
+    // The decoded arguments are buffer views that are compared only at the end, so the test
+    // also catches overwritten earlier commands.
     const decoded: Buffer[][] = [];
     const drain = () => {
       for (let got = decoder.next(); got !== "more"; got = decoder.next()) {

@@ -1,4 +1,6 @@
-/** The Dockerfile, built by buildah, gives the image that the test cluster runs: `make test-long PART=image`. */
+/**
+ * `make test-long PART=image` builds the Dockerfile with buildah, and checks that the result matches the test cluster's image.
+ */
 
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
@@ -18,7 +20,7 @@ const { version } = JSON.parse(readFileSync(join(import.meta.dirname, "../../pac
   readonly version: string;
 };
 
-/** The files below a folder of a root file system. */
+/** Lists the files below `folder`, as sorted paths relative to `root`. */
 function listFiles(root: string, folder: string): string[] {
   return readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
     .filter((entry) => !entry.isDirectory())

@@ -1,4 +1,4 @@
-/** Runs a node from the files of an image, with nothing else around it. */
+/** Runs a node in a chroot of an image's file system, so that it cannot use any file of the host. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -11,7 +11,7 @@ import { RespClient } from "../support/clients/resp-client.ts";
 import { freePort } from "../support/free-port.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-/** @param emulator the command inside `root` that runs programs of another architecture. */
+/** @param emulator the command, as a path inside `root`, that runs binaries of another CPU architecture. */
 export async function expectNodeOnRocksDb(root: string, emulator: readonly string[] = []): Promise<void> {
   mkdirSync(join(root, "data"), { recursive: true });
   chownSync(join(root, "data"), USER, USER);

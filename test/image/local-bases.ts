@@ -1,7 +1,9 @@
 /**
- * Replacements for the Dockerfile's two base images, so that it can be built without a public registry. The build image is
- * a Debian from mmdebstrap with our Node and this machine's npm. For another architecture it has only Node's libraries, so
- * a build that ran a command there would fail. The base image is Debian's C library alone. Needs root and a Debian mirror.
+ * Builds local replacements for the Dockerfile's two base images, so that no public registry is needed.
+ * Needs root and a Debian mirror.
+ * - The build image is a Debian from mmdebstrap, with our Node and this machine's npm. For a foreign architecture it holds only
+ *   the libraries that Node needs, so a Dockerfile that ran a command in it would fail.
+ * - The runtime base image is a minimal Debian that has the C library, but not Node's other libraries.
  */
 
 import { execFileSync } from "node:child_process";
@@ -30,7 +32,7 @@ RUN ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm
 `;
 const FILES_ONLY = "FROM scratch\nCOPY root/ /\n";
 
-/** Reports what is missing if the tests cannot run, and throws then under CI=true. */
+/** Returns whether this machine can build images. If not, prints what is missing, or throws under CI=true. */
 export function hasImageBuilder(): boolean {
   const missing = missingCommands(COMMANDS);
   const reason =
@@ -81,7 +83,7 @@ function fillBuildImage(folder: string): void {
   copyFileSync(AUTHORITIES, join(folder, "ca-certificates.crt"));
 }
 
-/** A tar of a Debian with the libraries that Node is linked with. It is made once for a machine. */
+/** Returns the path of a Debian root tarball with the libraries that Node links to. Builds it on first use, and caches it. */
 function findDebian(name: string, flags: readonly string[]): string {
   const path = join(cacheFolder(), name);
   if (existsSync(path)) return path;

@@ -1,4 +1,4 @@
-/** The tests of client libraries that fail here, and the check of a run against that list. */
+/** Lists the client libraries' tests that are expected to fail against Pika, and checks a run's outcomes against that list. */
 
 export interface Outcome {
   readonly name: string;
@@ -9,7 +9,7 @@ export interface Outcome {
 
 export interface Expectation {
   readonly tests: readonly string[];
-  /** Must match the detail, so that a test cannot fail for another reason. */
+  /** The pattern that the failure message must match, so that a failure for another reason is still reported. */
   readonly detail: RegExp;
   readonly reason: string;
 }
@@ -37,7 +37,7 @@ export const REDIS_OM: readonly Expectation[] = [
   },
 ];
 
-/** One message for each test whose outcome is not the expected one, and for each listed test that did not run. */
+/** Returns a message for each test with an unexpected outcome, and for each listed test that did not run. */
 export function findSurprises(outcomes: readonly Outcome[], expectations: readonly Expectation[]): string[] {
   const listed = new Map(expectations.flatMap((one) => one.tests.map((name) => [name, one] as const)));
   const surprises = outcomes.flatMap(({ name, result, detail }) => {

@@ -1,7 +1,8 @@
 /**
- * `make test-long PART=module-suites`: the JSON and Bloom tests of client libraries, against a local cluster. The run fails unless each test
- * has the outcome that expectations.ts gives it. The arguments name the suites; `--install` only installs them.
- * The npm packages of node-redis have no specs, so that suite needs a checkout in NODE_REDIS.
+ * `make test-long PART=module-suites` runs the JSON and Bloom tests of client libraries against a local cluster.
+ * The run fails unless the tests listed in expectations.ts fail and all others pass.
+ * The arguments name the suites to run. `--install` only installs them.
+ * The npm packages of node-redis contain no specs, so that suite needs the path of a checkout in NODE_REDIS.
  */
 
 import { parseArgs } from "node:util";
@@ -10,7 +11,7 @@ import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { findSurprises } from "./expectations.ts";
 import { installSuite, runSuite, SUITES, type Suite } from "./suites.ts";
 
-/** The libraries' tests expect one Redis. Without Standalone routing, those of redis-py would wait for six cluster nodes. */
+/** The libraries' tests expect a single Redis. Without Standalone routing, redis-py's tests would wait for six cluster nodes. */
 const MANIFEST = `apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata: { name: suites }

@@ -1,4 +1,6 @@
-/** How each library's tests are installed into the test cache and run. Their code is no part of this repository. */
+/**
+ * Installs each client library's test suite into the test cache, and runs it. The suites' code is not part of this repository.
+ */
 
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -10,18 +12,18 @@ import { type Expectation, type Outcome, REDIS_OM, REDIS_PY } from "./expectatio
 
 export interface Suite {
   readonly language: keyof typeof RECIPES;
-  /** Versions of RESP. With "default", redis-py speaks RESP3 and converts the replies to their RESP2 shapes. */
+  /** The RESP versions to test. With "default", redis-py speaks RESP3 and converts the replies to their RESP2 shapes. */
   readonly protocols: readonly string[];
-  /** Fewer tests than this mean that some were not found. */
+  /** The minimum number of tests that must run. Fewer would mean that test discovery missed some. */
   readonly minCount: number;
   readonly expectations: readonly Expectation[];
-  /** @throws Error if something that it needs is missing. */
+  /** Builds the command line that runs the suite. Throws if a prerequisite is missing. */
   readonly command: (url: string, protocol: string) => readonly string[];
 }
 
 const RUN_LIMIT_MS = 600_000;
 
-/** The tests of redis-py are in its source distribution only. */
+/** Downloads and unpacks redis-py's source distribution, because only that contains its tests. */
 const UNPACK_REDIS_PY = [
   "rm -rf redis-py redis-*.tar.gz",
   "venv/bin/pip download -q --no-deps --no-binary redis $(grep '^redis==' requirements.txt)",
@@ -38,7 +40,7 @@ const PYTEST = ["venv/bin/python", "-m", "pytest", "-q", "--tb=short", "-p", "ou
 const REDIS_PY_FILES = ["", "test_asyncio/"].flatMap((folder) =>
   ["json", "bloom"].map((type) => `redis-py/tests/${folder}test_${type}.py`),
 );
-/** test_bloom.py also covers the other types of that module. */
+/** Excludes the tests in test_bloom.py for the RedisBloom types that Pika lacks. */
 const ONLY_OUR_TYPES = "not (test_cf_ or test_cms or test_topk or test_tdigest)";
 
 function findCheckout(): string {
@@ -84,7 +86,7 @@ export function installSuite(suite: Suite, say: (text: string) => void): void {
   installFolder(RECIPES[suite.language], { source, folder: folderOf(suite) }, say);
 }
 
-/** @throws Error with the runner's output if it did not get through its tests. */
+/** Runs a suite and returns its outcomes. Throws with the runner's output if fewer than `minCount` tests ran. */
 export function runSuite(suite: Suite, url: string, protocol: string): Outcome[] {
   const [program = "", ...args] = suite.command(url, protocol);
   const scratch = mkdtempSync(join(tmpdir(), "pika-suite-"));

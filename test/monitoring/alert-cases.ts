@@ -1,11 +1,11 @@
-/** For each alert, series on which it must fire, and series close to those on which no alert may fire. */
+/** Test cases for each alert: time series on which it must fire, and similar series on which no alert may fire. */
 
-/** Values in promtool's notation, one a minute, by a metric's name and own labels. */
+/** Maps a metric name with its labels to its values in promtool's series notation, with one sample per minute. */
 export type Inputs = Readonly<Record<string, string>>;
 
 export interface AlertCase {
   readonly fires: readonly Inputs[];
-  /** It is silent before this minute, and fires a few minutes later at most. */
+  /** The earliest minute at which the alert may fire. It must fire at most a few minutes later. */
   readonly afterMinutes: number;
   readonly quiet: readonly Inputs[];
 }
@@ -15,10 +15,12 @@ export const LAST_MINUTE = 70;
 const steady = (value: number) => `${value}+0x${LAST_MINUTE}`;
 const rising = (perSecond: number, minutes = LAST_MINUTE) =>
   `0+${perSecond * 60}x${minutes} ${perSecond * 60 * minutes}+0x${LAST_MINUTE}`;
-/** The value for some minutes, and then `otherwise`. */
+/** Returns a series that has `value` for the first `minutes` minutes, and `otherwise` afterwards. */
 const brief = (value: number, minutes: number, otherwise = 0) => `${value}+0x${minutes - 1} ${steady(otherwise)}`;
 
-/** An alert on one gauge, which must ignore a fault that ends just in time. */
+/**
+ * Builds the case for an alert on one gauge. The alert must fire on a lasting bad value, but not on one that ends just in time.
+ */
 function gauge(metric: string, afterMinutes: number, [good, bad] = [0, 1]): AlertCase {
   const passing = afterMinutes > 0 ? [{ [metric]: brief(bad, afterMinutes, good) }] : [];
   return { fires: [{ [metric]: steady(bad) }], afterMinutes, quiet: [{ [metric]: steady(good) }, ...passing] };
@@ -29,7 +31,7 @@ function withInputs(alert: AlertCase, both: Inputs, ...quiet: Inputs[]): AlertCa
   return { ...alert, fires: alert.fires.map(add), quiet: [...alert.quiet, ...quiet].map(add) };
 }
 
-/** `slow` events a second take between 250 ms and 1 s, and `fast` ones at most 1 ms. */
+/** Builds a histogram with `fast` events per second of at most 1 ms, and `slow` events per second of 250 ms to 1 s. */
 function histogram(metric: string, labels: string, events: { fast: number; slow: number; minutes?: number }): Inputs {
   const { fast, slow, minutes } = events;
   const bucket = (le: string) => `${metric}_bucket{${labels}${labels && ","}le="${le}"}`;
@@ -119,14 +121,14 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
   PikaTableErrors: {
     fires: [
       { [errors("unavailable")]: rising(10), [COMMANDS]: rising(100) },
-      // One connection, whose commands each wait for a leader in vain.
+      // A single connection, on which every command times out waiting for a leader.
       { [errors("unavailable")]: rising(0.05), [COMMANDS]: steady(0) },
     ],
     afterMinutes: 6,
     quiet: [
       { [errors("unavailable")]: rising(1), [COMMANDS]: rising(100) },
       { [errors("unavailable")]: `0+1x${LAST_MINUTE}`, [COMMANDS]: steady(0) },
-      // A failover.
+      // A short burst of errors, as during a failover.
       { [errors("unavailable")]: rising(1000, 1), [COMMANDS]: rising(100) },
       { [errors("redirect")]: rising(50), [errors("command")]: rising(50), [COMMANDS]: rising(100) },
     ],
@@ -144,7 +146,7 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
   PikaReplicationLagging: withInputs(
     gauge(table("replication_lag_seconds"), 5, [30, 60]),
     { pika_manager_nodes_desired_count: steady(3), pika_manager_nodes_alive_count: steady(3) },
-    // A node restarts.
+    // Lag that is caused by a node's restart must not fire the alert.
     { [table("replication_lag_seconds")]: brief(60, 9), pika_manager_nodes_alive_count: brief(2, 8, 3) },
   ),
   PikaTableNearlyFull: withInputs(
@@ -218,7 +220,7 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
   PikaIndexMemoryLow: withInputs(
     gauge("pika_node_index_bytes", 15, [69, 71]),
     { pika_node_index_limit_bytes: steady(100), pika_node_index_recommended_memory_bytes: steady(2 ** 30) },
-    // A node of 0.5.0 has only the first series.
+    // A node of release 0.5.0 exports only `pika_node_index_bytes`, and must not fire the alert.
     {
       pika_node_index_bytes: steady(71),
       pika_node_index_limit_bytes: "_",
@@ -252,6 +254,6 @@ export const OPERATOR_CASES: Readonly<Record<string, AlertCase>> = {
   PikaCertificatesEnd: gauge(EXPIRY, 60, [15 * DAY, 13 * DAY]),
 };
 
-/** What every case has, unless it says otherwise. */
+/** The default series of every case. A case's own series override them. */
 export const HEALTHY_CLUSTER: Inputs = { up: steady(1), pika_manager_is_leading: steady(1) };
 export const HEALTHY_OPERATOR: Inputs = { leader_election_master_status: steady(1) };

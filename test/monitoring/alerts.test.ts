@@ -1,4 +1,4 @@
-/** The alerts in promtool: each fires once and in time, nothing else fires beside it, and each links to the manual. */
+/** Tests the alerts with promtool. Each alert must fire once and on time, trigger no other alert, and link to the manual. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import {
 } from "./alert-cases.ts";
 import { chartGroups, OPERATOR_LABELS } from "./installed.ts";
 
-/** How long a rate may need to reach its threshold. */
+/** How late an alert may fire, because a rate() needs time to reach its threshold. */
 const SLACK_MINUTES = 5;
 const POD = { pika_io_cluster: "demo", pod: "demo-nodes-0" };
 const POD_MONITOR = { job: "pika-system/pika-operator-node" };
@@ -37,10 +37,10 @@ function seriesOf(inputs: Inputs, labels: Labels) {
 
 interface Situation {
   readonly alert: string;
-  /** Unique, and says what failed. */
+  /** A unique namespace for the situation. Its name identifies the test case in a failure message. */
   readonly namespace: string;
   readonly inputs: Inputs;
-  /** Undefined if nothing may fire. */
+  /** The earliest minute at which the alert may fire, or undefined if no alert may fire. */
   readonly afterMinutes: number | undefined;
 }
 
@@ -74,14 +74,14 @@ function runTests(groups: readonly RuleGroup[], tests: readonly object[]): strin
   const suite = {
     rule_files: ["rules.yaml"],
     evaluation_interval: "1m",
-    // The first evaluation must already see what a cluster's own group records.
+    // Evaluate the groups in order, so that even the first evaluation sees the series that a cluster's own rule group records.
     group_eval_order: groups.map(({ name }) => name),
     tests: tests.map((one) => ({ interval: "1m", ...one })),
   };
   return promtool(["test", "rules", "tests.yaml"], { "rules.yaml": { groups }, "tests.yaml": suite });
 }
 
-/** The label `source` distinguishes a cluster's own alerts from the chart's. */
+/** Builds a cluster's own rule group. Adds the label `source`, so that tests can tell its alerts from the chart's. */
 function ownGroup(namespace: string, isWanted: (rule: Rule) => boolean): RuleGroup {
   const group = ruleGroupOf({ namespace, name: POD.pika_io_cluster }, "");
   const mark = (rule: Rule) => (rule.alert ? { ...rule, labels: { ...rule.labels, source: namespace } } : rule);
@@ -95,7 +95,7 @@ describe.runIf(hasHelm() && hasPrometheus())("alert rules", () => {
     [operator, clusters] = chartGroups();
   });
 
-  /** All situations in one run, each in a namespace of its own. */
+  /** Builds one promtool test that covers all situations, each in its own namespace. */
   function clusterTest(scrapes: readonly Labels[], hasOwnRules: boolean) {
     const situations = situationsOf(CLUSTER_CASES);
     const inputs = situations.flatMap(({ namespace, inputs }) =>

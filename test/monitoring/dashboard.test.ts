@@ -1,4 +1,4 @@
-/** What can be checked of the dashboard without a cluster. test/prometheus/cluster.test.ts runs its queries on one. */
+/** Dashboard checks that need no cluster. test/prometheus/cluster.test.ts runs the dashboard's queries against a real one. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,11 +1,11 @@
-/** Alerts and dashboards as Prometheus and Grafana get them. */
+/** Reads the alerts and dashboards in the form in which Prometheus and Grafana receive them. */
 
 import type { RuleGroup } from "../../operator/resources/monitoring/rule-group.ts";
 import { readObjects, render } from "../chart/helm.ts";
 
 export const OPERATOR_LABELS = { namespace: "pika-system", service: "pika-operator" };
 
-/** The groups of the chart's PrometheusRule: the operator's, then the clusters'. */
+/** Renders the chart's PrometheusRule, and returns its two groups: the operator's alerts and the clusters' alerts. */
 export function chartGroups(values: Readonly<Record<string, unknown>> = {}): readonly [RuleGroup, RuleGroup] {
   const flags = ["--show-only", "templates/prometheus-rule.yaml"];
   const [rule] = readObjects(render({ "monitoring.prometheusRule.enabled": true, ...values }, { flags }));
@@ -35,7 +35,7 @@ export interface Dashboard {
   };
 }
 
-/** Including those in collapsed rows. */
+/** Returns all panels of a dashboard, including those inside collapsed rows. */
 export function panelsOf({ panels }: Dashboard): GrafanaPanel[] {
   return panels.flatMap((panel) => [panel, ...(panel.panels ?? [])]);
 }
@@ -46,7 +46,7 @@ export interface DashboardQuery {
   readonly expr: string;
 }
 
-/** Of panels and annotations. */
+/** Returns the queries of all of a dashboard's panels and annotations. */
 export function queriesOf(dashboard: Dashboard): DashboardQuery[] {
   return [
     ...panelsOf(dashboard).flatMap(({ title, targets = [] }) =>
@@ -57,8 +57,8 @@ export function queriesOf(dashboard: Dashboard): DashboardQuery[] {
 }
 
 /**
- * Replaces the variables as Grafana does. A variable that `chosen` lacks has its constant value, or is "All".
- * @throws if the dashboard does not define a variable.
+ * Substitutes dashboard variables as Grafana does. A variable that is not in `chosen` gets its constant value, or else "All".
+ * @throws if the expression uses a variable that the dashboard does not define.
  */
 export function interpolate(dashboard: Dashboard, expr: string, chosen: Readonly<Record<string, string>> = {}): string {
   return expr.replaceAll(/\$(\w+)/g, (_, name: string) => {

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { run } from "../../packaging/checkout.ts";
 import { checkBinaries } from "../../packaging/image-layout.ts";
 
-/** The first bytes of ELF files. */
+/** The start of an ELF header for each architecture. */
 const AMD64 = Buffer.from("7f454c4602010100000000000000000003003e00", "hex");
 const ARM64 = Buffer.from("7f454c460201010000000000000000000300b700", "hex");
 const FILES = {

@@ -1,4 +1,4 @@
-/** What `make install-yaml` writes. */
+/** Tests the manifest that `make install-yaml` writes. */
 
 import { describe, expect, test } from "vitest";
 import { installManifest } from "../../packaging/chart.ts";

@@ -1,4 +1,4 @@
-/** The program as people install it from a git URL. npm then installs the development packages too, and builds it. */
+/** Tests an installation from a git URL, for which npm also installs the dev dependencies and builds the program. */
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Installs the npm package as people do outside of a checkout, and runs the quickstart with it. */
+/** Installs the npm package outside the checkout, as a user would, and runs the quickstart with it. */
 
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdtempSync, readdirSync } from "node:fs";
@@ -9,10 +9,10 @@ import { expect, onTestFinished } from "vitest";
 import { findPortBase, LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { ROOT } from "../support/processes/program.ts";
 
-/** npm fetches about 160 packages each time, Node among them, and more where it builds the program first. */
+/** The timeout of an installation. npm fetches about 160 packages, including Node, and more if it must build the program. */
 export const INSTALL_MS = 900_000;
 
-/** What a person's shell has: nothing of this checkout, and npm that was told to take packages from git. */
+/** The environment of a user's shell: the PATH has nothing from this checkout, and npm may install packages from git. */
 const environment = {
   ...process.env,
   PATH: (process.env.PATH ?? "")
@@ -28,15 +28,15 @@ export function shell(command: string, args: readonly string[], cwd: string): st
   return execFileSync(command, [...args], { cwd, env: environment, encoding: "utf8", stdio: "pipe", ...limits });
 }
 
-/** A directory that is removed after the test. */
+/** Creates a temporary directory that is removed after the test. */
 export function makeFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "pika-installed-"));
-  // A disk that discards the blocks of each deleted file takes more than a minute for an installation.
+  // Use a long timeout. On a disk that discards the blocks of each deleted file, removing an installation takes over a minute.
   onTestFinished(() => rm(folder, { recursive: true, force: true }), INSTALL_MS);
   return folder;
 }
 
-/** @param source what `npm install` is given. */
+/** @param source the package argument for `npm install`, such as a tarball or a git URL. */
 export async function expectInstallable(source: string): Promise<void> {
   const home = makeFolder();
   shell("npm", ["init", "--yes"], home);

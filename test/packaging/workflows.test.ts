@@ -1,4 +1,6 @@
-/** The GitHub workflows cannot run in a test. These checks find what would fail or be left out there. */
+/**
+ * Static checks of the GitHub workflows, which cannot be run in a test. They find steps that would fail or be omitted on GitHub.
+ */
 
 import { spawnSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";

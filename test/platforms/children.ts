@@ -1,4 +1,4 @@
-/** Renders every object of a cluster `demo` that has a restore and a standby, with today's builders or a release's. */
+/** Renders every object that the operator creates for a cluster `demo` with a restore and a standby. */
 
 import assert from "node:assert/strict";
 import * as clusters from "../../operator/api/v1alpha1/pika-cluster.ts";
@@ -12,7 +12,7 @@ import type { Rendered } from "../chart/helm.ts";
 
 const TODAY = { ...clusters, ...tables, ...archiver, ...children, ...monitoring, ...replicator, ...restores };
 
-/** @param released builders that replace today's. */
+/** @param released builder functions from an earlier release, to use instead of the current ones. */
 export function renderChildren(written: unknown, version: string, released: Partial<typeof TODAY> = {}): Rendered[] {
   const builders = { ...TODAY, ...released };
   const spec = builders.clusterSpec.parse(written);
@@ -29,7 +29,7 @@ export function renderChildren(written: unknown, version: string, released: Part
     etcdImage: "localhost/etcd:test",
     clusterDomain: "cluster.local",
     etcdCas: ["a1"],
-    // The builders of releases up to 0.5.0 read this name.
+    // The builders of releases up to 0.5.0 read `etcdAuthorities` instead of `etcdCas`.
     etcdAuthorities: ["a1"],
     hasEtcdCertificate: true,
     nodeFlags: {},

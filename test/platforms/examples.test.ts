@@ -11,7 +11,7 @@ import { renderChildren } from "./children.ts";
 import { listViolations } from "./platform-rules.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
-/** Kubernetes refuses local-backup.yaml, whose archive is a directory of the machine. */
+/** The example manifests, except local-backup.yaml. Kubernetes rejects that one, because it archives to a local directory. */
 const FILES = globSync("**/*.yaml", { cwd: EXAMPLES }).filter((name) => name !== "local-backup.yaml");
 const EVERYTHING = {
   nodes: {},
@@ -77,7 +77,8 @@ test("the user's list of evictable volumes is kept, and the user's volumes are n
   expect(listed({ nodes: {}, inheritedMetadata: { annotations } })).toBe("tmp,logs");
 });
 
-// OpenShift's Prometheus for user workloads sets ignoreNamespaceSelectors and enforcedNamespaceLabel.
+// OpenShift's Prometheus for user workloads confines monitors and rules to their own namespace, through
+// its settings ignoreNamespaceSelectors and enforcedNamespaceLabel.
 test("a cluster's own monitor and alerts need nothing from another namespace", () => {
   const objects = renderChildren(EVERYTHING, "0.6.0");
   expect(new Set(objects.map(({ metadata }) => metadata.namespace))).toEqual(new Set(["team"]));

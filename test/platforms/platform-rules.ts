@@ -1,4 +1,4 @@
-/** The rules that platforms impose on the objects of one namespace. Each rule returns its violations. */
+/** The rules that managed Kubernetes platforms and add-ons impose on a namespace's objects. Each rule returns its violations. */
 
 import type { V1NetworkPolicySpec, V1PersistentVolumeClaimSpec, V1PodTemplateSpec } from "@kubernetes/client-node";
 import { valueAt } from "../../operator/api/v1alpha1/cluster/stored-spec.ts";
@@ -29,7 +29,7 @@ function podsOf(objects: Objects): Pod[] {
   });
 }
 
-/** The rules of the NetworkPolicies that select a pod. Undefined if none selects it. */
+/** Returns the ingress rules of the NetworkPolicies that select a pod, or undefined if no policy selects it. */
 function ingressOf({ metadata }: Pod, objects: Objects): IngressRule[] | undefined {
   const policies = objects.filter(({ kind, spec }) => {
     if (kind !== "NetworkPolicy") return false;
@@ -62,7 +62,7 @@ function ofPods(violates: (pod: Pod, objects: Objects) => boolean | undefined): 
 }
 
 const RULES: Readonly<Record<string, (objects: Objects) => string[]>> = {
-  // Compute Engine refuses a smaller hyperdisk-balanced, and its CSI driver does not round up.
+  // Compute Engine rejects hyperdisk-balanced volumes below 4Gi, and its CSI driver does not round the size up.
   "Hyperdisk needs 4Gi": (objects) =>
     objects.flatMap((object) => {
       const claims = [
@@ -73,14 +73,14 @@ const RULES: Readonly<Record<string, (objects: Objects) => string[]>> = {
       const sizes = claims.map((claim) => at<V1PersistentVolumeClaimSpec>(claim, "spec")?.resources?.requests?.storage);
       return sizes.some((size) => amountOf(size) < amountOf("4Gi")) ? [object.metadata.name] : [];
     }),
-  // The constraint autogke-pod-limit-constraints.
+  // GKE Autopilot enforces this rule with the constraint `autogke-pod-limit-constraints`.
   "Autopilot needs 500m for required anti-affinity": ofPods(({ spec }) => {
     if (!spec?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution) return false;
     return (
       spec.containers.reduce((sum, { resources }) => sum + amountOf(resources?.requests?.cpu), 0n) < amountOf("500m")
     );
   }),
-  // The next four are Deployment Safeguards.
+  // The next four rules come from AKS's Deployment Safeguards.
   "AKS needs unique selectors": (objects) => {
     const services = objects.filter(({ kind }) => kind === "Service");
     const groups = Map.groupBy(services, (service) => canonicalJson(at(service, "spec.selector")));
@@ -96,7 +96,7 @@ const RULES: Readonly<Record<string, (objects: Objects) => string[]>> = {
     ofPods(({ spec }) => !spec?.affinity?.podAntiAffinity && !spec?.topologySpreadConstraints)(
       objects.filter((object) => (at<number>(object, "spec.replicas") ?? 1) > 1),
     ),
-  // The next two are from Istio's page "Ambient and Kubernetes NetworkPolicy".
+  // The next two rules come from the Istio documentation page "Ambient and Kubernetes NetworkPolicy".
   "Istio probes from a link-local address": ofPods((pod, objects) => {
     const rules = ingressOf(pod, objects)?.filter(
       ({ from }) => !from || from.some(({ ipBlock }) => ipBlock?.cidr === "169.254.7.127/32"),
@@ -106,14 +106,14 @@ const RULES: Readonly<Record<string, (objects: Objects) => string[]>> = {
   "Istio tunnels to port 15008": ofPods((pod, objects) =>
     ingressOf(pod, objects)?.some((rule) => (rule.from !== undefined || opens(rule, 6379)) && !opens(rule, 15_008)),
   ),
-  // HasBlockingLocalStorage in the autoscaler's utils/drain.
+  // This rule mirrors `HasBlockingLocalStorage` in the Cluster Autoscaler's package utils/drain.
   "the autoscaler needs evictable volumes": ofPods(({ metadata, spec }) => {
     const listed = metadata?.annotations?.["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"]?.split(",");
     return spec?.volumes?.some(({ name, emptyDir, hostPath }) => (emptyDir ?? hostPath) && !listed?.includes(name));
   }),
 };
 
-/** Each violation as `rule: object`. */
+/** Checks all rules, and returns each violation as `rule: object name`. */
 export function listViolations(objects: Objects): string[] {
   return Object.entries(RULES).flatMap(([rule, check]) => check(objects).map((name) => `${rule}: ${name}`));
 }

@@ -1,4 +1,4 @@
-/** How the programs of each client are installed and run. */
+/** Installs and runs the test programs of each Redis client library. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,9 +8,11 @@ import { installFolder, type Language, launcherOf, TOOLCHAINS } from "../apps/la
 import { cacheFolder } from "../support/conda.ts";
 
 interface Launch {
-  /** The toolchain that builds the folder of this name in the test cache. Without one, the programs run from here. */
+  /**
+   * The language of the programs. Its folder is built in the test cache. If absent, the programs run directly from this folder.
+   */
   readonly language?: Language;
-  /** What goes before a program's name. */
+  /** The command line, to which the program's name is appended. */
   readonly command: readonly string[];
 }
 
@@ -29,20 +31,20 @@ const CLIENTS = {
 
 export type Client = keyof typeof CLIENTS;
 
-/** Only ends a program that hangs. */
+/** The timeout of a program. It is generous, because it only serves to catch a hang. */
 const DEADLINE_MS = 180_000;
 const SHOWN_CHARACTERS = 1500;
 
 export const folderOf = (language: Language) => join(cacheFolder(), "programs", language);
 
-/** @throws Error that says what to install, or which command failed. */
+/** Builds the client's programs. Throws an error that names the missing tool or the command that failed. */
 export function installClient(client: Client, say: (text: string) => void): void {
   const { language }: Launch = CLIENTS[client];
   if (language === undefined) return;
   installFolder(TOOLCHAINS[language], { source: join(import.meta.dirname, language), folder: folderOf(language) }, say);
 }
 
-/** Resolves to what the program printed. @throws Error with the end of its output, unless it prints results and exits with 0. */
+/** Runs a program and returns its stdout. Throws with the tail of its output if it fails or prints nothing. */
 export async function runProgram(
   { name, client }: { readonly name: string; readonly client: Client },
   variables: Readonly<Record<string, string>>,
@@ -50,7 +52,7 @@ export async function runProgram(
 ): Promise<string> {
   const { language, command }: Launch = CLIENTS[client];
   const [program = "", ...args] = command;
-  // In a process group of its own, it can be ended together with its children.
+  // `detached` gives the program its own process group, so that it can be killed together with its children.
   const child = spawn(program, [...args, name], {
     cwd: language === undefined ? import.meta.dirname : folderOf(language),
     env: { ...process.env, ...variables },

@@ -1,6 +1,7 @@
 /**
- * Preloaded into every process of a cluster. A node moves itself into its control group before it loads the program, so that the
- * group is charged for its memory. NODE_GROUPS has the folders of the groups, by the nodes' numbers.
+ * Preloaded into every process of a cluster.
+ * It moves a node into its cgroup before the program loads, so that all of the node's memory is charged to that cgroup.
+ * The variable NODE_GROUPS lists the cgroup directories in node order, separated by colons.
  */
 
 import { writeFileSync } from "node:fs";

@@ -1,6 +1,7 @@
 /**
- * The cluster of examples/quickstart.yaml, with caches that are full before each program.
- * The filler is in database 1 of the table `default`, where it shares the caches with the programs but stays out of their results.
+ * Runs the cluster of examples/quickstart.yaml, and fills its caches before each test program.
+ * The filler keys are in database 1 of the table `default`, so they compete for the caches but do
+ * not affect the programs' results.
  */
 
 import assert from "node:assert/strict";
@@ -15,7 +16,7 @@ import { PIKA, ROOT } from "../support/processes/program.ts";
 import { waitFor } from "../support/wait-for.ts";
 import type { Entry } from "./programs.ts";
 
-/** At `640Mi`, each node is in a control group with the operator's default memory limit. */
+/** The cluster configurations. With `640Mi`, each node runs in a cgroup with the operator's default memory limit. */
 export const SETTINGS = ["quickstart", "640Mi"] as const;
 export type Setting = (typeof SETTINGS)[number];
 
@@ -24,9 +25,9 @@ const NODE_COUNT = 3;
 const LIMIT_BYTES = 640 * 2 ** 20;
 const FILLER = randomBytes(1500).toString("hex");
 const FILLERS_PER_BATCH = 500;
-/** Several times what fills the caches of a new cluster. */
+/** The most filler data to write before giving up. It is several times the amount that fills a new cluster's caches. */
 const MAX_FILLER_BYTES = 2 ** 31;
-/** Log lines that show harm to a client, even if the client recovered. */
+/** Matches log lines for errors and for closed client connections. They fail a run even if the client recovered. */
 const HARM = /^.*("level":"(error|fatal)"|"closed client").*$/gm;
 
 interface RunningNode {
@@ -39,7 +40,7 @@ export class FullCluster {
   readonly #cluster: LocalClusterProcess;
   readonly #setting: Setting;
   readonly #groups: MemoryGroup[] = [];
-  /** The leader comes first. */
+  /** The cluster's nodes. After `prepare`, the leader comes first. */
   #nodes: readonly RunningNode[] = [];
   #fillerCount = 0;
   readonly #readLogLengths = new Map<string, number>();
@@ -66,7 +67,7 @@ export class FullCluster {
     });
   }
 
-  /** Returns the path of a manifest for nodes that enter their groups. */
+  /** Creates a cgroup for each node, and arranges for the nodes to start in them. Returns the path of the manifest to use. */
   #limitMemory(): string {
     for (let index = 0; index < NODE_COUNT; index++) {
       const group = new MemoryGroup(LIMIT_BYTES);
@@ -77,7 +78,7 @@ export class FullCluster {
     const preload = `NODE_OPTIONS='--import=${import.meta.resolve("./enter-group.ts")}'`;
     this.#cluster.program = this.#cluster.write("pika", `#!/bin/sh\n${groups} ${preload} exec '${PIKA}' "$@"\n`);
     chmodSync(this.#cluster.program, 0o755);
-    // `pika up` would otherwise give each node a share of the machine's memory.
+    // Set `memoryBytes` explicitly, because `pika up` would otherwise give each node a share of the machine's memory.
     const quickstart = readFileSync(QUICKSTART, "utf8");
     const manifest = quickstart.replace(/^ {2}nodes:\n/m, `$&    config: { memoryBytes: ${LIMIT_BYTES} }\n`);
     assert.notEqual(manifest, quickstart);
@@ -96,7 +97,7 @@ export class FullCluster {
     return (this.#nodes[entry === "leader" ? 0 : 1] as RunningNode).port;
   }
 
-  /** Empties database 0, and then writes filler until the leader and the other entry node both evict from their caches. */
+  /** Empties database 0, and writes filler keys until the leader and at least one other node are evicting from their caches. */
   async prepare(): Promise<void> {
     const leaderPort = await waitFor(() => this.#askLeaderPort(), { what: "one leader of all slots" });
     const client = await RespClient.connect(leaderPort);
@@ -130,7 +131,7 @@ export class FullCluster {
     return others.length === 0 ? port : undefined;
   }
 
-  /** The anonymous memory of the node that has the most. It is 0 once a node has ended. */
+  /** Returns the highest RssAnon of any node, or 0 if a node has exited. */
   largestBytes(): number {
     try {
       return Math.max(...this.#nodes.map(({ pid }) => rssAnonBytesOf(pid))) || 0;
@@ -139,7 +140,7 @@ export class FullCluster {
     }
   }
 
-  /** Kills and restarts since the start. The cluster is of no further use after one. */
+  /** Lists the nodes that were OOM-killed or restarted since `start`. If there are any, the cluster must be replaced. */
   findLosses(): string[] {
     const killed = this.#groups.flatMap(({ oomKillCount }, index) =>
       oomKillCount === 0 ? [] : [`the kernel killed node-${index} at its memory limit`],
@@ -148,7 +149,7 @@ export class FullCluster {
     return [...killed, ...restarted.map(({ name }) => `${name} has ended or was restarted`)];
   }
 
-  /** A change of the leader since `prepare`, and errors and closed clients that were logged since the last call. */
+  /** Lists the errors and closed clients that the nodes logged since the last call, and any leader change since `prepare`. */
   async findHarm(): Promise<string[]> {
     const logged = this.#nodes.flatMap(({ name }) => {
       const log = this.#cluster.log(name);

@@ -1,4 +1,4 @@
-/** The ordinary programs of ioredis. programs.ts has their rules. */
+/** The ioredis test programs. programs.ts describes the rules that they follow. */
 
 import { createHash } from "node:crypto";
 import { once } from "node:events";
@@ -15,7 +15,7 @@ function print(...parts: readonly unknown[]): void {
 
 async function connect(): Promise<Redis> {
   const redis = new Redis(Number(process.env.PORT), "127.0.0.1");
-  // ioredis would send the unanswered commands again, and so hide the fault.
+  // Fail on a reconnect, because ioredis would resend the unanswered commands and hide the fault.
   redis.on("reconnecting", () => {
     throw new Error("the server closed a connection");
   });
@@ -23,13 +23,13 @@ async function connect(): Promise<Redis> {
   return redis;
 }
 
-/** `disconnect` closes only the sending half of the socket, and the server closes the other. */
+/** Disconnects and waits for the server to close the connection. ioredis's `disconnect` only half-closes the socket. */
 async function disconnect(redis: Redis): Promise<void> {
   redis.disconnect();
   await once(redis, "end");
 }
 
-/** A worker takes a job that is there, counts it, and disconnects without waiting for the replies. */
+/** Each worker pops a waiting job, increments a counter, and disconnects without waiting for the replies. */
 async function halfClose(redis: Redis): Promise<void> {
   const count = scaled(100);
   await redis.rpush("jobs", ...range(count, String));
@@ -74,7 +74,9 @@ async function scriptElements(redis: Redis): Promise<void> {
   print("report", digest(await redis.eval(report, 2, "ready", "report")), digest(await redis.get("report")));
 }
 
-/** Commands that take any number of keys or elements, each with 150,000. That is more than a JavaScript call can spread. */
+/**
+ * Sends each variadic command with 150,000 keys or elements, which is more than a JavaScript call can take as spread arguments.
+ */
 async function manyArguments(redis: Redis): Promise<void> {
   const count = scaled(150_000);
   const names = range(count, (i) => `n${i}`);
@@ -174,7 +176,7 @@ const program = PROGRAMS[process.argv[2] ?? ""];
 if (program === undefined) throw new Error(`no program ${process.argv[2]}`);
 const redis = await connect();
 await program(redis).catch((error: Error) => {
-  // The error itself would print all arguments of its command.
+  // Rethrow only the message, because printing the original error would dump all arguments of its command.
   throw new Error(error.message);
 });
 await disconnect(redis);

@@ -1,4 +1,7 @@
-/** Real clients with their default settings log in with only a combined password, beside an open table `default`. */
+/**
+ * Checks that real clients with default settings can log in with only a combined password (`pika~<login>~<password>`).
+ * The table `default` needs no password, and must not receive their writes.
+ */
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -13,7 +16,7 @@ import { folderOf, installClient } from "./clients.ts";
 const HOST = "127.0.0.1";
 const NODE_COUNT = 3;
 const TIMEOUT_MS = 180_000;
-/** The login that each mode uses, which is a table or a user. */
+/** The table or user name with which each connection mode logs in. */
 const LOGINS = { plain: "orders", url: "orders_app", cluster: "sharded", sentinel: "single" } as const;
 type Mode = keyof typeof LOGINS;
 /** Increments the key `count`, and resolves to the client's output. */

@@ -1,8 +1,11 @@
 /**
- * The ordinary programs. Each uses one client with its default settings, begins with an empty database 0, and prints results that
- * do not depend on the server. It fails on any error, also on one that its client would hide by sending the command again.
- * Its variables are PORT, SCALE (a factor for its counts and sizes), HAS_JSON (`0` for redis-server),
- * and TIMEOUT, which is empty unless it replaces the client's timeout, in seconds.
+ * Lists the test programs, which imitate ordinary applications. Every program follows these rules:
+ * - It uses one client library with its default settings, and starts with an empty database 0.
+ * - It prints results that must be the same on any server.
+ * - It fails on any error, even one that its client would hide by retrying.
+ *
+ * A program reads the environment variables PORT, SCALE (a factor for its counts and sizes), HAS_JSON (`0` for redis-server) and
+ * TIMEOUT (seconds that override the client's timeout, or empty).
  */
 
 import type { Client } from "./clients.ts";
@@ -13,9 +16,12 @@ export type Entry = "leader" | "other";
 export interface Program {
   readonly name: string;
   readonly client: Client;
-  /** Its entry at 640Mi. On the quickstart it takes the other one, so that two runs cover both settings and both entries. */
+  /**
+   * The node that the program connects to in the `640Mi` setting.
+   * In the `quickstart` setting it connects to the other one, so that two runs cover both settings and both kinds of node.
+   */
   readonly entry: Entry;
-  /** CI runs it. */
+  /** Whether the program is short enough to run in CI. */
   readonly isShort?: boolean;
 }
 
@@ -48,7 +54,10 @@ const PROGRAMS: readonly Program[] = [
   { name: "pipe-and-scan", client: "redis-cli", entry: "leader" },
 ];
 
-/** A word is a program, a client, or `short`. No words select all programs. @throws Error for a word that selects none. */
+/**
+ * Selects programs by program name, by client name, or with the word `short`. An empty list selects all programs.
+ * @throws Error if a word matches no program.
+ */
 export function selectPrograms(words: readonly string[]): Program[] {
   const selects = (word: string, { name, client, isShort }: Program) =>
     word === name || word === client || (word === "short" && isShort === true);

@@ -1,8 +1,8 @@
 #!/bin/bash
-# The ordinary programs of redis-cli. test/programs/programs.ts has their rules.
+# The redis-cli test programs. test/programs/programs.ts describes the rules that they follow.
 set -euo pipefail
 
-# With -e, an error reply gives an exit code.
+# With -e, redis-cli exits with a non-zero code on an error reply.
 cli() { redis-cli -e -p "$PORT" "$@"; }
 scaled() { awk "BEGIN { printf \"%d\", $1 * $SCALE }"; }
 

@@ -1,9 +1,14 @@
 /**
- * `make test-long PART=programs`: runs each ordinary program against redis-server and against a cluster whose caches are full, and compares what
- * it prints. A failure does not stop the other programs. The CPU times are those of the command threads, and are not judged.
- * `node test/programs/run.ts --setting 640Mi --entry both hash-refresh jedis` runs a choice.
- * `--timeout 60` replaces the clients' timeouts, which even redis-server misses on an overloaded machine.
- * `--scale 0.1` shrinks the programs, `--install` only installs the clients, and `--verbose` prints the results.
+ * `make test-long PART=programs` runs each test program against redis-server and against a Pika cluster with full
+ * caches, and compares the outputs.
+ * A failure does not stop the other programs. The CPU times of the command threads are printed, but not asserted.
+ *
+ *   node test/programs/run.ts --setting 640Mi --entry both hash-refresh jedis    runs only the selected programs
+ *
+ *   --timeout 60   overrides the clients' timeouts, which even redis-server exceeds on an overloaded machine
+ *   --scale 0.1    shrinks the programs
+ *   --install      only installs the clients
+ *   --verbose      prints the programs' results
  */
 
 import { parseArgs } from "node:util";
@@ -34,7 +39,7 @@ const { values: options, positionals } = parseArgs({
     verbose: { type: "boolean", default: false },
   },
 });
-/** For a cluster to fill its caches, or to finish the work that a program left. */
+/** The timeout for a cluster to fill its caches, or to finish its background work after a program. */
 const SETTLE_DEADLINE_MS = 180_000;
 const SAMPLE_MS = 50;
 const interruption = new AbortController();
@@ -63,7 +68,7 @@ function checkOptions(): void {
   if (!(Number(options.scale) >= 0.01)) throw new Error("--scale takes a factor of at least 0.01");
 }
 
-/** Returns the programs whose client is installed. The others have failed. */
+/** Installs the clients, and returns the programs that can run. A client that cannot be installed counts as a failure. */
 function install(programs: readonly Program[]): Program[] {
   return [...Map.groupBy(programs, ({ client }) => client)].flatMap(([client, own]) => {
     try {
@@ -88,7 +93,7 @@ async function withDeadline(work: Promise<void>, what: string): Promise<void> {
   if (!isDone) throw new Error(`waited in vain for ${what}`);
 }
 
-/** The CPU time includes what the server does for the program afterwards, such as flushing. */
+/** Runs a program against a server. The measured CPU time includes the server's follow-up work, such as flushing. */
 async function measure(
   program: Program,
   server: { readonly pid: number; readonly port: number; readonly hasJson: boolean },
@@ -138,7 +143,7 @@ function findDifferences(expected: string, actual: string): string[] {
     .map((line) => `redis-server: ${theirs[line]}\npika:         ${ours[line]}`);
 }
 
-/** Returns the figures of the run, and why it failed. */
+/** Runs a program against the cluster. Returns its formatted measurements and a list of faults, which is empty if it passed. */
 async function compare(
   cluster: FullCluster,
   { program, entry, expected }: { readonly program: Program; readonly entry: Entry; readonly expected: Outcome },
@@ -155,7 +160,7 @@ async function compare(
     faults.push(...findDifferences(expected.output, output));
     const ratio = (cpuMs / expected.cpuMs).toFixed(1).padStart(5);
     figures = `${ratio} times Redis's CPU (${cpuMs.toFixed(0)} ms against ${expected.cpuMs.toFixed(0)}), ${seconds.toFixed(1)} s`;
-    // A follower may still run out of memory while it replays.
+    // Wait for all nodes, because a follower can still run out of memory while it applies the log.
     await withDeadline(untilIdle(cluster.nodes), "idle nodes");
   } catch (error) {
     faults.push(messageOf(error));

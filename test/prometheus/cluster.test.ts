@@ -1,6 +1,7 @@
 /**
- * A real Prometheus scrapes a local cluster under load and faults, twice: as the chart's PodMonitors and as the cluster's
- * ServiceMonitor would. It has the chart's alerts, with their minutes shortened to seconds. The tests are one story.
+ * Runs a real Prometheus with the chart's alerts against a local cluster under load and faults.
+ * Each pod is scraped twice, as the chart's PodMonitors and the cluster's ServiceMonitor would do.
+ * The alerts' durations are shortened from minutes to seconds. The tests share one cluster, and must run in order.
  */
 
 import { readFileSync } from "node:fs";
@@ -26,7 +27,7 @@ const DASHBOARD = JSON.parse(readFileSync(join(ROOT, DASHBOARD_FILE), "utf8")) a
 const PASSWORD = "for-this-test";
 const VALUE = "v".repeat(8000);
 const WAIT_MS = 60_000;
-/** A busy machine can raise these at any time. */
+/** Alerts that depend on timing. The tests tolerate them, because a busy machine can trigger them at any time. */
 const ABOUT_TIMING = /^Pika(TableSlow|EventLoopDelayed|CommitsSlow|EngineStalls|WritesSlowed|StandbyFailing)\b/;
 
 const TABLES = {
@@ -70,18 +71,18 @@ function targetsOf(cluster: LocalClusterProcess): Target[] {
   );
 }
 
-/** Rates are taken over 10 s, and an alert that waits does so for 3 s. Thresholds stay. */
+/** Speeds up a rule group: rate windows become 10 s, and `for` durations become 3 s. The thresholds are unchanged. */
 function hasten(group: RuleGroup): RuleGroup {
   const rules = group.rules.map((rule) => ({
     ...rule,
     expr: rule.expr.replaceAll(/\[[25]m\]/g, "[10s]"),
-    // This one is pending until the first scrape.
+    // PikaOperatorAbsent keeps its `for` duration, because it is pending until the first scrape.
     ...(rule.for && rule.alert !== "PikaOperatorAbsent" && { for: "3s" }),
   }));
   return { ...group, rules };
 }
 
-/** Sends batches to the first node, which stays up, until the returned function is called. Errors are part of the story. */
+/** Sends batches of commands to a node until the returned function is called. Ignores errors, since the tests inject faults. */
 function startLoad(port: number, table: Table, batch: (redis: Redis, round: number) => Promise<unknown>[]) {
   const redis = new Redis({ host: "127.0.0.1", port, username: table, password: PASSWORD, enableReadyCheck: false });
   redis.on("error", () => {});
@@ -103,7 +104,7 @@ const readAndWrite = (redis: Redis, round: number) => [
   redis.set(`key:${round % 50}`, "value"),
   redis.get(`key:${round % 100}`),
 ];
-/** A batch is twice what the cache may run in a second. */
+/** Writes a batch of 40 keys, which is twice the `maxOpsPerSecond` of the table `cache`. */
 const fill = (redis: Redis, round: number) =>
   Array.from({ length: 40 }, (_, i) => redis.set(`fill:${round}:${i}`, VALUE));
 
@@ -118,20 +119,20 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
     return stop;
   }
 
-  /** Each as its name and its table or pod. */
+  /** Lists the firing alerts, each as its name followed by its table or pod. */
   async function firing(): Promise<string[]> {
     const alerts = await prometheus.now('ALERTS{alertstate="firing"}');
     return alerts.map(({ labels }) => [labels.alertname, labels.table ?? labels.pod].filter(Boolean).join(" ")).sort();
   }
 
-  /** Waits until exactly these fire, apart from the optional ones and those about timing. */
+  /** Waits until exactly the `expected` alerts fire. Ignores the `optional` ones and those in `ABOUT_TIMING`. */
   async function untilFiring(expected: readonly string[], optional: readonly string[] = []): Promise<void> {
     const counts = (alert: string) => !ABOUT_TIMING.test(alert) && !optional.some((name) => alert.startsWith(name));
     const ask = async () => (await firing()).filter(counts);
     await expect.poll(ask, { timeout: WAIT_MS, interval: 500 }).toEqual(expected.toSorted());
   }
 
-  /** The query of a panel, or the one whose legend ends so. */
+  /** Returns the first query of the panel `title` whose legend ends with `legend`, with its variables substituted. */
   function queryOf(title: string, legend = "", chosen: Labels = {}): string {
     const query = queriesOf(DASHBOARD).find((one) => one.title === title && one.legend.endsWith(legend));
     if (!query) throw new Error(`the dashboard has no query ${title} ${legend}`);
@@ -147,7 +148,7 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
       WAIT_MS,
     );
 
-  /** An operator with one cluster on a Kubernetes without nodes, for the dashboard's last row. */
+  /** Starts an operator with one PikaCluster on a control plane without nodes. Its metrics feed the dashboard's last row. */
   async function startOperator(): Promise<Target> {
     const ground = await OperatorGround.open();
     cleanups.push(() => ground.end().then(() => ground.close()));
@@ -169,7 +170,7 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
       startOperator(),
     ]);
     expect(up, up.stderr).toMatchObject({ code: 0 });
-    // A cluster is ready while its standby waits, and the fill would show as under-replicated slots.
+    // Wait for the standby's initial sync, which would show as under-replicated slots. `cluster.ready` does not wait for it.
     const managers = cluster.connect();
     cleanups.push(() => managers.close());
     await eventually(
@@ -213,7 +214,7 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
   });
 
   test("a move shows", async () => {
-    // One of two nodes does not have the slot's only replica.
+    // The slot has one replica, so at least one of these two nodes does not hold it and can be the target.
     const move = (node: string) => cluster.pika("move", "single/0", "--to", node, "--wait");
     const first = await move("demo-nodes-0");
     if (first.code !== 0) expect(await move("demo-nodes-1")).toMatchObject({ code: 0 });
@@ -234,20 +235,20 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
   });
 
   test("a killed node shows, with the table that has no other replica, and the alerts end when it returns", async () => {
-    // The supervisor would start the node again at once.
+    // Suspend the supervisor of `pika up`, which would otherwise restart the node immediately.
     const supervisor = cluster.record.supervisor.pid;
     process.kill(supervisor, "SIGSTOP");
     try {
       process.kill(cluster.pidOf("node-2") as number, "SIGKILL");
       const ofCluster = ["PikaNodesMissing", "PikaSlotsUnderReplicated", "PikaSlotsWithoutLeader"];
-      // The archiver cannot read the slots either.
+      // PikaBackupFailing may fire too, because the archiver cannot read the leaderless slots.
       await untilFiring([...ofCluster, "PikaFailoverBlocked", "PikaTableErrors single"], ["PikaBackupFailing"]);
       expect(await shown(queryOf("Nodes down"))).toEqual([1]);
       await untilSeen(queryOf("Changes of leader", "failovers"));
     } finally {
       process.kill(supervisor, "SIGCONT");
     }
-    // The node may have had writes that it never replicated.
+    // PikaWritesLost may fire, because the killed node may have had writes that it never replicated.
     await untilFiring([], ["PikaWritesLost"]);
   });
 

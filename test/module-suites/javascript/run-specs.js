@@ -1,5 +1,6 @@
-// Runs the JSON and Bloom specs of a checkout of node-redis with the published client, and writes their outcomes to the file
-// OUTCOMES. Arguments: the checkout, the server's URL and the version of RESP.
+// Runs the JSON and Bloom specs from a checkout of node-redis, using the published client package.
+// Writes their outcomes to the file that the variable OUTCOMES names.
+// Arguments: the checkout, the server URL and the RESP version.
 
 import { globSync, writeFileSync } from "node:fs";
 import { registerHooks } from "node:module";
@@ -20,7 +21,7 @@ registerHooks({
   load: (url, context, next) => next(url, isSpec(url) ? { ...context, format: "module-typescript" } : context),
 });
 globalThis.describe = (_title, define) => define();
-// A plain `it` checks the arguments that the client builds, and says nothing about a server.
+// Skip plain `it` cases. They only check the arguments that the client builds, and use no server.
 globalThis.it = () => {};
 
 async function runCase({ run, options }) {

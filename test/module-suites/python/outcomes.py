@@ -1,10 +1,10 @@
-"""A pytest plugin that writes each test's outcome to the file OUTCOMES, as suites.ts reads it."""
+"""A pytest plugin that writes each test's outcome as JSON to the file that the variable OUTCOMES names. suites.ts reads it."""
 
 import json
 import os
 import re
 
-# redis-py skips these unless the module has version 99.99.99, or the server reports Redis 8.8.
+# Tests to run although redis-py would skip them. It requires module version 99.99.99 or Redis 8.8 for them.
 RUN_ANYWAY = re.compile(r"test_clear|test_toggle|test_json_set_fpha.*")
 
 outcomes = {}
@@ -17,7 +17,7 @@ def pytest_collection_modifyitems(items):
 
 
 def pytest_runtest_logreport(report):
-    # Setup, call and teardown each have a report. The first that did not pass decides.
+    # pytest reports a test's setup, call and teardown separately. The first report that is not a pass becomes the outcome.
     name = report.nodeid.removeprefix("tests/")
     if name not in outcomes or outcomes[name]["result"] == "passed":
         outcomes[name] = {"name": name, "result": report.outcome, "detail": report.longreprtext}

@@ -1,4 +1,4 @@
-"""redis-om saves and fetches models. Its queries need FT.SEARCH."""
+"""Checks that redis-om can save and fetch models. Its queries fail, because they need FT.SEARCH."""
 
 import datetime
 from typing import Optional

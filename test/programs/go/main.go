@@ -1,4 +1,4 @@
-// Runs one of the ordinary programs of go-redis. test/programs/programs.ts has their rules.
+// Runs one of the go-redis test programs. test/programs/programs.ts describes the rules that they follow.
 package main
 
 import (
@@ -74,7 +74,7 @@ func inParallel(count int, work func(worker int) int) int {
 	return sum
 }
 
-// meanwhile repeats the step until the returned function is called.
+// meanwhile repeats step in the background until the returned function is called.
 func meanwhile(step func()) (stop func()) {
 	over := make(chan struct{})
 	var running sync.WaitGroup
@@ -107,7 +107,7 @@ func inPipelines(client *redis.Client, count int, add func(pipe redis.Pipeliner,
 	}
 }
 
-// strictHook ends the program at a timeout or a closed connection, which go-redis would hide by sending the command again.
+// strictHook exits the program on a timeout or a closed connection, which go-redis would otherwise hide by retrying.
 type strictHook struct{}
 
 func (strictHook) DialHook(next redis.DialHook) redis.DialHook {

@@ -38,7 +38,8 @@ func pageCache(client *redis.Client) {
 	cacheBlobs(client, 4, 50, scaled(1_000_000))
 }
 
-// Today's scores are added to a total of 400,000 members, while one client writes to a source and another reads 5,000 other keys.
+// ZUNIONSTORE adds today's scores to a total of 400,000 members.
+// Meanwhile one client writes to today's scores, and another reads 5,000 other keys.
 func scoreRollup(client *redis.Client) {
 	count := scaled(400_000)
 	for _, key := range []string{"total", "today"} {
@@ -72,7 +73,7 @@ func scoreRollup(client *redis.Client) {
 	fmt.Println("yesterday", must(client.ZCard(ctx, "yesterday").Result()))
 }
 
-// 50 clients read JSON documents of 1 to 5 MB. A redis-server without the module stores the same texts as strings.
+// 50 clients read JSON documents of 1 to 5 MB. On a redis-server without the JSON module, the documents are plain strings.
 func jsonDocuments(client *redis.Client) {
 	set := func(key, text string) error { return client.JSONSet(ctx, key, "$", text).Err() }
 	get := func(reader *redis.Client, key string) (string, error) { return reader.JSONGet(ctx, key).Result() }
@@ -96,7 +97,8 @@ func jsonDocuments(client *redis.Client) {
 	}))
 }
 
-// A stream of 300,000 events. A consumer dies with a third of them pending, and four others claim these and read the rest.
+// Processes a stream of 300,000 events. One consumer dies with a third of them pending.
+// Four others read the rest, and one of them then claims the pending events.
 func eventStream(client *redis.Client) {
 	count := scaled(300_000)
 	inPipelines(client, count, func(pipe redis.Pipeliner, i int) {
@@ -140,7 +142,7 @@ func eventStream(client *redis.Client) {
 	fmt.Println("oldest", must(client.XRangeN(ctx, "events", "-", "+", 1).Result())[0].Values)
 }
 
-// A million keys expire in the same millisecond, while a client goes on working. The server must remove them by itself.
+// A million keys expire in the same millisecond while a client keeps working. The server must remove them by active expiry.
 func massExpiry(client *redis.Client) {
 	count := scaled(1_000_000)
 	load := func(first, count int, at time.Time) {
@@ -148,7 +150,7 @@ func massExpiry(client *redis.Client) {
 			pipe.Do(ctx, "SET", fmt.Sprint("offer:", first+i), i, "PXAT", at.UnixMilli())
 		})
 	}
-	// A twentieth of the keys shows how long the load takes, so that the moment can be just after it.
+	// Time a twentieth of the load first, so that the expiry can be set to just after the full load ends.
 	started := time.Now()
 	load(0, count/20, started.Add(time.Hour))
 	moment := time.Now().Add(22 * time.Since(started))

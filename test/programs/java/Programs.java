@@ -5,7 +5,7 @@ import redis.clients.jedis.*;
 import redis.clients.jedis.args.ListDirection;
 import redis.clients.jedis.params.ZRangeParams;
 
-/** The ordinary programs of Jedis, which gives up after 2 s and repeats nothing. test/programs/programs.ts has their rules. */
+/** The Jedis test programs. Jedis times out after 2 s and never retries. test/programs/programs.ts describes their rules. */
 public class Programs {
   static int scaled(int count) {
     return Math.max(1, (int) (count * Double.parseDouble(System.getenv("SCALE"))));
@@ -15,7 +15,7 @@ public class Programs {
     System.out.println(Arrays.toString(parts));
   }
 
-  /** 100,000 hashes with an expiry, in one pipeline that is read at its end. Then another reads them back. */
+  /** Writes 100,000 hashes with a TTL in one pipeline, whose replies are read at its end. A second pipeline reads them back. */
   static void profileLoad(RedisClient redis) {
     int count = scaled(100_000);
     var stored = new ArrayList<Response<Long>>();
@@ -54,7 +54,7 @@ public class Programs {
     print("top", redis.zrangeWithScores("board", new ZRangeParams(0, 9999).rev()).toString().hashCode());
   }
 
-  /** A queue of a million jobs. Four reliable workers take single jobs, and then the backlog is drained in batches. */
+  /** A queue of a million jobs. Four workers take single jobs with BLMOVE, and then the rest is drained in batches. */
   static void longQueue(RedisClient redis) throws Exception {
     for (int start = 0; start < scaled(1_000_000); start += 1000) {
       var jobs = IntStream.range(start, start + 1000).mapToObj(i -> "{\"job\":" + i + ",\"task\":\"send-mail\",\"attempt\":1}");

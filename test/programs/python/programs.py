@@ -1,4 +1,4 @@
-"""The ordinary programs of redis-py. test/programs/programs.ts has their rules."""
+"""The redis-py test programs. test/programs/programs.ts describes the rules that they follow."""
 
 import hashlib
 import json
@@ -36,7 +36,7 @@ def digest(values):
 
 
 def orders(size):
-    """JSON text of about this size."""
+    """Returns a JSON array of orders that is about `size` bytes long."""
     order = lambda i: {"id": i, "customer": f"customer-{i % 9973}", "cents": i % 5000, "tags": ["new", "web"], "note": "n" * 20}
     return json.dumps([order(i) for i in range(size // 110)])
 
@@ -49,7 +49,7 @@ return {#orders, cents}
 
 
 def unread_pipeline(r):
-    """20,000 pairs of GET and SET of 1 kB. redis-py sends all of them before it reads."""
+    """Pipelines 20,000 pairs of GET and SET of 1 kB. redis-py sends all of them before it reads any reply."""
     count = scaled(20_000)
     for version in range(2):
         pipe = r.pipeline(transaction=False)
@@ -60,7 +60,7 @@ def unread_pipeline(r):
 
 
 def transaction_load(r):
-    """30,000 SETs of 1 kB in the default pipeline, which is a MULTI, and as many GETs in another."""
+    """Sends 30,000 SETs of 1 kB in redis-py's default pipeline, which is a MULTI, and then as many GETs in a second one."""
     keys = [f"item:{i}" for i in range(scaled(30_000))]
     pipe = r.pipeline()
     for i, key in enumerate(keys):
@@ -83,7 +83,7 @@ def large_commands(r):
 
 
 def hash_refresh(r):
-    """A hash of 100 MB is built under another name and renamed over the live one, which a reader uses. Then it is copied."""
+    """Builds a 100 MB hash under a temporary name, renames it over the live hash while a client reads that, and copies it."""
     r.hset("catalog", mapping={f"product:{i}": b"old" for i in range(1000)})
     is_over = threading.Event()
 
@@ -107,12 +107,12 @@ def hash_refresh(r):
 
 
 def watched_keys(r):
-    """A transaction that watches 20,000 keys. It runs again if one of them changes."""
+    """Runs a transaction that watches 20,000 keys twice: first with a conflicting write, and then without one."""
     keys = [f"stock:warehouse-1:article:{i}" for i in range(scaled(20_000))]
     r.mset({key: i for i, key in enumerate(keys)})
     for is_disturbed in (True, False):
         with r.pipeline() as pipe:
-            # Redis 7.0 takes quadratic time, and would miss the timeout with one WATCH of them all.
+            # Watch the keys in batches. WATCH takes quadratic time in Redis 7.0, so a single call would exceed the timeout.
             for start in range(0, len(keys), 2000):
                 pipe.watch(*keys[start : start + 2000])
             total = sum(map(int, pipe.mget(keys)))
