@@ -5,7 +5,7 @@
  *
  *   node pod-transfers.ts open '{…}'       creates the accounts
  *   node pod-transfers.ts transfer '{…}'   transfers until shortly after a FLUSHALL, and prints a TransferReport
- *   node pod-transfers.ts endure '{…}'     transfers through failures until /work/stop-RUN exists, and prints the acknowledged ids
+ *   node pod-transfers.ts endure '{…}'     transfers despite failures until /work/stop-RUN exists; prints the acknowledged ids
  *   node pod-transfers.ts receipts '{…}'   prints the ids of all receipts
  *   node pod-transfers.ts audit '{…}'      prints an Audit
  *
