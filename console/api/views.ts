@@ -293,6 +293,8 @@ export interface QuotaView {
   readonly opsPerSecond: number | null;
   /** The total of evicted keys. Each node counts from its last start. */
   readonly evictedKeys: number | null;
+  /** The progress of verifying the table's size. Null if no verification is pending. */
+  readonly verifiedPercent: number | null;
   readonly isFull: boolean;
   readonly isThrottled: boolean;
 }

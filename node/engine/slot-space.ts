@@ -101,6 +101,8 @@ export class SlotSpace {
   sizeBytes: number;
   /** Whether `sizeBytes` is known to be correct. Old releases could store a wrong size (cleanup/size-check.ts). */
   isSizeVerified: boolean;
+  /** How much data a running check of the size has read so far. 0 while no check runs. */
+  checkedBytes = 0;
   /**
    * Estimates how much of `sizeBytes` is deleted data. It is set only if the slot's table has a size quota, or has been a
    * standby.

@@ -94,12 +94,14 @@ export class LimitedTable implements TableLimits, SlotQuota {
 
   /** The quota's state, as reported to the managers. */
   get status(): QuotaReport {
+    const unverifiedBytes = this.size?.unverifiedBytes ?? 0;
     return {
       table: this.view.id,
       isFull: this.size?.isFull ?? false,
       isThrottled: this.throttle?.isThrottling ?? false,
       opsPerSecond: Math.round(this.throttle?.opsPerSecond ?? 0),
       evictedKeys: this.counts.evictedKeys,
+      ...(unverifiedBytes > 0 && { unverifiedBytes }),
     };
   }
 

@@ -87,6 +87,16 @@ export class SizeLimit {
     return this.ledger.isOver && !this.#canEvict;
   }
 
+  /** How much data this node must still read to verify the sizes of the slots that it leads. Eviction ignores those slots. */
+  get unverifiedBytes(): number {
+    let sum = 0;
+    for (const shard of this.#world.shards.leading(this.#owner.view.id)) {
+      const { isSizeVerified, sizeBytes, checkedBytes } = spaceOf(shard);
+      if (!isSizeVerified) sum += Math.max(0, sizeBytes - checkedBytes);
+    }
+    return sum;
+  }
+
   get delaysGrowth(): boolean {
     const { ledger } = this;
     if (ledger.awaitsEviction && this.#canEvict) return true;

@@ -150,6 +150,9 @@ function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
           />
           <dl class="facts">
             <Fact name="Eviction policy">{describePolicy(quota.evictionPolicy)}</Fact>
+            {quota.verifiedPercent !== null && (
+              <Fact name="Size verified">{`${quota.verifiedPercent}%. Only verified data cause evictions.`}</Fact>
+            )}
             <Fact name="Evicted keys">
               {quota.evictedKeys === null ? NOT_REPORTED : formatWhole(quota.evictedKeys)}
             </Fact>

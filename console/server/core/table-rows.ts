@@ -3,6 +3,7 @@
 import { type LiveReply, NO_TRAFFIC, type Traffic } from "../../../node/meta/api/insight-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../node/meta/api/standby-api.ts";
+import { findVerifiedPercent } from "../../../node/meta/reports/quota-report.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import { LAGGING } from "../../../operator/diagnosis/rules/standbys.ts";
 import type { QuotaView, Severity, StandbyView, TableRow } from "../../api/views.ts";
@@ -133,6 +134,7 @@ export function describeQuota({ spec, quota, bytes }: TableReply): QuotaView | n
     usedBytes: bytes,
     opsPerSecond: quota?.opsPerSecond ?? null,
     evictedKeys: quota?.evictedKeys ?? null,
+    verifiedPercent: findVerifiedPercent({ quota, bytes }) ?? null,
     isFull: quota?.isFull ?? false,
     isThrottled: quota?.isThrottled ?? false,
   };

@@ -56,12 +56,18 @@ export async function verifySize(space: SlotSpace, deps: SizeCheckDeps, signal: 
     });
     if (record.generation !== space.generation) return;
     let storedBytes = 0;
-    for (const part of parts) storedBytes += await countPart(part, deps.pace, signal);
+    for (const part of parts) {
+      for await (const sizeBytes of countSlices(part, deps.pace, signal)) {
+        storedBytes += sizeBytes;
+        space.checkedBytes = storedBytes;
+      }
+    }
     if (record.generation !== space.generation || space.isDropped) return;
     space.sizeBytes += storedBytes - record.sizeBytes;
     space.isSizeVerified = true;
     if (space.appliedIndex > 0) deps.dirty.enqueue(space);
   } finally {
+    space.checkedBytes = 0;
     for (const { iterator } of parts) await iterator.close();
   }
 }
@@ -89,13 +95,13 @@ async function openParts(record: SlotRecord, store: Store, parts: Part[]): Promi
   }
 }
 
-async function countPart({ iterator, sizeOf }: Part, pace: Pace, signal: AbortSignal): Promise<number> {
-  let sizeBytes = 0;
+/** Reads the part in slices, and yields the size of each slice. */
+async function* countSlices({ iterator, sizeOf }: Part, pace: Pace, signal: AbortSignal): AsyncGenerator<number> {
   for (;;) {
     signal.throwIfAborted();
     const entries = await iterator.next(SLICE_ENTRIES, SLICE_BYTES);
-    if (entries.length === 0) return sizeBytes;
+    if (entries.length === 0) return;
     if (pace.isOver()) await pace.nextSlice();
-    for (const entry of entries) sizeBytes += sizeOf(entry);
+    yield entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
   }
 }

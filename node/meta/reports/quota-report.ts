@@ -14,6 +14,11 @@ const quotaStateShape = {
   isThrottled: z.boolean(),
   /** The rate of the commands that count against `maxOpsPerSecond`. It is 0 if the table has no such limit. */
   opsPerSecond: z.number().min(0),
+  /**
+   * How much data the leaders must still read to verify the table's size. Eviction counts only slots with a verified size.
+   * Absent if nothing is left to read. Nodes and managers before 0.7.0 do not send it.
+   */
+  unverifiedBytes: countSchema.optional(),
 };
 
 /** One node's report on a table's quota. `evictedKeys` counts the keys that it has evicted as a leader since it started. */
@@ -34,6 +39,17 @@ export const quotaStatusSchema = z.object({
   evictionStartMs: countSchema.optional(),
 });
 export type QuotaStatus = z.infer<typeof quotaStatusSchema>;
+
+/** How far the verification of a table's size has come, from 0 to 99. Undefined if no verification is known to be pending. */
+export function findVerifiedPercent(table: {
+  readonly bytes: number;
+  readonly quota?: QuotaStatus | undefined;
+}): number | undefined {
+  const leftBytes = table.quota?.unverifiedBytes;
+  return leftBytes
+    ? Math.min(99, Math.floor((100 * Math.max(0, table.bytes - leftBytes)) / (table.bytes || 1)))
+    : undefined;
+}
 
 /**
  * A size limit and eviction policy that await a user's confirmation.

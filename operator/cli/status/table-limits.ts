@@ -2,6 +2,7 @@
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import { findVerifiedPercent } from "../../../node/meta/reports/quota-report.ts";
 import { loginOf } from "../../../node/meta/tables/table-users.ts";
 import type { Output } from "../output.ts";
 
@@ -35,9 +36,15 @@ function quotaRow(table: TableReply): string[] {
   ];
 }
 
-function quotaStateOf({ quota, isSettling }: TableReply): string {
+function quotaStateOf({ quota, bytes, isSettling }: TableReply): string {
   if (isSettling) return "?";
-  return [...(quota?.isFull ? ["full"] : []), ...(quota?.isThrottled ? ["throttled"] : [])].join(",") || "ok";
+  const percent = findVerifiedPercent({ quota, bytes });
+  const states = [
+    quota?.isFull && "full",
+    quota?.isThrottled && "throttled",
+    percent !== undefined && `verifying ${percent}%`,
+  ];
+  return states.filter(Boolean).join(",") || "ok";
 }
 
 export function printUsers(tables: readonly TableReply[], output: Output): void {

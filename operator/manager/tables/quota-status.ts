@@ -19,11 +19,13 @@ export function sumQuotas(
     for (const report of heartbeats.of(node)?.load?.quotas ?? []) {
       const sum = sums.get(report.table);
       if (sum === undefined) continue;
+      const unverifiedBytes = (sum.unverifiedBytes ?? 0) + (report.unverifiedBytes ?? 0);
       sums.set(report.table, {
         isFull: sum.isFull || report.isFull,
         isThrottled: sum.isThrottled || report.isThrottled,
         opsPerSecond: sum.opsPerSecond + Math.round(report.opsPerSecond),
         evictedKeys: sum.evictedKeys + report.evictedKeys,
+        ...(unverifiedBytes > 0 && { unverifiedBytes }),
       });
     }
   }

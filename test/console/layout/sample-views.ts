@@ -244,6 +244,7 @@ const table: TableView = {
     usedBytes: 888 * GIB,
     opsPerSecond: 888_000,
     evictedKeys: 888e6,
+    verifiedPercent: 88,
     isFull: true,
     isThrottled: true,
     maxConnections: 888_000,

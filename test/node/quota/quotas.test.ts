@@ -64,8 +64,11 @@ test("no node evicts because of an overstated size: eviction waits until the siz
     nodes.table(index).usedBytes > 1e6 && nodes.table(index).size?.evictor?.coldness;
   await waitFor(() => [0, 1].every(hasVictims), { what: "both leaders to have victims" });
   expect(await client.pipeline("SET a 1", "DBSIZE")).toEqual(["OK", 101]);
+  expect(nodes.table(1).status.unverifiedBytes).toBeGreaterThan(1e6);
+  expect(nodes.table(2).status, "a node that leads nothing").not.toHaveProperty("unverifiedBytes");
   mayCount.resolve();
   await waitFor(() => nodes.usedBytes <= 8000, { what: "the eviction" });
+  expect(nodes.table(1).status).not.toHaveProperty("unverifiedBytes");
   expect(await client.call("DBSIZE")).toBeGreaterThan(40);
 });
 

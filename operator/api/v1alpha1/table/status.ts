@@ -77,6 +77,13 @@ export const tableStatus = z
           .optional()
           .describe("bytes as a percentage of quota.maxBytes. It is as coarse as bytes, and can exceed 100."),
         summary: z.string().max(40).optional().describe("size and quota.maxBytes for people, such as 1.2GiB/20GiB."),
+        verifiedPercent: z
+          .int()
+          .min(0)
+          .optional()
+          .describe(
+            "Progress of verifying the table's size, in steps of 5. Only verified data cause evictions. Absent when done.",
+          ),
         evictionStartTime: dateTime.optional().describe("When the table last started to evict keys."),
       })
       .optional()

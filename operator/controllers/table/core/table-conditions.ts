@@ -5,6 +5,7 @@
 
 import { andMore } from "../../../../node/base/text/list-some.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { findVerifiedPercent } from "../../../../node/meta/reports/quota-report.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { makeCondition } from "../../core/conditions.ts";
 import type { Report } from "../../core/health/notices.ts";
@@ -39,6 +40,9 @@ export function reportUsers({ live, spec }: TableObservation, { users }: TablePl
   return { conditions, notices };
 }
 
+/** The progress of a size verification is rounded down to this step, so that it causes few writes of the status. */
+const VERIFIED_STEP_PERCENT = 5;
+
 /**
  * Computes `status.quota`.
  * @param bytes the table's rounded size from the status, so that `status.quota` changes no more often than that size.
@@ -52,10 +56,12 @@ export function quotaPartOf(
   const maxBytes = known?.spec.quota?.maxBytes;
   if (known === undefined || maxBytes === undefined || bytes === undefined) return {};
   const evictionStartTime = findEvictionStart(known, live.status?.quota?.evictionStartTime, nowMs);
+  const percent = findVerifiedPercent(known);
   return {
     quota: {
       usedPercent: Math.round((100 * bytes) / maxBytes),
       summary: `${sizeText(bytes)}/${sizeText(maxBytes)}`,
+      ...(percent !== undefined && { verifiedPercent: percent - (percent % VERIFIED_STEP_PERCENT) }),
       ...(evictionStartTime !== undefined && { evictionStartTime }),
     },
   };

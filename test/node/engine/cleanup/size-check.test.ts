@@ -79,6 +79,19 @@ test("a corrected slot size survives a restart, and includes writes that were un
   expect((await commands.harness.crash()).space).toMatchObject({ sizeBytes: 20, isSizeVerified: true });
 });
 
+test("a size check shows its progress within the slot, also if it is aborted", async () => {
+  const commands = new EngineCommands(await EngineHarness.open({ engine }), dataCommands);
+  for (let i = 1000; i < 2200; i++) await commands.call("SET", i, "12345");
+  const { engine: own, space } = commands.harness;
+  await own.flusher.flushAll();
+  const seen: number[] = [];
+  const abortAtEnd = () => {
+    if (seen.push(space.checkedBytes) === 4) throw new Error("aborted");
+  };
+  await expect(own.verifySize(space, { throwIfAborted: abortAtEnd } as AbortSignal)).rejects.toThrow("aborted");
+  expect([...seen, space.checkedBytes]).toEqual([0, 5120, 10_240, space.sizeBytes, 0]);
+});
+
 test.each([
   ["HSET", 2],
   ["ZADD", 2],

@@ -193,6 +193,19 @@ test("status shows quota usage and users only for tables that have them", async 
   expect((await print({}, {}, {})).join("\n")).not.toMatch(/QUOTA|USER/);
 });
 
+test.each([
+  [undefined, "ok"],
+  [4000, "verifying 0%"],
+  [2500, "verifying 37%"],
+  [1, "verifying 99%"],
+  [9000, "verifying 0%"],
+])("with %s of 4,000 bytes left to verify, a quota's state is '%s'", async (unverifiedBytes, state) => {
+  const spec = { passwordHashes: [], quota: { maxBytes: 3000, evictionPolicy: "allkeys-lru" } } as never;
+  const quota = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0, unverifiedBytes };
+  const lines = await print({}, {}, { spec, quota, bytes: 4000 });
+  expect(lines.find((cells) => cells.includes("allkeys-lru"))?.[1]).toBe(state);
+});
+
 test("status shows how much of the command thread the busiest tables use, and a dash if no node reports that share", async () => {
   const source = sourceOf({}, {}, {});
   const [base] = await source.tables();

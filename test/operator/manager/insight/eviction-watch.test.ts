@@ -14,6 +14,23 @@ const declare = (maxBytes: number) => ({
   spec: tableSpec({ slots: 16, quota: { ...CACHE, maxBytes } }),
 });
 
+test("a table's reply sums the data that its leaders have yet to verify", async () => {
+  const play = await ScriptedNodes.onMachines(["a", "b"], { quota: CACHE });
+  const sumOf = async (...reported: (number | undefined)[]) => {
+    for (const [index, unverifiedBytes] of reported.entries()) {
+      const report = { table: tableId(1), isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
+      Object.assign(play.node(index + 1).health, { quotas: [{ ...report, unverifiedBytes }] });
+    }
+    await play.pass(500);
+    return tableReplySchema.parse(await play.get("/v1/tables/t")).quota?.unverifiedBytes;
+  };
+  expect([await sumOf(300, 50), await sumOf(undefined, 20), await sumOf(undefined, undefined)]).toEqual([
+    350,
+    20,
+    undefined,
+  ]);
+});
+
 test("continuous key evictions emit one event, which repeats only after an hour without evictions or a lowered quota", async () => {
   const play = await ScriptedNodes.onMachines(["a", "b"], { quota: CACHE });
   const countStarts = async (evictedKeys: number) => {

@@ -300,6 +300,7 @@ test("a table that is throttled or full gets the QuotaReached condition, but sta
     return see(spec, { known: store(see(spec), { bytes: 1_512_345_678, quota }) });
   };
   expect(statusOf(seen({})).quota).toEqual({ usedPercent: 75, summary: "1.4GiB/1.9GiB" });
+  expect(statusOf(seen({ unverifiedBytes: 1e9 })).quota?.verifiedPercent).toBe(30);
   const states = [{}, { isThrottled: true }, { isThrottled: true, isFull: true }].map(seen);
   expect(states.map((each) => conditionOf(each, "QuotaReached")?.reason)).toEqual([
     undefined,
