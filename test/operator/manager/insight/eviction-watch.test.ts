@@ -19,7 +19,7 @@ test("a table's reply sums the data that its leaders have yet to verify", async 
   const sumOf = async (...reported: (number | undefined)[]) => {
     for (const [index, unverifiedBytes] of reported.entries()) {
       const report = { table: tableId(1), isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
-      Object.assign(play.node(index + 1).health, { quotas: [{ ...report, unverifiedBytes }] });
+      Object.assign(play.node(index).health, { quotas: [{ ...report, unverifiedBytes }] });
     }
     await play.pass(500);
     return tableReplySchema.parse(await play.get("/v1/tables/t")).quota?.unverifiedBytes;
