@@ -1,5 +1,6 @@
 /** The applications of `make test-long PART=apps`. Many share a table, so each has key names of its own, and one that flushes has a database. */
 
+import { installS3Server } from "../support/backup/s3-server.ts";
 import type { Language } from "./languages.ts";
 
 export interface Application {
@@ -7,6 +8,8 @@ export interface Application {
   readonly language: Language;
   /** The file or class that its language runs. */
   readonly main: string;
+  /** Installs a third-party program that `main` starts, and returns its path. `main` finds that path in PROGRAM. */
+  readonly installProgram?: () => string;
   /** The number at the end of its URL. */
   readonly database?: number;
   /** Its write in flight is a broadcast, which no node forwards to the leader. */
@@ -28,6 +31,7 @@ export const APPLICATIONS: readonly Application[] = [
   { name: "rate-limiter-flexible", language: "javascript", main: "rate-limiter.js" },
   { name: "redlock", language: "javascript", main: "redlock.js" },
   { name: "socket.io", language: "javascript", main: "socket-io.js", storesNothing: true },
+  { name: "seaweedfs", language: "javascript", main: "seaweedfs.js", installProgram: installS3Server },
   { name: "redis-py", language: "python", main: "redis_py_app.py" },
   { name: "celery", language: "python", main: "celery_app.py", database: 1 },
   { name: "rq", language: "python", main: "rq_app.py" },

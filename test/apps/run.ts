@@ -73,17 +73,24 @@ function installAll(chosen: readonly Application[]): Application[] {
       for (const { name } of applications) fail(name, error);
     }
   }
+  for (const { name, installProgram } of chosen) {
+    try {
+      installProgram?.();
+    } catch (error) {
+      fail(name, error);
+    }
+  }
   return chosen.filter(({ name }) => !failed.has(name));
 }
 
 async function launch(application: Application, ports: readonly number[]): Promise<Run> {
-  const { name, language, main, database, finds } = application;
+  const { name, language, main, database, finds, installProgram } = application;
   const first = (APPLICATIONS.indexOf(application) + Number(options.first)) % ports.length;
   const inTurn = [...ports.slice(first), ...ports.slice(0, first)];
   const balancer = new Balancer(inTurn);
   const login = finds === undefined ? "" : `${APP_LOGIN.user}:${APP_LOGIN.password}@`;
   const url = `redis://${login}127.0.0.1:${await balancer.start()}${database === undefined ? "" : `/${database}`}`;
-  const variables = { REDIS_URL: url, SENTINEL_PORTS: inTurn.join() };
+  const variables = { REDIS_URL: url, SENTINEL_PORTS: inTurn.join(), PROGRAM: installProgram?.() ?? "" };
   return {
     name,
     application,
