@@ -1,17 +1,18 @@
 /**
- * An application as a process. It finds its server in REDIS_URL, and talks to the runner in lines.
+ * Runs an application as a child process. The application finds its server in REDIS_URL.
  * A Sentinel client takes only the login from that URL, and the ports of its Sentinels from SENTINEL_PORTS.
- * 1. It does the first half of its job, prints `half done`, and waits for a line on its input.
+ * The application and the runner exchange lines on standard input and output:
+ * 1. The application does the first half of its job, prints `half done`, and waits for a line on its input.
  * 2. It makes one write whose request contains `in-flight`. The runner kills the leader while that write is unanswered.
  * 3. It prints `write ok` or `write failed: ERROR`, and waits for another line, which says that the leader is dead.
- * 4. It checks that the write took effect once if it succeeded. If it failed, it must have had no effect, and is repeated.
+ * 4. It checks that a successful write took effect once. A failed write must have had no effect, and is repeated.
  * 5. It does the second half, checks the results of both, and exits with 0.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { waitFor } from "../support/wait-for.ts";
 
-/** Only ends what hangs. The applications give up sooner, and say what they waited for. */
+/** The deadline for an application that hangs. Applications have shorter timeouts, whose errors name what they waited for. */
 const HALF_DEADLINE_MS = 120_000;
 const KEPT_OUTPUT_LENGTH = 6000;
 
@@ -24,7 +25,7 @@ export class ApplicationProcess {
 
   constructor(command: readonly string[], folder: string, variables: Readonly<Record<string, string>>) {
     const [program = "", ...args] = command;
-    // In a group of its own, it can be ended together with the workers that it starts.
+    // The application gets its own process group, so that `stop` also kills the workers that it starts.
     this.#child = spawn(program, args, { cwd: folder, env: { ...process.env, ...variables }, detached: true });
     for (const stream of [this.#child.stdout, this.#child.stderr]) stream?.on("data", (chunk) => this.#hear(chunk));
     this.#child.stdin?.on("error", () => undefined);
@@ -36,19 +37,19 @@ export class ApplicationProcess {
     });
   }
 
-  /** The end of what it and its workers wrote. */
+  /** The latest output of the application and its workers. */
   get output(): string {
     return this.#output;
   }
 
-  /** @throws Error if it ends or hangs before the half. */
+  /** @throws Error if the application exits or hangs before it prints `half done`. */
   async awaitFirstHalf(): Promise<void> {
     const isOver = () => this.#isHalfDone || this.#exit !== undefined;
     await waitFor(isOver, { timeoutMs: HALF_DEADLINE_MS, what: "its first half" });
     if (!this.#isHalfDone) throw new Error(`it ended with ${this.#exit} in its first half`);
   }
 
-  /** `ok` or `failed: ERROR`. Undefined until the write of step 2 has returned. */
+  /** The result of the write during the kill: `ok` or `failed: ERROR`. Undefined until that write has returned. */
   get writeOutcome(): string | undefined {
     return this.#writeOutcome;
   }
@@ -57,7 +58,7 @@ export class ApplicationProcess {
     this.#child.stdin?.write("write\n");
   }
 
-  /** @throws Error unless it exits with 0, and only after it was told to go on. */
+  /** Lets the application continue after the kill. @throws Error if it has already exited, hangs, or exits with an error. */
   async runSecondHalf(): Promise<void> {
     if (this.#exit !== undefined) throw new Error(`it ended with ${this.#exit} between the halves`);
     const isOver = () => this.#writeOutcome !== undefined || this.#exit !== undefined;

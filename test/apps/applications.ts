@@ -1,4 +1,7 @@
-/** The applications of `make test-long PART=apps`. Many share a table, so each has key names of its own, and one that flushes has a database. */
+/**
+ * The applications of `make test-long PART=apps`. Many share a table, so each uses its own key names.
+ * An application that flushes its database also needs a database number of its own.
+ */
 
 import { installS3Server } from "../support/backup/s3-server.ts";
 import type { Language } from "./languages.ts";
@@ -6,21 +9,22 @@ import type { Language } from "./languages.ts";
 export interface Application {
   readonly name: string;
   readonly language: Language;
-  /** The file or class that its language runs. */
+  /** The file or class that is passed to the language's launcher. */
   readonly main: string;
   /** Installs a third-party program that `main` starts, and returns its path. `main` finds that path in PROGRAM. */
   readonly installProgram?: () => string;
-  /** The number at the end of its URL. */
+  /** The database number in REDIS_URL. */
   readonly database?: number;
-  /** Its write in flight is a broadcast, which no node forwards to the leader. */
+  /** Whether the write during the kill is a pub/sub broadcast, which no node forwards to the leader. */
   readonly storesNothing?: boolean;
   /**
-   * Absent: it uses the table `default`. Otherwise it logs in to the table `app`, which is Standalone and reports Redis 7.4.
-   * With `sentinel` it finds the master through the nodes, and connects to that directly.
-   * With `zone` it is a cluster client of a cluster of its own, and follows the protocol of zones.ts.
+   * How the application finds its table. By default, it uses the table `default` without a login.
+   * - `standalone`: it logs in to the table `app`, which is Standalone and reports Redis 7.4.
+   * - `sentinel`: it asks the nodes as Sentinels for the master of `app`, and connects to the master directly.
+   * - `zone`: it is a cluster client with a cluster of its own, and follows the protocol of zones.ts.
    */
   readonly finds?: "standalone" | "sentinel" | "zone";
-  /** It logs in to a Sentinel only after a NOAUTH, so its cluster has no table `default`. */
+  /** Whether the client logs in to a Sentinel only after a NOAUTH error. Its cluster then has no open table `default`. */
   readonly needsNoAuth?: boolean;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Stands for a Kubernetes Service: a port on loopback that gives each new connection to the next node that takes it.
+ * Imitates a Kubernetes Service: a port on loopback that passes each new connection to the next node that accepts it.
  * It holds back the first request that contains `in-flight`, so that the runner chooses when a node receives that write.
  */
 
@@ -10,13 +10,13 @@ import { Transform } from "node:stream";
 const MARK = "in-flight";
 
 interface HeldWrite {
-  /** The port of the node that it goes to. */
+  /** The port of the node that will receive the write. */
   readonly port: number;
   readonly release: () => void;
 }
 
 export class Balancer {
-  /** How many connections each of the ports has taken. */
+  /** The number of connections that each node has accepted, by the node's port. */
   readonly counts = new Map<number, number>();
   readonly #ports: readonly number[];
   readonly #sockets = new Set<Socket>();
@@ -29,13 +29,13 @@ export class Balancer {
     this.#ports = ports;
   }
 
-  /** Resolves to its own port. */
+  /** Starts listening, and resolves to the balancer's port. */
   async start(): Promise<number> {
     await once(this.#server.listen(0, "127.0.0.1"), "listening");
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** The marked write, once the application has sent it. */
+  /** The request that contains `in-flight`. Undefined until the application has sent it. */
   get heldWrite(): HeldWrite | undefined {
     return this.#held;
   }
@@ -45,7 +45,7 @@ export class Balancer {
     return this.#portOf.values().some((used) => used === port);
   }
 
-  /** Breaks all connections, and goes on taking new ones. */
+  /** Breaks all open connections. New ones are still accepted. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
@@ -88,7 +88,7 @@ export class Balancer {
 
   #track(socket: Socket): Socket {
     this.#sockets.add(socket);
-    // An error closes the socket, and that closes the other side.
+    // Errors need no handling: the socket closes, and its `close` listener then closes the paired socket.
     socket.on("error", () => undefined);
     return socket.once("close", () => {
       this.#sockets.delete(socket);

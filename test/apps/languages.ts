@@ -6,16 +6,16 @@ import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync 
 import { basename, join } from "node:path";
 import { cacheFolder } from "../support/conda.ts";
 
-/** How a folder is installed. */
+/** The prerequisites and the commands that build a folder of programs. */
 export interface Recipe {
-  /** What a person must have installed, and a shell command that fails without it. */
+  /** The tools that the machine must already have, and a shell command that fails without them. */
   readonly needs: readonly [what: string, probe: string];
-  /** Shell commands. Each runs again when one of the files that it matches has changed. */
+  /** The shell commands of the build. A command runs again when a file that matches its pattern has changed. */
   readonly steps: readonly (readonly [files: RegExp, command: string])[];
 }
 
 interface Toolchain extends Recipe {
-  /** What goes before an application's `main`. */
+  /** The command line that precedes an application's `main`. */
   readonly launcher: readonly string[];
 }
 
@@ -51,7 +51,7 @@ export const TOOLCHAINS = {
       [/pom\.xml/, "rm -rf lib && mvn -B -q dependency:copy-dependencies -DoutputDirectory=lib"],
       [/./, "javac -J-XX:TieredStopAtLevel=1 -proc:none -cp 'lib/*' -d classes *.java"],
     ],
-    // These programs end before the optimizing compiler would pay for itself.
+    // These programs are too short to gain from the JVM's optimizing compiler.
     launcher: ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "classes:lib/*"],
   },
 } satisfies Record<string, Toolchain>;

@@ -1,11 +1,15 @@
 /**
- * `make test-long PART=apps`: real clients and frameworks do their ordinary jobs against three nodes. Half way through, the table's leader is
- * killed while each of them has a write in flight.
- * `node test/apps/run.ts celery rq` runs only these. `--redis` takes a redis-server instead, `--install` only installs, and
- * `--verbose` also prints the output of those that pass. An application's connections go to the nodes in turn. Each application
- * begins at another node, and `--first 1` and `--first 2` shift that node. `--consistent` makes the table consistent.
- * The applications of the Standalone table run in clusters of their own, because that table has a leader of its own to kill.
- * So does each client that reads in its zone (zones.ts).
+ * `make test-long PART=apps`: real clients and frameworks do their ordinary jobs against three nodes.
+ * Halfway through, the table's leader is killed while each application has a write in flight.
+ * The applications of the Standalone table run in separate clusters, because that table has its own leader to kill.
+ * Each client that reads in its zone also gets a separate cluster (zones.ts).
+ *
+ * `node test/apps/run.ts celery rq` runs only the named applications. The flags are:
+ *   --redis        runs against a redis-server instead
+ *   --consistent   makes the table consistent
+ *   --install      only installs the applications
+ *   --verbose      also prints the output of the applications that pass
+ *   --first 1|2    shifts the node that gets an application's first connection; later ones go to the nodes in turn
  */
 
 import { parseArgs } from "node:util";
@@ -64,7 +68,7 @@ function choose(): readonly Application[] {
   return chosen.filter((application) => !unfit.includes(application));
 }
 
-/** Gives those that can run. The others have failed. */
+/** Installs the applications, and returns those that can run. The others are recorded as failed. */
 function installAll(chosen: readonly Application[]): Application[] {
   for (const [language, applications] of Map.groupBy(chosen, ({ language }) => language)) {
     try {
@@ -118,7 +122,7 @@ async function finish({ name, application, balancer, child }: Run, ports: readon
   passedCount++;
 }
 
-/** An application fails unless its write is unanswered at the moment of the kill. */
+/** Kills the leader while every application has an unanswered write. An application whose write returns earlier fails. */
 async function strikeDuringWrites(going: readonly Run[], servers: Servers): Promise<void> {
   const send = async ({ name, child, balancer }: Run) => {
     child.beginWrite();
@@ -129,7 +133,7 @@ async function strikeDuringWrites(going: readonly Run[], servers: Servers): Prom
   );
   await Promise.all(balanced.map(send));
   const balancers = balanced.map(({ balancer }) => balancer);
-  // Nothing can hold back the write of a Sentinel client, so that begins when the leader has stopped.
+  // A Sentinel client bypasses the balancer that holds writes back, so its write begins only once the leader is paused.
   await servers.stall(() => {
     for (const balancer of balancers) balancer.heldWrite?.release();
     for (const { child } of direct) child.beginWrite();
@@ -143,7 +147,7 @@ async function strikeDuringWrites(going: readonly Run[], servers: Servers): Prom
 
 async function runAll(applications: readonly Application[], servers: Servers): Promise<void> {
   const ports = await servers.start();
-  // They start one after another, so that no library's timeout expires only because the machine is busy.
+  // The applications start one after another, so that a busy machine does not trigger a library's timeout.
   for (const application of applications) {
     const run = await launch(application, ports);
     runs.push(run);

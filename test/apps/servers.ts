@@ -1,4 +1,4 @@
-/** What the applications run against: a cluster of three nodes, or a redis-server, which shows that the applications are right. */
+/** The servers for the applications: a cluster of three nodes, or a redis-server, which checks the applications themselves. */
 
 import { execFileSync } from "node:child_process";
 import { REDIS, ServerProcess } from "../bench/harness/server-process.ts";
@@ -11,11 +11,11 @@ import type { Balancer } from "./balancer.ts";
 export interface Servers {
   /** Resolves to the client ports, the leader's first. */
   start(): Promise<readonly number[]>;
-  /** Stalls the leader and then calls `release`, which passes writes on that the leader cannot answer. */
+  /** Pauses the leader, and then calls `release` to send the held writes, which the paused leader cannot answer. */
   stall(release: () => void): Promise<void>;
   /** Kills the leader. */
   strike(balancers: readonly Balancer[]): Promise<void>;
-  /** @throws Error if the servers did not come through it as they should. */
+  /** @throws Error if the killed node is still the leader, or if another node has logged an error. */
   verify(): Promise<void>;
   remove(): Promise<void>;
 }
@@ -27,9 +27,9 @@ export const APP_LOGIN = { user: "app", password: "the-applications-know-it" };
 
 export interface Setup {
   readonly isConsistent: boolean;
-  /** The applications use the table `app`, and it is that table's leader which is killed. */
+  /** Whether the applications use the Standalone table `app`. The test then kills that table's leader. */
   readonly isStandalone: boolean;
-  /** There is an open table `default`, where a client ends up that does not log in. */
+  /** Whether the cluster has a table `default` without a password, which serves clients that do not log in. */
   readonly hasDefault: boolean;
 }
 
@@ -89,7 +89,7 @@ export class ThreeNodes implements Servers {
     const { code, stderr } = await this.#cluster.up(this.#cluster.write("apps.yaml", manifestOf(this.#setup)));
     if (code !== 0) throw new Error(`pika up failed: ${stderr}`);
     await this.#cluster.ready();
-    // Without its supervisor the killed node stays down, so only a failover lets the applications go on.
+    // Kill the supervisor, so that the killed leader stays down and only a failover lets the applications continue.
     process.kill(this.#cluster.record.supervisor.pid, "SIGKILL");
     this.#leader = await this.#askLeader(0);
     return [...this.#ports.slice(this.#leader), ...this.#ports.slice(0, this.#leader)];
@@ -102,7 +102,7 @@ export class ThreeNodes implements Servers {
     const readState = () => execFileSync("ps", ["-o", "state=", "-p", `${pid}`], { encoding: "utf8" });
     await waitFor(() => readState().startsWith("T"), { what: "the leader to stop" });
     release();
-    // A node that answers a later connection has read these writes, and has forwarded them.
+    // Once a node answers on a new connection, it has also read the released writes and forwarded them to the leader.
     for (const port of this.#ports.filter((_, node) => node !== this.#leader)) {
       const client = await RespClient.connect(port);
       await client.ask("RESET").finally(() => client.close());
@@ -132,7 +132,7 @@ export class ThreeNodes implements Servers {
   }
 
   remove(): Promise<void> {
-    // A stopped process would outlive `pika down`.
+    // A leader that is paused by SIGSTOP would not exit with the cluster.
     if (this.#isStalled) process.kill(this.#leaderPid, "SIGKILL");
     return this.#cluster.remove();
   }
@@ -153,7 +153,7 @@ export class ThreeNodes implements Servers {
   }
 }
 
-/** It has no follower, so all its connections are broken instead. */
+/** A single redis-server. It cannot fail over, so the test breaks all its connections instead of killing it. */
 export class OneRedis implements Servers {
   readonly #setup: Setup;
   #server: ServerProcess | undefined;
@@ -173,7 +173,7 @@ export class OneRedis implements Servers {
     return [this.#server.port];
   }
 
-  /** The held writes are lost with their connections. */
+  /** Does not release the held writes, so they are lost when `strike` breaks their connections. */
   async stall(): Promise<void> {}
 
   async strike(balancers: readonly Balancer[]): Promise<void> {

@@ -16,10 +16,10 @@ import { waitFor } from "../support/wait-for.ts";
 import type { Application } from "./applications.ts";
 import { folderOf, launcherOf } from "./languages.ts";
 
-/** `pika up` gives them to the nodes in this order. */
+/** `pika up` assigns these zones to the nodes in this order. */
 const ZONES = ["zone-a", "zone-b", "zone-c"];
 const KEY_COUNT = 200;
-/** Only ends what hangs. */
+/** The deadline of each wait, which only a hanging run should reach. */
 const DEADLINE_MS = 60_000;
 
 const manifestOf = (isConsistent: boolean) => `apiVersion: pika.io/v1alpha1
@@ -36,7 +36,7 @@ spec: { clusterRef: { name: zones }, slots: 16, replicas: 3, leaders: Together${
 
 export class ZoneRun {
   readonly #cluster: LocalClusterProcess;
-  /** The connections to the nodes that run, by number. */
+  /** A connection to each running node, by node number. */
   readonly #nodes = new Map<number, RespClient>();
   #reader: ChildProcessByStdio<Writable, Readable, null> | undefined;
   readonly #rounds: string[] = [];
@@ -50,7 +50,7 @@ export class ZoneRun {
     return new ZoneRun(await LocalClusterProcess.create("zones", ZONES.length));
   }
 
-  /** Resolves to one line for each stage. @throws Error if reads leave their zone. */
+  /** Resolves to a summary line each for the start, the hand-over and the failover. @throws Error if reads leave their zone. */
   async run(application: Application, isConsistent: boolean): Promise<string[]> {
     const cluster = this.#cluster;
     await this.#start(isConsistent);
@@ -61,7 +61,7 @@ export class ZoneRun {
     if (code !== 0) throw new Error(`pika failover failed: ${stderr}`);
     await this.#awaitLeaderOtherThan(first);
     lines.push(`after a hand-over: ${await this.#checkZones()}`);
-    // Without its supervisor the killed node stays down.
+    // Kill the supervisor first, so that it does not restart the killed leader.
     process.kill(cluster.record.supervisor.pid, "SIGKILL");
     const killed = await this.#findLeader();
     this.#nodes.get(killed)?.close();
@@ -146,7 +146,7 @@ export class ZoneRun {
     return counts;
   }
 
-  /** −1 while the slots have several leaders. */
+  /** Returns the number of the node that leads all slots, or −1 while the slots have several leaders. */
   async #findLeader(): Promise<number> {
     const [client] = this.#nodes.values();
     const ranges = (await client?.ask("PKCLUSTER", "SLOTS")) as [number, number, [string, number]][];

@@ -62,7 +62,7 @@ function createEnvironment(pinned: CondaPackage): void {
       stdio: ["ignore", "inherit", "inherit"],
     });
     if (status !== 0) throw new Error(`micromamba could not install ${spec} (${status ?? error})`);
-    // A link whose environment was deleted.
+    // Remove a dangling link, which remains if its environment was deleted.
     if (!existsSync(environmentOf(pinned))) rmSync(environmentOf(pinned), { force: true });
     symlinkSync(join(basename(folder), "env"), environmentOf(pinned));
   } catch (error) {

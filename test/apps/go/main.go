@@ -59,7 +59,7 @@ func trade(client, other *redis.Client, half int) {
 	Expect(<-popped, []any{"go:mail", half})
 }
 
-// What is published while the subscriber connects again does not reach it, so this publishes until it is heard.
+// announce publishes until the subscriber receives the text, because a subscriber misses messages while it reconnects.
 func announce(client *redis.Client, messages <-chan *redis.Message, text string) {
 	for range 300 {
 		Must(client.Publish(ctx, "go:news", text).Result())

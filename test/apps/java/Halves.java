@@ -4,7 +4,7 @@ import java.net.URI;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 
-/** What the applications of this folder share: the runner's protocol, and waiting with a deadline. */
+/** Code that the Java applications share: the runner's protocol, and waiting with a deadline. */
 final class Halves {
   static final String URL = System.getenv("REDIS_URL");
 
@@ -13,7 +13,7 @@ final class Halves {
     return URI.create(URL).getUserInfo().split(":");
   }
 
-  /** The libraries' threads would keep the process alive after a failed check. */
+  /** Makes an uncaught exception end the process, which the libraries' threads would otherwise keep alive. */
   static void exitOnFailure() {
     Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> {
       error.printStackTrace();
@@ -22,7 +22,7 @@ final class Halves {
   }
 
   /**
-   * Says that the first half is done, makes a write while the leader is killed, and checks its effect.
+   * Reports that the first half is done, makes a write while the leader is killed, and checks its effect.
    *
    * @param write sends a request that contains `in-flight`.
    * @param count how often the write has taken effect.

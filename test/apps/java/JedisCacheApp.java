@@ -2,7 +2,7 @@ import java.net.URI;
 import redis.clients.jedis.*;
 import redis.clients.jedis.csc.CacheConfig;
 
-/** Jedis's client-side cache, which it refuses below Redis 7.4. A repeated read stays local until another client writes. */
+/** Jedis's client-side cache, which requires Redis 7.4. A repeated read stays local until another client writes. */
 public class JedisCacheApp {
   static RedisClient.Builder builder() {
     var config = DefaultJedisClientConfig.builder().resp3().user(Halves.login()[0]).password(Halves.login()[1])

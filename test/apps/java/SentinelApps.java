@@ -11,7 +11,7 @@ import org.redisson.client.codec.StringCodec;
 import org.redisson.config.Config;
 import redis.clients.jedis.*;
 
-/** Three libraries find the master through Sentinel. Each counts before and after the kill. */
+/** Three libraries find the master through Sentinel. Each increments a counter before and after the kill. */
 public class SentinelApps {
   static final String NAME = Halves.login()[0];
   static final String PASSWORD = Halves.login()[1];
@@ -24,7 +24,7 @@ public class SentinelApps {
     System.exit(0);
   }
 
-  /** It leaves a dead master only on `+switch-master`. */
+  /** Jedis leaves a dead master only when a Sentinel publishes `+switch-master`. */
   public static class OnJedis {
     public static void main(String[] args) throws Exception {
       Halves.exitOnFailure();
@@ -37,7 +37,7 @@ public class SentinelApps {
     }
   }
 
-  /** In its master/replica mode, which hears of a failover by `PSUBSCRIBE *`. */
+  /** Lettuce in its master/replica mode, which learns of a failover through `PSUBSCRIBE *`. */
   public static class OnLettuce {
     public static void main(String[] args) throws Exception {
       Halves.exitOnFailure();
@@ -51,7 +51,7 @@ public class SentinelApps {
     }
   }
 
-  /** It asks the Sentinels every second, reads from replicas, and waits for them with each lock. */
+  /** Redisson polls the Sentinels every second, reads from replicas, and waits for the replicas whenever it takes a lock. */
   public static class OnRedisson {
     public static void main(String[] args) throws Exception {
       Halves.exitOnFailure();

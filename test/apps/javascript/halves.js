@@ -1,4 +1,4 @@
-/** What the applications of this folder share: the runner's protocol, and waiting with a deadline. */
+/** Code that the JavaScript applications share: the runner's protocol, and waiting with a deadline. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 export const url = process.env.REDIS_URL;
 
 /**
- * Says that the first half is done, makes a write while the leader is killed, and checks its effect.
+ * Reports that the first half is done, makes a write while the leader is killed, and checks its effect.
  * @param write sends a request that contains `in-flight`.
  * @param count how often the write has taken effect. Absent if the write stores nothing.
  */

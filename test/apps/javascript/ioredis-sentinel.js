@@ -1,4 +1,4 @@
-/** ioredis finds the master through Sentinel. It is given one Sentinel, and learns of the others from that. */
+/** ioredis finds the master through Sentinel. It is given one Sentinel, and discovers the others through it. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-/** The shop of ioredis.js on node-redis, with RESP3 and a cache on the client's side. */
+/** The shop of ioredis.js on node-redis, with RESP3 and client-side caching. */
 
 import assert from "node:assert/strict";
 import { createClient, defineScript, WatchError } from "redis";
@@ -42,7 +42,7 @@ async function trade(half) {
   assert.deepEqual({ ...popped }, { key: "nr:mail", element: `${half}` });
 }
 
-/** The old price is in the client's cache, which only an invalidation empties. */
+/** Checks invalidation: the client has cached the old price, and sees the new one only if the server invalidates it. */
 async function changePrice(old, price) {
   const hitCount = () => caching.clientSideCache.stats().hitCount;
   const before = hitCount();

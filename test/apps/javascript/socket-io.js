@@ -1,4 +1,4 @@
-/** Socket.IO's Redis adapter: three servers with a browser each broadcast to all, to a room, and ask each other. */
+/** Socket.IO's Redis adapter: three servers with one client each broadcast to everyone and to a room, and query each other. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -26,7 +26,7 @@ async function startServer(room) {
 const sites = [await startServer("red"), await startServer("blue"), await startServer("red")];
 
 async function chat(half) {
-  // What is published before a server has subscribed, or subscribed again, does not reach it.
+  // A server misses the messages that are published before it has subscribed or resubscribed.
   for (const { server } of sites) {
     await until("all servers", async () => (await server.fetchSockets().catch(() => [])).length === 3);
   }

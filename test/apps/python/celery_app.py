@@ -29,7 +29,7 @@ def flaky(task):
 
 
 def ping():
-    # Celery repeats what it sends for a task over a new connection, but not a broadcast.
+    # After a broken connection, Celery resends tasks, but not broadcasts such as this ping.
     try:
         return app.control.ping(limit=1)
     except redis.ConnectionError:

@@ -1,4 +1,4 @@
-"""What the applications of this folder share: the runner's protocol, and waiting with a deadline."""
+"""Code that the Python applications share: the runner's protocol, and waiting with a deadline."""
 
 import os
 import sys
@@ -10,9 +10,9 @@ URL = os.environ["REDIS_URL"]
 
 
 def write_through_kill(write, count):
-    """Says that the first half is done, makes a write while the leader is killed, and checks its effect.
+    """Reports that the first half is done, makes a write while the leader is killed, and checks its effect.
 
-    `write` sends a request that contains `in-flight`. `count` says how often that has taken effect.
+    `write` sends a request that contains `in-flight`. `count` returns how often that write has taken effect.
     """
     print("half done", flush=True)
     sys.stdin.readline()

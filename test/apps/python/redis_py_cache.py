@@ -1,4 +1,4 @@
-"""redis-py's client-side cache, which it refuses below Redis 7.4. A repeated read stays local until another client writes."""
+"""redis-py's client-side cache, which requires Redis 7.4. A repeated read stays local until another client writes."""
 
 from redis import Redis
 from redis.cache import CacheConfig
@@ -10,7 +10,7 @@ other = Redis.from_url(URL, decode_responses=True)
 
 
 def is_served_locally(key):
-    """The server counts the calls at this connection's node, and no other application sends GETRANGE."""
+    """Whether a repeated read leaves the node's count of GETRANGE calls unchanged. No other application sends GETRANGE."""
     calls = lambda: cached.info("commandstats").get("cmdstat_getrange", {}).get("calls", 0)
     cached.getrange(key, 0, -1)
     before = calls()

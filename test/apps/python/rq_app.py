@@ -34,7 +34,7 @@ def run_jobs(half):
     jobs = [(urgent if n % 2 else queue).enqueue("rq_app.square", n, result_ttl=3600) for n in range(6)]
     jobs.append(queue.enqueue("rq_app.square", 6, depends_on=jobs[-2:]))
     jobs.append(queue.enqueue_in(timedelta(0), "rq_app.square", 7))
-    # A scheduler that runs all the time ends at any error, so it would not survive a kill during one of its commands.
+    # Run the scheduler only in bursts. It exits on any error, so a permanent one could die when the leader is killed.
     expect(start_worker("--burst", "--with-scheduler", "default").wait(), 0)
     expect([result_of(job) for job in jobs], [n * n for n in range(8)])
     expect(result_of(queue.enqueue("rq_app.flaky", retry=Retry(max=1))), "second attempt")
@@ -49,7 +49,7 @@ if __name__ == "__main__":
     urgent, queue = Queue("urgent", connection=redis), Queue(connection=redis)
     workers = [start_worker("urgent", "default")]
     first = run_jobs(1)
-    # A worker of one queue waits in BLMOVE instead of BLPOP. Of several, some are likely to be at a node that forwards.
+    # A worker with a single queue waits in BLMOVE instead of BLPOP. Start several, so that some probably use a forwarding node.
     singles = [Queue(f"single-{n}", connection=redis) for n in range(3)]
     for single in singles:
         workers.append(start_worker(single.name))

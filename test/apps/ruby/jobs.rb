@@ -4,7 +4,7 @@ require "sidekiq"
 
 Redis.silence_deprecations = true if defined?(Redis)
 
-# Sidekiq looks for scheduled jobs every five seconds by default, and first after ten or more.
+# By default, Sidekiq polls for scheduled jobs every five seconds, and waits at least ten before its first poll.
 (Sidekiq.respond_to?(:options) ? Sidekiq.options : Sidekiq.default_configuration)[:poll_interval_average] = 0.5
 
 class Square

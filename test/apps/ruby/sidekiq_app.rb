@@ -1,4 +1,4 @@
-# Sidekiq with a worker process: two queues, a bulk, a scheduled job, the set of retries, and the API of its dashboard.
+# Sidekiq with a worker process: two queues, a bulk push, a scheduled job, the retry set, and the API of its dashboard.
 
 require_relative "jobs"
 require "sidekiq/api"

@@ -1,4 +1,4 @@
-/** Manifests of a local cluster named `demo` with backups, as text. */
+/** Builds the YAML manifests of a local cluster named `demo`, for tests of backups. */
 
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { readManifest } from "../../../operator/api/v1alpha1/manifest.ts";
@@ -16,7 +16,7 @@ export const namedBackupText = (name: string, fields = "") =>
 export const secretText = (name: string, stringData: Readonly<Record<string, string>>) =>
   `---\n${JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { name }, stringData })}\n`;
 
-/** @throws OperatingError with all problems. */
+/** Returns the plan that `pika up` makes from these manifests. @throws OperatingError that lists all their problems. */
 export function planOf(...texts: readonly string[]): LocalPlan {
   return planManifest(readManifest([{ name: "f", text: texts.join("") }]), {
     portBase: 9200,

@@ -1,16 +1,16 @@
-/** Makes a store in memory behave like a locked bucket of GCS or R2: no overwrite and no delete until an object has an age. */
+/** Makes an in-memory store act like a locked bucket of GCS or R2, which refuses to overwrite or delete a recent object. */
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { MemoryObjectStore } from "./memory-object-store.ts";
 
 export interface BucketLock {
-  /** Tests may change it. */
+  /** How long an object stays locked after its upload. Tests may change it at any time. */
   ageMs: number;
-  /** Each as "put KEY" or "delete KEY". */
+  /** The refused operations, each as "put KEY" or "delete KEY". */
   readonly refused: string[];
 }
 
-/** Uses the store's `before`. Objects that are there already count as stored now. */
+/** Locks the store by replacing its `before` hook. Existing objects count as uploaded at the time of this call. */
 export function lockBucket(store: MemoryObjectStore, ageMs: number, nowMs: () => number): BucketLock {
   const lock: BucketLock = { ageMs, refused: [] };
   const storedMs = new Map(store.objects.keys().map((key) => [key, nowMs()]));

@@ -1,4 +1,4 @@
-/** An HTTP proxy on loopback in front of the tests' S3 server, which injects the faults and the rules of a store. */
+/** An HTTP proxy on loopback in front of the tests' S3 server, which injects faults and imitates the rules of other stores. */
 
 import { once } from "node:events";
 import { createServer, type IncomingMessage, request, type ServerResponse } from "node:http";
@@ -7,6 +7,7 @@ import type { AddressInfo } from "node:net";
 import { SystemClock } from "../../../node/base/clock.ts";
 
 /**
+ * The faults that the proxy can inject:
  * - down: every connection is reset.
  * - unavailable: 503 SlowDown.
  * - slow: each request waits before it is passed on.
@@ -23,13 +24,13 @@ export interface S3Refusal {
   readonly message: string;
 }
 
-/** Sees each request that no fault has ended. It must not read the body. Undefined passes the request on. */
+/** Returns an error reply for a request, or undefined to forward it. Runs after any fault, and must not read the body. */
 export type S3Rule = (request: IncomingMessage) => S3Refusal | undefined;
 
 export interface S3Proxy {
   readonly endpoint: string;
   readonly requestCount: () => number;
-  /** @param options.count after so many requests the fault ends by itself. */
+  /** @param options.count the number of requests after which the fault ends. */
   setFault(fault: S3Fault, options?: { readonly count?: number; readonly delayMs?: number }): void;
   /** Replaces the rule; undefined removes it. */
   setRule(rule: S3Rule | undefined): void;
@@ -41,7 +42,7 @@ const NEEDS_MD5 = "<Error><Code>InvalidRequest</Code><Message>Object Lock needs 
 const DEFAULT_DELAY_MS = 500;
 const clock = new SystemClock();
 
-/** The Host header stays, since it is signed. */
+/** Forwards a request to the S3 server. The Host header is kept, because the request's signature covers it. */
 function forward(from: IncomingMessage, to: ServerResponse, { port, breaks }: { port: number; breaks: boolean }): void {
   if (from.destroyed) return;
   const { method, url: path, headers } = from;

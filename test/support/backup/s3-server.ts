@@ -17,12 +17,12 @@ import { canRun } from "../not-run.ts";
 import { waitFor } from "../wait-for.ts";
 
 const SEAWEEDFS = { name: "seaweedfs", version: "4.18" };
-/** The server takes the bucket from a Host header below this name. */
+/** The domain for virtual-hosted requests: the server reads the bucket's name from a Host of the form BUCKET.S3_DOMAIN. */
 export const S3_DOMAIN = "s3.store.test";
 const BUCKET = "archive";
 const REGION = "us-east-1";
 const KEYS = { accessKeyId: "pika-test-key", secretAccessKey: "pika-test-secret" };
-/** Tests do not get these, because the server creates a missing bucket for an administrator's put. */
+/** Tests do not get the administrator's keys, because a PUT with these keys would create a missing bucket. */
 const ADMIN_KEYS = { accessKeyId: "pika-test-admin", secretAccessKey: "pika-test-admin-secret" };
 const PARTS = ["master", "volume", "filer", "s3"];
 const START_LIMIT_MS = 50_000;
@@ -31,13 +31,13 @@ const MAX_LOG_LENGTH = 4000;
 export interface S3Server {
   readonly port: number;
   readonly endpoint: string;
-  /** The credentials. The other variables keep the SDK away from this machine's configuration and from metadata services. */
+  /** The credentials, and variables that keep the SDK away from this machine's configuration and from metadata services. */
   readonly env: Readonly<Record<string, string>>;
   location(prefix?: string): StoreLocation;
   stop(): Promise<void>;
 }
 
-/** Whether this machine has the server or can install it. Throws under CI=true where it cannot. */
+/** Whether this machine has the server or can install it. Under CI=true, it throws instead of returning false. */
 export function hasS3Server(): boolean {
   const isThere = existsSync(condaProgramPath(SEAWEEDFS, "weed")) || hasMicromamba();
   return canRun("tests on a real S3 server", isThere ? "" : MICROMAMBA_ADVICE);
@@ -55,7 +55,7 @@ function identity(name: string, keys: typeof KEYS, actions: readonly string[]): 
 async function serverFlags(directory: string, port: number): Promise<Record<string, string | number | boolean>> {
   const identities = [identity("admin", ADMIN_KEYS, ["Admin"]), identity("pika", KEYS, ["Read", "Write", "List"])];
   await writeFile(join(directory, "s3.json"), JSON.stringify({ identities }));
-  // By default a bucket gets seven volumes at once.
+  // Make SeaweedFS create one volume at a time for a bucket, instead of seven.
   await writeFile(join(directory, "master.toml"), "[master.volume_growth]\ncopy_1 = 1\ncopy_other = 1\n");
   const flags: Record<string, string | number | boolean> = {
     dir: directory,
@@ -83,8 +83,8 @@ async function serverFlags(directory: string, port: number): Promise<Record<stri
 }
 
 /**
- * The first put creates a volume. From then on the server holds all puts until 15 s after its start, and no flag
- * shortens that. The second put waits it out, so that no test mistakes it for a slow store.
+ * Creates the bucket, and waits until PUTs are fast. The first PUT creates a volume, and SeaweedFS then blocks all PUTs until
+ * 15 s after its start. No flag shortens that delay, so a second PUT waits for it here instead of in a test.
  */
 async function prepareBucket(endpoint: string, hasExited: () => boolean): Promise<void> {
   const client = new S3Client({
@@ -133,7 +133,7 @@ export async function startS3Server(): Promise<S3Server> {
     process.off("exit", kill);
     if (!hasExited()) await Promise.all([once(child, "exit"), kill()]);
     await rm(directory, { recursive: true, force: true });
-    // No flag moves these sockets.
+    // SeaweedFS always creates these sockets in /tmp, so remove them separately.
     for (const part of PARTS)
       await rm(`/tmp/seaweedfs-${part}-grpc-${flags[`${part}.port.grpc`]}.sock`, { force: true });
   };

@@ -1,6 +1,6 @@
 /**
- * Rules for the S3 proxy that imitate where other stores differ from SeaweedFS, going by their documentation and by
- * error replies that their users have published. They were not compared with the stores themselves.
+ * Rules for the S3 proxy that imitate how other stores differ from SeaweedFS. The rules follow each store's documentation
+ * and error replies that its users have published, and were not compared with the real stores.
  */
 
 import type { IncomingMessage } from "node:http";
@@ -40,7 +40,7 @@ function hasSdkChecksum({ headers }: IncomingMessage): boolean {
   return isChunked || Object.keys(headers).some((name) => /^x-amz-(checksum-|sdk-checksum-|trailer)/.test(name));
 }
 
-/** S3 answers 204 to the delete of a missing object, and GCS 404. */
+/** Imitates GCS, which answers the DELETE of a missing object with 404. S3 answers it with 204. */
 function refuseDeleteOfMissing(): S3Rule {
   const paths = new Set<string>();
   return ({ method, url = "" }) => {

@@ -1,4 +1,4 @@
-/** An imitation of AWS STS on loopback, over TLS. It gives the same credentials for every role. */
+/** An imitation of AWS STS on loopback, over TLS. It returns the same credentials for every role. */
 
 import { once } from "node:events";
 import { createServer } from "node:https";
@@ -7,9 +7,9 @@ import type { S3Refusal } from "./s3-proxy.ts";
 
 export interface StsServer {
   readonly port: number;
-  /** The Action of each request. */
+  /** The `Action` parameter of each request so far, such as AssumeRole. */
   readonly actions: string[];
-  /** Set it to refuse every request. */
+  /** If set, every request gets this error reply. */
   refusal: S3Refusal | undefined;
   close(): void;
 }

@@ -1,4 +1,4 @@
-// Package halves has what the applications of this folder share: the runner's protocol, and waiting with a deadline.
+// Package halves has the code that the Go applications share: the runner's protocol, and waiting with a deadline.
 package halves
 
 import (
@@ -29,8 +29,8 @@ func Until(what string, isTrue func() bool) {
 	}
 }
 
-// WriteThroughKill says that the first half is done, makes a write while the leader is killed, and checks its effect.
-// write sends a request that contains `in-flight`. count says how often that has taken effect.
+// WriteThroughKill reports that the first half is done, makes a write while the leader is killed, and checks its effect.
+// write sends a request that contains `in-flight`. count returns how often that write has taken effect.
 func WriteThroughKill(write func() error, count func() (int64, error)) {
 	input := bufio.NewReader(os.Stdin)
 	fmt.Println("half done")

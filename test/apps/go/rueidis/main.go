@@ -1,4 +1,4 @@
-// rueidis with its defaults. It asks whether the server is a cluster, and panics on keys of several slots if it is one.
+// rueidis with its defaults. If it detects a cluster, it panics on a command whose keys are in several slots.
 package main
 
 import (
@@ -22,7 +22,7 @@ func connect() rueidis.Client {
 func trade(client, other rueidis.Client, half int) {
 	Expect(client.Mode(), rueidis.ClientModeStandalone)
 	price := fmt.Sprint(half)
-	// A connection that broke while it was idle fails one write.
+	// Retry, because the first write on a connection that broke while idle fails.
 	Until("the prices to be set", func() bool {
 		return other.Do(ctx, other.B().Mset().KeyValue().KeyValue("a", price).KeyValue("b", "fixed").Build()).Error() == nil
 	})

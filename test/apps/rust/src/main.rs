@@ -41,7 +41,7 @@ fn trade(pool: &Pool, half: i64) -> Outcome {
     let () = redis.lpush("rs:mail", half)?;
     assert_eq!(popped.join().unwrap()?, ("rs:mail".to_string(), half));
 
-    // A synchronous subscriber does not connect again by itself, so each half has its own.
+    // A synchronous subscriber does not reconnect, so each half of the job opens a new one.
     let mut listener = pool.get()?;
     let mut subscriber = listener.as_pubsub();
     subscriber.set_read_timeout(Some(Duration::from_secs(30)))?;
@@ -51,7 +51,7 @@ fn trade(pool: &Pool, half: i64) -> Outcome {
     Ok(())
 }
 
-/// Says that the first half is done, makes a write while the leader is killed, and checks its effect.
+/// Reports that the first half is done, makes a write while the leader is killed, and checks its effect.
 fn write_through_kill(pool: &Pool) -> Outcome {
     println!("half done");
     std::io::stdin().read_line(&mut String::new())?;
