@@ -154,7 +154,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   }
 
   executePrepared(write: PreparedWrite, reply: ReplyWriter): "done" | "miss" | "refused" {
-    assert(this.isLeading && !this.isReadOnly, "only the leader of a writable table executes a prepared write");
+    assert(this.isLeading, "only the leader executes a prepared write");
     const mark = reply.begin();
     this.begin(0);
     const checkCeiling = (wouldGrow: () => boolean) => this.node.checkCeiling(this.table, wouldGrow);

@@ -69,7 +69,7 @@ export class Admission {
       (user === undefined && command.isAdmin && !access.mayAdminister && plain(refusalAsAdmin(command, argv))) ||
       // Some node of the cluster may be too old for the command.
       (table.featureLevel < MAX_FEATURE_LEVEL &&
-        command.name !== FLUSH_OF_NOTHING.name &&
+        !flushesNothing(command, table.featureLevel) &&
         plain(refusalByLevel(command, argv, table.featureLevel))) ||
       // A subscriber on RESP2 may send only a few commands.
       (session.isSubscribed && session.protocol === 2 && plain(refusalOfSubscriber(command))) ||

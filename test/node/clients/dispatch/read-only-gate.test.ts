@@ -145,6 +145,7 @@ test("a read-only table expires keys and hash fields, but evicts nothing", async
   await waitFor(async () => (await client.call("HLEN h")) === 1 && (await client.call("GET brief")) === null, {
     what: "the expiry",
   });
+  await waitFor(() => nodes.node(0).plane.engine.expirer.expiredFieldCount === 1, { what: "the field's removal" });
   await waitFor(() => nodes.table(0).size?.isFull === true, { what: "a full table" });
   expect(nodes.table(0).evictedKeys).toBe(0);
   nodes.limit(quota);
