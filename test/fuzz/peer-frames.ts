@@ -210,6 +210,12 @@ export const spoilers: Record<string, (whole: Buffer, where: number) => Buffer> 
     return spoilt;
   },
   "a length too short": (whole) => {
+    // A frame without a payload cannot be shortened, so it is lengthened instead.
+    const spoilt = Buffer.concat([whole, Buffer.alloc(64)]);
+    spoilt.writeUInt32BE(whole.length > FRAME_HEADER_BYTES ? whole.length - FRAME_HEADER_BYTES - 1 : 1, 0);
+    return spoilt;
+  },
+  "a length too long": (whole) => {
     const spoilt = Buffer.concat([whole, Buffer.alloc(64)]);
     spoilt.writeUInt32BE(whole.length - FRAME_HEADER_BYTES + 1, 0);
     return spoilt;

@@ -147,8 +147,10 @@ function startHastyManager(cluster: ProcessCluster): Promise<void> {
   return cluster.startManager({ environment: HASTY_LEVEL });
 }
 
-function load(cluster: ProcessCluster, tables: readonly string[], steps: readonly (() => Promise<unknown>)[]) {
-  return underLoad(cluster, steps, { pauseMs: 40, tables });
+/** Takes the steps under load. Clients must get no error, except at feature level 1, where a restart makes slots unavailable. */
+async function load(cluster: ProcessCluster, level: number, steps: readonly (() => Promise<unknown>)[]): Promise<void> {
+  const errors = await underLoad(cluster, steps, { pauseMs: 40, tables: tablesAt(level) });
+  if (level > 1) expect(errors).toEqual([]);
 }
 
 /** Returns the tables that the load writes to in a cluster of this feature level. */
@@ -193,7 +195,6 @@ async function checkLevelledEdits(cluster: ProcessCluster, level: number, { isFi
  * that the current version wrote. At the end, the cluster runs the current version and its level is no longer pinned.
  */
 async function checkRollback(cluster: ProcessCluster, released: string, level: number): Promise<void> {
-  const tables = tablesAt(level);
   const readSamples = async () => {
     const contents = await cluster.at("a", (redis) => readAlone(redis, level));
     // Leave out the lists of the background load, because they keep growing.
@@ -209,12 +210,12 @@ async function checkRollback(cluster: ProcessCluster, released: string, level: n
   const withEdits = (restart: () => Promise<unknown>) =>
     level < 4 ? restart : () => restart().then(() => checkLevelledEdits(cluster, level));
   if (level >= 4) await checkLevelledEdits(cluster, level, { isFirst: true });
-  await load(cluster, tables, restartsWith(cluster, PIKA).map(withEdits));
+  await load(cluster, level, restartsWith(cluster, PIKA).map(withEdits));
   if (level < 3) await checkNewFieldsWait(cluster);
   await cluster.at("a", (redis) => writeSecondPart(redis, level, false));
   const written = await readSamples();
   await cluster.whenReady();
-  await load(cluster, tables, restartsWith(cluster, released).toReversed().map(withEdits));
+  await load(cluster, level, restartsWith(cluster, released).toReversed().map(withEdits));
   expect(await readSamples()).toEqual(written);
   await cluster.putCluster();
   await cluster.end("SIGTERM");
@@ -232,7 +233,6 @@ async function checkUpgrade(released: string, release: string): Promise<void> {
   await cluster.startManager({ program: released });
   for (const name of NAMES) await cluster.startNode({ name, program: released });
   await cluster.create(LOADED_TABLE);
-  const tables = tablesAt(releasedLevel);
   const level = async () => (await cluster.ask((client) => client.status())).featureLevel;
   const upgrades = restartsWith(cluster, PIKA).map((restart) => async () => {
     expect(await level()).toBe(releasedLevel);
@@ -240,8 +240,8 @@ async function checkUpgrade(released: string, release: string): Promise<void> {
   });
   const rise = () => expect.poll(level, { timeout: 60_000 }).toBe(MAX_FEATURE_LEVEL);
   // A cluster at feature level 1 is only upgraded. Its slots are unavailable while their node restarts, so commands may fail.
-  if (!ROLLED_BACK.includes(release)) await load(cluster, tables, [...upgrades, rise]);
-  else await checkRollback(cluster, released, releasedLevel).then(() => load(cluster, tables, [rise]));
+  if (!ROLLED_BACK.includes(release)) await load(cluster, releasedLevel, [...upgrades, rise]);
+  else await checkRollback(cluster, released, releasedLevel).then(() => load(cluster, releasedLevel, [rise]));
   await cluster.whenReady();
   // Wait until all nodes have confirmed the first lease rules before killing one. A node that dies earlier could restart without
   // those rules, so it could not be replaced as a leader.

@@ -1,6 +1,7 @@
 /** Simulates three managers and four nodes in virtual time. Each seed is one test, and appears in that test's name. */
 
 import { describe, expect, test } from "vitest";
+import { OperatingError } from "../../node/base/errors.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { isRetired } from "../../operator/manager/core/cluster-state.ts";
 import { VirtualClock } from "../support/clocks/virtual-clock.ts";
@@ -19,7 +20,6 @@ class Run {
   readonly managers: SimulatedManager[];
   readonly nodes: SimulatedNode[];
   #generation = 0;
-  deposedWrites = 0;
 
   constructor(seed: number) {
     const clock = new VirtualClock();
@@ -87,8 +87,9 @@ class Run {
             generation,
             spec: tableSpec({ slots: 8, replicas: 1 + random.nextBelow(3) }),
           });
-    done.catch(() => {
-      this.deposedWrites++;
+    // A deposed manager must refuse the write. Any other kind of error stays unhandled, and fails the run.
+    done.catch((error: unknown) => {
+      if (!(error instanceof OperatingError)) throw error;
     });
   }
 }

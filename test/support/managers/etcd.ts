@@ -72,7 +72,7 @@ export async function startEtcd(tls?: EtcdTls, host: "localhost" | "127.0.0.1" =
     );
     // Another process may have taken a port between finding it free and using it.
     if (!isUp && attempt < 5) continue;
-    if (!isUp) throw new OperatingError("NoEtcd", "etcd ended at its start five times");
+    if (!isUp) throw new OperatingError("NoEtcd", "etcd ended at its start six times");
     return {
       url,
       show: (server) => writeServerFiles(directory, server),
