@@ -4,9 +4,10 @@ import { listTestFiles, type ProjectName } from "./test/suites.ts";
 import { hangLimitMs, seedOr, USUAL_SEED } from "./test/support/random-budget.ts";
 import { BUILT_PIKA } from "./test/support/runner/built-program.ts";
 import { ClosingLine } from "./test/support/runner/closing-line.ts";
+import { CommandCoverage } from "./test/support/runner/command-coverage.ts";
 import { SlowFirst } from "./test/support/runner/slow-first.ts";
 
-/** The same cases in each run, so that only a change can make a test fail. `make nightly` tries new seeds. */
+/** Each run tries the same random cases, so that only a change can make a test fail. `make nightly` tries new seeds. */
 const seed = seedOr(USUAL_SEED);
 
 // Workers, and the programs that tests start, keep what Node compiled in the same place as bin/pika does.
@@ -22,6 +23,7 @@ const FEWER_COLLECTIONS = [
   "--external-memory-accounted-in-global-limit",
 ];
 
+const FAILURE_LOGS = "test/support/runner/failure-logs.ts";
 const ON_BUILT_PROGRAM = { globalSetup: ["test/support/runner/built-program.ts"], env: { TEST_PROGRAM: BUILT_PIKA } };
 const ON_PROCESSES = { testTimeout: 180_000, hookTimeout: 180_000, ...ON_BUILT_PROGRAM };
 
@@ -29,7 +31,7 @@ const ON_PROCESSES = { testTimeout: 180_000, hookTimeout: 180_000, ...ON_BUILT_P
 const UNIT = {
   isolate: false,
   provide: { seed },
-  setupFiles: ["test/support/runner/unit-setup.ts"],
+  setupFiles: [FAILURE_LOGS, "test/support/runner/unit-setup.ts"],
   testTimeout: hangLimitMs(),
 };
 
@@ -41,12 +43,13 @@ function project(name: ProjectName, options: TestProjectInlineConfiguration["tes
   // By default `expect.poll` gives up after a second, which a busy machine may take for anything.
   const limits = { testTimeout: 60_000, hookTimeout: 60_000, expect: { poll: { timeout: 25_000 } } };
   const include = files.get(name) ?? [];
-  return { test: { name, include, pool: "forks", execArgv: FEWER_COLLECTIONS, ...limits, experimental, ...options } };
+  const workers = { pool: "forks", execArgv: FEWER_COLLECTIONS, setupFiles: [FAILURE_LOGS] };
+  return { test: { name, include, ...workers, ...limits, experimental, ...options } };
 }
 
 export default defineConfig({
   test: {
-    reporters: ["default", new ClosingLine(seed)],
+    reporters: ["default", new ClosingLine(seed), new CommandCoverage(files.get("quick")?.length ?? 0)],
     sequence: { sequencer: SlowFirst },
     projects: [
       project("quick", UNIT),

@@ -1,14 +1,14 @@
-/** Which test files belong to which project of vitest. Paths are from the repository's root. */
+/** Assigns each test file to a project of vitest. Paths are relative to the repository's root. */
 
 import { globSync, readFileSync } from "node:fs";
 import { join, matchesGlob } from "node:path";
 
 const ROOT = join(import.meta.dirname, "..");
 
-/** A test that needs a program, root or Linux says so with a guard, or starts redis-server. */
+/** Matches a test file that needs a program, root or Linux. Such a file has a guard, or starts redis-server. */
 const NEEDS_TOOLS = /\.(runIf|skipIf)\(|\b(RedisServer|startRedis)\b|\/side-by-side\.ts"/;
 
-/** These need no tools, but take too long for `make test`. Each of their subjects has quicker tests there. */
+/** These files need no tools, but take too long for `make test`, which has quicker tests for each of their subjects. */
 const SLOW = [
   "backup/{archive/prune-days,archiver/checks/archive-guard}",
   "backup/restore/{partial-restore,run-restore}",
@@ -29,7 +29,7 @@ const SLOW = [
   "sim/{cuts,large,narrow-links,ordered-keys,restored-metadata,stories}",
 ].map((pattern) => `test/${pattern}.test.ts`);
 
-/** A file belongs to the first project that takes it. */
+/** A file belongs to the first project whose predicate accepts it. */
 const PROJECTS = {
   long: matches(
     "test/{sweep,stops,prometheus,image,flux,cloud,object-stores}/**",

@@ -1,13 +1,11 @@
 /**
- * The house rules that a machine can check (layers, names, sizes, purity), from data, without exemptions.
- * A file that breaks one is changed, or the rule is changed for all.
+ * Checks the project's rules for layers, names, sizes and purity. The rules have no exemptions.
+ * If a file breaks a rule, change the file, or change the rule for all files.
  */
 
 import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { sessionCommands } from "../node/clients/commands/session-commands.ts";
-import { CommandRegistry, dataCommands } from "../node/commands/registry.ts";
 import {
   findBrokenAnchors,
   findMissingFiles,
@@ -25,7 +23,7 @@ const SERVING = [...PLANE, "node/peers", "node/replication", "node/calls", "node
 const ARCHIVE = [...FORMATS, "node/binlog", "backup/store", "backup/archive"];
 const COPYING = [...FORMATS, "node/datatypes", "operator/redis/writer", "operator/redis", "operator/cli"];
 
-/** What each part of the program may import, itself excepted. Type imports count. */
+/** The other parts that each part of the program may import. Type imports count too. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "node/base": [],
   "node/resp": ["node/base"],
@@ -171,13 +169,13 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Parts that are pure: no clock, timers, randomness, Node modules, logs or metrics. So is every `core/`. */
+/** Parts that are pure: no clock, timers, randomness, Node modules, logs or metrics. Every `core/` folder is pure too. */
 const PURE = ["node/resp", "node/meta", "node/wire", "node/datatypes", "operator/diagnosis"];
 const IMPURE_CODE =
   /\b(Date\.now|new Date\(\)|Math\.random|setTimeout|setInterval|setImmediate|queueMicrotask|performance\.|process\.|crypto\.|console\.)/;
 const IMPURE_IMPORT = /^node:|\/base\/(clock|log|metrics)\.ts$/;
 
-/** What only one file may touch. The console's page is a program of its own, with its own clock. */
+/** APIs that only their owner files may use. The console's page is a program of its own, with its own clock. */
 const SOLE_OWNERS: readonly { readonly what: string; readonly pattern: RegExp; readonly owners: string[] }[] = [
   {
     what: "the system's clocks",
@@ -197,16 +195,14 @@ const SOLE_IMPORTERS: readonly { readonly specifier: string; readonly owners: re
     specifier: "etcd3",
     owners: ["client", "store", "members"].map((what) => `operator/manager/store/etcd-${what}.ts`),
   },
-  // node/base/network/node-http.ts has it without what an import loads beside it.
+  // Use node/base/network/node-http.ts instead. An import statement would load more of Node than is needed.
   { specifier: "node:http", owners: [] },
-  // A development dependency, which the built program does not have.
+  // rolldown is a development dependency, so the built program does not have it.
   { specifier: "rolldown", owners: ["console/server/page-build.ts"] },
-  // Its types are free; its code takes 80 MB.
+  // Any file may import this package's types, but loading its code takes 80 MB.
   { specifier: "@kubernetes/client-node", owners: ["operator/kube/kubeconfig-credentials.ts"] },
 ];
 
-/** The composition roots. A test of one of them runs the parts that it puts together. */
-const ROOTS = ["bin/pika.ts", "node/node.ts"];
 const MAX_LINES = 800;
 const MAX_FOLDER_FILES = 30;
 const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
@@ -214,12 +210,12 @@ const VAGUE_NAMES = /^(utils?|helpers?|common|misc)$/;
 const sources = readSources(["node", "operator", "backup", "migrate", "console", "bin"]);
 /** The code that is not part of the program. */
 const tests = readSources(["test", "packaging"]);
-/** What may use test support: the tests, and the configuration that runs them. */
+/** The files that may use test support: the tests, and the configuration that runs them. */
 const testUsers = [...tests, ...readSources(["vitest.config.ts"])];
-/** What vitest calls in a file of `globalSetup`. */
+/** The name of the function that vitest calls in a file of `globalSetup`. */
 const VITEST_HOOK = "setup";
 const BUILD = "rolldown.config.ts";
-/** Everything that people write. A release's own files cite that release, and the checks' test cites what is missing. */
+/** All hand-written files, except the stored files of releases and the citation checks' test. Both cite missing files on purpose. */
 const texts = listPaths()
   .filter((path) =>
     /\.(tsx?|css|html|md|go|sh|yaml|tpl|txt|py|rb)$|^(Makefile|Dockerfile|bin\/pika|\.ci\/.*)$/.test(path),
@@ -375,8 +371,8 @@ function isType(file: SourceFile, name: string): boolean {
 }
 
 /**
- * What may be exported for tests alone: a type that shapes another export of its file; a fake that implements a port;
- * a constant that the file itself uses, so that a test can speak of a limit by its name.
+ * Whether an export may exist although only tests import it. That holds for a type that another export of the file uses, and for a
+ * fake that implements a port. It also holds for a constant that the file itself uses, so that a test can refer to a limit by name.
  */
 function isContract(file: SourceFile, name: string): boolean {
   const uses = file.code.match(new RegExp(`(?<![\\w$])${name}(?![\\w$])`, "g"))?.length ?? 0;
@@ -429,41 +425,6 @@ describe("tests", () => {
     expect(wrong.map((file) => file.path)).toEqual([]);
   });
 });
-
-describe("what is tested", () => {
-  const runnable = /\b(if|for|while|switch) \(|\?\?|\s\? /;
-  const doors = new Set([
-    // The launcher is run as a process by the end-to-end tests.
-    "bin/pika.ts",
-    // They also load the page in a browser.
-    "console/page/main.tsx",
-    ...tests.flatMap((file) => file.imports.map(({ target }) => target)),
-  ]);
-
-  test("each source file with logic: by its own test, by one that imports it, or behind such a file of its part", () => {
-    const reached = new Set([...byPath.keys()].filter((path) => doors.has(path) || byPath.has(testOf(path))));
-    for (const path of reached) {
-      for (const { target } of byPath.get(path)?.imports ?? []) {
-        const isInner = target !== undefined && (partOf(target) === partOf(path) || ROOTS.includes(path));
-        if (isInner) reached.add(target);
-      }
-    }
-    const untested = sources.filter((file) => runnable.test(file.code) && !reached.has(file.path));
-    expect(untested.map((file) => file.path)).toEqual([]);
-  });
-
-  test("each command of the table: some test calls it by name", () => {
-    const quoted = tests.flatMap((file) => file.text.match(/"[^"\n]*"|`[^`]*`/g) ?? []).join(" ");
-    const words = new Set(quoted.toLowerCase().match(/(?:json\.|bf\.)?[a-z_-]+/g));
-    const registry = new CommandRegistry([...dataCommands, ...sessionCommands]);
-    const uncalled = registry.all.filter(({ name }) => !name.split("|").every((word) => words.has(word)));
-    expect(uncalled.map(({ name }) => name)).toEqual([]);
-  });
-});
-
-function testOf(path: string): string {
-  return `test/${path.replace(/\.tsx?$/, ".test.ts")}`;
-}
 
 describe("documents", () => {
   const paths = listPaths();

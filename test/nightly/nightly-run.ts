@@ -6,7 +6,7 @@ import { type Draw, PARTS } from "./parts.ts";
 
 export interface PartResult {
   readonly hasPassed: boolean;
-  /** What it ran on. A run can be resumed after a fix. */
+  /** The commit that the part ran on. It can differ between parts, because a run can be resumed after a fix. */
   readonly commit: string;
   readonly seconds: number;
 }
@@ -44,7 +44,7 @@ export class NightlyRun {
     return new NightlyRun(folder, JSON.parse(readFileSync(file, "utf8")));
   }
 
-  /** Runs each of these parts that has not passed yet, also after one has failed. Returns whether all have passed. */
+  /** Runs each of these parts that has not passed yet, and continues after a failure. Returns whether all have passed. */
   async run(names: readonly string[], make: RunMake): Promise<boolean> {
     const { results } = this.#progress;
     for (const name of names.filter((one) => !results[one]?.hasPassed)) {
@@ -54,7 +54,7 @@ export class NightlyRun {
     return names.every((name) => results[name]?.hasPassed);
   }
 
-  /** A line for every part, also those that have not run, and the totals. */
+  /** Returns one line for each part, including the parts that have not run, and a line with the totals. */
   summary(): string[] {
     const { results, seed } = this.#progress;
     const lines = Object.keys(PARTS).map((name) => {

@@ -1,6 +1,6 @@
 /** The parts of `make nightly`, in the order in which they run. Each is one call of make. */
 
-/** What differs between runs. */
+/** The settings that differ from one nightly run to the next. */
 export interface Draw {
   /** The run's seed, which is also the first of consecutive seeds. */
   readonly seed: number;
@@ -8,7 +8,7 @@ export interface Draw {
   readonly length: number;
 }
 
-/** A part's target and variables. */
+/** Returns the arguments of make for a part: its target and its variables. */
 export type Part = (draw: Draw) => readonly string[];
 
 const times = (count: number, { length }: Draw): number => Math.ceil(count * length);
@@ -84,7 +84,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   release: long("release"),
 };
 
-/** The parts that these names and groups select. Without any, all parts. @throws Error for a name that selects none. */
+/** Returns the parts that these names and groups select, or all parts if there are no names. @throws Error for a name that selects none. */
 export function selectParts(wanted: readonly string[]): string[] {
   const names = Object.keys(PARTS);
   const selects = (word: string, name: string) => name === word || name.startsWith(`${word}-`);

@@ -1,11 +1,11 @@
-/** What `make test-long`, `make sim` and `make bench` run for each value of PART. */
+/** The values of PART for `make test-long`, `make sim` and `make bench`, each with the command that it runs. */
 
 export interface Part {
-  /** What it does, and its variables or flags. */
+  /** The part's line in the help text: its purpose, and examples of its variables or flags. */
   readonly about: string;
-  /** The arguments of Node, from the repository's root. */
+  /** The arguments for `node`. Paths are relative to the repository's root. */
   readonly args: readonly string[];
-  /** What it needs from Debian beyond `make test-tools`, in the form of install-tools.sh. */
+  /** The Debian packages that the part needs beyond `make test-tools`, written as arguments of install-tools.sh. */
   readonly packages?: readonly string[];
 }
 

@@ -18,6 +18,7 @@ import { REDIS, ServerProcess } from "../bench/harness/server-process.ts";
 import { cpuMsOf, untilIdle } from "../bench/harness/stall-probe.ts";
 import { RespClient } from "../support/clients/resp-client.ts";
 import { canLimitMemory } from "../support/limits/memory-group.ts";
+import { describeLogs } from "../support/runner/process-logs.ts";
 import { installClient, runProgram } from "./clients.ts";
 import { FullCluster, SETTINGS, type Setting } from "./full-cluster.ts";
 import { type Entry, type Program, selectPrograms } from "./programs.ts";
@@ -43,6 +44,7 @@ const { values: options, positionals } = parseArgs({
 const SETTLE_DEADLINE_MS = 180_000;
 const SAMPLE_MS = 50;
 const interruption = new AbortController();
+/** The report of each failure. The reports are printed again at the end, because CI keeps only the end of its output. */
 const failed: string[] = [];
 let passedCount = 0;
 
@@ -55,8 +57,9 @@ function indent(text: string): string {
 }
 
 function fail(what: string, reasons: readonly string[]): void {
-  failed.push(what);
-  say(`FAILED ${what}\n${indent(reasons.join("\n"))}`);
+  const report = `FAILED ${what}\n${indent(reasons.join("\n"))}`;
+  failed.push(report);
+  say(report);
 }
 
 function checkOptions(): void {
@@ -182,6 +185,7 @@ async function runInSetting(setting: Setting, outcomes: ReadonlyMap<Program, Out
     const title = `${run.program.name} (${run.program.client}, ${setting}, ${run.entry})`;
     let result: Awaited<ReturnType<typeof compare>>;
     let isBroken = false;
+    const startMs = Date.now();
     try {
       if (cluster === undefined) {
         cluster = await FullCluster.create(setting);
@@ -196,7 +200,7 @@ async function runInSetting(setting: Setting, outcomes: ReadonlyMap<Program, Out
     }
     const losses = cluster?.findLosses() ?? [];
     const faults = [...result.faults, ...losses];
-    if (faults.length > 0) fail(title, faults);
+    if (faults.length > 0) fail(title, failed.length === 0 ? [...faults, describeLogs(startMs)] : faults);
     else {
       passedCount++;
       say(`ok ${title.padEnd(50)}${result.figures}`);
@@ -218,6 +222,7 @@ if (!options.install) {
     if (setting === "quickstart" || canLimitMemory()) await runInSetting(setting, outcomes);
     else fail(setting, ["it needs root and a memory controller; SETTING=quickstart runs without them"]);
   }
-  say(`${passedCount} passed, ${failed.length} failed${failed.map((what) => `\n    ${what}`).join("")}`);
+  for (const report of failed) say(report);
+  say(`${passedCount} passed, ${failed.length} failed`);
 }
 process.exitCode = failed.length > 0 || interruption.signal.aborted ? 1 : 0;

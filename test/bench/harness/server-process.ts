@@ -12,6 +12,7 @@ import { pathToFileURL } from "node:url";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
 import { readVolumeVariable, Volume } from "../../support/cloud/volume.ts";
 import { findPortBase } from "../../support/processes/local-cluster.ts";
+import { trackLogs } from "../../support/runner/process-logs.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
 
@@ -112,6 +113,10 @@ export class ServerProcess {
       stdio: ["ignore", log, log],
     });
     closeSync(log);
+    this.#child.once(
+      "exit",
+      trackLogs(() => ({ [this.name]: readFileSync(join(this.directory, "log"), "utf8") })),
+    );
     while (!(await answers(this.port))) {
       if (this.#child.exitCode !== null || performance.now() - startedAt > START_DEADLINE_MS) {
         await this.kill("SIGKILL");

@@ -14,6 +14,7 @@ import { join } from "node:path";
 import { stringify } from "yaml";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
+import { trackLogs } from "../../support/runner/process-logs.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { Child } from "../control-plane/child.ts";
 import { ControlPlane } from "../control-plane/control-plane.ts";
@@ -22,7 +23,7 @@ import { buildImage } from "../images/images.ts";
 import type { IMAGES } from "../images/layout.ts";
 import { programPath } from "../tool-cache.ts";
 import { processesOf, removeCgroup } from "./cgroups.ts";
-import { KubeNode } from "./kube-node.ts";
+import { KubeNode, readPodLogs } from "./kube-node.ts";
 import { BRIDGE_FILTER } from "./needs.ts";
 import { type NetworkPolicy, type Pod, renderRuleset } from "./network-policies.ts";
 import { listenFor, offerAt } from "./relay.ts";
@@ -78,6 +79,7 @@ export class Cluster {
   readonly #options: ClusterOptions;
   readonly #folder = mkdtempSync(join(tmpdir(), `${FOLDER_PREFIX}${process.pid}-`));
   readonly #tree = new SealedTree();
+  #endLogs: (() => void) | undefined;
   readonly #nodes = new Map<string, KubeNode>();
   readonly #cutOff = new Set<string>();
   readonly #children: Child[] = [];
@@ -116,6 +118,7 @@ export class Cluster {
   /** Resolves when three nodes are ready. */
   async start(): Promise<void> {
     await this.#tree.start({ log: join(this.#folder, "tree.log") });
+    this.#endLogs = trackLogs(() => readPodLogs(this.#tree));
     const note = { pid: this.#tree.pid, startedAt: startTimeOf(this.#tree.pid) };
     writeFileSync(join(this.#folder, "tree.json"), JSON.stringify(note));
     await this.#tree.shell(this.#networkScript());
@@ -405,6 +408,7 @@ export class Cluster {
   /** Stops the cluster, and removes its cgroups and files. */
   async stop(): Promise<void> {
     this.#isStopping = true;
+    this.#endLogs?.();
     await this.#tending;
     this.#api?.close();
     for (const relay of this.#relays) relay.close();

@@ -12,6 +12,8 @@ import { programPath } from "../tool-cache.ts";
 import { createCgroup, processesOf } from "./cgroups.ts";
 import type { SealedTree } from "./sealed-tree.ts";
 
+const POD_LOGS = "/var/log/pods";
+
 const DEVICE_PLUGIN_SOCKET = "/var/lib/kubelet/device-plugins/kubelet.sock";
 
 export interface KubeNodeOptions {
@@ -211,5 +213,13 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.
 
 /** Returns the folder for a node's pod logs. The path is in the mount namespace that all nodes share. */
 function logFolderOf(name: string): string {
-  return `/var/log/pods/${name}`;
+  return `${POD_LOGS}/${name}`;
+}
+
+/** Reads the log of each run of each container outside kube-system. The keys are `NAMESPACE/POD/CONTAINER/RUN.log`. */
+export function readPodLogs(tree: SealedTree): Record<string, string> {
+  const folder = `/proc/${tree.pid}/root${POD_LOGS}`;
+  const files = globSync("*/*/*/*.log", { cwd: folder }).filter((file) => !file.includes("/kube-system_"));
+  const nameOf = (file: string) => file.replace(/^[^/]+\/([^_]+)_([^_]+)_[^/]+/, "$1/$2");
+  return Object.fromEntries(files.map((file) => [nameOf(file), readFileSync(join(folder, file), "utf8")]));
 }

@@ -20,7 +20,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
-import { createLogger, silentLogger } from "../../../node/base/log.ts";
+import { createLogger } from "../../../node/base/log.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
@@ -32,6 +32,7 @@ import type { ApiRequest, Transport } from "../../../operator/kube/transport.ts"
 import { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { spreadQuickstart } from "../../support/processes/spread-quickstart.ts";
 import { seededRandom } from "../../support/random-budget.ts";
+import { trackLogger } from "../../support/runner/process-logs.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { isDryRun } from "../control-plane/dry-run.ts";
 import { KubeApi, type KubeObject } from "../control-plane/kube-api.ts";
@@ -275,6 +276,7 @@ export class OperatorPlace {
     const wrapManager = over.wrapManager ?? ((port) => port);
     const connect = (managers: readonly string[], secret: string): ManagerPort =>
       wrapManager(this.#connect(managers, secret, () => pollCount++));
+    const log = trackLogger(`the operator of ${this.namespace}`);
     const operator = new PikaOperator(
       {
         watchNamespaces: [this.namespace],
@@ -290,7 +292,7 @@ export class OperatorPlace {
         credentials: over.credentials ?? this.administrator(),
         clock: over.clock ?? clock,
         random: seededRandom(),
-        logger: process.env.PIKA_TEST_LOG ? createLogger({ level: "info" }) : silentLogger,
+        logger: process.env.PIKA_TEST_LOG ? createLogger({ level: "info" }) : log.logger,
         metrics,
         nodeOptions,
         connectManager: ({ managers, secret }) => connect(managers, secret),
@@ -305,7 +307,7 @@ export class OperatorPlace {
       metrics,
       writes: () => [...sent],
       polls: () => pollCount,
-      stop: () => operator.stop(),
+      stop: () => operator.stop().finally(log.end),
     };
     this.#operators.push(running);
     await operator.start();

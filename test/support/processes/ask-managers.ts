@@ -1,4 +1,4 @@
-/** Asks the managers, and waits for one that is late. */
+/** Sends a request to the managers, and retries it while they are temporarily unavailable. */
 
 import { codeOf } from "../../../node/base/errors.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
@@ -7,7 +7,7 @@ import { waitFor } from "../wait-for.ts";
 /** A manager on a busy machine may miss the client's deadline, or lose its lease for a moment. */
 const TRANSIENT = ["ManagerUnavailable", "NoLeader", "Busy", "StoreUnavailable"];
 
-/** Repeats the question after a transient error, and closes the client. @throws any other error of the question. */
+/** Calls `question` again after each transient error, and closes the client at the end. @throws any other error of `question`. */
 export async function askManagers<T>(
   client: ManagerClient,
   question: (client: ManagerClient) => Promise<T>,

@@ -1,7 +1,7 @@
 /**
- * Loaded into a manager by `--import`: the ten healthy minutes before the feature level rises pass in two seconds. A
- * HastyClock would shorten the manager's wait for grants too, which the nodes count in real time.
- * It changes LevelRaiser's text while that is loaded, which works for the bundle as well as for the sources.
+ * Makes a manager raise the feature level after two healthy seconds instead of ten minutes. Load it with `--import`.
+ * It patches LevelRaiser's code at load time, which works for the bundle as well as for the sources.
+ * A HastyClock would not do, because it would also shorten the manager's wait for leases, which the nodes count in real time.
  */
 
 import { registerHooks } from "node:module";

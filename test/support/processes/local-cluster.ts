@@ -1,4 +1,4 @@
-/** A cluster started as a user does, by `pika up`, and what a test can ask its nodes and managers. Its supervisor restarts what ends. */
+/** Adds clients and status queries to a cluster that `pika up` runs. Its supervisor restarts any process that exits. */
 
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -20,28 +20,28 @@ const clock = new SystemClock();
 export class LocalClusterProcess extends LocalProcesses {
   readonly #clients: Redis[] = [];
 
-  /** On free ports. @param nodeCount how many nodes' ports must be free */
+  /** Creates a cluster, not yet started, with free ports for `nodeCount` nodes. */
   static async create(cluster: string, nodeCount: number): Promise<LocalClusterProcess> {
     return new LocalClusterProcess(cluster, await findPortBase(nodeCount));
   }
 
-  /** The caller closes it. */
+  /** Returns a client of the managers. The caller must close it. */
   connect(): ManagerClient {
     return connectManagers({ urls: this.record.managers, secretFile: this.secretFile }, clock);
   }
 
-  /** Waits for a manager that is late. */
+  /** Sends a request to the managers, and retries it while they are temporarily unavailable. */
   askManagers<T>(question: (client: ManagerClient) => Promise<T>): Promise<T> {
     return askManagers(this.connect(), question);
   }
 
-  /** The managers' status now. @throws if none answers. */
+  /** Asks for the cluster's status once. @throws if no manager answers. */
   ask(): Promise<StatusReply> {
     const client = this.connect();
     return client.status().finally(() => client.close());
   }
 
-  /** A connection to a node, until `remove`. By default it never connects again, so a broken connection shows. */
+  /** Opens a connection to a node, which `remove` closes. By default it does not reconnect, so a test notices when it breaks. */
   client(node: number, options: Omit<RedisOptions, "replyMapping"> = {}): Redis {
     const redis = new Redis({ host: this.#host, port: this.clientPort(node), retryStrategy: null, ...options });
     this.#clients.push(redis);
@@ -70,8 +70,8 @@ export class LocalClusterProcess extends LocalProcesses {
   }
 
   /**
-   * Resolves once every archived table can be restored up to the moment. That takes 30 s if no write follows the moment.
-   * The processes are `archiver` and `restore-TABLE`.
+   * Resolves once every archived table can be restored to `timeMs`.
+   * That takes 30 s if the table gets no write after that time.
    */
   async restorable(timeMs: number, timeoutMs = 60_000): Promise<void> {
     const isReached = (backup: StatusReply["backup"]) =>
@@ -81,7 +81,7 @@ export class LocalClusterProcess extends LocalProcesses {
     await eventually(async () => (await this.ask()).backup, isReached, timeoutMs);
   }
 
-  /** For each slot of the table, the numbers of its nodes, the leader first. */
+  /** Returns, for each slot of the table, the numbers of the nodes that have a replica. The leader comes first. */
   async holdersOf(table: string): Promise<number[][]> {
     const { tables, assignments, nodes } = await this.askManagers((client) => client.topology());
     const slots = [...assignments].find(([id]) => tables.get(id)?.name === table)?.[1] ?? [];
@@ -91,7 +91,7 @@ export class LocalClusterProcess extends LocalProcesses {
     });
   }
 
-  /** Keys of the default table whose slots the node leads, once it leads any. */
+  /** Waits until the node leads a slot of the default table, and returns `count` keys from the slots that it leads. */
   async keysLedBy(node: number, count: number): Promise<string[]> {
     const redis = new Redis({ host: "127.0.0.1", port: this.clientPort(node) });
     try {

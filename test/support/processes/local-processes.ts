@@ -1,13 +1,14 @@
-/** The processes and files of a cluster that `pika up` runs: its verbs, its ports, and signals to its processes. */
+/** Controls a cluster that `pika up` runs. It runs the `pika` commands, knows the ports and files, and signals the processes. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { present } from "../../../node/base/assert.ts";
 import { codeOf } from "../../../node/base/errors.ts";
 import { isRunning, type ProcessMark } from "../../../node/base/process/process-mark.ts";
 import { type ClusterRecord, StateDirectory } from "../../../operator/cli/local/state-directory.ts";
+import { trackLogs } from "../runner/process-logs.ts";
 import { waitFor } from "../wait-for.ts";
 import { PATIENT_DETECTION_SECONDS } from "./detection.ts";
 import { PikaProcess, type ProcessOptions } from "./pika-process.ts";
@@ -17,9 +18,10 @@ export class LocalProcesses {
   readonly dataDir: string;
   readonly portBase: number;
   readonly cluster: string;
-  /** What its commands are run with. */
+  /** The launcher that runs the `pika` commands for this cluster. */
   program = PIKA;
   readonly #state: StateDirectory;
+  readonly #endLogs: () => void;
 
   /** @param dataDir may hold the files of an earlier start. */
   constructor(cluster: string, portBase: number, dataDir = mkdtempSync(join(tmpdir(), "pika-e2e-"))) {
@@ -27,6 +29,10 @@ export class LocalProcesses {
     this.portBase = portBase;
     this.dataDir = dataDir;
     this.#state = new StateDirectory(dataDir, cluster);
+    this.#endLogs = trackLogs(() => {
+      const names = globSync(this.#state.logFile("*")).map((file) => basename(file, ".log"));
+      return Object.fromEntries(names.map((name) => [`${cluster}/${name}`, this.log(name)]));
+    });
   }
 
   /** Writes a file beside the data, and returns its path. */
@@ -36,7 +42,7 @@ export class LocalProcesses {
     return path;
   }
 
-  /** The text of a manifest with this cluster, and its tables by name. */
+  /** Returns a manifest for this cluster. `tables` maps each table's name to its spec. */
   manifestOf(spec: object, tables: Readonly<Record<string, object>>): string {
     const object = (kind: string, name: string, own: object) =>
       JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec: own });
@@ -45,7 +51,7 @@ export class LocalProcesses {
     return [object("PikaCluster", this.cluster, spec), ...others].join("\n---\n");
   }
 
-  /** Writes `cluster.yaml`. Unless the text has its own `detectionSeconds`, a late node does not count as failed. */
+  /** Writes `cluster.yaml`. Unless the text sets `detectionSeconds`, it adds a long one, so that a slow node causes no failover. */
   writeManifest(text: string): string {
     const objects = parseAllDocuments(text).flatMap((document) => document.toJS() ?? []);
     for (const { kind, spec } of objects) {
@@ -54,12 +60,12 @@ export class LocalProcesses {
     return this.write("cluster.yaml", objects.map((object) => JSON.stringify(object)).join("\n---\n"));
   }
 
-  /** `pika up -d`, which ends when the cluster is ready. */
+  /** Runs `pika up -d`, which exits when the cluster is ready. */
   up(file: string, extra: readonly string[] = []): Promise<CommandResult> {
     return this.pika("up", "-f", file, "-d", "--port-base", `${this.portBase}`, ...extra);
   }
 
-  /** `pika up` in the foreground: the process is the supervisor. */
+  /** Runs `pika up` in the foreground. The returned process is the supervisor. */
   start(file: string, extra: readonly string[] = [], options: ProcessOptions = {}): PikaProcess {
     const args = ["up", "-f", file, "--port-base", `${this.portBase}`, "--data-dir", this.dataDir, ...extra];
     return new PikaProcess(args, { program: [this.program], ...options });
@@ -73,7 +79,7 @@ export class LocalProcesses {
     return this.pika("status", ...extra);
   }
 
-  /** Runs a verb on this cluster. */
+  /** Runs a `pika` command, such as `status`, on this cluster. */
   pika(...args: readonly string[]): Promise<CommandResult> {
     return run(this.program, [...args, "--data-dir", this.dataDir]);
   }
@@ -114,7 +120,7 @@ export class LocalProcesses {
     return this.portBase + 21 + 10 * node;
   }
 
-  /** Of a table without a password. */
+  /** Returns the Redis URL of a table that has no password. */
   urlOf(table: string, node = 0): string {
     return `redis://${table}:any@127.0.0.1:${this.clientPort(node)}`;
   }
@@ -123,7 +129,7 @@ export class LocalProcesses {
     return this.clientPort(node) + 2;
   }
 
-  /** Undefined before the start and after `down`. */
+  /** Reads the supervisor's record of the running processes. Returns undefined before the start and after `down`. */
   findRecord(): ClusterRecord | undefined {
     return this.#state.readRecord();
   }
@@ -134,7 +140,7 @@ export class LocalProcesses {
     return record;
   }
 
-  /** Process id of `node-0`, `manager-0`, … as it runs now. */
+  /** Returns the current pid of a process, such as `node-0` or `manager-0`. */
   pidOf(name: string): number | undefined {
     return this.record.children.find((child) => child.name === name)?.pid;
   }
@@ -152,16 +158,17 @@ export class LocalProcesses {
     await waitFor(() => count("stopped archiving a table") >= count("archiving a table"), { timeoutMs: 60_000 });
   }
 
-  /** Stops all processes; the data stay. */
+  /** Stops all processes, and keeps their data. */
   down(): Promise<CommandResult> {
     return this.pika("down", this.cluster);
   }
 
   /** Kills all processes, also paused ones, and removes their files. */
   async remove(): Promise<void> {
+    this.#endLogs();
     const record = this.findRecord();
     if (record) {
-      // After SIGTERM the supervisor starts nothing, and it ends last.
+      // Send SIGTERM first, so that the supervisor does not restart the killed processes. It exits after them.
       signal([record.supervisor], "SIGTERM");
       signal([record.supervisor], "SIGCONT");
       const killAll = () => {

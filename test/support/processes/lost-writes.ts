@@ -1,10 +1,10 @@
-/** Reads what nodes have set aside after a failover. */
+/** Reads the lost-writes files, in which nodes save the writes that a failover has discarded. */
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { reportLostWrites } from "../../../node/program/lost-writes-report.ts";
 
-/** The report gives an argument that is not UTF-8 in base64. */
+/** A command's argument. The report encodes it in base64 if it is not valid UTF-8. */
 type Argument = string | { readonly base64: string };
 
 /** The commands in the lost-writes files of these data directories, each with its arguments. */

@@ -1,7 +1,8 @@
-/** The program as a child process, with its output and its exit. Harnesses that start a node or a manager use this. */
+/** Runs the program as a child process, and collects its output. Every harness that starts a node or a manager uses it. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { trackLogs } from "../runner/process-logs.ts";
 import { waitFor } from "../wait-for.ts";
 import { PIKA } from "./program.ts";
 
@@ -10,7 +11,7 @@ const SHOWN_CHARACTERS = 2000;
 export interface ProcessOptions {
   /** The command line before the arguments. The default is today's launcher. */
   readonly program?: readonly [string, ...string[]];
-  /** Added to this process's environment. */
+  /** Variables that the child gets in addition to the test's own environment. */
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -31,8 +32,10 @@ export class PikaProcess {
         this.output += chunk;
       });
     }
+    const endLogs = trackLogs(() => ({ [`pika ${args.slice(0, 5).join(" ")}, pid ${child.pid}`]: this.output }));
     child.once("close", () => {
       this.#isOutputComplete = true;
+      endLogs();
     });
     this.#ended = once(child, "close").then(([code, signal]) => (code as number | null) ?? (signal as string));
   }
@@ -45,17 +48,17 @@ export class PikaProcess {
     return this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  /** The end of its output, for error messages. */
+  /** The end of the process's output, for error messages. */
   get lastOutput(): string {
     return this.output.slice(-SHOWN_CHARACTERS);
   }
 
-  /** Its exit code, or the signal that ended it. `output` is complete by then. */
+  /** Resolves with the exit code, or with the signal that ended the process. `output` is complete by then. */
   ended(): Promise<number | string> {
     return this.#ended;
   }
 
-  /** Waits until its output has the text. @throws Error with the output, if the process ends first or the time is over. */
+  /** Waits until the output contains the text. @throws Error with the output, if the process ends first or the wait times out. */
   async says(text: string | RegExp, timeoutMs = 25_000): Promise<void> {
     const isSaid = () => (typeof text === "string" ? this.output.includes(text) : text.test(this.output));
     await waitFor(() => isSaid() || this.#isOutputComplete, { timeoutMs, what: `${text}` }).catch((error: Error) => {

@@ -1,5 +1,5 @@
 /**
- * Processes that a test starts one by one, as pods would be: a manager and its nodes, or a node without managers. Nothing
+ * A cluster whose processes the test starts one by one: a manager and its nodes, or a node without managers. No supervisor
  * restarts them. A member runs today's program or that of a released commit, with or without internal TLS. A member that is
  * started again keeps its ports and its data. Members run on loopback, unless the cluster is given `Machines`.
  */
@@ -33,26 +33,26 @@ const READY_MS = 60_000;
 export interface Placement {
   /** The address that the member listens on. */
   readonly host: string;
-  /** Runs the command line that follows it on the member's machine, with the same pid. */
+  /** A prefix for a command line. It runs that command on the member's machine, and keeps its pid. */
   readonly launcher: readonly string[];
 }
 
-/** Where the members run. */
+/** Gives each member an emulated machine of its own. */
 export interface Machines {
   /** Called before each start. The first call for a name creates its machine, and may create the directory. */
   place(name: string, dataDirectory: string): Promise<Placement>;
-  /** Called while the processes are killed. */
+  /** Removes the machines' limits, so that killed processes can exit. `remove` calls it while it kills them. */
   liftLimits(): Promise<void>;
   /** Called after all processes have ended. */
   remove(): Promise<void>;
 }
 
 export interface ClusterOptions {
-  /** They are removed with the cluster. */
+  /** The machines for the members. They are removed together with the cluster. */
   readonly machines?: Machines;
-  /** The launcher of each start that names none. */
+  /** The default launcher for all members. */
   readonly program?: string;
-  /** For each start of each node. */
+  /** Extra flags that every node gets. */
   readonly nodeFlags?: readonly string[];
 }
 
@@ -63,15 +63,15 @@ export interface ClusterMember {
   /** A node's client port, or the manager's API port. */
   readonly port: number;
   readonly peerPort: number;
-  /** Where it serves /metrics. */
+  /** The base URL of the member's HTTP server, which serves /metrics. */
   readonly httpUrl: string;
   readonly certificates: CertificateDirectory | undefined;
 }
 
 export interface StartOptions extends Pick<ProcessOptions, "environment"> {
-  /** The path of a launcher, or a command line in its place. The default is today's launcher. */
+  /** The path of a launcher, or a whole command line to use instead. The default is today's launcher. */
   readonly program?: string | readonly [string, ...string[]];
-  /** Shell commands before the start, such as `ulimit -n 200`. */
+  /** Shell commands to run before the program starts, such as `ulimit -n 200`. */
   readonly setup?: string;
 }
 
@@ -82,9 +82,9 @@ export interface MemberOptions extends StartOptions {
 }
 
 export interface NodeOptions extends MemberOptions {
-  /** The default is a new one, `node-N`. */
+  /** The default is the next unused name of the form `node-N`. */
   readonly name?: string;
-  /** For a manager that the test runs elsewhere. */
+  /** The URL of the manager to join, if the test runs that manager outside this cluster. */
   readonly managerUrl?: string;
 }
 
@@ -94,7 +94,7 @@ export interface ManagerOptions extends MemberOptions {
 }
 
 export class ProcessCluster {
-  /** Holds `secret`, `metadata` and a directory for each node. */
+  /** The cluster's directory. It contains `secret`, `metadata` and a data directory for each node. */
   readonly directory: string;
   readonly secretFile: string;
   readonly #passwordFile: string;
@@ -124,7 +124,7 @@ export class ProcessCluster {
     return this.member(MANAGER);
   }
 
-  /** In the order of their first starts, including those that have ended. */
+  /** All members in the order of their first start, including those that have exited. */
   get members(): readonly ClusterMember[] {
     return [...this.#members.values()];
   }
@@ -146,7 +146,7 @@ export class ProcessCluster {
     return ["--manager", this.manager.httpUrl, "--secret-file", this.secretFile];
   }
 
-  /** A node's flags without its ports and certificates. */
+  /** Returns the arguments that start a node, except for its ports and certificates. */
   nodeFlags(name: string, managerUrl = this.manager.httpUrl): string[] {
     return [...this.#ownFlags(name, HOST), ...this.#joinFlags(managerUrl)];
   }
@@ -164,7 +164,7 @@ export class ProcessCluster {
     return (await this.#options.machines?.place(name, this.dataOf(name))) ?? { host: HOST, launcher: [] };
   }
 
-  /** A directory that is removed with the cluster. */
+  /** Writes the certificates to a new directory, which is removed together with the cluster. */
   certificates(material: TlsMaterial): CertificateDirectory {
     const directory = new CertificateDirectory(material);
     this.#directories.push(directory);
@@ -185,7 +185,7 @@ export class ProcessCluster {
     return process;
   }
 
-  /** Resolves when the manager leads. */
+  /** Starts the manager, and resolves when it is the leader. */
   async startManager({ tls, store, flags = [], ...how }: ManagerOptions = {}): Promise<void> {
     const port = this.#members.get(MANAGER)?.port ?? (await freePort());
     const certificates = tls && this.certificates(tls);
@@ -199,7 +199,7 @@ export class ProcessCluster {
     await waitFor(() => this.ask((client) => client.status()), { timeoutMs: READY_MS, what: "the manager to lead" });
   }
 
-  /** Starts a node of the cluster. `whenReady` waits for it. */
+  /** Starts a node of the cluster without waiting for it. Use `whenReady` to wait. */
   startNode({ name = `node-${this.nodes.length}`, managerUrl, ...options }: NodeOptions = {}): Promise<ClusterMember> {
     return this.#startNode(name, this.#joinFlags(managerUrl), options);
   }
@@ -218,12 +218,12 @@ export class ProcessCluster {
     return node;
   }
 
-  /** From its next start on, the node without managers asks for this password. Only then can it have users. */
+  /** Sets the password of the node without managers, from its next start on. That node can have users only if it has a password. */
   setPassword(password: string): void {
     writeFileSync(this.#passwordFile, password, { mode: 0o600 });
   }
 
-  /** A connection to a node, until `remove`. By default it never connects again, so a broken connection shows. */
+  /** Opens a connection to a node, which `remove` closes. By default it does not reconnect, so a test notices when it breaks. */
   client(name: string, options: Omit<RedisOptions, "replyMapping"> = {}): Redis {
     const { host, port } = this.member(name);
     const redis = new Redis({ host, port, retryStrategy: null, ...options });
@@ -249,7 +249,7 @@ export class ProcessCluster {
 
   async #startNode(name: string, role: readonly string[], { tls, flags = [], ...how }: MemberOptions) {
     const { host, launcher } = await this.#place(name);
-    // At another address, a node would have to wait until the manager declares its previous process dead.
+    // Reuse a restarted node's ports. At a new address, it would have to wait until the manager declares its old process dead.
     const { port, peerPort, httpUrl } = this.#members.get(name) ?? {
       port: await freePort(),
       peerPort: await freePort(),
@@ -274,7 +274,7 @@ export class ProcessCluster {
     return await this.whenReady();
   }
 
-  /** Declares the started nodes. Unless `spec` has its own `failover`, a late node does not count as failed. */
+  /** Declares a cluster of the started nodes. The default detection time is long, so that a slow node causes no failover. */
   async putCluster(spec: Partial<ClusterSpec> = {}): Promise<void> {
     const { owner, spec: plain } = putClusterRequest(this.nodes.length);
     const failover = { mode: "Automatic", detectionSeconds: PATIENT_DETECTION_SECONDS } as const;
@@ -292,13 +292,13 @@ export class ProcessCluster {
     return (await this.ask((client) => client.node(name))).leads;
   }
 
-  /** The names of the nodes, the one that leads most first. */
+  /** Returns the names of the nodes, sorted by the number of slots that they lead, highest first. */
   async byLeads(): Promise<string[]> {
     const nodes = await this.ask((client) => client.nodes());
     return nodes.toSorted((a, b) => b.leads - a.leads).map(({ name }) => name);
   }
 
-  /** Waits until that many nodes are ready, every slot has a leader and every follower has caught up. */
+  /** Waits until `nodeCount` nodes are ready, every slot has a leader and every follower has caught up. */
   whenReady(nodeCount = this.nodes.length): Promise<StatusReply> {
     return this.whenStatus(
       `a ready cluster of ${nodeCount} nodes`,
@@ -306,7 +306,7 @@ export class ProcessCluster {
     );
   }
 
-  /** Waits until all running nodes serve and the status is as wanted. @throws Error with each member's last output */
+  /** Waits until all running nodes serve and `isWanted` accepts the status. @throws Error with each member's last output */
   async whenStatus(what: string, isWanted: (status: StatusReply) => boolean): Promise<StatusReply> {
     // The manager may still count the previous process of a restarted node as ready.
     for (const { process } of this.nodes) if (!process.hasEnded) await process.says("node ready", START_MS);
@@ -321,7 +321,7 @@ export class ProcessCluster {
     });
   }
 
-  /** Waits for a manager that is late. */
+  /** Sends a request to the manager, and retries it while the manager is temporarily unavailable. */
   ask<T>(question: (client: ManagerClient) => Promise<T>): Promise<T> {
     const { httpUrl, certificates } = this.manager;
     const tls = certificates === undefined ? {} : { innerTlsDir: certificates.path };
@@ -334,7 +334,7 @@ export class ProcessCluster {
     for (const name of names) this.member(name).process.signal(signal);
   }
 
-  /** Ends these members at the same moment, or all members. */
+  /** Sends the signal to these members, by default to all, and waits until they have exited. */
   async end(signal: "SIGTERM" | "SIGKILL", names: readonly string[] = [...this.#members.keys()]): Promise<void> {
     await Promise.all(names.map((name) => this.member(name).process.stop(signal)));
   }

@@ -1,4 +1,4 @@
-/** Where the program under test is, and how a test runs a command to its end. */
+/** Locates the program under test, and runs commands to completion. */
 
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 
 export const ROOT = join(import.meta.dirname, "../../..");
 export const PIKA_FROM_SOURCES = join(ROOT, "bin/pika");
-/** The built program where vitest.config.ts names it. */
+/** The launcher under test. It is the built program if vitest.config.ts sets TEST_PROGRAM, and otherwise the sources. */
 export const PIKA = process.env.TEST_PROGRAM ?? PIKA_FROM_SOURCES;
 const execute = promisify(execFile);
 
@@ -16,7 +16,7 @@ export interface CommandResult {
   readonly stderr: string;
 }
 
-/** Runs a program to its end; does not throw on a failure. */
+/** Runs a program until it exits, and returns its exit code and output. It does not throw if the program fails. */
 export async function run(command: string, args: readonly string[], cwd = ROOT): Promise<CommandResult> {
   try {
     const { stdout, stderr } = await execute(command, [...args], {

@@ -1,4 +1,4 @@
-/** The quickstart with the leaders of `default` on all nodes, for tests in which every node must lead some of its keys. */
+/** A variant of the quickstart whose table `default` is Spread, for tests in which every node must lead some slots. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

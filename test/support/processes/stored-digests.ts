@@ -1,6 +1,6 @@
 /**
- * Digests of what a stopped node's data directory holds: one for each replica, the same for all replicas of a slot that
- * agree. It opens the directory as a node does that has no peers: the whole log is applied.
+ * Computes a digest of each replica in a stopped node's data directory. Replicas with the same data have the same digest.
+ * The directory is opened as by a node without peers, so its whole log is applied first.
  */
 
 import { SystemClock } from "../../../node/base/clock.ts";
@@ -15,7 +15,7 @@ import type { ClusterId, TableId } from "../../../node/meta/ids.ts";
 import { testMemory } from "../limits/test-memory.ts";
 import { createDiskStore } from "../storage/disk-stores.ts";
 
-/** `table/slot` → index applied and digest. */
+/** Maps each `table/slot` to the replica's applied index and digest. */
 async function digestsOf(path: string): Promise<Map<string, string>> {
   const directory = DataDirectory.open({ path, cluster: undefined });
   const cluster = directory.identity.cluster as ClusterId;
@@ -62,7 +62,7 @@ async function digestsOf(path: string): Promise<Map<string, string>> {
   }
 }
 
-/** What differs between the replicas of the slots of several stopped nodes, and how many slots were compared. */
+/** Compares the replicas of several stopped nodes. Returns the number of slots, and those whose replicas differ. */
 export async function compareReplicas(paths: readonly string[]): Promise<{ slotCount: number; differing: string[] }> {
   const all = await Promise.all(paths.map(digestsOf));
   const slots = new Set(all.flatMap((digests) => [...digests.keys()]));

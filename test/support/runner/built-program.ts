@@ -15,15 +15,15 @@ const PACKAGE = join(ROOT, "node_modules/.cache/built-pika");
 export const BUILT_PIKA = join(PACKAGE, "bin/pika");
 export const BUILT_START = join(PACKAGE, "dist/bin/pika-start.js");
 
-/** vitest calls it by this name. */
+/** Builds the program. vitest calls the function `setup` of each file in `globalSetup`. */
 export async function setup(): Promise<void> {
   await buildPackage(PACKAGE);
 }
 
 /**
- * @param folder is replaced. It lies below node_modules, where the program finds its packages.
- * @param sources take the place of the files with these URLs, as `patchSources` returns them.
- * @returns the launcher.
+ * Builds the program into `folder`, and returns the path of its launcher.
+ * @param folder is emptied first. It must be below node_modules, so that the program finds its packages.
+ * @param sources patched source texts by URL, from `patchSources`. They are used instead of the files.
  */
 export async function buildPackage(folder: string, sources: ReadonlyMap<string, string> = new Map()): Promise<string> {
   rmSync(folder, { recursive: true, force: true });

@@ -1,6 +1,6 @@
 /**
- * The first step of `make test-tools`: names at once all that the longer tests need and that it cannot install.
- * Under CI=true, as in `make test-all`, that is a failure.
+ * Lists the prerequisites of the longer tests that this machine lacks, and that `make test-tools` cannot install.
+ * With CI=true, as in `make test-all`, a missing prerequisite is an error.
  */
 
 import { spawnSync } from "node:child_process";

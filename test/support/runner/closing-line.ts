@@ -1,13 +1,21 @@
 /**
- * A reporter for vitest: ends a run with what failed, a short line each, and one plain line, "N passed, N failed, N skipped",
- * which continuous integration and people read whatever the other reporters print, and however little of it is kept. What
- * could not even be collected counts as failed. The seed of property tests is printed first, so that a run that hangs has it too.
+ * A reporter for vitest that ends a run with all that is needed to understand it, because CI may keep only the end of its output.
+ * It prints the processes' logs of the first failures, one line for each failure, and "N passed, N failed, N skipped".
+ * A file that cannot be loaded counts as failed. The seed is also printed at the start, in case the run hangs.
  */
 
 import type { Reporter, TestModule } from "vitest/node";
 
 const MAX_LINES = 10;
 const MAX_MESSAGE = 1500;
+/** Later failures are often consequences of the first ones, so their logs are left out. */
+const MAX_LOGS = 2;
+
+interface Failure {
+  readonly where: string;
+  readonly error: { readonly message: string };
+  readonly logs?: string | undefined;
+}
 
 export class ClosingLine implements Reporter {
   readonly #seed: number;
@@ -20,30 +28,35 @@ export class ClosingLine implements Reporter {
     process.stdout.write(`property tests run with TEST_SEED=${this.#seed}\n`);
   }
 
-  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly { readonly message: string }[]): void {
+  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly Failure["error"][]): void {
     const counts = { passed: 0, failed: unhandledErrors.length, skipped: 0, pending: 0 };
-    const failures = unhandledErrors.map((error) => `outside of a test: ${shorten(error)}`);
+    const failures: Failure[] = unhandledErrors.map((error) => ({ where: "outside of a test", error }));
     for (const module of modules) {
-      // A suite has the errors of its hooks; its tests are only skipped.
+      // The error of a failed hook belongs to its suite, whose tests are only marked as skipped.
       const outer = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
       counts.failed += outer.length;
-      for (const error of outer) failures.push(`${module.relativeModuleId}: ${shorten(error)}`);
+      for (const error of outer)
+        failures.push({ where: module.relativeModuleId, error, logs: module.meta().processLogs });
       for (const test of module.children.allTests()) {
         const { state, errors = [] } = test.result();
         counts[state]++;
         if (state !== "failed" && state !== "pending") continue;
-        failures.push(`${module.relativeModuleId} > ${test.fullName}: ${shorten(errors[0] ?? { message: state })}`);
+        const where = `${module.relativeModuleId} > ${test.fullName}`;
+        failures.push({ where, error: errors[0] ?? { message: state }, logs: test.meta().processLogs });
       }
     }
+    for (const { where, logs } of failures.filter(({ logs }) => logs).slice(0, MAX_LOGS))
+      process.stdout.write(`\nLOGS of ${where}\n${logs}\n`);
     const failed = counts.failed + counts.pending;
     if (failed > 0) process.stdout.write(`\nproperty tests ran with TEST_SEED=${this.#seed}`);
-    for (const failure of failures.slice(0, MAX_LINES)) process.stdout.write(`\nFAILED ${failure}`);
+    for (const { where, error } of failures.slice(0, MAX_LINES))
+      process.stdout.write(`\nFAILED ${where}: ${shorten(error)}`);
     process.stdout.write(`\n${counts.passed} passed, ${failed} failed, ${counts.skipped} skipped\n`);
   }
 }
 
 /** Keeps both ends of a long message, because `expect` puts the compared values after the test's own text. */
-function shorten({ message }: { readonly message: string }): string {
+function shorten({ message }: Failure["error"]): string {
   const line = message.replace(/\s+/g, " ");
   return line.length <= MAX_MESSAGE ? line : `${line.slice(0, MAX_MESSAGE / 2)} […] ${line.slice(-MAX_MESSAGE / 2)}`;
 }

@@ -1,6 +1,6 @@
 /**
- * The order in which test files begin. In a fresh clone vitest knows no durations and begins with the largest files, so a short file
- * that runs for minutes would come last and keep one worker busy while the others have ended.
+ * Starts the slowest test files first. In a fresh clone, vitest knows no durations and starts with the largest files.
+ * A short file that runs for minutes would then come last, and keep one worker busy after the others have finished.
  */
 
 import { BaseSequencer, type TestSpecification } from "vitest/node";

@@ -4,13 +4,13 @@ import { readFileSync } from "node:fs";
 import { registerHooks } from "node:module";
 
 export interface Patch {
-  /** From the repository's root. */
+  /** The path of the source file, relative to the repository's root. */
   readonly file: string;
   readonly edits: readonly (readonly [right: string, wrong: string])[];
 }
 
 /**
- * The patched sources, by URL.
+ * Applies the patches in memory, and returns the patched source texts by URL.
  * @throws unless each pattern is in its file exactly once.
  */
 export function patchSources(name: string, patches: readonly Patch[]): ReadonlyMap<string, string> {
@@ -29,7 +29,7 @@ export function patchSources(name: string, patches: readonly Patch[]): ReadonlyM
   return sources;
 }
 
-/** Modules that are loaded from now on get these sources. */
+/** Makes later imports of these URLs load the given texts instead of the files. */
 export function replaceSources(sources: ReadonlyMap<string, string>): void {
   registerHooks({
     load: (url, context, next) => {

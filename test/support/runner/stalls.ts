@@ -6,10 +6,10 @@
 import { beforeEach } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 
-/** Longer than any time slice. */
+/** The length of a stall. It exceeds every time slice of the product. */
 const STALL_MS = 6;
 const FIRST_GAP_MS = 1;
-/** The gap between stalls grows by its first length after so many, so that long tests still end. */
+/** After this many stalls, the longest gap between them has grown by FIRST_GAP_MS. The growth lets long tests still finish. */
 const STALLS_PER_STEP = 20;
 
 const neverSignalled = new Int32Array(new SharedArrayBuffer(4));
@@ -25,7 +25,7 @@ function readStallingClock(): number {
   return performance.now();
 }
 
-/** Call it before each file of tests. */
+/** Switches the stalls on. Call it before each test file. */
 export function stallAtRandom(): void {
   SystemClock.prototype.monotonicMs = readStallingClock;
   beforeEach(() => {

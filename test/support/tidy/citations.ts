@@ -1,9 +1,9 @@
-/** Finds what comments, messages and documents cite (files and headings) and reports the citations that lead nowhere. */
+/** Finds references to files and headings in comments, messages and documents, and reports those whose target is missing. */
 
 import { dirname, join } from "node:path";
 
 export interface TextFile {
-  /** From the project's root. */
+  /** The path relative to the project's root. */
   readonly path: string;
   readonly text: string;
 }
@@ -19,7 +19,7 @@ function commentsOf({ path, text }: TextFile): string[] {
 }
 
 /**
- * Each file that a comment names and that does not exist, as `path: name`. A name is relative to the commenting file or is
+ * Lists each file that a comment names and that does not exist, as `path: name`. A name is relative to the commenting file or is
  * the end of a path.
  */
 export function findMissingFiles(files: readonly TextFile[], paths: readonly string[]): string[] {
@@ -37,8 +37,8 @@ function filesNamed(name: string, from: string, paths: readonly string[]): strin
 }
 
 /**
- * Each "implemented by FILE" where that file does not import the commenting file. A file that was split still exists, so only
- * this finds that the implementation has moved out of it.
+ * Lists each comment that says "implemented by FILE" although FILE does not import the commenting file.
+ * This catches an implementation that has moved when FILE was split, which the check for missing files would not notice.
  */
 export function findWrongImplementers(
   files: readonly (TextFile & { readonly imports: readonly { readonly target: string | undefined }[] })[],
@@ -73,7 +73,7 @@ function anchorsOf(markdown: string): string[] {
 }
 
 /**
- * Each link that leads to no page or to no heading, as `path: link`. In Markdown these are the links with an anchor. In
+ * Lists each link that leads to no page or to no heading, as `path: link`. In Markdown these are the links with an anchor. In
  * other files (messages, alerts, the chart's notes) they are all mentions of a page below docs/.
  */
 export function findBrokenAnchors(files: readonly TextFile[]): string[] {
@@ -94,7 +94,7 @@ export function findBrokenAnchors(files: readonly TextFile[]): string[] {
   });
 }
 
-/** Each heading that a comment quotes behind the name of a page and that the page lacks, as `path: citation`. */
+/** Lists each heading that a comment quotes after a page's name, but that the page lacks, as `path: citation`. */
 export function findMissingHeadings(files: readonly TextFile[]): string[] {
   const paths = files.map(({ path }) => path);
   const hasHeading = (page: string, heading: string) =>

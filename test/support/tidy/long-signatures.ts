@@ -1,7 +1,7 @@
 /**
- * Finds functions and methods with more positional parameters than the house allows, by TypeScript's own parser.
- * A range of bytes (`buf, start, end`) counts as one. Types of functions count like functions: who implements them obeys.
- * What is passed to a call is not looked at: its parameters are the callee's choice (rows of a table, drawn values).
+ * Finds functions and methods with more positional parameters than the project allows. It uses TypeScript's own parser.
+ * A range of bytes (`buf, start, end`) counts as one. Function types are checked too, since they bind their implementations.
+ * Callbacks that are passed to a call are not checked, because the callee decides their parameters, as `test.each` does.
  */
 
 import type { Node } from "typescript/unstable/ast";
@@ -22,7 +22,7 @@ import { API } from "typescript/unstable/sync";
 const MAX_PARAMETERS = 3;
 const CONFIG = "/tsconfig.json";
 
-/** Each as `path:line name(parameters)`. @param texts the sources by path. */
+/** Returns each long signature as `path:line name(parameters)`. @param texts the sources by path. */
 export function findLongSignatures(texts: ReadonlyMap<string, string>): string[] {
   const files: Record<string, string> = {};
   for (const [path, text] of texts) files[`/${path}`] = text;

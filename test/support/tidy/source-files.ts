@@ -1,5 +1,5 @@
 /**
- * The project's sources as text, for the checks of test/tidy.test.ts: paths, imports and exports read by pattern,
+ * Reads the project's sources for the checks of test/tidy.test.ts. It finds imports and exports with regular expressions,
  * which is enough because biome formats every file the same way.
  */
 
@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
 export interface SourceFile {
-  /** From the project's root: `node/base/clock.ts`. */
+  /** The path relative to the project's root, such as `node/base/clock.ts`. */
   readonly path: string;
   readonly text: string;
   /** The text without comments and without the contents of double-quoted strings. */
@@ -17,14 +17,14 @@ export interface SourceFile {
 }
 
 export interface SourceImport {
-  /** As written: `node:fs`, `classic-level`, or a relative path. */
+  /** The module specifier as it is written: `node:fs`, `classic-level`, or a relative path. */
   readonly specifier: string;
-  /** The project file it means, or undefined for packages. */
+  /** The project file that the specifier resolves to. Undefined for a package. */
   readonly target: string | undefined;
   /** Names imported or re-exported; `*` for all. */
   readonly names: readonly string[];
   readonly isReexport: boolean;
-  /** `import type`: nothing is loaded. */
+  /** Whether this is an `import type`, which loads nothing at run time. */
   readonly isTypeOnly: boolean;
 }
 
