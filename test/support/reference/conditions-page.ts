@@ -57,7 +57,11 @@ function listReadyReasons(): Record<string, string> {
 export function conditionsText(): string {
   const sections = listConditions().map(([type, { on, meaning, reasons }]) => {
     const kinds = on === "both" ? "PikaCluster and PikaTable" : on;
-    return `### ${type}\n*${kinds}.* ${meaning}\n\n${reasonTable(reasons)}`;
+    const rows = reasonRows(reasons);
+    const [[names, text] = ["", ""]] = rows;
+    const label = Object.keys(reasons).length > 1 ? "Reasons" : "Reason";
+    const list = rows.length === 1 ? `${label} ${names}: ${text}\n` : reasonTable(reasons);
+    return `### ${type}\n*${kinds}.* ${meaning}\n\n${list}`;
   });
   return `# Conditions and events
 ${GENERATED_NOTE} This page says what each name means.
@@ -100,13 +104,16 @@ ${reasonTable(EVENT_REASONS)}`;
  * Returns a table of reasons and their meanings.
  * Reasons that only repeat the meanings of their findings share one row, which links to findings.md.
  */
-function reasonTable(reasons: Readonly<Record<string, string>>): string {
+function reasonRows(reasons: Readonly<Record<string, string>>): string[][] {
   const byMeaning = Map.groupBy(Object.entries(reasons), ([reason, meaning]) =>
     isReason(reason) ? meaning.replace(REASONS[reason].meaning, SEE_FINDINGS) : meaning,
   );
-  const rows = [...byMeaning].map(([shared, group]) => [
+  return [...byMeaning].map(([shared, group]) => [
     group.map(([reason]) => `\`${reason}\``).join(", "),
     group.length > 1 ? shared : (group[0]?.[1] ?? ""),
   ]);
-  return table(["reason", "meaning"], rows);
+}
+
+function reasonTable(reasons: Readonly<Record<string, string>>): string {
+  return table(["reason", "meaning"], reasonRows(reasons));
 }

@@ -3,6 +3,7 @@
  * write-references.ts writes the pages, and references.test.ts checks that they are up to date.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { observeArchiver } from "../../../backup/archiver/archiver-metrics.ts";
 import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
 import { observeReplicator } from "../../../backup/standby/replicator-metrics.ts";
@@ -72,15 +73,20 @@ const USUAL_N: Readonly<Record<string, string>> = {
   hash: "the number of fields",
   "sorted-set": "the size of the set",
   geo: "the size of the set",
+  stream: "the length of the stream",
   json: "the size of the document",
 };
 
 function costOf({ group, complexity }: Command<Session>): string {
-  if (!(group in USUAL_N)) return complexity;
-  const usual = ` where N is ${USUAL_N[group]}`;
-  return complexity
-    .replace(new RegExp(`${usual}$`), "")
-    .replace(new RegExp(`${usual}(?:,| and) M the`), " where M is the");
+  const usual = `,? where N is ${USUAL_N[group]}`;
+  const cost =
+    group in USUAL_N
+      ? complexity
+          .replace(new RegExp(`${usual}$`), "")
+          .replace(new RegExp(`${usual}(?:,| and) M the`), " where M is the")
+      : complexity;
+  // With a single count, "O(N) where N is the number of keys" becomes "O(N) for N keys".
+  return cost.replace(/\) where (\w) is the number of ([a-z ]+)$/, ") for $1 $2");
 }
 
 function commandsText(): string {
@@ -98,35 +104,34 @@ function commandsText(): string {
     const listed = sorted.filter((one) => one.group === group && !helps.includes(one) && !refused.includes(one));
     const ofData = listed
       .filter(({ scope }) => scope !== "session")
-      .map((one) => [nameOf(one), whereOf(one), costOf(one), one.summary]);
+      .map((one) => [nameOf(one), costOf(one), one.summary]);
     const ofSession = listed.filter(({ scope }) => scope === "session").map((one) => [nameOf(one), one.summary]);
     const parts = [
       group in USUAL_N && `Unless a row says otherwise, N is ${USUAL_N[group]}.\n`,
-      ofData.length > 0 && table(["command", "slots", "cost", "what it does"], ofData),
+      ofData.length > 0 && table(["command", "cost", "what it does"], ofData),
       ofSession.length > 0 && table(["command", "what it does"], ofSession),
     ];
     return `## ${group}\n${parts.filter(Boolean).join("\n")}`;
   });
+  const namesOver = (isOverKeys: boolean): string =>
+    sorted
+      .filter(
+        ({ scope, fanOut }) => scope !== "session" && fanOut !== undefined && (fanOut.over === "keys") === isOverKeys,
+      )
+      .map(nameOf)
+      .join(", ");
   return `# Commands
 ${NOTE} Syntax, options and error texts are those of Redis 7.0.
 \`COMMAND INFO name\` shows a command's arity and flags, and \`COMMAND DOCS name\` its cost.
 HELP lists the subcommands of ${helps.map((command) => nameOf(command).replace(" HELP", "")).join(", ")}.
 
-The column *slots* applies to a [spread table](../concepts/leaders.md):
-- *one*: all keys must be in one slot, so use a hash tag.
-- *split*: keys can be in any slots, and the results are combined.
-- *all*: the command runs on every slot of the table.
-- –: the command has no keys.
+In a [spread table](../concepts/leaders.md), the keys of a command must be in one slot, so use a hash tag. These commands differ:
+- ${namesOver(true)} take keys of any slots, and combine the results. So do [blocking pops and stream reads](redis-compatibility.md#blocked-pops-over-several-slots).
+- ${namesOver(false)} run on every slot.
 
 ${sections.join("\n")}
 ## Refused commands
 ${table(["commands", "reason"], refusals)}`;
-}
-
-function whereOf(command: Command<Session>): string {
-  if (command.scope === "session") return "–";
-  if (command.fanOut === undefined) return command.keys.kind === "none" ? "–" : "one";
-  return command.fanOut.over === "keys" ? "split" : "all";
 }
 
 function optionsText(): string {
@@ -144,7 +149,18 @@ ${optionRows(managerOptions)}
 ## pika backup run
 ${optionRows(archiverOptions)}
 ## pika replicate
-${optionRows(replicatorOptions)}`;
+${replicatorRows()}`;
+}
+
+/** The replicator shares most options with the archiver, so the page only names those. */
+function replicatorRows(): string {
+  const ofArchiver: OptionTable = archiverOptions;
+  const all = Object.entries(replicatorOptions);
+  const shared = all.filter(([name, spec]) => isDeepStrictEqual(spec, ofArchiver[name]));
+  const flags = shared.map(([name]) => `\`--${flagName(name)}\``).join(", ");
+  return `${optionRows(Object.fromEntries(all.filter((option) => !shared.includes(option))))}
+It also takes these options of \`pika backup run\`: ${flags}.
+`;
 }
 
 function optionRows(options: OptionTable): string {

@@ -51,6 +51,7 @@ export function resourcesText(): string {
 ${GENERATED_NOTE} \`kubectl explain pikacluster.spec\` shows the same descriptions.
 A required field is required only if its parent is set.
 The type \`{name}\` refers to an object in the same namespace, and \`{name, key}\` to one key of a Secret there. Both parts are required.
+When the API server refuses an object, its message has the remedy.
 
 ${[...definitions.map((one) => resourceSection(one, all)), validationSection(all), ...shared].join("\n")}`;
 }
@@ -64,7 +65,9 @@ function resourceSection(definition: Definition, all: readonly Field[]): string 
   const root = rootOf(definition);
   const fields = withoutRepeats(fieldsOf(root, ""), all);
   const below = (part: string) => fields.filter(({ path }) => path.startsWith(`${part}.`));
-  const rules = [root, ...Object.values(root.properties ?? {})].flatMap(rulesOf).map((rule) => `- ${rule}\n`);
+  const rules = [root, ...Object.values(root.properties ?? {})]
+    .flatMap(rulesOf)
+    .map((rule) => `- ${withoutRemedy(rule)}\n`);
   const status = below("status").map((field) => [`\`${field.path}\``, typeOf(field), describe(field)]);
   return `## ${names.kind}
 ${root.description} API version \`${group}/${versions[0].name}\`, plural \`${names.plural}\`, short name \`${names.shortNames.join("`, `")}\`.
@@ -77,6 +80,16 @@ The API server refuses an object or an edit that breaks a [rule of a field](#val
 ${rules.join("")}
 ### ${names.kind} status
 ${table(["field", "type", "description"], status)}`;
+}
+
+/** A message of the API server has the form "rule: remedy". A further sentence names an exception, and stays. */
+function withoutRemedy(message: string): string {
+  return message.replace(/: .*?(?=\. |$)/, "");
+}
+
+/** The remedy of a field's rule often explains the rule, so only the advice to remove the field is left out. */
+function withoutRemoval(message: string): string {
+  return message.replace(/: remove (?:it|one)\b.*/, "");
 }
 
 function rulesOf(schema: Schema): string[] {
@@ -99,7 +112,7 @@ function validationSection(all: readonly Field[]): string {
       .join(", "),
   );
   const items = [...byFields].map(
-    ([paths, rules]) => `- ${paths}:${rules.length > 1 ? "\n  - " : " "}${rules.join("\n  - ")}\n`,
+    ([paths, rules]) => `- ${paths}:${rules.length > 1 ? "\n  - " : " "}${rules.map(withoutRemoval).join("\n  - ")}\n`,
   );
   return `## Validation of fields\n${items.join("")}`;
 }

@@ -930,6 +930,11 @@ spec:
                       type: string
                       description: size and quota.maxBytes for people, such as 1.2GiB/20GiB.
                       maxLength: 40
+                    verifiedPercent:
+                      type: integer
+                      description: Progress of verifying the table's size, in steps of 5. Only verified data cause evictions. Absent when done.
+                      minimum: 0
+                      maximum: 9007199254740991
                     evictionStartTime:
                       type: string
                       format: date-time
