@@ -1,6 +1,6 @@
 /**
  * docs/reference/conditions.md explains every condition, reason and event of the operator, and no other.
- * The compiler checks that the code uses only names of the tables. These tests check the other direction.
+ * That page is generated from tables of names. The compiler checks that the code uses no other name, and these tests check that it uses all.
  */
 
 import { expect, test } from "vitest";
@@ -24,7 +24,7 @@ test("each name in the tables is used by the source", () => {
   expect(unused, `remove these from ${FOLDER}, and run make docs`).toEqual([]);
 });
 
-test("each finding that is more than a remark is shown by a condition", () => {
+test("each finding above the severity info is shown by a condition", () => {
   const hidden = Object.entries(REASONS).filter(([reason, { severity, about }]) => {
     const finding = { reason, severity, tables: about === "table" ? ["t"] : [] };
     const routes = [routeFinding(finding, "PikaCluster"), routeFinding(finding, "PikaTable")];

@@ -1,3 +1,5 @@
+/** The table of docs/formats/README.md lists every version of every format, with the release that first wrote it. */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -16,7 +18,7 @@ test("each version that the program writes has its row in docs/formats/README.md
   expect([...rows.keys()]).toEqual(expect.arrayContaining(versionsIn(join(ROOT, "test/releases/surface.txt"))));
 });
 
-test("a version is first written by the release that it is in, or by none yet", () => {
+test("each row names the oldest release that has its version, or says that it is not released yet", () => {
   const first = new Map<string, string>();
   for (const release of releasesWith("formats.txt")) {
     for (const version of versionsIn(releasePath(release, "formats.txt"))) {

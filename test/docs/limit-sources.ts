@@ -1,6 +1,6 @@
 /**
- * Where each number of docs/reference/limits.md comes from. A key is a phrase that only one line with numbers has, and its
- * value has one source for each number of that line, in order. Sizes are in bytes, and times in milliseconds.
+ * Names the source of each number in docs/reference/limits.md. Each key is a phrase that identifies one line of that page.
+ * Its value lists one source for each number of that line, in order. Sizes are in bytes, and times in milliseconds.
  * A source is a number, or a formula over the source text as `SourceConstants.evaluate` describes it.
  */
 

@@ -1,4 +1,4 @@
-/** The commands of docs/operations/security.md, pasted into a shell with the tools of a Mac, never leave an empty secret. */
+/** Runs the script of docs/operations/security.md that rotates the cluster secret, with fake tools. It must never store an empty secret. */
 
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ const folder = mkdtempSync(join(tmpdir(), "pika-rotate-"));
 afterEach(() => rmSync(join(folder, "patches"), { force: true }));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** What each tool does; BSD's base64 has no -w. */
+/** The shell code of each fake tool. `base64` refuses -w, as that of macOS does. */
 const TOOLS = {
   kubectl: `case $1 in get) echo ${Buffer.from(`${OLD}\n`).toString("base64")} ;; patch) echo "$*" >> "$PATCHES" ;; esac`,
   openssl: `echo ${NEW}`,
@@ -22,7 +22,7 @@ const TOOLS = {
   base64: `case $1 in -w*) exit 64 ;; *) PATH=$SYSTEM_PATH exec base64 "$@" ;; esac`,
 };
 
-/** The lines that the Secret got, patch by patch. */
+/** Runs the script, and returns the lines of the Secret after each patch. */
 function rotate(tools: Partial<typeof TOOLS> = {}): readonly (readonly string[])[] {
   for (const [name, script] of Object.entries({ ...TOOLS, ...tools })) {
     writeFileSync(join(folder, name), `#!/bin/sh\n${script}\n`);
@@ -37,7 +37,7 @@ function rotate(tools: Partial<typeof TOOLS> = {}): readonly (readonly string[])
   return values.map((value) => Buffer.from(value, "base64").toString("utf8").trimEnd().split("\n"));
 }
 
-test("the new secret is accepted, then used, then alone", () => {
+test("the new secret is added as the second line, moved to the first, and then left as the only one", () => {
   expect(rotate()).toEqual([[OLD, NEW], [NEW, OLD], [NEW]]);
 });
 
@@ -45,10 +45,10 @@ test.each([
   ["kubectl", "get"],
   ["openssl", "rand"],
   ["base64", ""],
-] as const)("nothing is changed where `%s %s` fails", (tool, verb) => {
+] as const)("nothing is changed if `%s %s` fails", (tool, verb) => {
   expect(rotate({ [tool]: `[ "$1" = "${verb}" ] && exit 1\n${TOOLS[tool]}` })).toEqual([]);
 });
 
-test("an interactive zsh, which knows no comments, takes them", () => {
+test("the script has no comments, because an interactive zsh would run them as commands", () => {
   expect(COMMANDS).not.toContain("#");
 });

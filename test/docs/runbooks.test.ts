@@ -1,4 +1,4 @@
-/** A block of commands from the manual, pasted into a shell, deletes or promotes a table only if all before that has succeeded. */
+/** Runs the manual's blocks of commands with fake tools. A block may delete or promote a table only if all earlier commands have succeeded. */
 
 import { spawnSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 
 const ROOT = join(import.meta.dirname, "../..");
-/** `orders-check` is a copy that is made to be deleted. */
+/** Matches a command that cannot be undone. Deleting the trial copy `orders-check` is harmless. */
 const IRREVERSIBLE = /--recreate |pika .*promote |delete pikatable (?!orders-check)/;
 
 const blocks = globSync("docs/**/*.md", { cwd: ROOT }).flatMap((file) =>
@@ -15,7 +15,7 @@ const blocks = globSync("docs/**/*.md", { cwd: ROOT }).flatMap((file) =>
     .filter(({ text }) => IRREVERSIBLE.test(text)),
 );
 
-/** The calls of the tools, of which that with the number `failing` fails. */
+/** Runs a block, and returns its calls of pika and kubectl. The call with the index `failing` fails, and `date` prints `second`. */
 function paste(text: string, { failing = -1, second = 0 } = {}): string[] {
   const tools = `count=0
     call() { echo "$*"; count=$((count + 1)); [ $count != ${failing + 1} ]; }

@@ -23,7 +23,7 @@ export class SourceConstants {
 
   /**
    * The value of a formula such as `2 * MAX_WATCHES` or `LIMITS.short.bytes`.
-   * - Braces quote code, and stand for the number at their `#`: `1 / {Math.floor(leftBytes / #)}`.
+   * - Braces enclose a piece of source text in which `#` replaces a number, and evaluate to that number: `1 / {Math.floor(leftBytes / #)}`.
    * - If several files have a name or a quote, the formula begins with the end of the right file's path: `slow-log: MAX_BYTES`.
    *
    * @throws unless each name and each quote is found exactly once.
@@ -58,7 +58,7 @@ export class SourceConstants {
   }
 }
 
-/** Prefers what was found in a file whose path has this ending. */
+/** Returns the only match, and throws if there is none or several. Matches in a file whose path has this ending hide all others. */
 function onlyOne<Found extends { readonly path: string }>(what: string, found: Found[], ending: string): Found {
   const preferred = found.filter(({ path }) => `/${path}`.endsWith(ending));
   const [first, ...others] = preferred.length > 0 ? preferred : found;

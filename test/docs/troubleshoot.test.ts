@@ -1,4 +1,4 @@
-/** docs/operations/troubleshoot.md has a row for each reason that the operator gives for what is not Ready, and no other. */
+/** docs/operations/troubleshoot.md has a row for each reason that the operator gives when Ready is not true, and for no other. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ const reported = TABLE.split("\n").flatMap((row) =>
   [...(row.split("|")[1] ?? "").matchAll(/`(\w+)`/g)].map(([, name]) => name),
 );
 
-/** A reason is what `waitFor`, `retry` and `fail` (core/task.ts) begin with, and what is wrong with pods. */
+/** Finds the reasons in the source: the first argument of `waitFor`, `retry` and `fail` (core/task.ts), and the faults of pods. */
 const GIVEN = /\b(?:waitFor|retry|fail)\(\s*"(\w+)"/g;
 const OF_PODS = /\breason: "(\w+)"/g;
 
@@ -27,6 +27,6 @@ test("each reason is explained", () => {
   expect([...reasons].filter((reason) => !reported.includes(reason))).toEqual([]);
 });
 
-test("each that is explained can be given", () => {
+test("the operator can give each reason that is explained", () => {
   expect(reported.filter((reason) => !sources.some(({ text }) => text.includes(`"${reason}"`)))).toEqual([]);
 });
