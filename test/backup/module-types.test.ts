@@ -20,9 +20,9 @@ import type { LiveNodeOptions } from "../support/nodes/live-node.ts";
 const FAR_MS = 4_000_000_000_000;
 const SMALL = '{"b":1.0,"2":[9007199254740993],"a":null}';
 const LARGE = `{"text":"${"x".repeat(1_100_000)}"}`;
-/** They lie in more pages than one chunk holds. */
+/** Enough Bloom filter items to touch more pages of the large filter than fit in one chunk. */
 const ITEMS = Array.from({ length: 100 }, (_, i) => `item ${i}`);
-/** The large filter is above the 4 MiB of one DUMP, and mostly holes. */
+/** The large Bloom filter exceeds the 4 MiB limit of a single DUMP, and most of its pages are empty. */
 const DATA = [
   ["JSON.SET", "document", "$", SMALL],
   ["JSON.SET", "large document", "$", LARGE],
@@ -49,7 +49,10 @@ async function startFilled() {
   return table;
 }
 
-/** Nodes in this process share an id, so an import between them needs another database. */
+/**
+ * Starts a second node and selects database 1.
+ * All nodes in this process share one id, so an import between them must use different databases.
+ */
 async function startOther(options: LiveNodeOptions = {}) {
   const table = await startTable(options);
   await table.ask("SELECT", "1");
@@ -149,7 +152,8 @@ test("an import reports JSON and Bloom keys as not copied if the target is a pla
     `"large filter": a table's Bloom filter has a layout that only another table reads`,
   ]);
   expect([run.result, types.has(7), await redis.ask("DBSIZE")]).toEqual([false, false, 0]);
-  // This node refuses only the RESTOREs itself, because its topology stays at the highest level.
+  // The node itself refuses only RESTORE, because its topology stays at the highest feature level.
+  // The proxy therefore refuses the JSON and Bloom commands.
   const refusing = await startProxy(old, ([name = "", ...rest]) =>
     /^(JSON|BF)\./.test(name) ? ["EVAL", "return {err = ARGV[1]}", "0", levelTooLowText(name, 4)] : [name, ...rest],
   );

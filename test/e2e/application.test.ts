@@ -1,4 +1,7 @@
-/** examples/application.yaml as the manual uses it: users, rotation, quotas and a cache, on real processes and through a failover. */
+/**
+ * Tests examples/application.yaml as the manual uses it, on real processes.
+ * Covers users, password rotation, quotas, a cache table and a failover.
+ */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,9 +18,9 @@ const MAX_BYTES = 1024 * 1024;
 const VALUE = "v".repeat(2000);
 const READER_RULES = "+@read +@connection -@dangerous +info ~app:*";
 const POLL = { timeout: 60_000 };
-/** The reply to ACL SETUSER waits at most so long for the other nodes. */
+/** The longest time that ACL SETUSER waits for the other nodes before it replies. */
 const NODE_WAIT_MS = 1000;
-/** `ledger` is `app` as a consistent table. */
+/** `ledger` has the same spec as `app`, except that it is a consistent table. */
 const TABLES = ["app", "ledger"];
 
 const cluster = await LocalClusterProcess.create("shop", 3);
@@ -42,7 +45,10 @@ function connect(node: number, username: string, password: string): Redis {
   return cluster.client(node, { username, password });
 }
 
-/** Runs ACL SETUSER, after which `check` must pass at once. If the reply has given up on a late node, it must pass soon. */
+/**
+ * Runs ACL SETUSER, and expects `check` to pass immediately.
+ * If the command may have timed out waiting for a slow node, `check` is retried until it passes.
+ */
 async function expectAfterSetUser(redis: Redis, words: readonly string[], check: () => Promise<void>): Promise<void> {
   const startMs = performance.now();
   expect(await redis.call("ACL", "SETUSER", ...words)).toBe("OK");
@@ -50,7 +56,7 @@ async function expectAfterSetUser(redis: Redis, words: readonly string[], check:
   else await waitFor(() => check().then(() => true));
 }
 
-/** The reply, or the text of the error. */
+/** Sends a command, and returns its reply or its error message. */
 function ask(redis: Redis, name: string, ...args: string[]): Promise<unknown> {
   return redis.call(name, ...args).catch((error: Error) => error.message);
 }
@@ -64,7 +70,7 @@ function describeTable(name: string): Promise<TableReply> {
   return cluster.askManagers((client) => client.table(name));
 }
 
-/** Writes three times the quota. Returns the errors. */
+/** Writes three times as much data as the quota allows, and returns the errors. */
 async function overfill(redis: Redis, prefix: string): Promise<unknown[]> {
   const replies: unknown[] = [];
   while (replies.length * VALUE.length < 3 * MAX_BYTES) {
@@ -150,7 +156,7 @@ test("at its size quota, a table refuses writes with OOM, unless it has an evict
     expect(new Set(errors.map((error) => String(error).slice(0, 3)))).toEqual(new Set(["OOM"]));
     expect([await app.get("fill:0"), await app.del("secret")]).toEqual([VALUE, 1]);
     await expect.poll(async () => (await describeTable(table)).quota?.isFull, POLL).toBe(true);
-    // Any node's heartbeat can report that the table is full, but only the leader's has its size.
+    // Poll for the size too. Any node's heartbeat can report that the table is full, but only the leader's reports its size.
     await expect.poll(async () => Math.abs((await describeTable(table)).bytes / MAX_BYTES - 1), POLL).toBeLessThan(0.1);
   }
   expect(await overfill(connect(2, "cache", "trial-cache"), "first")).toEqual([]);
@@ -172,7 +178,7 @@ test("a lower quota that would evict most of a cache applies only with the confi
   const confirmed = slip.replace("  name: cache\n", "$&  annotations: {pika.io/confirm-eviction: 0.25Mi}\n");
   expect(await cluster.apply(cluster.write("slip.yaml", confirmed))).toMatchObject({ code: 0 });
   await expect.poll(async () => (await describeTable("cache")).bytes, POLL).toBeLessThan(0.3 * MAX_BYTES);
-  // The size arrives with a heartbeat. The manager notes the start of the evictions in its next round.
+  // The manager records the start of the evictions one round after the heartbeat that reported the size, so poll for it.
   await expect.poll(async () => (await describeTable("cache")).quota?.evictionStartMs, POLL).toBeDefined();
   await applyEdit((text) => text);
 });

@@ -1,4 +1,6 @@
-/** Continuous backup to a real S3 server, under transfers between accounts, through the faults of stores and clusters. */
+/**
+ * Tests continuous backup to a real S3 server while a client transfers money between accounts, and the store or cluster fails.
+ */
 
 import type { Redis, RedisOptions } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -21,7 +23,7 @@ describe.runIf(hasS3Server())("backup to S3", () => {
   let s3: S3Server;
   let proxy: S3Proxy;
   let cluster: LocalClusterProcess;
-  /** By transfer, when it was sent and when it was acknowledged. */
+  /** The times at which each transfer was sent and acknowledged. */
   const transfers: { sentMs: number; acknowledgedMs?: number }[] = [];
   let transferring: Promise<void>;
   let isOver = false;
@@ -198,7 +200,7 @@ describe.runIf(hasS3Server())("backup to S3", () => {
         encryptions.add(headers["x-amz-server-side-encryption"]);
       return undefined;
     });
-    // Only the proxy knows this host.
+    // Only the forward proxy can resolve this host name.
     const endpoint = proxy.endpoint.replace("127.0.0.1", S3_DOMAIN);
     const podTemplate = { env: [{ name: "http_proxy", value: forward.url.replace("//", "//me:secret@") }] };
     const settings = { addressingStyle: "VirtualHost", serverSideEncryption: { algorithm: "AES256" } };

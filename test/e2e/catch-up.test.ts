@@ -1,7 +1,7 @@
 /**
- * A follower is killed while its leaders are written to, and comes back: it catches up by the log where the leaders
- * still have it, and by a snapshot where they have not; afterwards all replicas hold the same.
- * The killed node keeps the slots that it leads, since a failover would be allowed to lose their last writes.
+ * Kills a follower under write load, and checks that all replicas are equal after it has returned.
+ * The follower catches up from the leader's log if that reaches back far enough, and otherwise from a snapshot.
+ * The killed node's own slots do not fail over, because a failover could lose their last writes.
  */
 
 import { readdirSync } from "node:fs";
@@ -39,7 +39,7 @@ spec: {clusterRef: {name: catch}, slots: 8, replicas: 2}
   );
   expect(await cluster.up(file)).toMatchObject({ code: 0, stderr: "" });
   const redis = cluster.client(0);
-  // Something of every type, so that a snapshot carries it.
+  // Write values of several types, so that the snapshot has to carry them.
   await redis.hset("a hash", Object.fromEntries(Array.from({ length: 2000 }, (_, i) => [`f${i}`, `${i}`])));
   await redis.zadd("a zset", ...Array.from({ length: 2000 }, (_, i) => [i, `m${i}`]).flat());
   await redis.sadd("a set", ...Array.from({ length: 2000 }, (_, i) => `${i}`));
@@ -48,14 +48,14 @@ spec: {clusterRef: {name: catch}, slots: 8, replicas: 2}
   redis.disconnect();
 }
 
-/** Files of node 0's log. */
+/** Lists the segment files of node 0's binlog. */
 function segments(): string[] {
   return readdirSync(join(cluster.dataOf("node-0"), "binlog"));
 }
 
 /**
- * Keeps node 1 down until so many appends to slots of node 0 were acknowledged and, where the log
- * is to be gone, nothing is left of what node 0's log was at the kill.
+ * Keeps node 1 down until `appends` more writes to node 0's slots have been acknowledged.
+ * With `isLogGone`, also waits until node 0 has deleted every binlog segment that it had at the kill.
  */
 async function keepDead(writer: ListWriter, { appends, isLogGone }: Outage): Promise<void> {
   const wanted = writer.acknowledgedCount + appends;
@@ -66,7 +66,7 @@ async function keepDead(writer: ListWriter, { appends, isLogGone }: Outage): Pro
 }
 
 interface Outage {
-  /** Bytes of each value. */
+  /** The text that pads each written value, and so sets its size. */
   readonly padding: string;
   readonly appends: number;
   readonly isLogGone: boolean;
@@ -84,7 +84,9 @@ async function killUnderLoad(outage: Outage): Promise<void> {
   const pid = cluster.pidOf("node-1");
   await keepDead(onKept, outage);
   await waitFor(() => (cluster.pidOf("node-1") ?? pid) !== pid, { what: "the follower to run again" });
-  // A log of one segment is shorter than a copy takes: under load the follower would be copied again and again.
+  // With `isLogGone`, stop the writers before waiting for the follower.
+  // The leader then keeps only one log segment, which is gone before a snapshot ends, so under load the follower would need
+  // one snapshot after another.
   if (!outage.isLogGone) {
     await onKept.advanced(50);
     await onAll.advanced(50);

@@ -1,4 +1,6 @@
-/** After `pika down`, the node that leads most slots finds its database damaged. The cluster starts without a person. */
+/**
+ * After `pika down`, the node that leads the most slots loses its database. The cluster must start without manual intervention.
+ */
 
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -28,7 +30,7 @@ async function inEachTable<T>(ask: (redis: Redis, key: string) => Promise<T>): P
   }
 }
 
-/** The process name of the node that leads most slots by the stopped cluster's newest topology. */
+/** Returns the name of the node that leads the most slots, according to the newest topology file of the stopped cluster. */
 async function findBusiestLeader(): Promise<string> {
   const stored = await Promise.all(
     [0, 1, 2].map((node) => readTopologyFile(cluster.dataOf(`node-${node}`), undefined)),
@@ -49,7 +51,8 @@ test("if a leader loses its database after a clean shutdown, followers take over
   const directory = cluster.dataOf(await findBusiestLeader());
   rmSync(join(directory, "database"), { recursive: true });
 
-  // A long detection time would widen the loss window, within which any follower may take over.
+  // Start with the quickstart's own detection time.
+  // A longer one would widen the loss window, within which any follower may take over.
   expect(await cluster.up(QUICKSTART)).toMatchObject({ code: 0 });
   await cluster.ready();
   expect(await inEachTable((redis, key) => redis.get(key))).toEqual([KEYS, KEYS]);

@@ -1,4 +1,4 @@
-/** A local cluster goes from no TLS to required TLS as a user takes it there, while clients write. */
+/** Takes a local cluster from plaintext to required TLS by the steps that a user would follow, while clients write. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -33,7 +33,9 @@ afterAll(async () => {
 
 const bound = (key: string) => join(cluster.dataDir, "demo/bindings/orders", key);
 
-/** As an application does it, and without a second try: a connection that breaks fails the test. */
+/**
+ * Connects with the table's binding files, as an application would. Reconnects are off, so a broken connection fails the test.
+ */
 function connect(): Redis {
   const uri = readFileSync(bound("uri"), "utf8");
   const tls = uri.startsWith("rediss://") ? { tls: { ca: readFileSync(bound("ca.crt")) } } : {};

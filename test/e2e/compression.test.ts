@@ -21,7 +21,7 @@ test.runIf(hasCommit(LAST_WITHOUT_ZSTD, "the rollback from zstd"))(
     await cluster.startManager({ program: old.program });
     await cluster.startNode({ name: NAME, flags: ["--compression", "zstd"] });
     await cluster.create({ slots: 1, replicas: 1 });
-    // LZ4 finds no repeats in hex digits, and zstd halves them.
+    // Random hex digits tell the two apart: LZ4 cannot compress them, and zstd halves their size.
     const values = [1000, 5000].flatMap((size) =>
       Array.from({ length: BYTES_OF_EACH_KIND / size }, () => randomBytes(size / 2).toString("hex")),
     );

@@ -1,4 +1,7 @@
-/** Consistent tables under `pika up`, beside an asynchronous one: elections without a manager, a minority, and changes of mode. */
+/**
+ * Tests consistent tables under `pika up`, next to an asynchronous table.
+ * Covers elections without a manager, the loss of a majority, and changes of the consistency mode.
+ */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { ListWriter } from "../support/clients/list-writers.ts";

@@ -1,4 +1,4 @@
-/** The console's server as the built program runs it, against real nodes of this version and of 0.2.0. */
+/** Tests the console's HTTP server in the built program, against real nodes of the current version and of 0.2.0. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -31,7 +31,7 @@ metadata: {name: default}
 spec: {clusterRef: {name: demo}, slots: 8, replicas: 2}
 `;
 
-/** @param program the cluster's. The console is always this version. */
+/** @param program the Pika program that runs the cluster. The console always runs the current version. */
 async function start(program?: string) {
   const cluster = await LocalClusterProcess.create("demo", 2);
   if (program !== undefined) cluster.program = program;
@@ -107,7 +107,7 @@ test.runIf(hasCommit(RELEASE, "the console with 0.2.0"))(
 const PRINT_MODULES = `data:text/javascript,import { registerHooks } from "node:module"; import { writeSync } from "node:fs";
 registerHooks({ load(url, context, next) { writeSync(1, "\\nloaded " + url + "\\n"); return next(url, context); } });`;
 
-/** Runs the built program until it prints `mark`, and returns those of its modules that belong to the console. */
+/** Runs the built program until it prints `mark`, and returns the console modules that it has loaded. */
 async function listConsoleModules(args: readonly string[], mark: string): Promise<string[]> {
   const child = spawn(process.execPath, ["--import", PRINT_MODULES, BUILT_START, ...args]);
   const gone = once(child, "close");

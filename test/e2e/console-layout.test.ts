@@ -13,9 +13,9 @@ import { findLayoutFaults, RECORD_CANVAS_TEXT } from "../console/layout/layout-f
 import { LONG_NODE, LONG_TABLE, RULES, SAMPLE_REPLIES } from "../console/layout/sample-views.ts";
 import { canRun } from "../support/not-run.ts";
 
-/** A phone, the narrowest window of each wider layout, and a laptop. */
+/** Window widths in pixels: a phone, the minimum width of each wider layout, and a laptop. */
 const WIDTHS = [390, 700, 880, 1000, 1280];
-/** A text that a table's page lacks, so that a wait for the list cannot end on the page before it. */
+/** A text that appears in the table list but not on a table's own page. Waiting for it proves that the list has loaded. */
 const IN_TABLE_LIST = "Slots × replicas";
 const TYPES: Readonly<Record<string, string>> = {
   ".js": "text/javascript",

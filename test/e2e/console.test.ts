@@ -21,7 +21,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
   let page: Page;
   let link: string;
   let origin: string;
-  /** What the shared page did wrong: errors, violations of its policy, and requests to anything but the console. */
+  /** The faults seen on the shared page: errors, Content Security Policy violations, and requests to other origins. */
   const faults: string[] = [];
 
   beforeAll(async () => {
@@ -95,7 +95,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
       };
       const fetched = `fetch("${origin}/api/session", ${JSON.stringify(exchange)}).then(() => "read", () => "refused")`;
       expect(await other.evaluate(fetched)).toBe("refused");
-      // A form shows the server's own answer, which the browser hides from a script.
+      // Submit a form too, to see the server's actual response. The browser hides that response from a cross-origin script.
       const answered = other.waitForResponse(
         (response) => response.url().startsWith(origin + path) && response.request().isNavigationRequest(),
       );
@@ -108,7 +108,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     };
     expect(await submit("/api/overview", "GET")).toEqual([403, "Forbidden"]);
     expect(await submit("/api/actions/confirm", "POST")).toEqual([403, "Forbidden"]);
-    // The token was valid, and is still unused.
+    // The refused requests did not use up the token, so it still works from the console's own origin.
     const own = await page.request.post(`${origin}/api/session`, { data: { token } });
     expect(own.status()).toBe(200);
     server.closeAllConnections();
@@ -194,7 +194,7 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     await card.getByRole("button", { name: "Propose split keys" }).click();
     const dialog = page.getByRole("dialog");
     await dialog.getByLabel("Ranges").fill("2");
-    // On a slow machine the leader may be late with its sample.
+    // On a slow machine, the leader may not return its sample of keys in time, so sample again if needed.
     await waitFor(async () => {
       await dialog.getByText("Sampling the keys").waitFor({ state: "detached" });
       if ((await dialog.locator("pre").allTextContents()).join().endsWith('splitKeys:\n    - "user:2"\n')) return true;

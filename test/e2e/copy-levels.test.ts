@@ -1,4 +1,7 @@
-/** An archive with long inline collections, and clusters that must not store them: one of 0.5.0, and one that is held at level 5. */
+/**
+ * Tests an archive that contains long inline collections against clusters that must not store that format.
+ * One cluster runs 0.5.0, and the other is pinned at feature level 5.
+ */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +21,7 @@ const RELEASE = "1636d83f";
 const NODES = { nodes: { replicas: 1 } };
 const TABLE = { slots: 2, replicas: 1 };
 const VALUES = [...mediumValues("{a}"), ...mediumValues("{b}")];
-/** A restore sends copies only for a table of this size. */
+/** A restore sends whole slot copies, instead of single keys, only if the table has at least this size. */
 const FILLER_BYTES = 16 * 2 ** 20;
 const PATIENCE = { timeout: 60_000, interval: 250 };
 

@@ -1,6 +1,7 @@
 /**
- * A disk that fails under a node with LevelDB: a table of its database is cut short while it is mapped, and the kernel ends the process by
- * SIGBUS, as for a read error. The next start names the file, and other nodes take over; nothing of it is lost.
+ * Tests a disk failure under a node that uses LevelDB.
+ * Its SST files are truncated while they are memory-mapped, so the kernel kills the process with SIGBUS, as after a read error.
+ * The next start must name the damaged file, and the other node must take over without losing data.
  */
 
 import { readdirSync, truncateSync } from "node:fs";
@@ -11,9 +12,9 @@ import { listLevelTables } from "../../node/base/level-files/level-tables.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-/** A hundredth of the values are stored as a head and a body. */
+/** Returns a key's value. One value in 100 is large enough to be stored as two records, a head and a body. */
 const textOf = (key: string) => key.padEnd(key.endsWith("00") ? 8000 : 900, "x");
-/** More than a memtable holds: some of it is in tables soon. */
+/** Enough keys to overflow the memtable, so that some soon reach SST files. */
 const KEYS = Array.from({ length: 24_000 }, (_, i) => `key-${i}`);
 
 const cluster = new ProcessCluster();
@@ -45,7 +46,7 @@ test("a node that crashes on truncated SST files reports the cause, and is refil
     timeoutMs: 30_000,
     what: "tables on the first node's disk",
   });
-  // What is read now is mapped.
+  // Read all keys, so that LevelDB memory-maps the SST files.
   await forAll(cluster.client("a"), (redis, key) => redis.get(key));
   for (const { path } of listLevelTables(database)) truncateSync(path, 0);
   await forAll(cluster.client("a"), (redis, key) => redis.get(key)).catch(() => undefined);

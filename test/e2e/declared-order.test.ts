@@ -1,4 +1,4 @@
-/** `orderedKeys` and ranges from a manifest to running nodes, and their progress back into `pika status`. */
+/** Tests that `orderedKeys` and ranges in a manifest reach running nodes, and that `pika status` shows their progress. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,7 @@
 /**
- * A real file system that fills up: writes are refused with a clear error, reads and deletes go on, the process stays
- * up, and all is well again by itself once there is room; nothing that was acknowledged is lost.
+ * Tests nodes on a real file system that fills up.
+ * Writes must fail with a clear error, while reads and deletes keep working and the process stays up.
+ * The node must recover by itself once there is space, and lose no acknowledged write.
  */
 
 import { existsSync, statSync } from "node:fs";
@@ -22,7 +23,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** Refusals of writes so far, checked to be nothing but `allowed`. */
+/** Returns how many of the writer's writes were refused, and checks that every error matches `allowed`. */
 function refusalsOf(writer: ListWriter, allowed: RegExp): number {
   let count = 0;
   for (const [text, times] of writer.refusals) {
@@ -32,13 +33,16 @@ function refusalsOf(writer: ListWriter, allowed: RegExp): number {
   return count;
 }
 
-/** What of the writer's is not there, once its slots are served: not while a turn that could not be logged is undone. */
+/**
+ * Returns the faults in the writer's data, such as lost writes.
+ * Retries until the slots are served, because a slot is unavailable while it rolls back writes that could not be logged.
+ */
 function faultsOnceServed(writer: ListWriter, port: number): Promise<string[]> {
   return waitFor(() => writer.faults(port), { timeoutMs: 40_000, what: "slots that are served" });
 }
 
 describe.skipIf(!canMount())("a full disk", () => {
-  /** A node without managers on a small disk. */
+  /** Starts a standalone node on a small disk. */
   async function startAlone(watermarkBytes: number) {
     const cluster = new ProcessCluster();
     const disk = new SmallDisk(cluster.dataOf("alone"), SIZE_MIB);
@@ -104,7 +108,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     await writer.advanced(100);
     await writer.stop();
     expect(await writer.faults(node.port)).toEqual([]);
-    // What is on the disk now is whole, too.
+    // Kill and restart the node, to check that the data on disk is complete too.
     await cluster.end("SIGKILL");
     await start(1);
     expect(await writer.faults(node.port)).toEqual([]);
@@ -121,10 +125,11 @@ describe.skipIf(!canMount())("a full disk", () => {
     cleanups.push(() => writer.close());
     writer.start();
     await writer.advanced(300);
-    // While a turn that could not be logged is undone its slot serves nobody; on a busy machine clients do not wait for it.
+    // A slot is unavailable while it rolls back writes that could not be logged.
+    // On a busy machine that can take longer than commands wait, so CLUSTERDOWN is allowed too.
     const full = /^(OOM|MISCONF) .*(disk|no space)|^CLUSTERDOWN Hash slot not served/i;
     const isGivenUp = () => {
-      // What the log gives back behind a flush is taken too, until a write finds nothing left.
+      // The node frees log segments after each flush, so keep filling the disk until a write is refused.
       if (refusalsOf(writer, full) === 0) disk.fillTo(MIB / 4);
       return refusalsOf(writer, full) > 3 && !existsSync(reserve);
     };
@@ -135,7 +140,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     disk.makeRoom();
     await waitFor(isReserved, { timeoutMs: 60_000, what: "the reserve again" });
     await cluster.end("SIGKILL");
-    // Now nothing but the reserve is left: not even the directory's lock could be written.
+    // Fill the disk completely. Without the space of its reserve file, the node could not even write its lock file.
     disk.fillTo(0);
     expect(disk.availableBytes).toBe(0);
     await start(16 * MIB);
@@ -143,7 +148,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     expect(await faultsOnceServed(writer, node.port)).toEqual([]);
     const oom = /^OOM .* for the reserve: writes are refused/;
     await expect(cluster.client("alone").set("more", "c")).rejects.toThrow(oom);
-    // And once more without one.
+    // Restart once more, this time without a reserve file.
     await cluster.end("SIGKILL");
     await start(16 * MIB);
     const last = cluster.client("alone");
@@ -186,7 +191,8 @@ spec: {clusterRef: {name: full}, slots: 4, replicas: 3}
     );
     expect(await cluster.up(file)).toMatchObject({ code: 0, stderr: "" });
     const pid = cluster.pidOf("node-1");
-    // A node that was late is handed its slot afterwards. The leaders stay where they are once each node has one.
+    // A node that started late gets its slot by a later hand-over.
+    // Wait until each node leads a slot, because the leaders do not move after that.
     await cluster.keysLedBy(2, 1);
     const onFull = await cluster.keysLedBy(1, 4);
     const onRoomy = await cluster.keysLedBy(0, 4);
@@ -201,7 +207,7 @@ spec: {clusterRef: {name: full}, slots: 4, replicas: 3}
     const [a, b, c] = writers as [ListWriter, ListWriter, ListWriter];
     for (const writer of writers) writer.start();
     await c.advanced(100);
-    // Another program takes every byte that the node frees.
+    // Simulate another program that takes every byte that the node frees.
     const filler = setInterval(() => disk.fillTo(0), 5);
     cleanups.push(() => clearInterval(filler));
     const listNodes = () => cluster.askManagers((client) => client.nodes());
@@ -215,7 +221,7 @@ spec: {clusterRef: {name: full}, slots: 4, replicas: 3}
     expect(refusalsOf(a, /never/) + refusalsOf(b, /never/)).toBe(0);
     refusalsOf(c, /^(OOM|MISCONF) .*(disk|no space)/i);
     for (const writer of writers) await writer.stop();
-    // A failover may lose what no follower has yet.
+    // Wait until the followers have all writes, because a failover may lose unreplicated ones.
     const redis = cluster.client(0);
     for (const tag of [...onFull, ...onRoomy]) await redis.set(`{${tag}} last`, "");
     expect(await redis.wait(1, 60_000)).toBeGreaterThanOrEqual(1);

@@ -1,4 +1,7 @@
-/** A local cluster on a real file system that fills up: every channel reports it, and the remedies work meanwhile. */
+/**
+ * Tests a local cluster whose real file system fills up.
+ * The problem must be reported everywhere that users look, and its remedies must work while the disk is full.
+ */
 
 import { describe, expect, onTestFinished, test } from "vitest";
 import { canMount, SmallDisk } from "../support/limits/small-disk.ts";

@@ -1,4 +1,6 @@
-/** Three managers on a real etcd: the leading one dies, hangs, all of them go away; clients notice nothing. */
+/**
+ * Tests three managers on a real etcd. Clients must notice nothing when the leading manager dies or hangs, or all managers stop.
+ */
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { ListWriter } from "../support/clients/list-writers.ts";
@@ -47,7 +49,8 @@ describe.skipIf(!hasEtcd())("three managers on etcd", () => {
     try {
       await waitFor(() => cluster.record.message.includes(reason), { timeoutMs: 60_000, what: "the reason" });
       expect(cluster.record.phase).toBe("starting");
-      // `up -d` polls the record, which has the reason only while etcd is paused.
+      // Keep etcd paused until `up -d` prints the reason.
+      // It polls the cluster record, which has the reason only during the pause.
       await waitFor(() => up.stdout().includes(reason), { what: "`up -d` to print the reason" });
       // `pika up` may have got the reason from another manager. Each manager detects the outage by itself, so wait for this one.
       const manager = `http://127.0.0.1:${cluster.portBase}`;
@@ -67,8 +70,8 @@ describe.skipIf(!hasEtcd())("three managers on etcd", () => {
   }, 180_000);
 
   /**
-   * The manager that says of itself that it leads, and how many managers it knows.
-   * `id` is another after each start: a manager that was killed may come back soon enough to win again.
+   * Waits for a leading manager, and returns its id, its index and the number of managers that it knows.
+   * Compare leaders by `id`, which changes at each start, because a killed manager may restart in time to win the election again.
    */
   async function leading(): Promise<{ id: string; index: number; count: number }> {
     return await waitFor(

@@ -1,4 +1,6 @@
-/** Changes of leader that people make or cause: a rolling restart, `pika handover`, and `pika failover` in Manual mode. */
+/**
+ * Tests the leader changes that an administrator causes: a rolling restart, `pika handover`, and `pika failover` in Manual mode.
+ */
 
 import { join } from "node:path";
 import type { Redis } from "ioredis";
@@ -38,7 +40,11 @@ async function expectDone(...args: string[]): Promise<void> {
   expect(result, `pika ${args.join(" ")}: ${result.stderr}`).toMatchObject({ code: 0, stderr: "" });
 }
 
-/** On a busy machine, `pika failover` may wait in vain for a follower, and `pika handover` may take a late one for dead. */
+/**
+ * Repeats a `pika` command until it succeeds.
+ * On a busy machine, `pika failover` may time out waiting for a follower, and `pika handover` may mistake a slow follower
+ * for a dead one.
+ */
 async function repeatUntilDone(...args: string[]): Promise<void> {
   await expect.poll(() => pika(...args), PATIENT).toMatchObject({ code: 0, stderr: "" });
 }
@@ -56,7 +62,7 @@ describe("a cluster with failover.mode Manual", { timeout: 180_000 }, () => {
   test("pika handover and pika failover move slots away from a live leader without an error for clients", async () => {
     const [key = ""] = SLOT_KEYS;
     const steps = async () => {
-      // From here on the even spread leaves this slot alone.
+      // After a manual failover, leader balancing no longer moves this slot.
       await repeatUntilDone("failover", "default/0");
       const node = await findLeaderOf(key);
       await repeatUntilDone("handover", node);
@@ -101,7 +107,7 @@ describe("a cluster with failover.mode Manual", { timeout: 180_000 }, () => {
     await cluster.at("a", (redis) => redis.call("FUNCTION", "LOAD", library));
     const sha = String(await cluster.at("a", (redis) => redis.call("SCRIPT", "LOAD", "return 'run'")));
     await fillSlots(cluster, "before the kill");
-    // Libraries are data of slot 0.
+    // Function libraries are stored in slot 0, so kill that slot's leader.
     const node = await findLeaderOf(SLOT_KEYS[0] as string);
     const other = node === "a" ? "b" : "a";
     await cluster.end("SIGKILL", [node]);
@@ -119,7 +125,7 @@ describe("a cluster with failover.mode Manual", { timeout: 180_000 }, () => {
     await fillSlots(cluster, "in sync");
     const [node = "", ...others] = await cluster.byLeads();
     const lists = (await ledBy(node)).map((key) => `{${key}} list`);
-    // These 2 MB are more than a leader sends to a follower that acknowledges nothing.
+    // Write 2 MB to each list, which is more than a leader sends to a follower without getting an acknowledgement.
     const numbers = Array.from({ length: 40 }, (_, n) => n);
     const appendAll = (list: string) =>
       cluster.at(node, async (redis) => {
@@ -127,12 +133,12 @@ describe("a cluster with failover.mode Manual", { timeout: 180_000 }, () => {
         return list;
       });
     cluster.signal("SIGSTOP", others);
-    // The even spread may be taking a slot from it at this moment, so one list that it takes is enough.
+    // Leader balancing may be moving one of the node's slots right now, so it is enough that the writes to one list succeed.
     const list = await Promise.any(lists.map(appendAll)).finally(async () => {
       await cluster.end("SIGKILL", [node]);
       cluster.signal("SIGCONT", others);
     });
-    // On a busy machine, these writes take longer than the loss window.
+    // `--accept-data-loss` is needed on a busy machine, where the writes above take longer than the loss window.
     await repeatUntilDone("failover", node, "--accept-data-loss");
     await cluster.bringBack(node);
     const kept = await cluster.at(node, (redis) => redis.lrange(list, 0, -1));
@@ -146,7 +152,7 @@ describe("a cluster with failover.mode Manual", { timeout: 180_000 }, () => {
     await fillSlots(cluster, "replicated");
     const [node = "", ...others] = await cluster.byLeads();
     await cluster.end("SIGKILL", others);
-    // The even spread may be taking a slot from it at this moment, so one write that it takes is enough.
+    // Leader balancing may be moving one of the node's slots right now, so it is enough that one write succeeds.
     const keys = await ledBy(node);
     const write = (key: string) => cluster.at(node, (redis) => redis.set(key, "only here")).then(() => key);
     const key = await Promise.any(keys.map(write));

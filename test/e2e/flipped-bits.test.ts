@@ -1,4 +1,6 @@
-/** One flipped bit in each kind of file of a node with RocksDB. No client sees a wrong value, and no acknowledged write is lost. */
+/**
+ * Flips one bit in each kind of file of a RocksDB node. No client may see a wrong value, and no acknowledged write may be lost.
+ */
 
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -41,7 +43,7 @@ function damage(name: string, folder: string, pattern: RegExp): string {
   return path;
 }
 
-/** The replies that are not the keys' values. */
+/** Reads all keys, and returns the replies that are errors or wrong values. */
 async function readAll(redis: Redis): Promise<unknown[]> {
   const replies = await Promise.all(KEYS.map((key) => redis.get(key).catch((error: Error) => error.message)));
   return replies.filter((reply, i) => reply !== textOf(KEYS[i] as string));

@@ -1,4 +1,4 @@
-/** A node in a container of 320 MiB whose cache is full accepts what its limits promise, and the kernel has no reason to end it. */
+/** Tests a node with a full cache in a 320 MiB container. The node must accept all that its limits allow, without an OOM kill. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { memoryBudget } from "../../node/limits/memory.ts";
@@ -32,7 +32,7 @@ afterAll(async () => {
   group?.remove();
 });
 
-/** After a test for which the cache gave way, this also shows that it grows back. */
+/** Writes until the cache is 95 % full. If an earlier test made the cache shrink, this also proves that it grows back. */
 async function fillCache(): Promise<void> {
   const isFull = async () => {
     for (let i = 0; i < 10; i++) await client.ask("SET", `filler:${Math.random()}:${i}`, FILLER);

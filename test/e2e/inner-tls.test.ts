@@ -38,7 +38,7 @@ afterAll(async () => {
   await cluster.remove();
 });
 
-/** Nothing that clients can notice has happened, nor does. */
+/** Checks that the writers still make progress, and that no write was refused or left with an unknown outcome. */
 async function expectUnaffected(): Promise<void> {
   for (const writer of writers) {
     await writer.advanced(30);
@@ -53,7 +53,7 @@ async function metric(member: ClusterMember, name: string, ca = authority.ca): P
   return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(reply.body.toString())?.[1]);
 }
 
-/** What a port answers to these bytes until it hangs up. */
+/** Sends raw bytes to a port, and returns everything received until the server closes the connection. */
 async function answerOf(port: number, bytes: string): Promise<string> {
   const socket = connect(port, "127.0.0.1");
   let got = "";
@@ -78,7 +78,7 @@ describe("a cluster with internal TLS", () => {
       const redis = cluster.client(name);
       const values = Array.from({ length: 100 }, (_, k) => [`${i}:${k}`, "x".repeat(k * 1000)] as const);
       await redis.mset(Object.fromEntries(values));
-      // Acknowledged by both followers of every slot.
+      // Wait until both followers of every slot have acknowledged the writes.
       expect(await redis.wait(2, 60_000)).toBe(2);
       redis.disconnect();
       for (const { name: asked } of cluster.nodes) {
@@ -185,7 +185,7 @@ describe("a cluster with internal TLS", () => {
       await expectUnaffected();
     };
     await renew(async (name) => ({ ...(await authority.issue(name)), ca: both }));
-    // Its certificate is of the next authority, those of the others are of the one before.
+    // The new node's certificate is signed by the new CA, while the other nodes still use certificates of the old CA.
     const joined = await cluster.startNode({ tls: { ...(await other.issue("node-3")), ca: both } });
     await cluster.whenReady(4);
     const isLinked = async () => (await metric(joined, "pika_node_peers_linked")) === 3;
@@ -199,9 +199,9 @@ describe("a cluster with internal TLS", () => {
     await renew((name) => other.identity(name));
     const [torn] = cluster.nodes as [ClusterMember];
     const { key } = await other.issue("torn");
-    // A node that read its three files across one of the swaps has counted a refusal already.
+    // The counter may already be above 0, if the node read its three TLS files in the middle of an earlier rotation.
     const refusalCount = await metric(torn, "pika_inner_tls_refusals_total");
-    // A write in place would leave the file empty for a moment, which is another refusal.
+    // Replace the key by a rename. Overwriting it would leave the file empty for a moment, which would count as another refusal.
     const { path } = present(torn.certificates, "the node's certificates");
     writeFileSync(join(path, "next.key"), key);
     renameSync(join(path, "next.key"), join(path, "tls.key"));

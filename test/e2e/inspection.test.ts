@@ -1,4 +1,6 @@
-/** `pika cli`, `logs`, `ranges` and `report` on a local cluster with TLS, and the released uses of kubectl-pika. */
+/**
+ * Tests `pika cli`, `logs`, `ranges` and `report` on a local cluster with TLS, and the kubectl-pika usages of earlier releases.
+ */
 
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -107,7 +109,7 @@ test("pika ranges proposes split keys for a hash table and lists a Range table's
   const fill = (table: string) =>
     start(`cli ${table}`, ["flushall", ...keys.map((key) => `set ${key} v`)].join("\n")).ended;
   expect(await fill("orders")).toMatchObject({ code: 0 });
-  // On a slow machine a node may be late with its sample, or draw only a part.
+  // Retry, because on a slow machine a node's sample of keys may be late or incomplete.
   const ask = (line: string, isWhole: RegExp) =>
     waitFor(async () => {
       const { code, stdout, stderr } = await start(`ranges ${line}`, "").ended;

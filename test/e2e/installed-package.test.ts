@@ -1,4 +1,4 @@
-/** The program as people install it from an archive of `npm pack`. */
+/** Tests the program as users install it, from a tarball made by `npm pack`. */
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

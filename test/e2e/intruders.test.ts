@@ -1,6 +1,6 @@
 /**
- * Who does not belong to a cluster, or comes with what is not its own, is rejected with a clear error, and neither
- * the cluster nor what it was rejected with suffers.
+ * Tests that processes with a wrong secret, identity or data directory are rejected with a clear error.
+ * The attempt must harm neither the cluster nor the rejected process's data.
  */
 
 import { randomBytes } from "node:crypto";
@@ -33,7 +33,7 @@ let writers: ListWriter[] = [];
 const processes: PikaProcess[] = [];
 
 beforeAll(async () => {
-  // The ports of the third are for the intruders.
+  // Reserve ports for three nodes. The intruders use those of the third.
   cluster = await LocalClusterProcess.create("home", 3);
   const file = cluster.writeManifest(
     `apiVersion: pika.io/v1alpha1
@@ -73,7 +73,7 @@ const identityOf = (directory: string) =>
 const home = () => identityOf(cluster.dataOf("node-0"));
 const peerPort = (node: number) => cluster.clientPort(node) + 1;
 
-/** Nothing that clients can notice has happened, nor does. */
+/** Checks that the writers still make progress, and that no write was refused or left with an unknown outcome. */
 async function expectUnaffected(): Promise<void> {
   for (const writer of writers) {
     await writer.advanced(30);
@@ -82,7 +82,9 @@ async function expectUnaffected(): Promise<void> {
   expect((await cluster.ready()).nodes).toMatchObject({ registered: 2, ready: 2 });
 }
 
-/** Expects node 0 to refuse, with this reason, one who dials it as the others do. An attempt may time out first. */
+/**
+ * Connects to node 0 as a peer with the identity `who`, and expects a refusal with `reason`. Attempts that time out are retried.
+ */
 async function expectRefused(who: { cluster: ClusterId; node: NodeId; secret: string }, reason: string): Promise<void> {
   const { cluster: clusterId, node, secret } = who;
   const ignore = (): void => {};
@@ -115,7 +117,7 @@ async function expectRefused(who: { cluster: ClusterId; node: NodeId; secret: st
   }
 }
 
-/** Sends bytes to a port of node 0; what it answers until it hangs up. */
+/** Sends raw bytes to a port of node 0, and returns everything received until the node closes the connection. */
 async function send(port: number, bytes: Buffer): Promise<Buffer> {
   const socket = connect(port, "127.0.0.1");
   const got: Buffer[] = [];
@@ -135,7 +137,7 @@ interface NodeFlags {
   readonly ports?: readonly [number, number, number];
 }
 
-/** `pika node` beside the cluster. */
+/** Starts a `pika node` process that `pika up` does not supervise. */
 function startNode({ data, secret, name, ports }: NodeFlags): PikaProcess {
   const [port, peer, http] = ports ?? [cluster.clientPort(2), peerPort(2), cluster.httpPort(2)];
   const process = new PikaProcess(
@@ -218,7 +220,7 @@ test("a client of a passwordless table cannot access a protected table, even if 
       expect(await stranger.get("gold")).toBeNull();
       expect(await stranger.client("LIST")).not.toContain("owner");
       await expect(stranger.call("CLIENT", "KILL", "USER", "vault")).rejects.toThrow("No such user");
-      // Its node's options are its own to set, as ever.
+      // Without an admin password, the client may still change its node's options.
       expect(await stranger.config("SET", "slowlog-max-len", "128")).toBe("OK");
     }
     expect(await owner.get("gold")).toBe("1");
@@ -273,7 +275,7 @@ describe("a starting node", () => {
 
   test("cannot join if its data directory is a copy of a running node's", async () => {
     const data = join(cluster.dataDir, "copy");
-    // A running node renames and deletes files during the copy.
+    // Pause the node, because it would otherwise rename and delete files during the copy.
     const resume = cluster.pause("node-1");
     try {
       cpSync(cluster.dataOf("node-1"), data, { recursive: true, filter: (path) => !/\/(lock|reserve)$/.test(path) });

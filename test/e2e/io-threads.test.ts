@@ -10,8 +10,8 @@ const PIPELINE = 5;
 const answersOf = ({ received }: RespClient) => received.split("\r\n").slice(0, -1);
 
 /**
- * Sends one pipeline after another, each once the last one is answered. A write to a connection that the node has closed
- * would discard the replies that are still unread.
+ * Starts a client that increments a counter, and sends each pipeline only after the previous one is answered.
+ * Writing to a connection that the node has closed would discard the replies that are still unread.
  */
 function startCounting(port: number): RespClient {
   const writer = new RespClient(port);
@@ -31,7 +31,7 @@ test.each([0, 2])(
   async (count) => {
     const cluster = new ProcessCluster();
     onTestFinished(() => cluster.remove());
-    // Replies then wait for the disk, so some are outstanding at the stop.
+    // With `--fsync always`, replies wait for the disk, so some are still pending when the node stops.
     const flags = ["--io-threads", `${count}`, "--fsync", "always"];
     const { name, port, process } = await cluster.startAlone({ flags });
     await cluster.at(name, async (redis) => {
@@ -45,7 +45,7 @@ test.each([0, 2])(
     expect(await process.stop()).toBe(0);
     await Promise.all(writers.map((writer) => writer.closed()));
 
-    // All writers share one counter, so each number up to the stored one was the reply to one of them.
+    // All writers increment one counter, so the number of replies must equal the stored value.
     await cluster.startAlone();
     const stored = Number(await cluster.at(name, (redis) => redis.get("counter")));
     const numbers = writers.flatMap(answersOf).map((answer) => Number(answer.slice(1)));

@@ -1,7 +1,8 @@
 /**
- * Large values in a cluster of two nodes: 100 MB are set and read where they are led and through another node, others
- * are answered meanwhile; what is above 512 MiB is refused as Redis does, and takes no memory. How long a node may be
- * silent for such a value is tested with a clock of its own in test/node/peers/peer-link.test.ts.
+ * Tests large values in a cluster of two nodes.
+ * A 100 MB value is written and read both on its leader and through the other node, while other clients are still served.
+ * A value above 512 MiB is refused as in Redis, without allocating memory.
+ * test/node/peers/peer-link.test.ts tests, with a fake clock, how long a peer may stay silent during such a transfer.
  */
 
 import { readFileSync } from "node:fs";
@@ -53,7 +54,7 @@ function allocatedMib(node: number): number {
   return Number(/^VmData:\s+(\d+) kB/m.exec(status)?.[1]) / 1024;
 }
 
-/** Pings both nodes until `work` is done; how often both have answered. */
+/** Pings both nodes until `work` is done, and returns the number of rounds that both answered. */
 async function pingedDuring(work: Promise<void>): Promise<number> {
   let isDone = false;
   const finished = work.finally(() => {
@@ -95,7 +96,7 @@ test.each(NODES)("a bulk string above 512 MiB is refused as soon as its length a
   client.send(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${512 * MIB + 1}\r\n`);
   await client.expect("-ERR Protocol error: invalid bulk length\r\n");
   await client.closed();
-  // The longest that is allowed is taken as it comes, not ahead.
+  // For a value of exactly 512 MiB, the node allocates memory as the bytes arrive, and not in advance.
   const other = open(node);
   other.send("PING\r\n");
   other.send(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${512 * MIB}\r\nbegun`);

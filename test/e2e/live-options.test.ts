@@ -1,4 +1,6 @@
-/** Options that nodes take over while they run: applied, set by hand, kept over a restart, taken back. */
+/**
+ * Tests the options that nodes can change without a restart. They are applied, set by hand, kept across a restart, and reverted.
+ */
 
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

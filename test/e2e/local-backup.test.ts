@@ -1,4 +1,7 @@
-/** Backups by manifests under `pika up`: the archiver, named and held backups, a clone with ranges by `spec.restore`, a standby, and a clean stop. */
+/**
+ * Tests backups that are declared in manifests under `pika up`.
+ * Covers the archiver, named and held backups, a clone into a Range table by `spec.restore`, a standby, and a clean stop.
+ */
 
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -28,7 +31,10 @@ function connect(username: string): Redis {
   return cluster.client(0, { username, password: "sesame", tls: { rejectUnauthorized: false } });
 }
 
-/** Resolves once the replicator has the table's present spec. It gets that with the reply to a report, and then reports again. */
+/**
+ * Waits until the replicator has the table's current spec.
+ * The replicator receives the spec in the reply to one report, so the report after that proves that it has the spec.
+ */
 async function awaitReplicator(table: string): Promise<void> {
   const awaitReport = (afterMs: number) =>
     waitFor(async () => {

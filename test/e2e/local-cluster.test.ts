@@ -150,7 +150,7 @@ describe("a local cluster", { timeout: 180_000 }, () => {
     const keys = Array.from({ length: 100 }, (_, i) => `order:${i}`);
     await Promise.all(keys.map((key) => orders.set(key, key)));
     await orders.hset("customer", { name: "Ada" });
-    // Entries have the time in whole milliseconds.
+    // Log entries have timestamps in whole milliseconds, so leave a gap on both sides of the restore time.
     const momentMs = Date.now() + 2;
     await waitFor(() => Date.now() > momentMs + 2);
     await orders.set("too late", "v");

@@ -1,4 +1,4 @@
-/** All metadata is lost under nodes that keep serving, and is rebuilt from them (docs/operations/metadata.md). */
+/** Tests that lost metadata is rebuilt from the nodes, which keep serving meanwhile (docs/operations/metadata.md). */
 
 import { rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
@@ -20,7 +20,7 @@ const MANIFEST = [
   tableOf("ledger", "consistency: Consistent"),
 ].join("\n---\n");
 
-/** @returns what stops the writer, and checks that it has kept its connection and lost nothing. */
+/** Starts a writer. The returned function stops it, and checks that it kept its connection and lost no write. */
 async function startWriter(options: Omit<ListWriterOptions, "name">): Promise<() => Promise<void>> {
   const writer = new ListWriter({ name: "w", pauseMs: 20, ...options });
   onTestFinished(() => writer.close());
@@ -33,7 +33,7 @@ async function startWriter(options: Omit<ListWriterOptions, "name">): Promise<()
   };
 }
 
-/** Replicas keep their ids only if no data was copied. */
+/** Returns the parts of a topology that a rebuild must preserve. Unchanged replica ids prove that no data was copied. */
 function layoutOf({ tables, assignments, featureLevel, clusterId }: Topology) {
   const replicas = [...assignments].map(
     ([id, slots]) => [id, slots.map((slot) => [slot.consensus, slot.replicas])] as const,

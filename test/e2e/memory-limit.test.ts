@@ -1,4 +1,4 @@
-/** A node that is started as the image does it, in a container of 200 MiB: whatever clients send, the kernel has no reason to end it. */
+/** Tests a node in a 200 MiB container, started as the image starts it. No client traffic may get it OOM-killed. */
 
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -100,7 +100,8 @@ test.runIf(isRunnable)(
     await waitFor(async () => (await readInfoNumber(own, "connected_clients")) === 451);
     for (const socket of halves) socket.write(`*3\r\n$3\r\nSET\r\n$1\r\nh\r\n$100000\r\n${"h".repeat(60_000)}`);
     for (const socket of greedy) socket.write("*2\r\n$3\r\nGET\r\n$1\r\nk\r\n".repeat(500));
-    // The kernel takes the first megabytes of each client's replies. The node holds output only once that has ended.
+    // The kernel's socket buffers absorb the first megabytes of each client's replies.
+    // The node buffers output only once those are full.
     let last = { hits: 0, uptime: 0 };
     const hasStalled = async () => {
       const [hits, uptime] = [

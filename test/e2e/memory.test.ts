@@ -17,11 +17,15 @@ import { waitFor } from "../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
 const CACHE_BYTES = 32 * MIB;
-/** Node itself about 70, LevelDB about 60, young objects 48, the cache, and what a tick needs. Measured: 240 to 260. */
+/**
+ * The limit for RssAnon.
+ * It allows about 70 MiB for Node.js, 60 for LevelDB and 48 for V8's young generation, plus the cache and the temporary data
+ * of one event-loop iteration. The measured value is 240 to 260 MiB.
+ */
 const BOUND_MIB = 320;
-/** What the node may keep beside its cache, above what it had when it started. */
+/** How much the node's live memory may grow after its start, not counting the cache. */
 const LIVE_BESIDE_CACHE_MIB = 32;
-/** What a burst may leave behind. */
+/** How much more live memory and RssAnon the node may use after a burst than before it. */
 const LEFT_LIVE_MIB = 16;
 const LEFT_ANON_MIB = 64;
 /** The resident size to which the node must return by itself after a burst, before the test makes it collect garbage. */
@@ -37,7 +41,7 @@ let port: number;
 let client: RespClient;
 
 beforeAll(async () => {
-  // The launcher sets what the allocator and the heap need.
+  // The launcher configures the allocator and the V8 heap.
   ({ process: node, port } = await cluster.startAlone({
     flags: ["--standalone-slots", "16", "--cache-bytes", String(CACHE_BYTES), "--fsync", "no"],
     environment: { NODE_OPTIONS: `--import=${new URL("../support/processes/memory-probe.ts", import.meta.url)}` },
@@ -58,7 +62,7 @@ function anonMib(): number {
   return Number(/^RssAnon:\s+(\d+) kB/m.exec(status)?.[1]) / 1024;
 }
 
-/** Sends commands and sees that memory stays bounded after each. */
+/** Sends `count` commands, and then checks that the node's memory and cache are within their limits. */
 async function load(count: number, make: (index: number) => readonly (string | number)[]): Promise<void> {
   await sendLoad(client, count, make);
   expect(anonMib()).toBeLessThan(BOUND_MIB);
@@ -71,7 +75,7 @@ interface Memory {
   readonly anonMib: number;
 }
 
-/** Makes the node collect its garbage first. */
+/** Makes the node run a full garbage collection, and returns its memory use afterwards. */
 async function measure(): Promise<Memory> {
   const count = listLiveMib().length;
   node.signal("SIGUSR2");
@@ -92,7 +96,8 @@ test("a node's memory stays bounded under small and large strings, hashes and la
   const small = () => ["EXISTS", `s${random.nextBelow(250_000)}`];
   await load(250_000, (i) => ["SET", `s${i}`, SMALL]);
   await load(20_000, small);
-  // All chunks are of the small size by now: they must become those of the large one, and go back.
+  // All cache chunks belong to the small size class by now.
+  // The next loads make the slab allocator move them to the large class and back.
   await load(10_000, (i) => ["SET", `l${i}`, LARGE]);
   await load(5_000, () => ["STRLEN", `l${random.nextBelow(10_000)}`]);
   await load(20_000, small);

@@ -1,4 +1,4 @@
-/** One short case of `make test-long PART=migration`, so that its parts keep working between nightly runs. */
+/** Runs one short case of `make test-long PART=migration`, so that CI notices if that long test breaks between nightly runs. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { Application } from "../migration/application.ts";

@@ -1,4 +1,4 @@
-/** A node that may have few files open serves as many clients as that allows, refuses the others, and goes on. */
+/** Tests that a node with a low open-file limit accepts only as many clients as fit, refuses the rest, and keeps running. */
 
 import { connect, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
@@ -35,7 +35,7 @@ test("a node caps maxclients by its open-file limit, and keeps working when more
   await waitFor(() => closedCount === sockets.length - (room - 1), {
     what: "the clients beyond the limit to be refused",
   });
-  // New files of the log, the measures of a second, and probes still have room.
+  // The node must still have file descriptors for new binlog segments, its once-a-second measurements, and HTTP probes.
   const value = "x".repeat(100_000);
   for (let i = 0; i < 50; i++) await redis.set(`k${i}`, value);
   await waitFor(async () => Number(/binlog_segments:(\d+)/.exec(await redis.info("persistence"))?.[1]) > 2);

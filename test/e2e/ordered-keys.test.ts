@@ -1,4 +1,7 @@
-/** Ordered keys and a Range table on a local cluster: the build of an index, and a SCAN that outlives a kill, a failover and a move. */
+/**
+ * Tests ordered keys and a Range table on a local cluster.
+ * Covers building the index, and a SCAN that continues across a kill, a failover and a move.
+ */
 
 import { Cluster, type Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -25,7 +28,7 @@ function manifest(ofDefault: string): string {
   return cluster.writeManifest(objects.join("\n---\n"));
 }
 
-/** The managers refuse some orders while a replica catches up, so it is repeated until they accept it. */
+/** Repeats a `pika` command until it succeeds, because the managers refuse some commands while a replica is catching up. */
 async function pika(...args: string[]): Promise<void> {
   await eventually(
     () => cluster.pika(...args),
@@ -34,7 +37,7 @@ async function pika(...args: string[]): Promise<void> {
   );
 }
 
-/** On a new connection, and repeated after an error as an application would. */
+/** Runs `work` on a new connection to the node, and retries after an error as an application would. */
 async function at<T>(node: number, work: (redis: Redis) => Promise<T>, username = "default"): Promise<T> {
   const attempt = async () => {
     const redis = cluster.client(node, { username, password: "any" });
@@ -87,7 +90,7 @@ describe("a local cluster", { timeout: 300_000 }, () => {
     await at(0, (redis) => redis.mset([...USERS, ...OTHERS].flatMap((key) => [key, "v"])));
     await cluster.ready(PATIENCE_MS);
     expect(await indexStatus()).toBeUndefined();
-    // The build cannot end while a node that has replicas stands still.
+    // Pause a follower, so that the index build cannot finish before the test has seen its progress.
     const resume = cluster.pause(`node-${(await holders())[1]}`);
     const applied = pika("apply", "-f", manifest("orderedKeys: true"));
     try {
@@ -123,7 +126,7 @@ describe("a local cluster", { timeout: 300_000 }, () => {
       expect(cursor).not.toBe("0");
     };
 
-    // The node that dies has given the cursor, and leads a slot.
+    // Kill the node that issued the cursor. That node also leads a slot.
     const [killed = 0] = await holders();
     await advanceOpen(killed);
     expect(Number(cursor), "a cursor of the index").toBeGreaterThan(2 ** 46);

@@ -1,4 +1,4 @@
-/** Pub/sub and keyspace notifications over three nodes that are processes of their own. */
+/** Tests pub/sub and keyspace notifications across three node processes. */
 
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { command, RespClient } from "../support/clients/resp-client.ts";

@@ -1,4 +1,6 @@
-/** The quickstart as a user runs it from a checkout: redis-cli and redis-benchmark at any node, and changes of its manifest. */
+/**
+ * Tests the quickstart as a user runs it from a checkout: redis-cli and redis-benchmark on any node, and edits of the manifest.
+ */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
@@ -29,12 +31,12 @@ const cli = (node: number, ...args: string[]) => run("redis-cli", ["-p", `${clus
 
 beforeAll(async () => {
   cluster = await LocalClusterProcess.create("demo", 4);
-  // The README runs it from a checkout.
+  // Start the cluster from the TypeScript sources, as the README does.
   cluster.program = PIKA_FROM_SOURCES;
   const started = await cluster.up(quickstart());
   expect(started).toMatchObject({ code: 0 });
   expect(started.stdout).toContain("ready: cluster demo");
-  // The bundle starts sooner.
+  // Use the bundled program for the remaining commands, because it starts faster.
   cluster.program = PIKA;
 });
 

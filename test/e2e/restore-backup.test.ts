@@ -1,4 +1,7 @@
-/** `pika restore` as a user runs it: from a real archive of a Range table into tables of other shapes, with kills on both sides. */
+/**
+ * Tests the `pika restore` command, from a real archive of a Range table into tables with other layouts.
+ * The restore and a node of the target are killed along the way.
+ */
 
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +24,7 @@ const TABLES = {
   redirected: "slots: 4, leaders: Spread, clientRouting: Redirect, consistency: Consistent, replicas: 3",
 };
 
-/** A restore by the command line obeys it, and would take most of a minute. */
+/** A quota that slows `pika restore` down, so that it would take most of a minute. */
 const SLOW = "quota: {maxOpsPerSecond: 100}";
 
 const manifest = (url: string, ofSpread = "") => `

@@ -1,4 +1,7 @@
-/** `spec.restore` into tables that take copies of slots, against the same restore key by key. The tests continue each other. */
+/**
+ * Compares a `spec.restore` that sends whole slot copies with the same restore done key by key.
+ * Each test builds on the state that the previous one left.
+ */
 
 import { hash, randomBytes } from "node:crypto";
 import { globSync, renameSync } from "node:fs";
@@ -28,7 +31,7 @@ const READS: Readonly<Record<string, (key: string) => string[]>> = {
 };
 
 let cluster: LocalClusterProcess;
-/** By name, beside `orders`. */
+/** The specs of the tables other than `orders`, by table name. */
 const tables: Record<string, object> = {};
 let expected: object;
 
@@ -76,7 +79,7 @@ async function declare(name: string, spec: object = {}, restore: object = {}): P
   expect(await cluster.apply(writeManifest())).toMatchObject({ code: 0 });
 }
 
-/** Resolves with the restore's output. */
+/** Waits until the table is restored, and returns the restore's output. */
 async function restored(name: string): Promise<string> {
   await eventually(
     async () => cluster.log(`restore-${name}`),
@@ -86,7 +89,7 @@ async function restored(name: string): Promise<string> {
   return cluster.log(`restore-${name}`);
 }
 
-/** All that clients and the status show of a table's data. */
+/** Returns everything that clients and the status can see of a table's data. */
 async function describeTable(name: string): Promise<object> {
   const keys: Record<string, unknown> = {};
   for (const db of DATABASES) {
@@ -106,7 +109,7 @@ async function describeTable(name: string): Promise<object> {
   return { keys, counts, answer: await redis.call("FCALL", "answer", 0), keyCount: restore?.progress?.keyCount };
 }
 
-/** Values of all forms in one slot. Those named `brief` expire at `briefMs`. */
+/** Writes values in every storage format to one slot. The keys named `brief` expire at `briefMs`. */
 async function fill(redis: Redis, tag: string, briefMs: number): Promise<void> {
   const writes = redis.pipeline().set(`${tag}long`, "x".repeat(100_000)).set(`${tag}late`, "v", "PXAT", FAR_MS);
   for (const count of [3, 120, 600]) {
@@ -197,7 +200,7 @@ test("a restore writes key by key if the table is consistent, or if expiries are
   expect(await connect("lasting").ttl(`${tagOf(0)}late`)).toBe(-1);
 });
 
-/** Lets a restore fail at the last slot's base copy. Resolves with the function that repairs the archive. */
+/** Hides a part of the last slot's base copy, and lets a restore fail there. Returns a function that repairs the archive. */
 async function interrupt(name: string, spec: object = {}): Promise<() => void> {
   const { id } = await cluster.askManagers((client) => client.table("orders"));
   const parts = globSync(`${fileURLToPath(cluster.archiveUrl)}/*/${id}-*/**/000000`).sort();

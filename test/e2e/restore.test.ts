@@ -1,6 +1,6 @@
 /**
- * Metadata that are put back from an older copy, under nodes that went on: no table shows another one's data, and what the
- * copy lacks is taken over from the nodes (docs/operations/metadata.md).
+ * Tests restoring the metadata from an old backup while the nodes have newer state (docs/operations/metadata.md).
+ * No table may show another table's data, and whatever the backup lacks must be recovered from the nodes.
  */
 
 import { cpSync, rmSync } from "node:fs";
@@ -16,7 +16,7 @@ const KEYS = Array.from({ length: 60 }, (_, i) => `key-${i}`);
 const NODES = ["node-0", "node-1"];
 
 let cluster: ProcessCluster;
-/** Undefined: the manager has the embedded store. */
+/** Undefined if the manager uses its embedded store. */
 let etcd: Etcd | undefined;
 
 beforeEach(() => {
@@ -32,7 +32,7 @@ afterEach(async () => {
 const connect = (node: number, table: string) =>
   cluster.client(`node-${node}`, { username: table, password: table, enableReadyCheck: false });
 
-/** A manager refuses it while it settles. */
+/** Creates a table. Retries, because a manager refuses the request while it waits for the nodes after its start. */
 async function putTable(name: string, replicas = 2): Promise<void> {
   const put = () => cluster.putTable(name, { slots: 8, replicas, passwordHashes: [sha256(name)] }).then(() => true);
   await waitFor(put, { timeoutMs: 60_000 });
@@ -51,14 +51,16 @@ function copy(from: string, to: string): void {
   cpSync(from, to, { recursive: true });
 }
 
-/** Stops the manager, which stays down. */
+/** Stops the manager and applies `change` to the metadata directory. The manager is not restarted. */
 async function changeMetadata(change: (directory: string) => void): Promise<void> {
   await cluster.end("SIGTERM", ["manager"]);
   if (etcd) await etcd.restart(change);
   else change(cluster.dataOf("metadata"));
 }
 
-/** The node is killed, because on SIGTERM it would hand its slots over first. */
+/**
+ * Applies `change` to a node's data directory across a restart. Uses SIGKILL, because SIGTERM would hand the slots over first.
+ */
 async function changeVolume(name: string, change: (directory: string) => void): Promise<void> {
   await cluster.end("SIGKILL", [name]);
   change(cluster.dataOf(name));
@@ -82,14 +84,14 @@ async function fill(table: string, what = table): Promise<void> {
   if (table === "doubled") expect(await redis.wait(1, 60_000)).toBe(1);
 }
 
-/** What of a table differs at a node from what was written last. */
+/** Returns the keys whose value, read through `node`, is not the one that `fill(table, what)` wrote. */
 async function staleKeys(table: string, what: string, node: number): Promise<string[]> {
   const redis = connect(node, table);
   const values = await Promise.all(KEYS.map((key) => redis.get(key)));
   return KEYS.filter((key, i) => values[i] !== `${key} of ${what}`);
 }
 
-/** What a table's client reads at each node; a command that is not answered fails the test by its time. */
+/** Checks through every node that the table holds its own values. An unanswered command makes the test time out. */
 async function expectOwn(table: string): Promise<void> {
   for (const node of cluster.nodes.keys()) {
     const redis = connect(node, table);
@@ -147,12 +149,12 @@ test("a node whose volume is restored from an old copy fetches newer writes from
   await whenHeard("node-1");
   await changeVolume("node-1", (directory) => copy(cluster.dataOf("copy"), directory));
   for (const node of [0, 1]) expect(await staleKeys("doubled", "now", node)).toEqual([]);
-  // Half of its slots are there alone: they are as they were, for every client.
+  // Half of the slots of `alone` have their only replica on node 1. Those slots are back at the old data, through either node.
   const stale = await staleKeys("alone", "now", 0);
   expect(stale.length).toBeGreaterThan(0);
   expect(stale.length).toBeLessThan(KEYS.length);
   expect(await staleKeys("alone", "now", 1)).toEqual(stale);
-  // The note that it is down goes with the next reports of its peers.
+  // Poll, because the note that node 1 is down disappears only with the next reports of its peers.
   const notes = async () => (await cluster.whenReady()).notes;
   await expect
     .poll(notes, { timeout: 30_000 })

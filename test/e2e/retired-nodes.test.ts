@@ -1,6 +1,7 @@
 /**
- * Nodes as real processes whose ids were retired while they were down: they set their data aside, join as new ones, and
- * what they left is read by a node on its own. Kills in between are test/node/engine/data-directory.test.ts's.
+ * Tests real node processes that were retired while they were down.
+ * Such a node quarantines its data and joins as a new node, and a standalone node can still read the quarantined data.
+ * test/node/engine/data-directory.test.ts covers kills in the middle of the quarantine.
  */
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -53,7 +54,7 @@ function launch(args: readonly string[]): PikaProcess {
   return process;
 }
 
-/** A member of the cluster, over a data directory, and its port for clients. */
+/** Starts a cluster node on the given data directory, and returns its process and client port. */
 async function startMember(name: string, directory = name): Promise<{ process: PikaProcess; port: number }> {
   const port = await freePort();
   const others = ["--peer-port", `${await freePort()}`, "--http-port", `${await freePort()}`];
@@ -69,7 +70,7 @@ function connect(port: number): Redis {
   return redis;
 }
 
-/** Two members, of which the second is down for good: another one has its name, with an empty disk. */
+/** Starts the nodes "a" and "b" and writes the keys. Then kills "b", and starts a new node with that name on an empty disk. */
 async function loseSecond(): Promise<void> {
   await client.putCluster(putClusterRequest(2));
   await client.putTable("default", putTableRequest({ slots: 8, replicas: 1 }));
@@ -85,7 +86,7 @@ async function loseSecond(): Promise<void> {
   await saysReady(twin.process);
 }
 
-/** On a busy machine a process takes a while before it says anything. */
+/** Waits for the "node ready" log line. The timeout is long, because a process starts slowly on a busy machine. */
 async function saysReady(process: PikaProcess): Promise<void> {
   await process.says("node ready", 60_000);
 }
@@ -101,20 +102,20 @@ async function ledKeys(redis: Redis): Promise<string[]> {
   return KEYS.filter((_, i) => isLed(Number(slots[i])));
 }
 
-/** The keys that a node has; each has its value. */
+/** Returns the keys that the node serves, and checks the value of each. */
 async function readAll(redis: Redis): Promise<string[]> {
   const keys = await ledKeys(redis);
   expect(await Promise.all(keys.map((key) => redis.get(key)))).toEqual(keys.map((key) => `value of ${key}`));
   return keys;
 }
 
-/** What a node on its own reads of what was set aside. */
+/** Starts a standalone node on a quarantined directory, and returns the keys that it serves. */
 async function readAside(directory: string): Promise<string[]> {
   const port = await freePort();
   await saysReady(launch(["--port", `${port}`, "--http-port", "0", "--data-dir", directory]));
   const redis = connect(port);
   const keys = await readAll(redis);
-  // What is not there is in nobody's way.
+  // KEYS must work although some slots are missing from this directory.
   expect((await redis.keys("*")).sort()).toEqual([...keys].sort());
   return keys;
 }
@@ -153,7 +154,7 @@ test("if a leader loses its disk before its follower ever synced, empty slots re
 test("a retired node that returns quarantines its data and joins as a new node, and the quarantined data stay readable", async () => {
   await loseSecond();
   await expect.poll(async () => (await client.table("default")).slots.lost).toBe(4);
-  // A node on its own does not serve a member's data.
+  // A standalone node refuses the data directory of a cluster member.
   const alone = launch(["--port", "0", "--http-port", "0", "--data-dir", directoryOf("b")]);
   expect(await alone.ended()).toBe(1);
   expect(alone.output).toContain("belongs to a member of cluster");
@@ -166,7 +167,7 @@ test("a retired node that returns quarantines its data and joins as a new node, 
   expect((await client.node("c")).id).toBe(renewed);
   const aside = join(directoryOf("b"), `retired-${old}`);
   expect(existsSync(join(aside, "set-aside"))).toBe(true);
-  // With managers it is refused: its id is no member's.
+  // A node with managers refuses the quarantined directory, because its node id is no longer a member.
   const refused = launch([
     "--port",
     "0",

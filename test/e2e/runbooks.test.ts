@@ -12,7 +12,7 @@ import { PIKA } from "../support/processes/program.ts";
 import { readBlock } from "../support/runbook.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-/** The manual exports this one. */
+/** The placeholder password that the manual's `export` commands set. */
 const PASSWORD = "…";
 const LONG = { timeoutMs: 60_000 };
 const SESSION_MS = 25_000;
@@ -28,7 +28,7 @@ function paste(block: string) {
   const PATH = `${join(cluster.dataDir, "bin")}:${process.env.PATH}`;
   const passwords = { PIKA_SOURCE_PASSWORD: PASSWORD, PIKA_TARGET_PASSWORD: PASSWORD };
   const env = { ...process.env, PATH, ...passwords };
-  // A signal must reach the last command.
+  // Forward SIGINT to the block, so that it reaches the block's last command.
   const started = startCommand(["bash", "-c", `trap 'kill $(jobs -p)' INT; { ${block}\n} & wait $!`], {
     cwd: cluster.dataDir,
     env,
@@ -47,9 +47,9 @@ async function succeed(block: string): Promise<string> {
 const connect = (username = "orders") => cluster.client(0, { username, password: PASSWORD });
 const address = () => `127.0.0.1:${cluster.clientPort(0)}`;
 
-/** A time that the archive has, and that later writes lie after. */
+/** Returns a timestamp that the archive can restore, and that is earlier than all later writes. */
 async function markTime(atMs?: number): Promise<string> {
-  // The archive of a table that was created again begins with its first base copy.
+  // A recreated table is restorable only from its first base copy on, so wait for that copy.
   if (atMs === undefined) await cluster.restorable(Date.now());
   const timeMs = atMs ?? Date.now();
   await waitFor(() => Date.now() > timeMs);
@@ -126,7 +126,7 @@ test("promoting a delayed standby refuses a wrong time or backup, and counts or 
     (await cluster.askManagers((client) => client.table(table))).standby?.reportedMs ?? 0;
   const heldMs = Date.now() + 1000;
   await waitFor(async () => Math.min(await reported("kept"), await reported("shifted")) > heldMs, LONG);
-  // A shifted key gets back what it had left at the moment, and that must outlast the promotion.
+  // With shifted expiries, the key gets the TTL that it had at the chosen moment. That TTL must outlast the promotion.
   await connect().set("session", "alive", "PX", SESSION_MS);
   const endMs = Date.now() + SESSION_MS;
   const time = await markTime(Date.now());
@@ -139,7 +139,8 @@ test("promoting a delayed standby refuses a wrong time or backup, and counts or 
   expect(await connect("shifted").get("session")).toBe("alive");
 });
 
-// It comes last, because the archive of an idle table advances only every 30 s, and `markTime` waits for all tables.
+// This test must come last, because it adds an idle table.
+// The archive of an idle table advances only every 30 s, and `markTime` waits for all tables.
 test("the commands in migrate.md copy a live table into a new table", async () => {
   const manifest = writeManifest("", tableText("orders-2", "passwordSecretRef: {name: s, key: k}"));
   expect(await cluster.apply(manifest, ["--wait"])).toMatchObject({ code: 0 });

@@ -44,7 +44,7 @@ async function pika(...args: string[]): Promise<string> {
 
 const apply = (options: Parameters<typeof manifest>[0]) => pika("apply", "-f", manifest(options), "--wait");
 
-/** It never connects again, so a broken connection fails the test. */
+/** Connects without automatic reconnects, so that a broken connection fails the test. */
 function connect(node: number, username = "default", protocol: 2 | 3 = 3): Redis {
   return cluster.client(node, { username, password: "any", protocol });
 }
@@ -53,7 +53,7 @@ const holdersOf = (table: string) => cluster.holdersOf(table);
 const leadersOf = async (table: string) => [...new Set((await holdersOf(table)).map(([leader]) => leader))];
 const nodesOf = async (table: string) => [...new Set((await holdersOf(table)).flat())].sort();
 
-/** Repeats each round while `change` runs, and once after it. */
+/** Calls each function of `rounds` repeatedly while `change` runs, and once more afterwards. */
 async function during(rounds: readonly (() => Promise<void>)[], change: () => Promise<void>): Promise<void> {
   let isOver = false;
   const repeat = async (round: () => Promise<void>) => {
@@ -66,7 +66,9 @@ async function during(rounds: readonly (() => Promise<void>)[], change: () => Pr
   await Promise.all([changed, ...rounds.map(repeat)]);
 }
 
-/** Counts up in every slot. Each reply shows that no earlier write was lost or doubled. */
+/**
+ * Returns a function that increments a counter in every slot. Each reply proves that no earlier write was lost or applied twice.
+ */
 function counter(redis: Redis | Cluster): () => Promise<void> {
   let count = 0;
   return async () => {
@@ -78,7 +80,10 @@ function counter(redis: Redis | Cluster): () => Promise<void> {
   };
 }
 
-/** Nobody else writes its keys, so no hand-over makes its EXEC answer nil. */
+/**
+ * Returns a function that runs a transaction with WATCH in the next slot.
+ * No other client writes the watched key, so EXEC must never return nil, even across a hand-over.
+ */
 function transactor(redis: Redis, followers: number): () => Promise<void> {
   const counts = TAGS.map(() => 0);
   let turn = 0;
@@ -93,7 +98,7 @@ function transactor(redis: Redis, followers: number): () => Promise<void> {
   };
 }
 
-/** Fills a table, and gives a round that finds each key once, in every way. */
+/** Fills a table, and returns a function that checks that DBSIZE, KEYS and SCAN each see every key exactly once. */
 async function census(redis: Redis): Promise<() => Promise<void>> {
   for (const tag of TAGS) {
     await redis.mset(`{${tag}}count`, 0, `{${tag}}pairs`, 0);
@@ -108,7 +113,7 @@ async function census(redis: Redis): Promise<() => Promise<void>> {
   };
 }
 
-/** Begins a blocked pop, a WATCH and an HSCAN in a slot, and gives the function that ends them. */
+/** Starts a BLPOP, a WATCH and an HSCAN in one slot, and returns a function that completes and checks them. */
 async function straddle(table: keyof typeof FOLLOWERS, tag: string): Promise<() => Promise<void>> {
   const [waiter, redis] = [connect(0, table), connect(1, table)];
   const [queue, hash] = [`{${tag}}queue`, `{${tag}}hash`];
@@ -128,9 +133,12 @@ async function straddle(table: keyof typeof FOLLOWERS, tag: string): Promise<() 
   };
 }
 
-/** Sets up what applications keep open, in database 3 and through three nodes. Gives the function that tries it at a node. */
+/**
+ * Sets up the long-lived state of an application, such as subscriptions and blocked reads, in database 3 on three nodes.
+ * Returns a function that writes through a given node and checks that this state still works.
+ */
 async function straddleApplication(table: string): Promise<(node: number) => Promise<void>> {
-  // Only in RESP2 are invalidations messages, which ioredis passes on.
+  // The listener uses RESP2, where invalidations are pub/sub messages. ioredis does not expose them in RESP3.
   const [listener, redis] = [connect(0, table, 2), connect(1, table)];
   onTestFinished(() => {
     for (const client of [listener, redis]) client.disconnect();
@@ -168,7 +176,7 @@ async function straddleApplication(table: string): Promise<(node: number) => Pro
     const writer = await inDatabase(node, 3);
     for (const key of streams) await redis.xlen(key);
     expect(await writer.publish("news", "hello")).toBe(1);
-    // The XREAD answers with the stream whose leader wakes it first, so the other streams wait until it has.
+    // XREAD returns whichever stream wakes it first. So write to one stream, and to the others only after XREAD has returned.
     for (const key of streams.slice(0, 1)) await writer.fcall("add", 1, key);
     expect(await read).toEqual([[streams[0], [["2-0", ["f", "v"]]]]]);
     for (const key of streams.slice(1)) await writer.fcall("add", 1, key);
@@ -176,7 +184,7 @@ async function straddleApplication(table: string): Promise<(node: number) => Pro
     for (const key of streams) expect(await writer.evalsha(sha, 1, key)).toBe(2);
     const due = streams.flatMap((key) => [`__keyspace@3__:${key} xadd`, `__redis__:invalidate ${key}`]);
     const listMissing = async () => {
-      // A leader that stalls loses its lease, which invalidates all keys. They are tracked again from their next read.
+      // A stalled leader loses its lease, which invalidates all tracked keys. Read the keys again so that they are tracked again.
       if (heard.delete(ALL_INVALIDATED)) {
         for (const key of streams) await redis.xlen(key);
         for (const key of streams) await writer.pexpireat(key, EXPIRY_MS);
@@ -195,7 +203,8 @@ beforeAll(async () => {
   expect(await cluster.up(manifest({}))).toMatchObject({ code: 0, stderr: "" });
   for (const [table, followers] of Object.entries(FOLLOWERS))
     rounds.push(await census(connect(0, table)), counter(connect(1, table)), transactor(connect(2, table), followers));
-  // Two nodes send a client to each other until both know of a hand-over, which takes a while on a busy machine.
+  // Allow many redirects.
+  // Two nodes redirect a client to each other until both know of a hand-over, which can take a while on a busy machine.
   const smart = new Cluster([{ host: "127.0.0.1", port: cluster.clientPort(0) }], {
     redisOptions: { username: "smart", password: "any" },
     retryDelayOnMoved: 20,
@@ -239,7 +248,7 @@ describe("a local cluster", { timeout: 240_000 }, () => {
     const counts = await read();
     expect(await redis.wait(1, 0)).toBe(1);
     await cluster.ready();
-    // The supervisor would bring the node back before it is replaced.
+    // Keep the node down, or the supervisor would restart it before the failover.
     const resume = cluster.keepDown(`node-${leader}`);
     try {
       await expect.poll(() => leadersOf("default"), PATIENT).not.toEqual([leader]);

@@ -1,4 +1,4 @@
-/** The secret between processes is exchanged in three steps while clients write and read at any node. */
+/** Rotates the cluster secret in three steps while clients write and read on any node. */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -33,7 +33,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-/** Asks with the secrets that are in a file. */
+/** Calls the managers, authenticating with the secrets in `file`. */
 function ask<T>(file: string, question: (client: ReturnType<typeof connectManagers>) => Promise<T>): Promise<T> {
   return askManagers(connectManagers({ urls: cluster.record.managers, secretFile: file }, new SystemClock()), question);
 }
@@ -63,7 +63,7 @@ describe("rotating the cluster secret", () => {
     expect([[...writer.errorReplies], writer.disconnectCount]).toEqual([[], 0]);
     expect(await writer.faults(cluster.clientPort(0))).toEqual([]);
     expect(["manager-0", "node-0", "node-1"].map((name) => cluster.pidOf(name))).toEqual(pids);
-    // A process that is started again has nothing but the file.
+    // A restarted process knows only the new secret, which it reads from the file.
     await cluster.kill("node-1");
     await cluster.ready();
     await cluster.kill("manager-0");

@@ -1,4 +1,6 @@
-/** The gate of a restore on real processes: two nodes, a manager, and PKRESTORE sent by hand. */
+/**
+ * Tests that a table is closed to clients during a restore, with two real nodes and a manager. The test sends PKRESTORE itself.
+ */
 
 import { expect, onTestFinished, test } from "vitest";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
@@ -17,7 +19,7 @@ test("a table that is being restored serves only the restore's connection, even 
   await cluster.whenReady(2);
   const connect = (node: number) => cluster.client(`node-${node}`);
   const [restore, user, waiter] = [connect(0), connect(1), connect(1)];
-  // A busy machine can delay the heartbeats that a step waits for.
+  // Retry after TRYAGAIN, because a busy machine can delay the heartbeats that PKRESTORE waits for.
   const step = (...words: string[]) =>
     waitFor(async () => {
       const reply = String(await restore.call("PKRESTORE", ...words).catch((error: Error) => error.message));
@@ -34,7 +36,7 @@ test("a table that is being restored serves only the restore's connection, even 
   expect(await step("STATE")).toBe("none");
   expect(await step("BEGIN")).toBe("OK");
   await expect(user.get("k")).rejects.toThrow(/^LOADING/);
-  // Client libraries wait for this before they send any command.
+  // INFO must still say `loading:0`, because client libraries wait for that before they send any command.
   expect(await user.info()).toContain("\r\nloading:0\r\n");
   expect(await blocked).toMatch(/^LOADING/);
   for (const key of ["a", "b", "c", "d"]) await restore.multi().rpush(key, "x").rpush(key, "y").exec();

@@ -1,10 +1,10 @@
-/** Tables as their users see them: the administrator, passwords that change, redirect routing. */
+/** Tests tables from a client's side: the admin login, password changes, and redirect routing. */
 
 import { Cluster } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
-/** @param defaultPassword none where it is absent */
+/** @param defaultPassword the password of the `default` table. If it is omitted, that table has no password. */
 const manifest = (ordersPassword: string, defaultPassword?: string) => `
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster

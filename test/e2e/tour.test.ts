@@ -18,7 +18,7 @@ const PAGE = readFileSync(join(ROOT, "docs/tour.md"), "utf8");
 const PRINTED_PORT_BASE = 9200;
 const LONG = { timeoutMs: 60_000 };
 
-/** The blocks of commands that have not run yet, each with the output that the page promises. */
+/** The tour's command blocks that have not run yet, each with the output that the page shows for it. */
 const steps = PAGE.split("```sh\n")
   .slice(1)
   .map((part) => ({
@@ -26,7 +26,7 @@ const steps = PAGE.split("```sh\n")
     promised: /```text\n([^`]*)\n```/.exec(part)?.[1]?.split("\n") ?? [],
   }));
 
-/** The reader's home directory. It also stands for the checkout. */
+/** A temporary directory that serves as both the reader's home directory and the checkout. */
 const home = mkdtempSync(join(tmpdir(), "pika-tour-"));
 let cluster: LocalClusterProcess;
 
@@ -35,7 +35,7 @@ function patternOf(line: string): RegExp {
   return new RegExp(`^${words.join(" +")}(?!\\w)`, "m");
 }
 
-/** Runs commands with the variables and the directory that the earlier ones left. Any command that fails is an error. */
+/** Runs shell commands with the variables and working directory that the earlier blocks left. Fails if any command fails. */
 async function paste(commands: string): Promise<string> {
   const adapted = commands
     .replaceAll(/\b92\d\d\b/g, (port) => `${cluster.portBase + Number(port) - PRINTED_PORT_BASE}`)
@@ -48,8 +48,8 @@ async function paste(commands: string): Promise<string> {
 }
 
 /**
- * Runs the page's next block, which must have `words`, and returns its output.
- * @param isRepeated the page asks the reader to repeat the block until it prints what is promised.
+ * Runs the page's next block, which must contain `words`, and returns its output.
+ * @param isRepeated whether to repeat the block until it prints the expected output, as the page tells the reader to do.
  */
 async function follow(words: string, { isRepeated = false } = {}): Promise<string> {
   const { commands = "", promised = [] } = steps.shift() ?? {};
@@ -80,7 +80,7 @@ test("every command of the tour works, and prints what the page says", { timeout
   await follow("pika up");
   await follow("cat > shop.js");
 
-  // The node stays down meanwhile, so only a failover can let the application finish.
+  // Pause the supervisor so that the killed node stays down. Only a failover can then let the application finish.
   const resume = cluster.pause("supervisor");
   await follow("kill -9").finally(resume);
   await follow("pika status", { isRepeated: true });

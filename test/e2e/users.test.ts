@@ -104,7 +104,7 @@ it("every node enforces a user's rules on a consistent table, even after a resta
   await waitFor(() => users.every(({ socket }) => socket.closed), { what: "the user's connections to close" });
 });
 
-/** Undefined while the node is not listening yet. */
+/** Logs in on a new connection. Resolves with undefined if the node is not listening yet. */
 function logInAgain(node: number): Promise<RespClient | undefined> {
   const client = new RespClient(cluster.clientPort(node));
   clients.push(client);

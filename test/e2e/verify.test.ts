@@ -1,4 +1,6 @@
-/** `pika verify` on a local cluster: equal under load, a replica that was changed on disk, and the repair that it advises. */
+/**
+ * Tests `pika verify` on a local cluster: equal replicas under load, a replica changed on disk, and the repair that it suggests.
+ */
 
 import { renameSync } from "node:fs";
 import { join } from "node:path";

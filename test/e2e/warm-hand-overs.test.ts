@@ -1,4 +1,4 @@
-/** Warm hand-overs between real processes: in every kind of table, and beside the programs of 0.6.0. */
+/** Tests cache warming before hand-overs on real processes, for every kind of table and in clusters with 0.6.0 processes. */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
@@ -18,7 +18,7 @@ async function sum(cluster: ProcessCluster, series: string): Promise<number> {
   return texts.reduce((total, text) => total + (parseSamples(text).get(series) ?? 0), 0);
 }
 
-/** Reads and checks all keys, and returns how many reads needed a database. */
+/** Reads and checks all keys, and returns the number of cache misses that this caused. */
 async function countMisses(cluster: ProcessCluster): Promise<number> {
   const before = await sum(cluster, MISSES);
   expect(await cluster.at("a", (redis) => Promise.all(KEYS.map((key) => redis.get(key))))).toEqual(KEYS);

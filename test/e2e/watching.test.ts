@@ -1,4 +1,4 @@
-/** What the console and `pika status --table` read, from a cluster of processes, and what redis-cli finds in it. */
+/** Tests the monitoring data of a real cluster, as the console, `pika status --table` and redis-cli read it. */
 
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -41,7 +41,7 @@ beforeAll(async () => {
   await cluster.create({ slots: 16, replicas: 2 });
   await cluster.putTable("ledger", { slots: 4, replicas: 3, consistency: "Consistent" });
   await cluster.whenReady(3);
-  // On a busy machine, other slow commands would displace the one that a test looks for.
+  // Turn the slow log off. On a busy machine, other slow commands would push out the entry that a test looks for.
   for (const { port } of cluster.nodes)
     await run("redis-cli", ["-p", `${port}`, "CONFIG", "SET", "slowlog-log-slower-than", "-1"]);
   redis = connect(0);
@@ -63,7 +63,7 @@ test("nodes start polling the manager for live queries only after a client has a
 });
 
 test("redis-cli --hotkeys, --bigkeys and --memkeys work, while a plain OBJECT FREQ still returns the LFU error", async () => {
-  // A sample can miss a key, so the load goes on until both are found.
+  // Sampling can miss a key, so repeat the load until both hot keys are found.
   await waitFor(async () => {
     await repeat(redis, 1000, "GET", "key:8");
     await repeat(redis, 4000, "GET", "key:7");
@@ -165,10 +165,10 @@ test("a leader's status counts forwarded commands, and shows it as busy during a
     await waitFor(async () => {
       await repeat(other, 2000, "SCARD", "members");
       const { executedPerSecond = 0, opsPerSecond = 0 } = (await findNode(({ id }) => id === leader.id))?.load ?? {};
-      // The rate of its own clients fades away.
+      // `opsPerSecond` counts only the leader's own clients, so it decays while the forwarded commands raise `executedPerSecond`.
       return executedPerSecond > 10 * (10 + opsPerSecond);
     });
-    // Inside a transaction, this union of 300 million members cannot be split.
+    // Block the leader with a union of 300 million members. Inside a transaction, the command cannot be split into steps.
     other
       .multi()
       .sunion(new Array(100_000).fill("members"))

@@ -15,7 +15,7 @@ import { anyBytes } from "../../support/replication/codec-suite.ts";
 
 const key = "the/key";
 const DAMAGED = { code: "ArchiveDamaged", data: { key } };
-/** The fields before the prefix's checksum. */
+/** The size of the fields at the start of a container. Their SHA-256 checksum follows them. */
 const FIELD_BYTES = 105;
 const SAMPLE = await packContainer("log", { header: Buffer.from("header"), body: Buffer.from("body ".repeat(50)) });
 
@@ -23,7 +23,7 @@ async function unpack(bytes: Buffer): Promise<Buffer[]> {
   return [await unpackHeader("log", { key, bytes }), await unpackBody("log", { key, bytes })];
 }
 
-/** The sample with one byte of its prefix changed, and the right checksum. */
+/** Returns a copy of SAMPLE with the prefix byte at offset `at` set to `value`, and with the checksum recomputed. */
 function withField(at: number, value: number): Buffer {
   const bytes = Buffer.from(SAMPLE);
   bytes[at] = value;

@@ -1,4 +1,4 @@
-/** The retention over many days: its requests, what it leaves, and a bucket's lock. */
+/** Tests retention over many simulated days: its request counts, the objects that it keeps, and buckets with an object lock. */
 
 import { expect, test } from "vitest";
 import { PruneMemory } from "../../../backup/archive/core/prune-memory.ts";
@@ -12,7 +12,7 @@ import { RetentionDays } from "../../support/backup/retention-days.ts";
 
 const DAY_MS = 24 * HOUR_MS;
 const SMALL = { slots: 2, retentionDays: 1, sealMs: HOUR_MS / 4, copyHours: 24 };
-/** The listings of the named backups and of the tables, which all tables share. */
+/** The daily LIST requests that do not depend on the number of tables: each hour, one for named backups and one for tables. */
 const SHARED_LISTS_A_DAY = 2 * 24;
 
 function oldestAgeHours({ archive }: RetentionDays): number {

@@ -18,7 +18,7 @@ function pruneAt(archive: ModelArchive, horizonMs: number, changes: Partial<Prun
   return prune(store, { clusterId: table.clusterId, horizonMs, nowMs, ...sets, ...changes });
 }
 
-/** Hours 1 to 6, with base copies in hours 1, 3 and 5, and a named backup in hour 2. */
+/** Archives six hours of writes, with base copies in hours 1, 3 and 5, and a named backup in hour 2. */
 async function sixHours(archive = new ModelArchive()) {
   const hours = [];
   for (let hour = 1; hour <= 6; hour++) {
@@ -35,7 +35,7 @@ function failAfterDeletes(archive: ModelArchive, count: number): void {
   };
 }
 
-/** A lock on any objects, such as holds that people have placed. */
+/** Makes the store refuse to delete a random eighth of its objects, as if an administrator had put holds on them. */
 function lockSome(archive: ModelArchive, random: Prng): void {
   const locked = new Set([...archive.store.objects.keys()].filter(() => random.nextBelow(8) === 0));
   archive.store.before = (operation, key) => {
@@ -65,7 +65,8 @@ test.each(seeds({ first: 1, count: 10 }))(
       await archive.clip(horizonMs);
       failAfterDeletes(archive, random.nextBelow(2) === 0 ? random.nextBelow(10) : Number.POSITIVE_INFINITY);
       if (random.nextBelow(3) === 0) lockSome(archive, random);
-      // A clock that jumps makes each of them a pass, which uses what the earlier ones have cached.
+      // The clock jumps in every round, so that retention examines the table each time instead of skipping it.
+      // Each run still uses the results that the earlier runs have cached in `memory`.
       const nowMs = archive.nowMs + (round % 2) * 2 * ABANDONED_AFTER_MS;
       await pruneAt(archive, horizonMs, { heldNames, memory, nowMs }).catch(ignoreInterruption);
       const windows = (await readNewestLog(archive.store, archive.folder)).log?.header.windows ?? [];

@@ -1,4 +1,4 @@
-/** The forward reader, compared with the chains that a restore finds backwards. */
+/** Tests that reading an archive forwards finds the same log chains as a restore, which searches backwards. */
 
 import { expect, test } from "vitest";
 import { isVoided } from "../../../backup/archive/core/slot-trail.ts";

@@ -26,7 +26,7 @@ test.each(seeds({ first: 1, count: 10 }))(
     archive.store.objects.delete(damaged.pop() as string);
     for (const key of damaged) archive.damage(key, random.nextBelow(2) === 0 ? 0 : -3);
     const { restorable, lost, problems } = await verify(archive);
-    // The parts of a copy without a readable done.json are not read.
+    // Verification skips the parts of a base copy whose done.json is unreadable, so it may not report damaged parts.
     const named = damaged.filter((key) => /log|done/.test(key));
     expect(problems.map(({ key }) => key)).toEqual(expect.arrayContaining(named));
     for (const timeMs of [restorable, lost].flatMap((spans) => drawSome(random, archive.momentsIn(spans), 6))) {

@@ -1,4 +1,7 @@
-/** A restore under wrong clocks has every write from before its time, or refuses and names the clock. */
+/**
+ * Tests restores when a clock was wrong.
+ * A restore must include every write before the requested time, or fail with an error that names the clock.
+ */
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -19,7 +22,7 @@ async function startWorld(): Promise<ArchiverWorld> {
   return world;
 }
 
-/** The same objects, all stored a week later. */
+/** Copies the archive into a new store, in which every object has an upload time one week later. */
 async function copyOf(world: ArchiverWorld): Promise<{ store: MemoryObjectStore }> {
   const store = new MemoryObjectStore();
   store.clock = { wallMs: () => world.clock.wallMs() + 7 * DAY_MS };
@@ -50,7 +53,7 @@ describe.each([
     expect(await restoredIndexes(world, { timeMs: beforeMs })).toEqual(indexesAt(world, beforeMs));
     const latest = await PlannedRestore.begin(world);
     expect(await latest.finish()).toEqual(indexesAt(world, lastMs));
-    // Keys that expire within the hour are still alive.
+    // The restore's time must not come from the clock that was an hour ahead, or keys with a shorter TTL would be expired.
     expect(latest.plan.moment.timeMs).toBeLessThan(lastMs);
     await writeAndStore(world);
     const { ends: _ends, ...journaled } = latest.plan.moment;

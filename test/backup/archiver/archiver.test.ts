@@ -1,4 +1,4 @@
-/** The archiver against real data planes: what it stores must restore each moment of its windows. */
+/** Tests the archiver against real data planes. Every moment in the windows that it reports must be restorable. */
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -343,7 +343,7 @@ describe("named backups", () => {
 });
 
 describe("retention", () => {
-  /** Returns the time of each day's write. */
+  /** Lets `count` days pass, with one write and one round of base copies each day. Returns the times of the writes. */
   async function passDays(world: ArchiverWorld, count: number): Promise<number[]> {
     const times = [];
     for (let day = 0; day < count; day++) {
@@ -362,7 +362,8 @@ describe("retention", () => {
     world.wanted = [{ id: "1", name: "kept", isHeld: true }];
     await world.until(() => running.archiver.report.backups[0]?.state === "ready");
     let lastMs = (await passDays(world, 7)).at(-1) as number;
-    // A pass of the retention that a leap interrupts counts from the day before, so the number of days varies.
+    // If the clock jumps a day during a retention pass, that pass still uses the previous day's time.
+    // The number of days until old objects are deleted therefore varies.
     for (let day = 0; ; day++) {
       expect(day).toBeLessThan(20);
       await awaitRetention(world, () => world.clock.stall(HOUR_MS));
@@ -406,7 +407,10 @@ test("under any mix of faults, every moment in a window restores a state that th
     async (seed, story) => {
       const world = await ArchiverWorld.create(seed);
       const start = () => world.startArchiver({ copyEveryMs: 8000 });
-      /** A moment before a failover may come back with or without the writes that it lost. */
+      /**
+       * The time spans between an unreplicated write and the failover that lost it.
+       * A restore to such a time may or may not include the lost writes.
+       */
       const doubtful: { fromMs: number; untilMs: number }[] = [];
       const repairs: (() => void)[] = [];
       await world.write();

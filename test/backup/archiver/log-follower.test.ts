@@ -1,4 +1,4 @@
-/** The end of a table's log: nodes that stop, a deleted table, and an archiver that stops with them. */
+/** Tests that the last entries of a table's log are archived when nodes stop, the table is deleted, or the archiver stops too. */
 
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -13,7 +13,7 @@ async function startWorld() {
   return { world, running };
 }
 
-/** As a node that stops: it serves no client any more, and waits for the archiver. */
+/** Simulates a clean shutdown: the node stops serving clients, waits for the archiver, and disconnects. */
 async function stopNode(world: ArchiverWorld, node: number): Promise<void> {
   for (const slot of world.slots) world.machine(node).replica(slot).setFenced(true);
   await world.finish(world.endsOf(node).finish(ALL_TABLES));

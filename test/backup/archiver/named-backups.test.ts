@@ -1,4 +1,4 @@
-/** Named backups against real data planes: one that is ready restores exactly the state at its request. */
+/** Tests named backups against real data planes. A ready backup must restore exactly the state at the time of its request. */
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -31,7 +31,7 @@ async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0
   return { world, running };
 }
 
-/** Does what the manager does at a request. Returns the positions that the backup must restore. */
+/** Requests a named backup as the manager does. Returns the log positions that the backup must restore. */
 async function request(world: ArchiverWorld) {
   const answers = world.machines.map(({ host }) => listLogEnds(host.all(), [ORDERS.id]));
   const moment = makeMoment([ORDERS], joinLogEnds(answers));
@@ -44,12 +44,15 @@ async function finish(world: ArchiverWorld) {
   const stateOf = () => world.archivers.at(-1)?.archiver.report.backups[0];
   await world.until(() => (stateOf()?.state ?? "pending") !== "pending");
   const state = present(stateOf(), "a state");
-  // The manager drops the positions now.
+  // The manager drops the log positions from its request once the backup is no longer pending.
   world.wanted = [{ ...REQUEST, timeMs: world.wanted?.[0]?.timeMs }];
   return state;
 }
 
-/** Where a restore ends each slot, after it has checked every entry from the base copy on. `verify` must agree. */
+/**
+ * Restores the named backup, checking every entry after the base copy, and returns each slot's final log position.
+ * Also checks that `verify` agrees.
+ */
 async function restore(world: ArchiverWorld) {
   const { store, clock } = world;
   const output = new Output({ isTty: false, columns: 80, write: () => {} });
@@ -205,7 +208,8 @@ describe("a named backup with recorded log positions", () => {
     await expectRestores(world, positions);
     const first = new Set(world.store.objects.keys());
     const seen = new Set<string>();
-    // A pass of the retention that a leap interrupts counts from the day before, so the number of days varies.
+    // If the clock jumps a day during a retention pass, that pass still uses the previous day's time.
+    // The number of days until old objects are deleted therefore varies.
     for (let day = 0; [...seen].every((key) => world.store.objects.has(key)); day++) {
       expect(day).toBeLessThan(20);
       await world.write();
@@ -290,7 +294,7 @@ test("a named backup fails if it needs a base copy part that has the right size 
   const parts = [...world.store.objects].filter(([key]) => isBaseKey(key) && !key.endsWith(".json"));
   const [key, bytes] = present(parts[0], "a part");
   bytes.writeUInt8(bytes.readUInt8(bytes.length - 1) ^ 1, bytes.length - 1);
-  // The new base copies begin only after the request and a later write.
+  // Fail the uploads of base copies for now, so that the new ones begin only after the backup request and a later write.
   world.store.before = (operation, key) => {
     if (operation === "put" && isBaseKey(key)) throw new OperatingError("StoreUnreachable", "it is down");
   };

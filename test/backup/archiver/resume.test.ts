@@ -1,11 +1,11 @@
-/** What the archiver reports after a pause, and during a real stall. */
+/** Tests the problems that the archiver reports after it was paused, and while archiving is really stalled. */
 
 import { expect, test } from "vitest";
 import { ArchiverWorld } from "../../support/backup/archiver-world.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** The reasons that it reports at any time until the store covers the present. */
+/** Waits until the archive reaches the current time, and returns the reasons of all problems reported meanwhile. */
 async function reasonsUntilArchived(world: ArchiverWorld): Promise<string[]> {
   const nowMs = world.clock.wallMs();
   const reasons = new Set<string>();

@@ -1,4 +1,7 @@
-/** The retention deletes nothing early because of a clock, and nothing that a restore has begun with in the last day. */
+/**
+ * Tests that retention deletes nothing early because of a wrong clock.
+ * It must also keep the objects that a restore started within the last day may need.
+ */
 
 import { expect, test } from "vitest";
 import { baseDoneKey } from "../../../backup/archive/names.ts";
@@ -9,7 +12,7 @@ import { PlannedRestore, restoredIndexes, writeAndStore } from "../../support/ba
 const HOUR_MS = 3_600_000;
 const OPTIONS = { retentionMs: 2 * DAY_MS, copyEveryMs: 6 * HOUR_MS };
 
-/** Lets the hours pass, with a log object in each of them. */
+/** Advances the clock hour by hour, and archives one log object in each hour. */
 async function pass(world: ArchiverWorld, hours: number): Promise<void> {
   for (let hour = 0; hour < hours; hour++) {
     await awaitRetention(world, () => {

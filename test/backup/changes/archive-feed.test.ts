@@ -1,4 +1,4 @@
-/** The import's feed over the model archive, with managers in miniature. */
+/** Tests the change feed that an import reads from an archive, with a model archive and fake managers. */
 
 import { afterEach, expect, test } from "vitest";
 import { packDocument } from "../../../backup/archive/container.ts";
@@ -14,7 +14,7 @@ import { waitFor } from "../../support/wait-for.ts";
 
 const NODE = "a".repeat(32);
 const system = new SystemClock();
-/** Its pauses are short. */
+/** A clock whose timers and monotonic time run 100 times faster than real time. */
 const clock: Clock = {
   wallMs: () => system.wallMs(),
   monotonicMs: () => 100 * system.monotonicMs(),

@@ -1,4 +1,4 @@
-/** The reader of changes, over the model archive and beside a real archiver. */
+/** Tests `ChangeReader` on a model archive, and on an archive that a real archiver is writing. */
 
 import { expect, test, vi } from "vitest";
 import { ChangeReader, createCursor } from "../../../backup/changes/change-reader.ts";
@@ -23,7 +23,7 @@ function restart(store: ObjectStore, cursor: Cursor): ChangeReader {
   return new ChangeReader(store, { cursor: saved, hasArguments: false });
 }
 
-/** Each event as a few words. */
+/** Reads the available events, and returns a short description of each. */
 async function read(reader: ChangeReader): Promise<string[]> {
   const describe = (event: ChangeEvent) => {
     if (event.type === "change") return `${event.isVoided ? "voided " : ""}${event.keys}`;
@@ -58,14 +58,16 @@ test.each(seeds({ first: 1, count: 30 }).flatMap((seed) => [false, true].map((fa
     };
     const exists = (key: string) =>
       archive.timesOf(written.get(key)?.slot ?? 0).includes(written.get(key)?.timeMs ?? 0);
-    // A consumer's copy. It reads a key when that is named, and a whole slot at a gap.
+    // `copy` models a consumer's cache of the table.
+    // The consumer rereads a key when a change event names it, and rereads a whole slot after a gap event.
     const copy = new Set<string>();
     const refresh = (key: string) => (exists(key) ? copy.add(key) : copy.delete(key));
     let lastAtCursor = [0, 0];
     const given = new Set<string>();
     const consume = async (batchCount: number) => {
       let left = batchCount;
-      // A read goes on at the cursor, where a second archiver may have stored an earlier object since the last read.
+      // A read resumes at the cursor, and a second archiver may have stored an older object there since the last read.
+      // So the order of events is checked only from the cursor on.
       const lastIn = [...lastAtCursor];
       for await (const events of reader.read()) {
         if (events.length === 0) lastAtCursor = [...lastIn];
@@ -89,7 +91,9 @@ test.each(seeds({ first: 1, count: 30 }).flatMap((seed) => [false, true].map((fa
       const failoverCount = failOver.mock.calls.length;
       await archive.takeRandomStep(random, write);
       if (failsBack && random.nextBelow(12) === 0) archive.failBack(random.nextBelow(2));
-      // The consumer reads the table itself, and no event can undo what it saw of a leader that no archiver has heard.
+      // Let an archiver catch up with the new leader first.
+      // The consumer reads the table directly, so it could otherwise see writes of a leader that no archiver ever saw, and no
+      // event could undo those.
       if (failsBack && failOver.mock.calls.length > failoverCount) {
         archive.nowMs += MAX_CLOCK_OFFSET_MS + 1;
         await archive.catchUp(archive.archivers[random.nextBelow(2)] ?? archive.first);
@@ -102,13 +106,14 @@ test.each(seeds({ first: 1, count: 30 }).flatMap((seed) => [false, true].map((fa
       await consume(Number.POSITIVE_INFINITY);
     };
     await catchUp();
-    // Once the archiver that last confirmed a slot's end is gone, only time shows that the others do not merely lag.
+    // If the archiver that last confirmed a slot's position is gone, the reader cannot tell a failover from lagging archivers
+    // until MAX_CLOCK_OFFSET_MS has passed.
     if (reader.cursor.slots.some((slot) => !archive.archivers.some(({ run }) => run === slot?.archiver))) {
       archive.nowMs += MAX_CLOCK_OFFSET_MS + 1;
       await catchUp();
     }
     expect([...written.keys()].filter((key) => exists(key) && !copy.has(key))).toEqual([]);
-    // A read at a gap may have seen a write that was lost before it was archived.
+    // Check only keys that an event has named. After a gap, the consumer may have read a write that was lost and never archived.
     expect([...copy].filter((key) => !exists(key) && given.has(key))).toEqual([]);
   },
 );

@@ -13,7 +13,10 @@ import { Output } from "../../../operator/cli/output.ts";
 import { ModelArchive } from "../../support/backup/model-archive.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
-/** Runs the verb on a copy of the archive. Its text has short names for the directory, ids and folders. */
+/**
+ * Runs a CLI command on a copy of the archive in a temporary directory.
+ * In the returned text, the directory, ids and folder names are shortened.
+ */
 async function runVerb(
   verb: typeof listBackups | typeof verifyBackups,
   archive: ModelArchive,
@@ -38,7 +41,10 @@ async function runVerb(
   return { result, text: short.replace(/\([\d.]+ (Ki)?B\)/, "(…)") };
 }
 
-/** Four hours of `orders` with a second base copy in the last, and a table `users` that has nothing yet. */
+/**
+ * Builds an archive with four hours of the table `orders`, and an empty table `users`.
+ * `orders` gets its second base copy in the last hour.
+ */
 async function fourHours() {
   const archive = new ModelArchive();
   new ModelArchive({ id: 2, name: "users" }, archive.store);

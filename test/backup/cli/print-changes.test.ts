@@ -12,7 +12,7 @@ import { waitFor } from "../../support/wait-for.ts";
 
 const system = new SystemClock();
 let nowMs = 0;
-/** Its time is that of the last write, and its pauses are short. */
+/** A clock whose wall time is that of the last write, and whose timers run 200 times faster than real time. */
 const clock: Clock = {
   wallMs: () => nowMs,
   monotonicMs: () => system.monotonicMs(),

@@ -1,4 +1,4 @@
-/** How a restore reads a store that is down or refuses it. */
+/** Tests how a restore handles an object store that is down or denies access. */
 
 import { readFileSync } from "node:fs";
 import { relative } from "node:path";

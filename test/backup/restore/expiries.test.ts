@@ -1,4 +1,7 @@
-/** `--expiries` for keys and hash fields: from a base copy and from the log, with and without a replay, whole and in pieces. */
+/**
+ * Tests `pika restore --expiries` for keys and hash fields.
+ * The cases cover base copies and the log, restores with and without a replay, and values sent whole or in pieces.
+ */
 
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { describeLateOpening, estimateLeftMs } from "../../../backup/restore/core/expiries.ts";
@@ -9,16 +12,16 @@ import { waitFor } from "../../support/wait-for.ts";
 
 const HOUR_MS = 3_600_000;
 const FIELDS = Array.from({ length: 300 }, (_, i) => `f${i}`);
-/** The log of the slot of {a} only overwrites, so it is not replayed. That slot is the last one. */
+/** The keys tagged {a} are in the last slot. That slot's log only overwrites keys, so the restore does not replay it. */
 const STRINGS = ["{a}base", "{a}logged", "{b}base", "{b}logged", "{b}large"];
 const HASHES = { "{b}small-hash": "v", "{b}large-hash": "v".repeat(4000) };
-/** As an import or a partial restore leaves it when it is killed. */
+/** A temporary key such as a killed import or partial restore leaves behind. */
 const WORK_KEY = workKeyOf(Buffer.from("{b}unfinished"), undefined).name;
 
 let bench: RestoreBench;
 let momentMs: number;
 let time: string;
-/** When the short-lived keys and fields expire: after the moment, and before any restore. */
+/** The expiry time of the short-lived keys and fields. It is after the restored moment, and before any restore runs. */
 let soonMs: number;
 
 beforeAll(async () => {

@@ -1,4 +1,4 @@
-/** A restore brings back the expiries of hash fields, from a base copy and from the log, whole and in pieces. */
+/** Tests that a restore keeps the expiries of hash fields, from a base copy or the log, for hashes sent whole or in pieces. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { RestoreBench } from "../../support/backup/restore-bench.ts";

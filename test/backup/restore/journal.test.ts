@@ -1,4 +1,4 @@
-/** A restore that is interrupted, doubled or refused, and one whose archive, scratch disk or target fails. */
+/** Tests restores that are interrupted, run twice at once or refused, and failures of the archive, scratch disk or target. */
 
 import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key-${i}`);
-/** In the last of the four slots. */
+/** A key in the last of the four slots. */
 const LAST = "{a}list";
 const PART = /base\/00003\/.*\/000000$/;
 
@@ -35,7 +35,7 @@ beforeEach(async () => {
 
 afterEach(() => bench.stop());
 
-/** Holds the write of LAST. Resolves once the journal has the three slots before it. */
+/** Delays the restore's write of the key LAST until `until` resolves. Returns once the journal shows three finished slots. */
 async function holdLastSlot(until: Promise<unknown>): Promise<void> {
   bench.filter = (text) => (text.includes(LAST) ? until.then(() => text) : text);
   await waitFor(async () => String(await bench.client.ask("GET", JOURNAL_KEY)).includes('"doneSlots":3'));
@@ -88,7 +88,7 @@ test("a new restore takes over from a disconnected one, which writes nothing whe
   });
   expect(await readTable(bench.client)).toEqual(expected);
   await bench.client.askAll([["RPUSH", LAST, "by a client"]]);
-  // The connections break with what they held.
+  // Break the first restore's connections, which drops the commands that were held back.
   bench.filter = (text) => text;
   bench.breakConnections();
   expect(await first).toMatch(/^1 RestoreRunning/);
@@ -217,7 +217,7 @@ test("if the target refuses some keys, a restore writes the rest, and keeps the 
     ["MSET", "x", "1", "y", "2"],
   ]);
   await source.seal();
-  // The target refuses a RESTORE, an MSET with one of its keys, and a database.
+  // Corrupt the commands so that the target refuses each RESTORE with REPLACE, any MSET that has key-7, and SELECT 5.
   bench.filter = (text) =>
     text
       .replace("$7\r\nREPLACE", "$7\r\nUNKNOWN")
@@ -233,7 +233,7 @@ test("if the target refuses some keys, a restore writes the rest, and keeps the 
     expect(bench.output).toContain(`not restored: ${name}: `);
   }
   expect([state, problem]).toEqual(["restoring", "199 KeyRefused"]);
-  // Release 0.3.0 takes only version 1.
+  // The journal must have version 2, so that release 0.3.0, which accepts only version 1, refuses it.
   expect(await client.ask("GET", JOURNAL_KEY)).toMatch(/^{"version":2/);
   const { entryCount } = target;
   expect(await failureOf(bench.restore({ once: true }))).toMatch(incomplete);
@@ -262,7 +262,7 @@ test.runIf(canMount())(
     const random = () => Buffer.from(crypto.getRandomValues(new Uint8Array(50_000)));
     await bench.source.client.askAll(Array.from({ length: 60 }, () => ["RPUSH", LAST, random()]));
     await bench.source.seal();
-    // The log takes 3 MB as a scratch file, then in the binlog, then in the database.
+    // The log needs 3 MB three times: as a scratch file, in the binlog and in the database. So try three disk sizes.
     for (const sizeMib of [1, 4, 7]) {
       const disk = new SmallDisk(join(bench.scratchDir, "small"), sizeMib);
       try {

@@ -1,4 +1,4 @@
-/** A partial restore beside clients: lost replies, late commands, large values, users and quotas. */
+/** Tests a partial restore into a table that clients are using: lost replies, late commands, large values, users and quotas. */
 
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
@@ -32,7 +32,7 @@ async function start(commands: readonly Command[], targetSplitKeys?: string[]): 
   await bench.source.seal();
 }
 
-/** Calls `act` in place of passing on the first chunk that has the text. */
+/** Intercepts the first chunk from the restore that contains `marker`, and passes it to `act` instead of the target. */
 function interceptOnce(marker: string, act: (text: string) => Promise<string | undefined>): void {
   bench.filter = (text) => {
     if (!text.includes(marker)) return text;
@@ -41,7 +41,10 @@ function interceptOnce(marker: string, act: (text: string) => Promise<string | u
   };
 }
 
-/** The target executes the first chunk that has the text, and `meanwhile` runs before the restore learns of the break. */
+/**
+ * Lets the target execute the first chunk that contains `marker`, but drops the replies.
+ * Then runs `meanwhile`, and breaks the restore's connections.
+ */
 function loseReply(marker: string, meanwhile: () => Promise<unknown>, change = (text: string) => text): void {
   interceptOnce(marker, async (text) => {
     const { entryCount } = bench.target;

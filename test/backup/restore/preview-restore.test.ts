@@ -1,4 +1,4 @@
-/** The size that a preview measures, against the size of a real restore. */
+/** Compares the size that a restore's preview reports with the size of the real restore. */
 
 import { readdirSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";

@@ -1,4 +1,4 @@
-/** What a restore brings back: archives of a real data plane, written into another one and compared with the source. */
+/** Tests restores end to end: a real data plane is archived, restored into another one, and compared with the result. */
 
 import { readdirSync } from "node:fs";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
@@ -22,7 +22,7 @@ let bench: RestoreBench;
 
 afterEach(() => bench.stop());
 
-/** Writes that read what is there, draw random numbers, or cross keys, slots and databases. */
+/** Draws random writes that depend on existing data, use randomness, or span several keys, slots or databases. */
 function drawChange(random: Prng, isRare: boolean): Command[] {
   const [key, other] = [`k${random.nextBelow(30)}`, `k${random.nextBelow(30)}`];
   const database = random.nextBelow(3);
@@ -46,7 +46,10 @@ function drawChange(random: Prng, isRare: boolean): Command[] {
   return chosen[random.nextBelow(chosen.length)] as Command[];
 }
 
-/** By seed. Commands over two ranges of a source are refused, and the others go on. */
+/**
+ * The slot layouts of the source and the target, chosen by seed.
+ * A Range source refuses the random commands that span two ranges, and the test ignores those errors.
+ */
 const SHAPES: readonly BenchShapes[] = [
   { sourceSplitKeys: ["k2", "k5"], targetSplitKeys: ["k1", "k1\0", "k25", "tok"] },
   { sourceSlots: 4, targetSlots: 2 },
@@ -170,7 +173,7 @@ test("a restore to before a FLUSHALL recovers the flushed keys, and a restore to
 test("a restore omits a transaction that is only partly archived", async () => {
   bench = await RestoreBench.start();
   const { source } = bench;
-  // The keys are in the slots 3 and 0.
+  // The keys "a" and "b" are in slots 3 and 0.
   const transfer = [["MULTI"], ["DECRBY", "a", 5], ["INCRBY", "b", 5], ["EXEC"]];
   await source.copy();
   await source.client.askAll(transfer);
@@ -277,7 +280,7 @@ test("a restore writes values that are too large for one command, even if the ta
   expect(toLose.size).toBe(0);
   expect(bench.output).toContain('the target has lost a part of the key "list" of database 0');
   expect(await readTable(bench.client)).toEqual(await readTable(source.client));
-  // Two pieces, which may be sent twice.
+  // The bitmap takes two SETRANGE commands, and each may be sent twice.
   expect(bitmapPieces).toBeLessThanOrEqual(4);
   const deliveries = async (client: typeof bench.client) => {
     const info = (await client.ask("XINFO", "STREAM", "deleted", "FULL", "COUNT", 0)) as unknown[][][];

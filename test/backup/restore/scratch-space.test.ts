@@ -17,7 +17,7 @@ test("a restore fails up front if the log exceeds the scratch space, and only wa
     });
   }
   expect(await bench.client.ask("DBSIZE")).toBe(0);
-  // The log fits, and the upper bound does not.
+  // 20,000 bytes hold the log, but are less than the estimated maximum that the restore may need.
   await bench.restore({ scratchBytes: 20_000 });
   expect(bench.output).toContain("warning: the restore may need up to");
   expect(await bench.client.ask("DBSIZE")).toBe(100);

@@ -1,4 +1,7 @@
-/** The replicator with a real archiver, archive reader and replicas, in one process. Only the manager and the links are left out. */
+/**
+ * Tests the replicator with a real archiver, archive reader and replicas, in one process.
+ * Only the manager and the network links are faked.
+ */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -37,7 +40,9 @@ class Standby {
   readonly copyCauses = new Set<string | undefined>();
   promote: Promotion | undefined;
   promoted: StandbyReport["promoted"];
-  /** The leader of slot 0 is replaced while it applies the part that has the source's entry of this index. */
+  /**
+   * A log index of the source. The standby's slot 0 fails over while it is applying the part of a cut that contains this index.
+   */
   failOverAt = Number.POSITIVE_INFINITY;
   halfAppliedCount = 0;
   readonly #world: ArchiverWorld;
@@ -52,7 +57,7 @@ class Standby {
     this.store = Object.assign(new MemoryObjectStore(), { objects: world.store.objects });
   }
 
-  /** Returns how to stop the replicator. */
+  /** Starts the replicator, and returns a function that stops it. */
   start(): () => Promise<void> {
     const scratchDirectory = mkdtempSync(join(tmpdir(), "pika-standby-"));
     const deps = { store: this.store, clock: this.#world.clock, logger: silentLogger, scratchDirectory };
@@ -129,7 +134,7 @@ class Standby {
   }
 }
 
-/** Writes whose effects depend on their time, their seed and their number of executions. */
+/** Sends writes that expose a wrong replay: their effects depend on the time, the random seed, or how often they run. */
 async function writeMixture(world: ArchiverWorld, options: { isReplicated?: boolean } = {}): Promise<number> {
   await world.clock.advanceAsync(2);
   const machine = world.machine(world.leader);
@@ -142,7 +147,7 @@ async function writeMixture(world: ArchiverWorld, options: { isReplicated?: bool
       ["SADD", "set", ...Array.from({ length: 40 }, (_, member) => `${nowMs}-${member}`)],
       ["SPOP", "set", 15],
       ["SET", "lease", 1, "PX", 30 * DAY_MS],
-      // It ends a batch of `apply`.
+      // This value is large enough to end a batch of `apply`.
       ["SET", "large", Buffer.alloc(slot === 0 ? 300_000 : 1, nowMs)],
       ["XADD", "stream", "*", "field", 1],
       ["JSON.SET", "document", "$", `{"at":${nowMs}}`],
@@ -162,7 +167,7 @@ async function hashSlots(machine: ReplicaMachine): Promise<string[]> {
   const hashes: string[] = [];
   for (let slot = 0; slot < SLOTS; slot++) {
     const stored = await machine.replica(slot).openStored();
-    // The hash omits what has been read, and a standby has internal keys of its own.
+    // Consume the internal keys first, so that the hash leaves them out. A standby has internal keys that its source lacks.
     await stored.databases[INTERNAL_DATABASE]?.next(256, MAX_PIECE_BYTES);
     hashes.push((await hashSlot(stored, { pause: () => undefined })).hash);
   }

@@ -1,4 +1,4 @@
-/** The replicator between the simulation's models. Every time in here is virtual, and the checker judges each step. */
+/** Tests the replicator against the simulation's models, in virtual time. The simulation's checker verifies every step. */
 
 import { describe, expect, test } from "vitest";
 import { present } from "../../../node/base/assert.ts";
@@ -22,7 +22,7 @@ function reasonOf(world: StandbyWorld): string | undefined {
   return world.report?.problem?.reason;
 }
 
-/** Leaves the slots at no cut: the follower of slot 1 misses some cuts, and then takes over. */
+/** Leaves the standby's slots at different cuts: the follower of slot 1 misses some cuts, and then becomes the leader. */
 async function fallBack(world: StandbyWorld): Promise<void> {
   const slot = world.slot(1);
   slot.follower = "down";

@@ -1,4 +1,4 @@
-/** What every object store must do, the one in memory included. */
+/** The contract tests that every `ObjectStore` must pass, including the in-memory fake. */
 
 import { randomBytes } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -6,8 +6,9 @@ import type { ListCall, ObjectStore } from "../../../backup/store/object-store.t
 import { SystemClock } from "../../../node/base/clock.ts";
 
 /**
- * @param open gives a new, empty store.
- * @param options.isBrief leaves out the tests with much data, for a further variant of a store that has passed them.
+ * Registers the contract tests for one implementation of `ObjectStore`.
+ * @param open returns a new, empty store.
+ * @param options.isBrief skips the large data sets. Use it for another configuration of a store that has passed the full suite.
  */
 export function describeObjectStore(
   name: string,

@@ -1,6 +1,7 @@
 /**
- * The S3 store against imitations of other stores, of STS and of KMS, and behind proxies. s3-store.test.ts runs this,
- * because it has the real server that the imitations pass their requests to. Every host name leads to loopback.
+ * Tests the S3 store against imitations of other vendors' stores, of STS and of KMS, and behind proxies.
+ * s3-store.test.ts runs these tests, because it starts the real S3 server to which the imitations forward their requests.
+ * DNS is mocked, so that every host name resolves to 127.0.0.1.
  */
 
 import dns from "node:dns";

@@ -58,7 +58,7 @@ function describeSettings(): void {
     async (refusal) => {
       const store = createArchiverStore(await open({ endpoint: proxy.endpoint }), () => {});
       await store.put("a/b", BYTES);
-      // The first attempt below stands for the one whose reply was lost.
+      // The next PUT fails once and is retried. The object already exists, so it looks as if the first attempt's reply was lost.
       proxy.setFault("down", { count: 1 });
       proxy.setRule(({ method }) => (method === "GET" ? undefined : { ...refusal, message: "locked" }));
       onTestFinished(() => proxy.setRule(undefined));
@@ -123,7 +123,7 @@ function describeSettings(): void {
   test("fails on a missing bucket instead of treating it as empty", async () => {
     const calls = callsOf(await open({ url: "s3://absent/a" }));
     await expectFailure(calls.slice(1), "BucketNotFound", "s3://absent/a");
-    // This server takes a put as a request to create the bucket.
+    // The test server treats a PUT into a missing bucket as a request to create the bucket, and denies that.
     await expectFailure(calls.slice(0, 1), "StoreAccessDenied", "check that the bucket exists");
   });
 

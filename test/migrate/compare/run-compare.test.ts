@@ -17,7 +17,11 @@ const range = (count: number) => Array.from({ length: count }, (_, index) => ind
 const library = (name: string, result = 1) =>
   `#!lua name=${name}\nredis.register_function('${name}', function() return ${result} end)`;
 
-/** A value of `count` elements, a small change of the element `at`, and the aspect and element that must be named. */
+/**
+ * Returns the test cases by key.
+ * Each case has the commands that create a value of `count` elements, the commands that change its element `at`, and the aspect
+ * and element that compare must report.
+ */
 function listChanges(count: number, at: number): Record<string, readonly [Commands, Commands, string, string?]> {
   const names = range(count).map((index) => `e${index}`);
   const name = `e${at}`;
@@ -78,7 +82,7 @@ test.each([1, 2])(
     expect((await importBetween(redis.url, table.url)).result).toBe(true);
     const [source, target] = seed % 2 === 1 ? [redis, table] : [table, redis];
     const cases = Object.keys(listChanges(2, 0)).map((key, index) => {
-      // Each kind is read whole with one seed, and in pieces with the other.
+      // Each case gets a small value with one seed, and with the other seed a value that is large enough to be read in pieces.
       const count = (index + seed) % 2 === 0 ? 2 + random.nextBelow(50) : 1060 + random.nextBelow(100);
       const [made, change, aspect, element] = listChanges(count, random.nextBelow(count))[key] ?? [];
       const named = (commands: Commands = []) =>
@@ -148,7 +152,7 @@ test("compare checks the entries-read counter of consumer groups between two Red
 
 test("compare checks the expiries of hash fields, and handles a value that is far larger on one side", async () => {
   const [source, target] = await Promise.all([startTable(), startTable()]);
-  // Test nodes share one id, so the same database would count as the same place.
+  // Use another database. Test nodes share one id, so compare would otherwise take the source and target for the same table.
   await target.ask("SELECT", "1");
   const fields = (count: number) => range(count).flatMap((index) => [`f${index}`, "v"]);
   const expire = (key: string, atMs: number) => ["HPEXPIREAT", key, String(atMs), "FIELDS", "1", "f1"];
@@ -235,7 +239,7 @@ test("compare and import find a table's databases even if INFO keyspace is empty
       ["SET", "a", "v"],
     ],
   );
-  // The first try to count the keys in another way is interrupted.
+  // The proxy can also cut the connection at PIKA KEYSPACE, which is the fallback for counting the keys.
   let cutsLeft = 0;
   const url = await startProxy(table, (command) => {
     if (command.join(" ") === "INFO keyspace") return ["ECHO", "# Keyspace\r\n"];

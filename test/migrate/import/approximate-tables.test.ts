@@ -14,7 +14,10 @@ const refuse =
   (command) =>
     words.includes(command[1] ?? "") ? ["NOSUCH"] : command;
 
-/** Starts an empty table that counts keys in these databases, until `resume` lets its sweeps run. */
+/**
+ * Starts an empty table whose approximate key counts are above zero in the given databases.
+ * The counts stay wrong until `resume` lets the table's sweeps run.
+ */
 async function startInexact(...databases: number[]) {
   const node = await LiveNode.start({ ...APPROXIMATE, slots: 1 });
   onTestFinished(() => node.stop());
@@ -61,7 +64,8 @@ test("import finish succeeds without a second full pass while the target's count
 
 test("import finish copies a lost key again although the target's count equals the source's", async () => {
   const [source, target, stateFile] = [await startRedis(), await startInexact(0), newStateFile()];
-  // The sample has only the newest keys, and the one that this proxy draws.
+  // Keep the lost keys out of the sample that finish compares.
+  // The sample has the newest keys and those from RANDOMKEY, which this proxy fixes to k0.
   const url = await startProxy(source, (command) => (command[0] === "RANDOMKEY" ? ["ECHO", "k0"] : command));
   const lost = Array.from({ length: Number(await target.ask("DBSIZE")) }, (_, index) => `lost${index}`);
   await source.send(lost.map((key) => ["SET", key, "v"]));
@@ -80,7 +84,7 @@ test("import finish does not take a corrected count of the source for expiries t
   });
   await source.ask("SET", "k", "v");
   await follow({ url }, target, { stateFile }).copied();
-  // The sample is drawn after the first count, and finish then waits for the sweep.
+  // Create and delete a key at RANDOMKEY, which finish sends after its first count and before it waits for the sweep.
   onCounted = () => {
     onCounted = undefined;
     void source.send([["MULTI"], ["SET", "lock", "1"], ["DEL", "lock"], ["EXEC"]]).then(source.resume);

@@ -1,4 +1,4 @@
-/** The batches of DUMP: what the target is sent, what the source has to do at once, and what is reported. */
+/** Tests copying by batches of DUMP: the commands that the target gets, the load on the source, and the reported results. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { KeyCopier } from "../../../migrate/import/key-copier.ts";
@@ -79,7 +79,7 @@ test("removing a key from the target also removes the work key of its unfinished
 test("an import sends Redis no listpack with a 16,378-byte entry, on whose encoding Redis versions disagree", async () => {
   const limits = ["--hash-max-listpack-value", "20000", "--zset-max-listpack-value", "20000"];
   const [redis, target] = await Promise.all([startRedis(...limits), startRedis()]);
-  // What precedes the entry lets the compression hide its head.
+  // `before` repeats the bytes of the large entry's header, so that compression hides that header in the DUMP payload.
   const [before, disputed] = ["\xf0\xfa\x3f\x00\x01", "\x00".repeat(16_378)];
   await redis.send([
     ["RPUSH", "list", before, disputed],

@@ -30,7 +30,7 @@ const SIZES = { small: 6, large: 1500 };
 const inPieces: Rewrite = (command) => (command[0] === "MEMORY" ? ["ECHO", "99000000"] : command);
 const fieldsOf = (count: number) => numbered(2 * count).filter((_, i) => i % 2 === 0);
 
-/** A third of the fields has no expiry, and the others have one of seven. */
+/** Writes the test hashes. A third of the fields have no expiry, and the others have one of seven expiry times. */
 async function fill(end: TestEnd): Promise<TestEnd> {
   for (const [name, count] of Object.entries(SIZES)) {
     const timed = fieldsOf(count).filter((_, i) => i % 3 !== 0);
@@ -105,7 +105,7 @@ describe.runIf(hasNewerServers)("hash field expiries with servers that support t
     const [source, target] = await Promise.all([startNewer(NEWER_SERVERS.redis8).then(fill), startTable()]);
     const soon = fieldsOf(SIZES.large).filter(isSoon);
     await source.ask("HEXPIRE", "large", "9", "FIELDS", String(soon.length), ...soon);
-    // The target's clock is ahead, so it has reached that time.
+    // Simulate a target whose clock is ahead: the proxy moves the near expiry times into the past.
     const early: Rewrite = (command) =>
       command[0] === "HPEXPIREAT" && Number(command[2]) < FAR_MS ? command.with(2, "1") : command;
     const run = await importBetween(await startProxy(source, inPieces), await startProxy(target, early));

@@ -1,4 +1,4 @@
-/** An import into a table with a quota says when keys did not fit. */
+/** Tests that an import into a table with a quota reports the keys that did not fit. */
 
 import { expect, test } from "vitest";
 import { runFileImport } from "../../../migrate/rdb/run-file-import.ts";

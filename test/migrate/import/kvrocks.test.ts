@@ -23,7 +23,10 @@ const LIBRARY = "#!lua name=lib\nredis.register_function('one', function() retur
 const numbered = (count: number, prefix = "") => Array.from({ length: count }, (_, i) => `${prefix}${i}`);
 const startKvrocks = (...options: string[]) => startProgram(program, ["--workers", "1", ...options]);
 
-/** The first page of "awkward" ends with the name `0`, and its second page with a name that begins with `_`. */
+/**
+ * The element names of the key "awkward".
+ * Its first scan page ends with the name `0`, and its second page with a name that begins with `_`.
+ */
 const AWKWARD = [...numbered(127, "!"), "0", ...numbered(1000, "_")];
 const KEYS = numbered(1100, "\xff");
 const DATA = [
@@ -49,7 +52,7 @@ const DATA = [
   ["FUNCTION", "LOAD", LIBRARY],
 ];
 
-/** A table to which DATA was sent directly. */
+/** Starts a reference table, and writes DATA to it directly. */
 async function startModel(): Promise<TestEnd> {
   const model = await startTable();
   await model.send(DATA);

@@ -1,4 +1,4 @@
-/** What managed services do differently, imitated by a proxy in front of Redis. */
+/** Tests imports from managed Redis services. A proxy in front of a real Redis imitates their differences. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** An import through broken connections, lost writes and restarts of itself. */
+/** Tests that an import survives broken connections, lost writes and its own restart. */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ import {
 const numbered = (count: number) => Array.from({ length: count }, (_, i) => String(i));
 const asString = (name: string) => [name, "new"];
 
-/** Does something else at the `nth` command of a name, once. */
+/** Returns a proxy rule that applies `act` to the `nth` command called `name`, and passes all other commands on. */
 function at(name: string, nth: number, act: Rewrite): Rewrite {
   let count = 0;
   return (command) => (command[0] === name && ++count === nth ? act(command) : command);
@@ -93,7 +93,7 @@ test("an import copies a large list again if the target loses pieces just before
 
 test("an import repeats its final check if that check is interrupted", async () => {
   const { source, target } = await startPair(20);
-  // The first key is seen and lost at once, as DEL answers 1 too.
+  // Turn the first EXISTS into a DEL. The reply is still 1, so the check sees the key just as the target loses it.
   const lose = at("EXISTS", 1, ([, key = ""]) => ["DEL", key]);
   const fail = at("EXISTS", 10, () => ["EVAL", "return redis.error_reply('TRYAGAIN later')", "0"]);
   const url = await startProxy(target, (command) => fail(lose(command) as string[]));
@@ -130,7 +130,7 @@ test("a stopped import resumes after its last completed page of keys", async () 
   expect([second.result, await target.ask("DBSIZE"), existsSync(stateFile)]).toEqual([true, 1500, false]);
   expect(restoreCount - 10_000).toBeLessThan(600);
 
-  // The cursor of a Redis that has restarted means nothing.
+  // Pretend that the source has restarted. The saved SCAN cursor is then invalid, so the import must start over.
   writeFileSync(stateFile, state.replace(/"master":"/, '"master":"before'));
   restoreCount = 10_000;
   expect((await importBetween(source.url, url, { stateFile })).result).toBe(true);

@@ -1,4 +1,4 @@
-/** What an import has to know of Pika: how its keys are listed, and what it cannot hold. */
+/** Tests the special cases of imports from and into Pika: how its keys are listed, and which values it cannot store. */
 
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

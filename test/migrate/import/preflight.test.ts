@@ -1,4 +1,4 @@
-/** What is refused before anything is copied, and how an import gets in. */
+/** Tests the checks that an import makes before it copies anything, and how it connects and logs in. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

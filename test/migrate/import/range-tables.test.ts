@@ -1,4 +1,4 @@
-/** Imports, exports and the routes of a restore, where a table has ranges and hash tags mean nothing. */
+/** Tests imports, exports and the routing of a restore for Range tables, in which hash tags have no effect. */
 
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -23,11 +23,14 @@ import { Harness } from "../../support/nodes/server-harness.ts";
 import { seedOr } from "../../support/random-budget.ts";
 
 const SEED = seedOr(1);
-/** The range of `g` holds nothing else, and that of `n` ends right behind the keys that continue with two zero bytes. */
+/**
+ * These split keys make two narrow ranges. One holds only the key `g`.
+ * The other holds only `n`, `n\0` and the keys that begin with `n\0\0`.
+ */
 const splitKeys = ["g", "g\0", "key 2", "n", "n\0\x01"];
 const EDGE_KEYS = ["", "f\xff", "g", "g\0", "n", "n\0", "n\0\x01", "{n}\xff"];
 
-/** Each of the keys is a list that goes in pieces. */
+/** Starts a Redis without DUMP, in which each key is a list that is long enough to be copied in pieces. */
 async function startLists(keys: readonly string[]) {
   const source = await startRedis("--rename-command", "DUMP", "");
   await source.send(keys.map((key) => ["RPUSH", key, ...numbered(1100)]));
@@ -62,7 +65,8 @@ test.each(["g", "n"])(
     expect(await target.ask("KEYS", "*pika-import:*")).toHaveLength(1);
     expect((await importBetween(target.url, back.url)).result).toBe(true);
     expect(await back.ask("KEYS", "*")).toEqual(key === "g" ? ["g"] : []);
-    // The value is small now, so RESTORE is tried first, and finds the half that has grown in place.
+    // Shrink the list, so that the next import tries RESTORE first.
+    // That RESTORE finds the half-copied value if it was built under the real key.
     await source.ask("LTRIM", key, "0", "1");
     expect((await importBetween(source.url, target.url)).result).toBe(true);
     expect(await target.ask("LRANGE", key, "0", "-1")).toEqual(["0", "1"]);
@@ -89,7 +93,7 @@ test(`an RDB export of a Range table can be imported into a table with different
 
 test("in a Range table, a restore sends each key to its range's leader, and an import discovers all nodes", async () => {
   const cluster = new Harness({ nodeCount: 3, tables: [{ name: "default", slots: 4 }] });
-  // The nodes 0, 1, 2 and 0 lead the slots, whose numbers do not ascend with their keys.
+  // Nodes 0, 1, 2 and 0 lead the four slots. The slot numbers are deliberately not in key order.
   const [first = "", g = "", n = "", t = ""] = firstKeysOf(["g", "n", "t"]);
   cluster.changeTable("default", { firstKeys: [t, first, n, g], orderedKeys: true });
   await cluster.start();

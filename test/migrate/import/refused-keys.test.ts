@@ -1,4 +1,7 @@
-/** One key that an end refuses is named, and stops no other key: in an import from a server, an export and an import of its file. */
+/**
+ * Tests that a key that the source or target refuses is reported, and that the other keys are still copied.
+ * Covers an import from a server, an export, and an import of the exported file.
+ */
 
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** Values and expiries arrive, by each of the ways, in both directions. */
+/** Tests that an import copies values and expiries by each copy method, both into and out of a table. */
 
 import { expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
@@ -171,7 +171,7 @@ test("a stopped import of several databases resumes in the interrupted one, and 
   });
   const stateFile = `${makeFolder()}/state.json`;
   expect((await importBetween(redis.url, target, { stateFile, signal: stop.signal })).result).toBe("stopped");
-  // As if the table had been deleted and created again.
+  // Empty the target, as if the table had been deleted and recreated.
   await table.ask("FLUSHALL");
   const { result, text } = await importBetween(redis.url, target, { stateFile });
   expect([result, text.match(/^source: \S+\d\/\d|^source|^resuming/gm)]).toEqual([
@@ -209,7 +209,7 @@ test("an import reports a stream's pending entry that it could not rebuild, even
   const [redis, table] = await Promise.all([startRedis("--rename-command", "DUMP", ""), startTable()]);
   const lines = ["XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >", "XDEL s 1"];
   await redis.send(lines.map((line) => line.split(" ")));
-  // The first listing misses the deleted entry, as if it were delivered and deleted during the copy.
+  // Make the first XPENDING miss the deleted entry, as if that entry had been delivered and deleted during the copy.
   let listingCount = 0;
   const source = await startProxy(redis, (command) =>
     command[0] === "XPENDING" && command[3] === "-" && ++listingCount === 1 ? command.with(3, "2") : command,

@@ -1,4 +1,7 @@
-/** Our own tools on a table that denies being a cluster. They still find its nodes, and use what only this program has. */
+/**
+ * Tests Pika's own tools on a `Standalone` table, which tells clients that it is not a cluster.
+ * The tools must still find the table's nodes and use the Pika-specific commands.
+ */
 
 import { expect, onTestFinished, test } from "vitest";
 import { TableReplicas } from "../../../migrate/import/settle/target-replicas.ts";

@@ -13,7 +13,7 @@ function write(server: TestEnd, from: number, to: number): Promise<unknown> {
   return server.send(Array.from({ length: to - from }, (_, i) => ["SET", `key:${from + i}`, "v"]));
 }
 
-/** A server whose base file has 100 keys. */
+/** Starts a Redis with AOF turned on, whose base file has 100 keys. */
 async function startAppending(name: string, ...options: readonly string[]) {
   const redis = await startRedis("--appendonly", "yes", "--appendfilename", name, ...options);
   await write(redis, 0, 100);

@@ -1,4 +1,7 @@
-/** The parser on truncated, changed and random files: it ends, reads only what the file has, and throws only its own errors. */
+/**
+ * Tests the RDB parser on truncated, corrupted and random files.
+ * It must terminate, never read past the end of the file, and throw only its own errors.
+ */
 
 import { expect, test } from "vitest";
 import { DamagedFile, FileCursor } from "../../../migrate/rdb/file-cursor.ts";
@@ -85,7 +88,7 @@ test(`a changed byte in an RDB file is always detected (seed ${SEED})`, async ()
     const at = HEADER_BYTES + random.nextBelow(WHOLE.length - HEADER_BYTES);
     changed[at] = (changed[at] as number) ^ (1 + random.nextBelow(255));
     const { damage, losses } = await survey(changed);
-    // A byte that becomes the end mark may be followed by eight zeros, which stand for no checksum.
+    // Losses count as detection too. The changed byte may become an EOF marker followed by eight zeros, which mean "no checksum".
     expect(damage ?? [...losses].join(), `offset ${at}`).toMatch(/offset \d+/);
   }
 });

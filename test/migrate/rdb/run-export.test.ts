@@ -1,4 +1,4 @@
-/** Exports that a real redis-server loads, also of a source that repeats itself, changes or fails. */
+/** Tests that a real redis-server can load exported files, even if the source returns keys twice, changes or fails. */
 
 import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
@@ -25,7 +25,7 @@ const newPath = () => join(makeFolder(), "dump.rdb");
 /** Makes every value look too large for DUMP, and for a read in one command. */
 const inPieces: Rewrite = (command) => (command[0] === "MEMORY" ? ["ECHO", "99000000"] : command);
 
-/** Does something else at the `nth` command of a name, once. */
+/** Returns a proxy rule that applies `act` to the `nth` command called `name`, and `inPieces` to all other commands. */
 function at(name: string, nth: number, act: Rewrite): Rewrite {
   let count = 0;
   return (command) => (command[0] === name && ++count === nth ? act(command) : inPieces(command));

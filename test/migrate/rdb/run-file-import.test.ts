@@ -120,7 +120,7 @@ describe.runIf(hasNewerServers)("RDB files of newer servers", () => {
         expect(await table.ask(...command)).toEqual(await newer.ask(...command));
         for (const end of [newer, table]) await end.ask("DEL", name);
       }
-      // Newer servers spell scores and streams differently in replies, so the comparison is between tables.
+      // Newer servers format scores and streams differently in their replies, so compare two Pika tables instead.
       const exported = join(makeFolder(), "dump.rdb");
       expect((await exportFile(newer.url, exported)).result).toBe(true);
       expect((await importFile(exported, reference.url)).result).toBe(true);
@@ -196,7 +196,8 @@ describe("synthetic RDB files", () => {
       const expected = await readAll(loaded);
       expect(Object.keys(expected)).toEqual(expect.arrayContaining(known.map(({ name }) => name)));
       expect(await readAll(table)).toEqual(expected);
-      // Commands cannot rebuild the counters that Redis estimates for a stream of the first version.
+      // Skip the stream in the oldest RDB encoding.
+      // Redis estimates its counters when loading it, and commands cannot reproduce those.
       expect({ ...(await readAll(redis)), "stream 9": expected["stream 9"] }).toEqual(expected);
       expect(await table.ask("PEXPIRETIME", "until 2037")).toBe(await loaded.ask("PEXPIRETIME", "until 2037"));
     },

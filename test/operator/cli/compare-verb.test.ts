@@ -12,7 +12,7 @@ const TABLES: TableEnd = {
   open: async (side, table) => ({ ...readAddress(side, { url: "redis://127.0.0.1" }), label: `table ${table}` }),
 };
 
-/** The verb with a replacement for its work, which finds the sides equal only in a sample. */
+/** Runs `pika compare` with a fake comparison, which finds both sides equal only if it is asked for a sample. */
 async function run(line: string, table?: TableEnd) {
   const seen = { exitCode: 0, errors: "", options: undefined as unknown };
   const program = new Command("pika")

@@ -5,7 +5,7 @@ import { addExport } from "../../../operator/cli/export-verb.ts";
 import { addImport } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
 
-/** The verbs for RDB files with a stand-in for their work, which reports that something was left out. */
+/** Runs an RDB import or export command with a fake implementation, which reports that some data was left out. */
 async function run(...args: readonly string[]) {
   const seen = { exitCode: 0, errors: "", options: undefined as unknown };
   const program = new Command("pika")

@@ -10,7 +10,7 @@ const options = {
   name: { kind: "text", default: "nobody", help: "a name" },
 } as const satisfies OptionTable;
 
-/** What a process is given by this command line and environment. */
+/** Returns the option values that a process gets from this command line and environment. */
 async function given(
   args: readonly string[],
   environment: Readonly<Record<string, string>> = {},
@@ -69,7 +69,7 @@ describe("status of a cluster that is not local", () => {
   const SECRET = ["--secret-file", "/s"];
   const URLS = ["--manager", "https://a:9230,https://b:9230"];
 
-  /** What managers are asked with, and how the verb fails. */
+  /** Runs the command, and returns the settings with which it connects to the managers, and its error message. */
   async function run(args: readonly string[]): Promise<{ access?: ManagerAccess; failure: string }> {
     let access: ManagerAccess | undefined;
     const program = createProgram({

@@ -13,7 +13,7 @@ const named = (name: string, generation: number, spec: object = {}) => {
   return { metadata: { namespace: "ns", name, uid: `uid-${name}`, generation, resourceVersion }, spec };
 };
 
-/** Takes in a whole list. */
+/** Loads the objects into the cache as the result of one complete LIST. */
 function list<T extends KubeObject>(store: ObjectStore<T>, ...objects: T[]): void {
   const listing = store.beginList({ isRollback: false });
   for (const one of objects) listing.put(one);

@@ -191,7 +191,7 @@ test("a write with an unknown outcome invalidates the last poll, but a read does
   expect(poller.behindMs(caller("mine"))).toBe(0);
 });
 
-/** Polls as idle objects do, the first time after a while, until the time is over. */
+/** Simulates idle objects that poll the managers for `ms` milliseconds. Each object first polls after its own `afterMs`. */
 async function rest(
   world: ReturnType<typeof setUp>,
   requesters: readonly { caller: Caller; afterMs: number }[],
@@ -216,7 +216,7 @@ test("an idle cluster and its tables share one poll every five seconds, even if 
   await rest(world, requesters, 10_000);
   const before = countIn(world.calls);
   await rest(world, requesters, 60_000);
-  // Each that begins comes when it likes, once.
+  // Allow 12 shared polls a minute, plus one for each object, because an object's first poll comes at its own time.
   expect(countIn(world.calls) - before).toBeLessThanOrEqual(12 + requesters.length);
 });
 

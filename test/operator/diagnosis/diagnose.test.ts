@@ -1,4 +1,4 @@
-/** The diagnosis: its properties over random clusters, and the rules that have no test with a manager. */
+/** Tests properties of the diagnosis on random clusters, and the rules that no test with a manager covers. */
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";

@@ -22,7 +22,7 @@ test("DiskFillingUp is raised if a disk will be full in under three days, and cl
   const near = find(2);
   const figures = ["demo-nodes-0: 2 GiB of 4 GiB free, 1 GiB above the watermark, full in 2 days"];
   expect(near).toMatchObject([{ reason: "DiskFillingUp", severity: "warning", nodes: ["demo-nodes-0"], figures }]);
-  // A condition shows the text, and must not be written again for each new forecast.
+  // The text must not depend on the forecast, or the condition that shows it would be rewritten for each new forecast.
   expect(find(4, "Ok", near).map(({ text }) => text)).toEqual(near.map(({ text }) => text));
   expect(find(4.5, "Ok", near)).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** A new kind of problem is one rule and one row: with only those, every reader shows it. */
+/** Tests that a new kind of finding needs only one rule and one row in the table of reasons to appear in every output. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { diagnoseCluster } from "../../../console/server/core/problems.ts";

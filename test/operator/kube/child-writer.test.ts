@@ -56,7 +56,7 @@ test("a Secret that another operator created between the read and the write keep
   const made = api.put(path, { metadata: { namespace: "ns", name: "a" }, data: { k: "theirs" } });
   api.objects.delete(path);
   const racing = writer.apply(intent({ k: "ours" }), { owner, resource: secrets, store });
-  // The read has already been answered.
+  // The other operator creates the Secret now, after our read has found none.
   api.objects.set(path, made);
   await expect(racing).rejects.toMatchObject({ status: 409 });
   expect(api.objects.get(path)).toMatchObject({ data: { k: "theirs" } });

@@ -80,7 +80,7 @@ test("events fall back to events.k8s.io if the operator has only an earlier rele
   const [[path, event] = []] = [...api.objects];
   expect(path).toMatch(/^\/apis\/events\.k8s\.io\/v1\/namespaces\/ns\/events\/a\./);
   expect(event).toMatchObject({ note: "x", reportingController: "pika.io/operator", series: { count: 2 } });
-  // That API refuses the older fields.
+  // The events.k8s.io API refuses the fields of core/v1 Events.
   expect(event).not.toHaveProperty("lastTimestamp");
 });
 

@@ -14,7 +14,7 @@ const answer = (status: number, body = "{}", headers: Record<string, string> = {
   return (_, response) => response.writeHead(status, headers).end(body);
 };
 
-/** A server that gives the scripted answers one by one, the last one again and again. */
+/** A server that sends the scripted responses in order, and repeats the last one. */
 class ScriptedServer {
   readonly received: {
     readonly method: string;
@@ -92,7 +92,7 @@ const post: ApiRequest = {
   isRepeatable: false,
 };
 
-/** Lets virtual time pass while real sockets work. */
+/** Advances the virtual clock until `promise` settles, while real sockets do their I/O. */
 async function settleWith<T>(promise: Promise<T>): Promise<T> {
   let isDone = false;
   const done = promise.finally(() => {

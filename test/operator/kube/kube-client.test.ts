@@ -7,7 +7,7 @@ import type { ApiRequest, Transport } from "../../../operator/kube/transport.ts"
 const maps = { group: "", version: "v1", plural: "configmaps", kind: "ConfigMap", isNamespaced: true };
 const object = { metadata: { namespace: "ns", name: "a" } };
 
-/** Keeps what is sent and answers with the next text, or throws it. */
+/** Creates a client whose fake transport records each request, and returns the next answer or throws it if it is an Error. */
 function setup(...answers: (string | Error)[]) {
   const sent: ApiRequest[] = [];
   const next = (request: ApiRequest): string => {

@@ -12,9 +12,9 @@ const PATH = "/apis/coordination.k8s.io/v1/namespaces/ns/leases/lease";
 interface Member {
   readonly elector: LeaseElector;
   readonly changes: boolean[];
-  /** Its requests fail while true. */
+  /** While true, this member's requests fail. */
   isCutOff: boolean;
-  /** The next answer is lost; what was asked is done. */
+  /** If true, the API server executes this member's next request, but the response is lost. */
   losesAnswer: boolean;
 }
 
@@ -54,7 +54,7 @@ function join(identity: string, random = 0.5): Member {
 const holder = () => (api.objects.get(PATH) as Lease | undefined)?.spec?.holderIdentity;
 const fresh = () => members.filter(({ elector }) => elector.isFresh).length;
 
-/** Time passes; never do two lead. */
+/** Advances the clock, and checks every 250 ms that there is at most one leader. */
 async function pass(ms: number): Promise<void> {
   for (let at = 0; at < ms; at += 250) {
     await clock.advanceAsync(250);

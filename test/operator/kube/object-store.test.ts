@@ -144,7 +144,8 @@ test("the store strips `metadata.managedFields` from cached objects", () => {
 });
 
 test("the store converges although events arrive late, twice or out of order", () => {
-  // One that is hidden lost the label that is selected: reported as a deletion, and the next put is of the same UID.
+  // "hide" means that the object loses the selected label.
+  // The watch reports that as a deletion, but the next put has the same UID.
   const kind = fc.constantFrom("put", "delete", "hide");
   const step = fc.record({ name: fc.constantFrom("a", "b", "c"), kind });
   fc.assert(
@@ -160,7 +161,7 @@ test("the store converges although events arrive late, twice or out of order", (
         truth.set(name, next);
         return [{ isDelete: false, object: next }];
       });
-      // Each event comes a bit late, and once more later still.
+      // Deliver each event twice, with random delays.
       const delivered = events
         .flatMap((event, at) => [at, at + 3].map((base) => ({ event, order: base + (shifts.next().value ?? 0) })))
         .sort((a, b) => a.order - b.order);

@@ -269,7 +269,7 @@ describe("a watch", () => {
     expect(names()).toEqual(["a"]);
     expect(server.calls).toEqual(["stream", "watch 100"]);
     expect(server.watches[0]?.isClosed).toBe(true);
-    // It followed a streamed list, and says nothing about whether the server can stream one.
+    // A failure of this plain watch says nothing about the server's support for streamed lists, so the relist streams again.
     server.openWatch?.give(new ApiError("too old", { status: 410, reason: "Expired" }));
     await advance(5000);
     expect(server.calls.at(-1)).toBe("stream");

@@ -19,7 +19,7 @@ import { MemoryMetadata, MemoryMetadataStore } from "../../support/managers/memo
 import { PausableClock, PausableStore } from "../../support/managers/pausable.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-/** For tests that wait until a lease runs out: etcd grants none that is shorter. */
+/** The shortest lease that etcd grants, for tests that wait for a lease to expire. */
 const SHORT_LEASE = { leaseTtlMs: 2000 };
 
 describe.runIf(hasEtcd())("three managers on one etcd", () => {
@@ -78,7 +78,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     const members = await startThree(SHORT_LEASE);
     const member = memberOf(members, await waitForLeader(managersOf(members)));
     member.pausable.pause();
-    // It asks in vain already.
+    // Wait until the manager has lost its lease, so that its requests to etcd are already hanging when it stops.
     await waitFor(() => !member.manager.isLeading);
     await member.manager.stop();
     expect(member.manager.isLeading).toBe(false);
@@ -118,7 +118,8 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     await oldClient.putTable("before", putTableRequest());
     old.clock.pause();
     old.pausable.pause();
-    // It still believes that it leads, and decides on this; the transaction leaves after it was replaced.
+    // The old manager still believes that it leads, and accepts this request.
+    // Its transaction reaches etcd only after another manager has taken over.
     const commit = vi.spyOn(old.pausable, "commit");
     const late = oldClient.putTable("late", putTableRequest()).catch(() => undefined);
     await waitFor(() => commit.mock.calls.length > 0);
@@ -131,7 +132,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     old.clock.resume();
     await late;
     await waitFor(() => !leader.isLeading);
-    // It is a follower now, and passes calls on: the late one, too, if its caller has waited.
+    // The old leader now forwards calls to the new one. That may include the "late" request, if its caller was still waiting.
     const names = (await waitFor(() => oldClient.tables())).map(({ name }) => name);
     expect(names.filter((name) => name !== "late")).toEqual(["before", "after"]);
     expect(next.isLeading).toBe(true);
@@ -153,7 +154,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
     expect(again.agent.current()?.epoch).toBe(known?.epoch);
     expect(again.agent.current()?.assignments).toEqual(known?.assignments);
     expect(again.agent.isConfirmed).toBe(false);
-    // It learned where the managers were from what it persisted.
+    // The restarted node has read the managers' addresses from its stored topology.
     expect(again.agent.managers).toEqual(expect.arrayContaining(urlsOf(members)));
   });
 
@@ -218,7 +219,7 @@ describe("a change of the leading manager with a frozen clock", () => {
   const play = new Playground();
   afterEach(() => play.stop());
 
-  /** Two managers, and a call that has reached the leader and is held there. */
+  /** Starts two managers, and sends a call that reaches the leading one and is blocked there. */
   async function holdCall(through: "first" | "second") {
     const clock = new VirtualClock();
     const data = new MemoryMetadata(clock);

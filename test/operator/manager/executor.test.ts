@@ -25,7 +25,7 @@ async function elect(store: MetadataStore): Promise<number> {
 async function setUp() {
   const store = await play.embedded();
   const seen: ClusterState[] = [];
-  /** Set by a test: what happens instead of a commit. */
+  /** If a test sets `commit`, that function runs instead of the store's commit. */
   const faults: { commit: ((transaction: MetadataTransaction) => Promise<never>) | undefined } = { commit: undefined };
   const faulty: MetadataStore = {
     get: (key) => store.get(key),
@@ -46,7 +46,7 @@ async function setUp() {
 }
 
 const addTable = (name: string) => (state: ClusterState) => withTable(state, name);
-/** Of table `t`. */
+/** Returns a state change that sets the generation of table `t`. */
 const giveGeneration = (generation: number) => (state: ClusterState) => {
   const record = findTable(state, "t");
   if (!record) throw new Error("there is a table t");

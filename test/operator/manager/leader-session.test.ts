@@ -23,13 +23,13 @@ import { CLUSTER, nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const keys = new MetadataKeys("/p");
 const ALIVE_MS = 2000;
-/** The longest time until a node that lives has found a new leader, and as long as it counts as alive. */
+/** The longest time that a live node needs to find a new leading manager, plus the time for which it then counts as alive. */
 const SETTLED_MS = 5000 + ALIVE_MS;
 
 function setUp() {
   const clock = new VirtualClock();
   const store = new MemoryMetadataStore(new MemoryMetadata(clock));
-  /** The next manager begins to lead, and knows what is in the store alone. */
+  /** Elects a new manager, whose only knowledge is the content of the metadata store. */
   const elect = async ({ loadMs = 0, managerLevels = [1] } = {}): Promise<LeaderSession> => {
     const leader = { key: keys.leader, value: Buffer.from("x") };
     await store.commit({ compares: [], writes: [{ kind: "delete", key: keys.leader }] });
@@ -82,7 +82,7 @@ function setUp() {
     };
     return session.heartbeat(request).body as { readonly wantsFull: boolean };
   };
-  /** Two nodes with a table, whole: and the manager that led them is gone. */
+  /** Stores a healthy cluster of two nodes and one table, and then ends the session of the manager that created it. */
   const whole = async () => {
     const first = await elect();
     await first.putCluster({ owner: "o", generation: 1, spec: { nodes: 2, adminPasswordHashes: [] } });
@@ -245,7 +245,7 @@ test("a node that restarts with missing data is reported if no other node has th
 
 test("a new manager accepts a request whose `expectedEpoch` is current, even though the epoch jumps ahead with its first write", async () => {
   const { clock, elect, ask, beat, whole } = setUp();
-  // Numbers go by the time from then on: the first change of a session lifts them.
+  // After NUMBERS_BEGIN_MS, a new manager's first write raises the epoch and the ids to values derived from the clock.
   clock.jumpWall(NUMBERS_BEGIN_MS - clock.wallMs() + 1e6);
   await whole();
   clock.jumpWall(1e6);
@@ -253,7 +253,7 @@ test("a new manager accepts a request whose `expectedEpoch` is current, even tho
   for (const number of [0, 1]) beat(session, number);
   const drain = { expectedEpoch: session.state?.epoch ?? 0, isDraining: true, owner: "me" };
   expect((await answerDrain(ask(session), nodeIdOf(0), drain)).body).toMatchObject({ node: { state: "draining" } });
-  // Another one that was decided on at that epoch comes too late.
+  // A second request with the same `expectedEpoch` is stale now.
   expect((await answerDrain(ask(session), nodeIdOf(1), drain)).body).toMatchObject({ error: { code: "EpochChanged" } });
 });
 
@@ -269,11 +269,11 @@ test("a damaged node is not retired if the other replicas of its slots are damag
   const refused = { error: { code: "HoldsReplicas" } };
   clock.advance(SETTLED_MS);
   expect([await askToGo(0), await askToGo(1)]).toMatchObject([refused, refused]);
-  // The first one waits no longer: it serves what it can read, and counts as in sync.
+  // Node 0 stops waiting to be retired. It serves the data that it can read, and counts as in sync.
   await session.register(registerRequest(0, { startId: "6".repeat(32), replicas: positionsOf(session, nodeIdOf(0)) }));
   beat(session, 0, { digit: "6" });
   expect(await askToGo(1)).toMatchObject(refused);
-  // Who looks for themselves may still decide so.
+  // An administrator can still force the retirement.
   const forced = { expectedEpoch: session.state?.epoch ?? 0, isForced: true };
   expect((await answerRetire(ask(session), nodeIdOf(1), forced)).status).toBe(200);
 });

@@ -4,7 +4,7 @@ import { recordStart } from "../../../operator/manager/core/registration.ts";
 import { LevelRaiser } from "../../../operator/manager/level-raiser.ts";
 import { clusterWith, planContext, registerRequest, withTable } from "../../support/managers/cluster-states.ts";
 
-/** A new cluster of which two of three nodes have come. */
+/** Builds a new cluster in which only two of the three nodes have registered. */
 function lateCluster(maxFeatureLevel: number) {
   const whole = clusterWith(["", "", ""]);
   let state: typeof whole = { ...whole, nodes: new Map() };

@@ -101,7 +101,7 @@ describe("one manager on the embedded store", () => {
     await first.agent.stop();
     const replica = slotsOf(first)?.[2]?.replicas[0]?.id;
     if (replica === undefined) throw new Error("slot 2 has a replica");
-    // While managers were down the node raised the term of slot 2 by itself.
+    // The node reports term 7 for slot 2, as if it had raised the term by itself while the managers were down.
     const again = await play.node([manager.url], { ...first, name: "n", positions: () => [[replica, 7, 5, 0]] });
     await waitFor(() => again.agent.isConfirmed);
     expect(slotsOf(again)?.map(({ term }) => term)).toEqual([2, 2, 8, 2]);
@@ -149,7 +149,7 @@ describe("one manager on the embedded store", () => {
     expect((await client.node("n")).lastSyncMs).toBeUndefined();
     state = REPLICA_IN_SYNC;
     const lastSyncMs = await waitFor(async () => (await client.node("n")).lastSyncMs);
-    // Counted by the manager's monotonic clock.
+    // Allow a second of error, because the manager derives this time from its monotonic clock.
     expect(lastSyncMs).toBeGreaterThan(sinceMs - 1000);
   });
 
@@ -176,7 +176,7 @@ describe("one manager on the embedded store", () => {
     const one = await client.table("one");
     expect(one.slots).toMatchObject({ total: 8, withLeader: 4, lost: 4 });
     expect(one.notes.join()).toContain("4 of 8 slots have no replica left");
-    // The old disk turns up again: its id is no member any more.
+    // A node starts on the old disk again, whose node id has been retired.
     const back = await play.node([manager.url], { ...old, name: "a" });
     await waitFor(() => back.fatal[0]);
     expect(back.fatal[0]?.code).toBe("NodeRetired");
@@ -294,7 +294,7 @@ describe("one manager on the embedded store", () => {
 const OURS = "a".repeat(32);
 const THEIRS = "b".repeat(32);
 
-/** The store, whose every call fails while `isDown`. */
+/** Wraps the store so that every call fails while `isDown` is true. */
 function unreliable(store: MetadataStore) {
   const weather = { isDown: true };
   const proxy = new Proxy(store, {

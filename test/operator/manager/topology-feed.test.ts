@@ -48,7 +48,7 @@ describe("the topology feed", () => {
     feed.publish(at(1));
     await feed.waitAbove(0, 60_000, never);
     const waits = [feed.waitAbove(1, 60_000, never), feed.waitAbove(1, 60_000, never)];
-    // Of the same epoch: the list of managers changed, nobody is woken.
+    // Publishing the same epoch with another list of managers must not wake the waiters.
     feed.publish({ ...at(1), managers: [] });
     expect(await Promise.race([...waits, Promise.resolve("still waiting")])).toBe("still waiting");
     feed.publish(at(2));

@@ -1,4 +1,4 @@
-/** kubectl's flags on their way through the plugin, to a kubectl that records its arguments. */
+/** Tests that the plugin passes kubectl's flags on, using a fake kubectl that records its arguments. */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -10,7 +10,9 @@ import { waitFor } from "../../support/wait-for.ts";
 let relay: PortRelay;
 afterEach(() => relay.close());
 
-/** Each pod answers with its name, except `silent`. `down` cannot be forwarded to. */
+/**
+ * Opens a relay to fake pods. Each pod replies with its name, except that `silent` never replies and forwarding to `down` fails.
+ */
 async function open(pods: readonly string[]) {
   const running = new Map<string, RunningKubectl>();
   const start = (args: readonly string[], { signal }: CallOptions = {}): RunningKubectl => {

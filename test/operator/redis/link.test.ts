@@ -1,4 +1,7 @@
-/** Some released error replies have no code of their own. These tests tie the client's patterns to the node's texts. */
+/**
+ * Some released error replies have no error code, so the client matches their text.
+ * These tests check that the client's patterns match the node's messages.
+ */
 
 import { expect, test } from "vitest";
 import { messageOf } from "../../../node/base/errors.ts";

@@ -6,7 +6,7 @@ import { Harness } from "../../support/nodes/server-harness.ts";
 
 const LITERAL = "pika~hunter2~x";
 
-/** Returns the node's `host:port`. */
+/** Starts a node with three password-protected tables, and returns its `host:port`. */
 async function startTables(): Promise<string> {
   const tables = Object.entries({ default: LITERAL, orders: "x", carts: "y" }).map(([name, password]) => ({
     name,

@@ -1,4 +1,4 @@
-/** Two replies to PIKA LOGS show every write in between, and take no housekeeping for one. */
+/** Tests that comparing two replies to PIKA LOGS reveals every write in between, and does not count housekeeping as a write. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";

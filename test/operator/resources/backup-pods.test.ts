@@ -202,7 +202,7 @@ test("NetworkPolicies admit the archiver and restore pods only while those exist
   const closed = { networkPolicy: { clients: [] } };
   expect(textOf(closed, false)).not.toMatch(/archiver|restore|6379/);
   expect(textOf(closed, true)).toMatch(/"port":6379[^\]]*\],"from":\[\{"podSelector":[^\]]*"restore"\}\}\}\]/);
-  // Naming a peer would lock out everybody else.
+  // Without `networkPolicy.clients`, the client port is open to all. Listing the restore pods would lock out everyone else.
   expect(textOf({}, true)).toBe(textOf({}, false));
   const admitted = [...textOf({ backup: S3 }, false).matchAll(/"port":(\d+)[^\]]*\],"from":\[[^\]]*"archiver"/g)];
   expect(admitted.map(([, port]) => port)).toEqual(["9230", "9222"]);

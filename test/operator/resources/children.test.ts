@@ -48,7 +48,7 @@ function render(children: ReturnType<typeof childrenOf>): string {
 
 const golden = (name: string) => join(import.meta.dirname, "golden", `${name}.yaml`);
 
-/** Input hashes by StatefulSet. */
+/** Returns the input hash of each StatefulSet's pod template. */
 function hashesOf(blueprint: ClusterBlueprint) {
   const sets = childrenOf(blueprint).filter(({ resource }) => resource.kind === "StatefulSet");
   return sets.map(({ object }) => {
@@ -110,7 +110,7 @@ describe("the objects of a cluster", () => {
       return [...text.matchAll(/sleep:\s+seconds: (\d+)/g)].map(([, seconds]) => seconds);
     };
     expect(lifecycle({})).toEqual(["5"]);
-    // Kubernetes refuses a pod that sleeps for longer than it has.
+    // Kubernetes refuses a preStop sleep that is longer than the termination grace period.
     expect(lifecycle({ terminationGracePeriodSeconds: 3 })).toEqual([]);
   });
 

@@ -1,4 +1,4 @@
-/** The settings that get the archiver's and a restore's pods through stops, evictions and dead machines. */
+/** Tests the pod settings that let the archiver and a restore survive stops, evictions and machine failures. */
 
 import { expect, test } from "vitest";
 import type { RestoreSpec } from "../../../operator/api/v1alpha1/backup.ts";
@@ -46,7 +46,7 @@ test("a restore Job requests ephemeral storage, and passes its ephemeral-storage
   const limited = JSON.stringify(jobOf({ podTemplate: { resources } }));
   expect(limited).toContain('"emptyDir":{"sizeLimit":"500Mi"}');
   expect(limited).toContain(`"--scratch-size","${500 * 2 ** 20}"`);
-  // Kubernetes takes the limit as the request.
+  // No request is set, because Kubernetes defaults the request to the limit.
   expect(limited).toContain(`"resources":${JSON.stringify(resources)}`);
   expect(JSON.stringify(jobOf({ scratch: { size: "5Gi" } }))).not.toMatch(/ephemeral-storage|scratch-size/);
 });

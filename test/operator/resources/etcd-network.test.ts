@@ -36,7 +36,7 @@ const BLUEPRINT = {
 /** The source address of connections that Istio's sidecar forwards. */
 const SIDECAR = "127.0.0.6";
 
-/** The member's configuration, moved to a directory, free ports and loopback. */
+/** Returns the etcd member's rendered configuration, rewritten to use `folder`, free ports and loopback. */
 function configurationIn(folder: string, ports: ReadonlyMap<number, number>): string {
   type Pod = { template: { spec: { initContainers: [{ args: string[] }] } } };
   const [{ args }] = (etcdSet(BLUEPRINT, { replicas: 1 }).object.spec as Pod).template.spec.initContainers;
@@ -48,7 +48,7 @@ function configurationIn(folder: string, ports: ReadonlyMap<number, number>): st
   return configFileOf(JSON.parse(flags) as EtcdFlags);
 }
 
-/** The status code, or the error. */
+/** Sends a GET, and returns the status code or the error message. */
 function ask(client: Pick<typeof https, "get">, options: https.RequestOptions): Promise<number | string> {
   return new Promise((resolve) => {
     const request = client.get({ ...options, agent: false }, (answer) => resolve(answer.resume().statusCode ?? 0));

@@ -1,9 +1,10 @@
 /**
- * Yesterday's clusters and the input hashes that their pods carry. These constants are never changed: a hash that differs
- * renews every pod of every cluster like it as soon as the operator is upgraded. If a test here fails, the change to the
- * schema, its defaults or pod-inputs.ts is what is wrong (a field's absence must hash as before it was there). Later releases
- * add clusters with their new spec fields; they remove none. The blueprint is written here and not shared with
- * other tests: nobody may change it for a reason of theirs.
+ * Pins the pod input hashes of clusters that earlier releases created.
+ * Never change these constants. If a hash changes, upgrading the operator restarts every pod of every such cluster.
+ * If a test here fails, fix the change to the schema, its defaults or pod-inputs.ts.
+ * A spec without a new field must hash as it did before that field existed.
+ * Later releases add clusters with their new spec fields, and remove none.
+ * The blueprint is not shared with other tests, so that nobody changes it for their sake.
  */
 
 import { expect, test } from "vitest";
@@ -13,7 +14,7 @@ import { inputHash } from "../../../operator/resources/pod-inputs.ts";
 
 interface Yesterday {
   readonly what: string;
-  /** As a user wrote it. */
+  /** The spec as a user wrote it, without defaults. */
   readonly spec: object;
   readonly over?: Partial<ClusterBlueprint>;
   readonly hashes: { readonly etcd: string; readonly manager: string; readonly node: string };

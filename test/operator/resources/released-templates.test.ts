@@ -45,7 +45,7 @@ function statefulSetsOf({ clusterSpec, clusterChildren }: Builders, written: obj
     etcdImage: "localhost/etcd:test",
     clusterDomain: "cluster.local",
     etcdCas: ["a1"],
-    // The builders of releases up to 0.5.0 read this name.
+    // The builders of releases up to 0.5.0 call this field `etcdAuthorities` instead of `etcdCas`.
     etcdAuthorities: ["a1"],
     hasEtcdCertificate: true,
     nodeMemoryBytes: 2 ** 30,

@@ -1,6 +1,7 @@
 /**
- * An operator's runtime in a thread of its own, whose event loop stands still from each message until the shared cell is
- * set: what a computation that never ends does to it. Posts the port for probes once that is open.
+ * A worker thread that runs an `OperatorRuntime` and can block its own event loop, as an endless computation would.
+ * The worker posts its health probe port once it is listening.
+ * Each message from the parent then blocks the event loop until the parent sets the shared `cell`.
  */
 
 import { parentPort, workerData } from "node:worker_threads";

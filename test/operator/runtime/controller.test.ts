@@ -12,7 +12,7 @@ let controller: Controller;
 let started: string[];
 let working: Set<string>;
 let keys: string[];
-/** What a reconcile does; it records and ends at once where nothing else is said. */
+/** The body of each reconcile. By default it returns immediately. */
 let behave: (key: string, signal: AbortSignal) => Promise<ReconcileResult>;
 const advance = (ms: number) => clock.advanceAsync(ms);
 

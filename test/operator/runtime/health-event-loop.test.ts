@@ -1,4 +1,4 @@
-/** A blocked event loop is noticed by the probe that nobody answers, as the kubelet notices it. */
+/** Tests that a blocked event loop makes the health probe time out, which is how the kubelet detects it. */
 
 import { once } from "node:events";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { Worker } from "node:worker_threads";
 import { afterEach, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 
-/** As the kubelet does, with less patience. */
+/** The probe's timeout, which is shorter than the kubelet's to keep the test fast. */
 const PROBE_TIMEOUT_MS = 500;
 
 const cell = new Int32Array(new SharedArrayBuffer(4));

@@ -10,7 +10,7 @@ import { waitFor } from "../../support/wait-for.ts";
 const resource = { group: "", version: "v1", plural: "configmaps", kind: "ConfigMap", isNamespaced: true };
 const object = { metadata: { namespace: "ns", name: "a", uid: "u" } };
 
-/** An API server that refuses all, or says nothing at all. The real one is in test/kube. */
+/** Whether the fake API server never responds. Otherwise it refuses every request. test/kube uses a real API server. */
 let isMute: boolean;
 const server = createServer((_, response) => {
   if (!isMute) response.writeHead(403).end('{"reason":"Forbidden","message":"no rights"}');

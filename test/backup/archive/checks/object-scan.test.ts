@@ -9,7 +9,7 @@ import { CountingStore } from "../../../support/backup/counting-store.ts";
 import { drawSome, ModelArchive } from "../../../support/backup/model-archive.ts";
 import { seeds } from "../../../support/random-budget.ts";
 
-/** Scans in pieces of `stepCount` steps, as an archiver does that restarts. */
+/** Scans the whole archive. The scan is stopped and resumed every `stepCount` steps, as if the archiver had restarted. */
 async function scan({ store, table, folder }: ModelArchive, stepCount = Number.POSITIVE_INFINITY) {
   const counting = new CountingStore(store);
   const newest = present((await readNewestLog(store, folder)).log, "a log object");

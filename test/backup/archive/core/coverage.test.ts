@@ -1,4 +1,4 @@
-/** What the comparison with real restores in verify-table.test.ts cannot show. */
+/** Tests the coverage cases that verify-table.test.ts, which compares with real restores, cannot reach. */
 
 import { expect, test } from "vitest";
 import { type CheckedBase, type CheckedLog, CoverageWalk } from "../../../../backup/archive/core/coverage.ts";
@@ -6,7 +6,7 @@ import { type CheckedBase, type CheckedLog, CoverageWalk } from "../../../../bac
 const at = (index: number, crc = index) => ({ term: 1, index, crc });
 const upTo = (untilMs: number) => [{ fromMs: 0, untilMs }];
 
-/** One slot with the entries after `previous` up to `last`. An entry's time and CRC are its index. */
+/** Builds a log object of one slot with the entries `previous + 1` to `last`. Each entry's time and CRC equal its index. */
 function logOf(previous: number, last: number): CheckedLog {
   const base = { timeMs: 0, index: 0, sizeBytes: 0, storedBytes: 0 };
   const slots = [{ position: at(last), timeMs: last, sinceMs: 0, base }];

@@ -1,4 +1,4 @@
-/** Whether a checkpoint that goes back means a failover, or only an archiver that lags. */
+/** Tests how a slot's checkpoint that moves backwards is classified: as a failover, or as an archiver that merely lags. */
 
 import { expect, test } from "vitest";
 import { SlotTrail } from "../../../../backup/archive/core/slot-trail.ts";

@@ -1,4 +1,7 @@
-/** Objects leave the archive or are damaged. The archiver must notice, report, and promise only what can be restored. */
+/**
+ * Tests archives in which objects are deleted or damaged.
+ * The archiver must detect and report this, and its windows must cover only moments that can still be restored.
+ */
 
 import { describe, expect, test } from "vitest";
 import { readCatalog, readNewestLog } from "../../../../backup/archive/catalog.ts";
@@ -13,7 +16,9 @@ const HOUR_MS = 3_600_000;
 const NOTICED_MS = 180_000;
 const BACKUP = { id: "1", name: "kept", isHeld: true };
 
-/** Two rounds of base copies, each followed by writes. The named backup is between them. */
+/**
+ * Starts an archiver, and archives two rounds of base copies, each followed by writes. A named backup lies between the rounds.
+ */
 async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
   const world = await ArchiverWorld.create();
   await world.write(20);
@@ -48,7 +53,7 @@ function flipLastByte(world: ArchiverWorld, key: string): void {
   bytes.writeUInt8(bytes.readUInt8(bytes.length - 1) ^ 1, bytes.length - 1);
 }
 
-/** The windows hold what a full verification finds restorable, and the present is restored exactly. */
+/** Checks that the current state can be restored exactly, and that a full verification finds no lost moment in the windows. */
 async function expectTrueWindows(world: ArchiverWorld): Promise<void> {
   await world.until(() => world.report?.problem === undefined && world.report?.copy === undefined);
   const nowMs = await world.write();
@@ -68,7 +73,10 @@ async function awaitDamage(world: ArchiverWorld): Promise<void> {
 
 type Times = { readonly secondCopyMs: number; readonly lateMs: number };
 
-/** What is deleted, and whether the early moment (with the named backup) and the late one survive. */
+/**
+ * Each case has a name, a filter for the objects to delete, and two flags: whether the early moment (with the named backup) stays
+ * restorable, and whether the late moment does.
+ */
 const LOSSES: [string, (key: string, times: Times) => boolean, [boolean, boolean]][] = [
   ["everything", () => true, [false, false]],
   ["table.json", (key) => key.endsWith("table.json"), [true, true]],
@@ -181,7 +189,7 @@ test("a damaged backup of a deleted table stays failed across an archiver restar
   world.table = undefined;
   world.epoch++;
   await world.until(() => world.report === undefined);
-  // The check at a start looks only at the first slot.
+  // Delete the base copies of slot 1, because the archiver's check at startup looks only at slot 0.
   const removed = remove(world, (key) => key.includes("/base/00001/"));
   await world.until(() => backupOf(world)?.state === "failed");
   const failed = backupOf(world);
@@ -213,7 +221,7 @@ test("the probes for missing objects stay within the daily budget of LIST and GE
   world.store.before = (operation) => counts[operation]++;
   await passMinutes(4);
   expect(360 * counts.list).toBeLessThanOrEqual(5000);
-  // With two tables or more, witnesses take another 10,800.
+  // Leave room for the existence checks of known objects, which cost another 10,800 GETs a day with two or more tables.
   expect(360 * counts.get).toBeLessThanOrEqual(40_000 - 10_800);
 });
 
@@ -240,7 +248,7 @@ describe("the periodic check of the archive", () => {
     expect(await awaitNextCheck(world)).toBe("Failed");
     expect(world.report?.damage?.message).toContain(key);
     expect(await awaitNextCheck(world)).toBe("Passed");
-    // The world's own restore reads every object.
+    // Delete the damaged object, because the test's own restore reads every object.
     world.store.objects.delete(key);
     await expectTrueWindows(world);
     expect([earlyMs, times.lateMs].map((timeMs) => covers(world.report?.windows ?? [], timeMs))).toEqual([true, false]);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { LagTrend } from "../../../../backup/archiver/core/lag-trend.ts";
 
-/** The seconds of two minutes in which it falls behind. */
+/** Feeds two minutes of lag samples to a `LagTrend`, and returns the seconds at which it reports falling behind. */
 function findAlarms(lagSeconds: (second: number) => number): number[] {
   const trend = new LagTrend();
   return Array.from({ length: 120 }, (_, second) => second).filter((second) => {

@@ -1,4 +1,7 @@
-/** The cut of a restore, on random histories of transactions whose archived logs end or diverge at random places. */
+/**
+ * Tests the choice of a restore's cut (one log position for each slot) on random histories of transactions.
+ * The archived logs end or diverge at random places.
+ */
 
 import { expect, test } from "vitest";
 import { Cut, linkOf } from "../../../../backup/restore/core/cut.ts";
@@ -43,7 +46,7 @@ class Logs {
     }
   }
 
-  /** The slot loses its last entries and gets a new term. */
+  /** Simulates a failover: the slot loses its last `lostCount` entries and gets a new term. */
   failOver(slot: number, lostCount: number): void {
     this.log(slot).splice(Math.max(0, this.log(slot).length - lostCount));
     this.terms[slot] = (this.terms[slot] ?? 0) + 1;
@@ -70,7 +73,7 @@ class Logs {
   }
 }
 
-/** The largest prefixes up to the time that hold only whole transactions, found by the lists of members. */
+/** The reference model: returns the longest prefix of each slot's log up to `timeMs` such that no transaction is split. */
 function largestWholeCut(logs: Logs, timeMs: number): number[] {
   const kept = logs.slots.map((log) => log.filter(({ nowMs }) => nowMs <= timeMs));
   for (;;) {

@@ -1,4 +1,7 @@
-/** Which logs need no replay, and what they leave. ../run-restore.test.ts compares the result with a real node's. */
+/**
+ * Tests which logs only overwrite keys and so need no replay, and which values result from them.
+ * ../run-restore.test.ts compares the result with a real node's.
+ */
 
 import { expect, test } from "vitest";
 import { Overwrites } from "../../../../backup/restore/core/overwrites.ts";

@@ -1,4 +1,4 @@
-/** Which keys of a base copy a log can reach. */
+/** Tests the detection of the keys in a base copy that the archived log may touch. */
 
 import { expect, test } from "vitest";
 import { TouchedKeys } from "../../../../backup/restore/core/touched-keys.ts";
@@ -15,7 +15,7 @@ function touchedBy(...lines: readonly string[]): TouchedKeys {
   return touched;
 }
 
-/** With the hash as a record's key has it. */
+/** Returns the KEYS that `touched` contains, as one string. Each key is looked up by the hash that its stored record has. */
 function keysOf(touched: TouchedKeys): string {
   return KEYS.filter((key) => touched.has(hash32(HASH_KEY, Buffer.from(key), 0, key.length) >>> 0)).join("");
 }

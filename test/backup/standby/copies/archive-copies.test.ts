@@ -45,7 +45,7 @@ async function storeBase(node: TestDataPlane, table = FOLDER): Promise<StoredBas
   return { folder, copy: { slot: 0, timeMs: 5, logAfterMs: 4, position, nowMs, keyCount, expiringCount, ...totals } };
 }
 
-/** Applies the copy at a standby's leader, and closes it. */
+/** Applies the copy to the leader of a new standby, closes the copy, and returns a digest of the slot's data. */
 async function digestOf(copy: SlotCopy, options = OPTIONS): Promise<string> {
   const replica = (await new TestDataPlane(new TestDisk(), options).lead(1)).replica(0);
   try {

@@ -1,4 +1,4 @@
-/** A replicator's calls: to real nodes over loopback, and to a channel that never answers by itself. */
+/** Tests a replicator's calls to nodes, with real nodes on loopback and with a fake channel that the test answers. */
 
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
@@ -29,7 +29,7 @@ const codeOfFailure = (call: Promise<unknown>) =>
 const entriesOf = (count: number, sizeBytes: number) =>
   Array.from({ length: count }, (_, at) => ({ key: Buffer.from([at]), value: Buffer.alloc(sizeBytes, at) }));
 
-/** Gives the leader a stager that only records its calls. */
+/** Replaces the result of the leader's `stageCopy` with a mock that only records its calls. */
 function replaceStager(nodes: StandbyNodes) {
   const stager = { write: vi.fn(async () => {}), finish: vi.fn(async () => {}), abort: vi.fn(async () => {}) };
   vi.spyOn(replicaAt(nodes, 0).standby, "stageCopy").mockResolvedValue(stager);

@@ -1,4 +1,4 @@
-/** What an ArchiveFollower plans in particular archives, and how many requests that takes. */
+/** Tests the plans that an `ArchiveFollower` makes for specific archives, and how many store requests it needs. */
 
 import { readdirSync } from "node:fs";
 import { describe, expect, test } from "vitest";
@@ -16,7 +16,10 @@ const REACHED = { kind: "reached" };
 const LATEST: Goal = { kind: "promote" };
 const MINUTE: Goal = { kind: "follow", delayMs: 60_000 };
 
-/** A source with one entry in each slot, and a standby that has them. All clocks show the model's time, plus their offsets. */
+/**
+ * Creates a source with one entry in each slot, and a standby that has applied those entries.
+ * The clocks of the standby and the store show the model's time plus `offsetsMs`.
+ */
 async function createPair({ slots = 2, isFilled = true } = {}) {
   const model = new ModelArchive({ slots });
   const offsetsMs = { standby: 0, store: 0 };
@@ -27,7 +30,7 @@ async function createPair({ slots = 2, isFilled = true } = {}) {
   };
   model.store.clock = { wallMs: () => model.nowMs + offsetsMs.store };
   const standby = new PlanTaker(model.store, clock);
-  /** Writes to the slots two seconds later, and returns the key of the log object that has that. */
+  /** Advances the time by two seconds, writes to the given slots, and returns the key of the log object with those writes. */
   const archive = (written: readonly number[], line = "SET k v"): Promise<string> => {
     model.nowMs += 2000;
     for (const slot of written) model.write(slot, line);
@@ -160,7 +163,7 @@ describe("following the archive", () => {
     for (let count = 0; count < 4; count++) await archive([0], large);
     await standby.settle();
     expect(standby.store.takeCounts().get).toBe(4);
-    // Slot 1 has no leader, so no moment is complete.
+    // Only slot 0 is archived, as if slot 1 had no leader. No moment is then complete in both slots.
     for (let count = 0; count < 6; count++) {
       model.write(0, large);
       model.fetch(model.first, 0);

@@ -1,4 +1,4 @@
-/** A standby follows random histories, and each of its cuts must be a restore of that moment. */
+/** Tests a standby on random archive histories. Each cut that it applies must equal a restore to the same moment. */
 
 import { expect, test } from "vitest";
 import { findCoveringLog, findMoment } from "../../../../backup/archive/moments.ts";
@@ -10,7 +10,12 @@ import { drawSome, ModelArchive } from "../../../support/backup/model-archive.ts
 import { seeds } from "../../../support/random-budget.ts";
 import { NOW, PlanTaker, restoredPositions } from "../../../support/standby/plan-taker.ts";
 
-/** A gap of only one archiver, a failover that the archive shows in one slot first, and void entries that are archived late. */
+/**
+ * Seeds that produce rare cases:
+ * - A gap that only one archiver has.
+ * - A failover that appears in the archive for one slot before the others.
+ * - Entries that a failover has undone, and that are archived late.
+ */
 const RARE_SEEDS = [90, 110, 151];
 
 test.each([...seeds({ first: 1, count: 7 }), ...RARE_SEEDS])(
@@ -59,7 +64,8 @@ test.each([...seeds({ first: 1, count: 7 }), ...RARE_SEEDS])(
       else if (draw < 79) model.nowMs += 1000 * random.nextBelow(15);
       else if (draw < 81) standby.restart();
       else if (draw < 84) {
-        // A failover in the standby takes one slot, or its time and the other slots, back to the cut before.
+        // Simulate a failover in the standby.
+        // Either one slot falls back to the previous cut, or the standby's time and all other slots do.
         const [earlier, last] = standby.cuts.slice(-2);
         if (earlier === undefined || last === undefined) continue;
         const [most, one] = random.nextBelow(2) === 0 ? [earlier, last] : [last, earlier];

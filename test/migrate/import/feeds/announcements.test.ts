@@ -1,6 +1,6 @@
 /**
- * Runs every write command of a server, and compares the keys whose DUMP or expiry has changed with those that the feed has named.
- * A server that gains a write command fails here until the command has a case.
+ * Runs every write command of a server, and checks that the change feed reports each key whose value or expiry changed.
+ * If a server gains a write command, this test fails until the command has a case.
  */
 
 import { describe, expect, it } from "vitest";
@@ -10,7 +10,10 @@ import { hasNewerServers, NEWER_SERVERS, type NewerServer, programOf } from "../
 import { waitFor } from "../../../support/wait-for.ts";
 
 const FAR = "4000000000";
-/** The keys of the cases. `new` does not exist, `e` has an expiry, and the field `f` of `he` has one. */
+/**
+ * The commands that create the keys used by the cases. The key `new` does not exist.
+ * The key `e` and the field `f` of the hash `he` have expiries.
+ */
 const FIXTURES: Readonly<Record<string, string>> = {
   s: "SET s 10",
   e: `SET e 10 EXAT ${FAR}`,
@@ -66,15 +69,15 @@ const CASES = split(`
   BF.RESERVE new 0.1 9, BF.ADD bf b, BF.MADD bf b c, BF.INSERT bf ITEMS b, BF.LOADCHUNK bf 1 CHUNK
   EVAL redis.call('incr';KEYS[1]) 1 s, EVAL redis.call('incr';KEYS[1])error() 1 s
 `);
-/** Writes that change no key of this server, or that only a cluster takes, or that EVAL stands for. */
+/** The write commands that need no case: they change no key on this server, need cluster mode, or behave like EVAL. */
 const WITHOUT_CASE = /^(function\|.*|migrate|sflush|trimslots|cluster\|.*|evalsha|fcall)$/;
-/** The final steps copy what these change: a stream's groups and ids. */
+/** Commands that change only a stream's groups or ids. The feed need not report them, because `finish` copies that state. */
 const STREAM_STATE = /^(X(SETID|GROUP \w+|ACK|CLAIM|AUTOCLAIM|NACK) x|XREADGROUP) /;
 
 const toCommand = (line: string) => line.split(" ").map((word) => (word === '""' ? "" : word.replaceAll(";", ",")));
 const isError = (reply: unknown) => reply instanceof Object && "error" in reply;
 
-/** The value and the expiries of each key, in the databases 1 and 0. */
+/** Reads the value and the expiries of each key, in databases 1 and 0. */
 async function readKeys(source: TestEnd, keys: readonly string[]): Promise<string[]> {
   const reads = (key: string) => [`DUMP ${key}`, `PEXPIRETIME ${key}`, `HPEXPIRETIME ${key} FIELDS 1 f`];
   const states: string[] = [];
@@ -100,7 +103,7 @@ async function listWrites(source: TestEnd): Promise<string[]> {
   return rows.filter(([, , flags]) => flags.includes("write")).map(([name]) => name.toLowerCase());
 }
 
-/** Returns the cases that have changed a key unnoticed, and the write commands that no case has run. */
+/** Returns the cases that changed a key without the feed reporting it, and the write commands that have no case. */
 async function audit(source: TestEnd): Promise<{ unnoticed: string[]; untested: string[] }> {
   const { take } = await startFeed(source.url);
   const untested = new Set(await listWrites(source));
@@ -123,7 +126,7 @@ async function audit(source: TestEnd): Promise<{ unnoticed: string[]; untested: 
     ]);
     await source.send(setup.map(toCommand));
     const [before] = await Promise.all([readKeys(source, keys), take()]);
-    // A command without keys has one at its end, which it should change.
+    // FLUSH and SWAP commands take no key. Their cases end with the key that they should change, so remove that word.
     const command = /^(FLUSH|SWAP)/.test(line) ? words.slice(0, -1) : words;
     const reply = await source.ask(...command.map((word) => binaries.get(word) ?? word));
     const heard = await take();

@@ -14,7 +14,7 @@ function fill(end: TestEnd, count: number): Promise<unknown> {
   return end.ask("MSET", ...Array.from({ length: count }, (_, index) => [`key:${index}`, "v"]).flat());
 }
 
-/** A clock that runs this many times as fast, once `factor` is set. */
+/** A real clock that runs `factor` times faster. */
 class FastClock implements Clock {
   factor = 1;
   readonly #clock = new SystemClock();
@@ -23,7 +23,7 @@ class FastClock implements Clock {
   after = (delayMs: number, run: () => void) => this.#clock.after(delayMs / this.factor, run);
 }
 
-/** One address in front of servers that can be replaced, as a host name or a Service is. */
+/** Starts a TCP proxy that can be switched to another server, like a DNS name or a Kubernetes Service. */
 async function startFront(first: TestEnd) {
   const sockets: Socket[] = [];
   let port = first.port;
@@ -42,7 +42,7 @@ async function startFront(first: TestEnd) {
     server.close();
     switchTo(first);
   });
-  /** Resolves at the next new connection. */
+  /** Stops forwarding on the open connections without closing them. Resolves when a client opens a new connection. */
   const silence = () => {
     for (const socket of sockets) socket.unpipe();
     return once(server, "connection");

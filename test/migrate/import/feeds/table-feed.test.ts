@@ -5,7 +5,7 @@ import { startFeed } from "../../../support/backup/feed-bench.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-/** Three nodes behind one address, which gives each connection to the next node. */
+/** Starts three nodes behind a round-robin TCP load balancer. */
 async function startBehindBalancer() {
   const cluster = await startThreeNodes();
   onTestFinished(() => cluster.stop());
@@ -27,7 +27,7 @@ it("a barrier of a table's change feed waits for delayed invalidations from othe
   const release = cluster.links.hold("answers");
   await writer.call("SET c 1");
   const taken = take();
-  // Round trips that a barrier on the feed's node alone would have finished within.
+  // Let some round trips pass. A barrier that waited only for the feed's own node would have finished by then.
   for (let count = 0; count < 20; count++) await observer.call("PING");
   release();
   expect(await taken).toEqual({ keys: ["c"], resets: [] });

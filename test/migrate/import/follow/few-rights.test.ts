@@ -1,4 +1,7 @@
-/** A following import into a target whose user lacks rights never reports success for what is missing, and says so before `finish`. */
+/**
+ * Tests `pika import --follow` into a target whose ACL user lacks permissions.
+ * The import must never report success while data is missing, and must warn before `finish`.
+ */
 
 import { join } from "node:path";
 import { expect, test } from "vitest";

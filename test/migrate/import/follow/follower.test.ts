@@ -1,4 +1,7 @@
-/** The follower and `finish` against a model: the target equals the source, or `finish` says that it does not. */
+/**
+ * Tests `Follower` and `finish` on a model.
+ * Afterwards the target must equal the source, or `finish` must report that it does not.
+ */
 
 import { expect, test } from "vitest";
 import { FollowStatus } from "../../../../migrate/import/follow/follow-status.ts";
@@ -52,7 +55,7 @@ test.each(seeds({ first: 1, count: 24 }))(
     }
     ends.clock.after(random.nextBelow(300), restoreFeed);
     expect(await ends.finish()).toEqual(COMPLETE);
-    // That pass would hide a fault of the follower.
+    // `finish` must not have fallen back to copying all keys again, because that would hide a bug in the follower.
     expect(ends.lines.join()).not.toContain("so all keys are copied again");
     expect(ends.target).toEqual(ends.source);
   },
@@ -86,7 +89,7 @@ test("import finish repeats its checks, and reports no writes, if the source's l
   expect(await ends.finish(failOverOnce)).toEqual(COMPLETE);
   expect(ends.lines).toContain("a leader of the source has changed, so the checks are repeated");
   expect([ends.target, ends.follower.passCount]).toEqual([ends.source, 1]);
-  // The flag would switch off the check for keys that come and go.
+  // `hasOmittedDatabase` must stay false, because it would turn off the check for short-lived keys.
   expect(ends.follower.hasOmittedDatabase).toBe(false);
 });
 

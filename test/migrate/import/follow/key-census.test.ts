@@ -1,4 +1,7 @@
-/** `finish` reports success for a target that has changed by itself, or through others, only after it has made it equal again. */
+/**
+ * Tests targets that lose or change keys during an import, by themselves or through other clients.
+ * `finish` may report success only after it has made the target equal to the source again.
+ */
 
 import { expect, onTestFinished, test } from "vitest";
 import { workKeyOf } from "../../../../operator/redis/writer/work-keys.ts";
@@ -8,7 +11,7 @@ import { openEnd, startProxy, startRedis, type TestEnd } from "../../../support/
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-/** More than `finish` compares. */
+/** More keys than `finish` compares in its sample. */
 const KEYS = Array.from({ length: 5000 }, (_, index) => `k${index}`);
 const HALF = KEYS.slice(0, KEYS.length / 2);
 
@@ -57,7 +60,8 @@ test.each([
       command[0] === "INFO" && ["memory", "stats"].includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command,
     );
     const [source, stateFile] = [await startRedis(), newStateFile()];
-    // The counts leave out a key that expires. The sample has only the newest keys, and the one that this proxy draws.
+    // Hide the key "lost" from the other checks. The key counts leave it out, because it has a TTL.
+    // The sample has only the newest keys and those from RANDOMKEY, which this proxy fixes to k0.
     const sourceUrl = await startProxy(source, (command) => (command[0] === "RANDOMKEY" ? ["ECHO", "k0"] : command));
     await source.ask("SET", "lost", "v", "EX", "1000");
     await follow({ url: sourceUrl }, { url }, { stateFile }).copied();

@@ -1,4 +1,7 @@
-/** A source, its feed and a target as maps on a virtual clock. Every step takes a random time, and may be interrupted. */
+/**
+ * An in-memory model of `pika import --follow`: the source and the target are maps, and time is virtual.
+ * Every operation on them takes a random time, and may fail as if the connection had broken.
+ */
 
 import { NO_KEY } from "../../../../migrate/import/follow/core/key-shape.ts";
 import { Cutover, type CutoverResult } from "../../../../migrate/import/follow/cutover.ts";
@@ -15,7 +18,13 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 const PAGE_KEYS = 7;
 const NOTHING = { differing: [], resetReason: undefined, losses: [] };
 
-/** Keys are written as `database:key`. A value that begins with `refused` is refused, and one with `large` has 8 MiB. One that ends with `renewed` has 2 s to live. */
+/**
+ * Runs a real `Follower` between a model source and a model target. Keys are written as `database:key`.
+ * Some values have a special meaning:
+ * - The target refuses a value that begins with `refused`.
+ * - A value that begins with `large` counts as 8 MiB.
+ * - A value that ends with `renewed` has a TTL of 2 s.
+ */
 export class ModelEnds {
   readonly clock = new VirtualClock();
   readonly random: Prng;
@@ -23,12 +32,12 @@ export class ModelEnds {
   readonly target = new Map<string, string>();
   readonly lines: string[] = [];
   readonly follower: Follower;
-  /** The chance of each step to be interrupted. */
+  /** The probability that an operation fails with `Interrupted`. It applies once before and once after the operation's work. */
   failureRate = 0;
-  /** While it is set, the feed announces nothing and its barrier waits. */
+  /** While true, the change feed reports no new writes, and its `barrier` blocks. */
   isFeedDown = false;
   copyCount = 0;
-  /** The keys of database 0 that the final steps compare. */
+  /** The keys of database 0 that `finish` compares between the source and the target. */
   sample: readonly string[] = [];
   readonly feed: { -readonly [Name in keyof ChangeFeed]: ChangeFeed[Name] };
   readonly #deps: FollowerDeps;
@@ -67,7 +76,7 @@ export class ModelEnds {
     this.follower = new Follower({ maxBacklogBytes }, this.#deps);
   }
 
-  /** @param value undefined deletes the key. */
+  /** Writes a key in the source, and reports it through the change feed after a random delay. An undefined `value` deletes it. */
   write(name: string, value: string | undefined): void {
     if (value === undefined) this.source.delete(name);
     else this.source.set(name, value);
@@ -81,7 +90,7 @@ export class ModelEnds {
     this.#ending.signal.throwIfAborted();
   }
 
-  /** @param meanwhile is called every 50 ms. */
+  /** Runs `pika import finish` in virtual time, and calls `meanwhile` every 50 ms until it ends. */
   async finish(meanwhile: () => void = () => {}): Promise<CutoverResult> {
     let verdict: CutoverResult | undefined;
     new Cutover({ ...this.#deps, follower: this.follower, report: this.#deps.output.line }).run().then((result) => {
@@ -109,7 +118,7 @@ export class ModelEnds {
     return delay(this.clock, 5 * this.random.nextBelow(this.random.nextBelow(10) === 0 ? 20 : 3));
   }
 
-  /** An interruption may come before or after the work. */
+  /** Runs `work` as one operation with random latency. An injected failure may come before or after the work is done. */
   async #step<Result>(work: () => Result): Promise<Result> {
     const mayFail = () => {
       if (this.random.nextFloat() < this.failureRate) throw new OperatingError("Interrupted", "the connection broke");

@@ -21,7 +21,7 @@ test("import --follow copies a table's JSON and Bloom filter writes without a se
   const [source, target] = await Promise.all([startTable(), startTable()]);
   const stateFile = join(makeFolder(), "state.json");
   await source.send(["changed", "deleted"].map((name) => ["JSON.SET", name, "$", '{"n":1}']));
-  // Nodes in this process share an id, so the target is another database.
+  // All nodes in this process share one id, so the target must be a different database.
   await target.ask("SELECT", "1");
   const run = follow(source, { ...target, url: `${target.url}/1` }, { stateFile });
   await run.copied();
@@ -76,7 +76,7 @@ test("import --follow copies changes of every kind, and import finish succeeds o
       ["GET", "late"],
     ]),
   ).toContain("1");
-  // A Job that is started again must not overwrite the target, which is in use by now.
+  // A restarted Kubernetes Job must not overwrite the target, which applications are using by now.
   expect(await follow(redis, table, { stateFile, deletesExtra: true }).result).toMatch(/^this import has finished/);
 });
 
@@ -98,7 +98,7 @@ test("import finish leaves no marker key in a target that answers slowly", async
     ["SELECT", "1"],
     ["SET", "second", "1"],
   ]);
-  // The proxy delays each read of a marker key. One delay is shorter than the interval of maintenance, and one is longer.
+  // The proxy delays each read of a marker key. One delay is shorter than the import's maintenance interval, and one is longer.
   const delays = new Map<string, string>();
   const url = await startProxy(target, (command) => {
     const [name, key = "", value = ""] = command;

@@ -1,4 +1,4 @@
-/** `finish` succeeds exactly if the writers have stopped, and all keys could be seen. */
+/** Tests that `finish` succeeds if and only if the source's writers have stopped and the import could see all keys. */
 
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -28,7 +28,7 @@ describe.each([
     const stateFile = await startFollowing(source, target);
     const work = [["MULTI"], ["LPUSH", "queue", "job"], ["RPOP", "queue"], ["EXEC"]];
     for (const commands of [work, [["EXPIRE", "session", "1000"]]]) {
-      // A feed without events gives up after 1,000 silent writes.
+      // Pace the writes, because the feed gives up after 1,000 writes for which it has received no event.
       const write = async () => {
         await source.send(commands);
         await source.ask("BLPOP", "nothing", "0.02");
@@ -60,7 +60,9 @@ describe.each([
   const PAUSE = ["BLPOP", "nothing", "0.02"];
   const UNCHECKED = /^not checked: whether the writes have stopped: .* came and went, .* in which database$/;
 
-  /** Imports database 1, and leaves the source's connection in database 0. */
+  /**
+   * Starts an import of database 1 from a source that also has a key in database 0. The test's connection stays in database 0.
+   */
   async function startBeside() {
     const source = await start();
     await source.ask("SET", "outside", "1");
@@ -133,7 +135,7 @@ test("with keyspace events, short-lived lock keys block import finish only if th
   await source.ask("SELECT", "1");
   expect((await whileWriting(lock, () => finish(stateFile))).result).toMatch(STILL_WRITTEN);
   await source.ask("SELECT", "0");
-  // Most classes of events have never arrived, so finish ends without vouching for the writers.
+  // The feed has never received most classes of keyspace events, so finish cannot confirm that the writes have stopped.
   const { result, lines } = await whileWriting(lock, () => finish(stateFile));
   expect([result, lines.filter((line) => line.startsWith("not "))]).toEqual([
     false,

@@ -1,4 +1,4 @@
-/** A following import refuses to delete keys that are evidently somebody else's, and says what it deletes. */
+/** Tests that `pika import --follow` refuses to delete target keys that clearly belong to others, and reports what it deletes. */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -68,7 +68,7 @@ describe("a stopped import", () => {
     await source.send(Array.from({ length: 5000 }, (_, index) => ["SET", `k${index}`, "v"]));
     const run = (more = {}, url = source.url + path) => follow({ url }, table, { stateFile, ...more });
     const first = run();
-    // The stop comes while writes are in flight.
+    // Stop the import while its writes are in flight.
     await waitFor(async () => Number(await table.ask("DBSIZE")) > 10);
     first.stop();
     await first.result;

@@ -1,4 +1,4 @@
-/** Two following imports never share a database of a target. */
+/** Tests that two runs of `pika import --follow` can never write to the same database of a target. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { findRival, TargetClaim } from "../../../../migrate/import/follow/target-claim.ts";

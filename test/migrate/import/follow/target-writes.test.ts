@@ -1,4 +1,4 @@
-/** A target is taken for idle only if nothing but expiries has changed it. */
+/** Tests that an import considers its target idle only if expiries explain all changes to it. */
 
 import { expect, test } from "vitest";
 import { follow, newStateFile, startTableWithoutLogs, whileWriting } from "../../../support/backup/follow-bench.ts";
@@ -14,7 +14,10 @@ async function plan(url: string): Promise<string> {
   return [await run.result, ...run.lines].join("\n");
 }
 
-/** No key is written twice during a watch. */
+/**
+ * Plans an import while a client runs `line` on one key after another in the target.
+ * No key is written twice while the import watches the target.
+ */
 async function planUnderWrites(target: TestEnd, line: string, path = ""): Promise<string> {
   const commandOf = (index: number) => line.replace("KEY", `${KEYS[index % KEYS.length]}`).split(" ");
   await target.send(KEYS.map((_, index) => commandOf(index)));
@@ -87,7 +90,7 @@ test("an import refuses a target whose hashes changed during its first check, al
     readingCount++;
     return ["PIKA", "UNKNOWN"];
   });
-  // The second reading of the logs ends the first watch.
+  // Write only during the import's first check of the target, which ends with the second PIKA LOGS.
   const write = async () => {
     if (readingCount < 2) await table.ask("HINCRBY", `k${count++}`, "f", "1");
     await table.ask("BLPOP", "nothing", "0.05");

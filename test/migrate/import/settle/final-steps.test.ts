@@ -1,4 +1,4 @@
-/** Functions, and writes that the target loses after it has acknowledged them. */
+/** Tests the last steps of an import: copying function libraries, and detecting acknowledged writes that the target has lost. */
 
 import { expect, onTestFinished, test } from "vitest";
 import type { FinalSteps } from "../../../../migrate/import/follow/ports.ts";

@@ -1,4 +1,4 @@
-/** Consumer groups at the end of a following import. */
+/** Tests how `pika import finish` copies the consumer groups of streams. */
 
 import { expect, test } from "vitest";
 import { reported, SETTLED, startSteps } from "../../../support/backup/final-steps-bench.ts";
@@ -21,7 +21,7 @@ function entries(key: string, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `XADD ${key} ${index + 1}-0 f v`);
 }
 
-/** All that XINFO and XPENDING show, except times. */
+/** Returns a stream's state as XINFO and XPENDING show it, without the times. */
 async function readState({ ask }: TestEnd, key: string): Promise<unknown[]> {
   const pick = (reply: unknown, ...names: string[]) =>
     names.map((name) => (reply as unknown[])[(reply as unknown[]).indexOf(name) + 1]);
@@ -96,7 +96,7 @@ test("import finish reports a stream as busy if a consumer runs XACK after the s
   const [source, target] = await startConsumed();
   let isRunning = false;
   const url = await startProxy(source, (command) => {
-    // The functions are listed between the two walks over the streams.
+    // Inject the XACK at the FUNCTION command, which finish sends between its two passes over the streams.
     if (isRunning && command[0] === "FUNCTION") return ["EVAL", "redis.call('XACK', 's', 'g', '1-0') return {}", "0"];
     return command;
   });

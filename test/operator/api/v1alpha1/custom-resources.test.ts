@@ -8,7 +8,7 @@ const MAX_COMPACT_BYTES = 150_000;
 
 type Node = Readonly<Record<string, unknown>>;
 
-/** Every node of a schema with its path. */
+/** Yields every node of a schema, with its path. */
 function* nodesOf(node: Node, path = ""): Generator<[path: string, node: Node]> {
   yield [path, node];
   const properties = (node.properties ?? {}) as Record<string, Node>;
@@ -31,7 +31,8 @@ describe.each(customResourceDefinitions().map((definition) => [definition] as co
     const silent = [...nodesOf(spec, "spec"), ...nodesOf(status, "status")]
       .filter(([path, node]) => !path.endsWith("[]") && node.description === undefined)
       .map(([path]) => path);
-    // The entries of Kubernetes' own lists are described by Kubernetes; their name is only the key of the list.
+    // The `name` of a list entry needs no description, because it is only the list's key.
+    // Kubernetes documents its own list types.
     expect(silent.filter((path) => !/\[\]\.name$|issuerRef$/.test(path))).toEqual([]);
   });
 

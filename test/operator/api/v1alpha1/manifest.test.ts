@@ -21,7 +21,7 @@ metadata:
 spec:
 ${spec}`;
 
-/** A small text that stands for 9^6 values. */
+/** Returns a small YAML document whose aliases expand to 9^6 values. */
 function manyAliases(): string {
   const lines = ["a: &n0 [x]"];
   for (let i = 1; i <= 6; i++)

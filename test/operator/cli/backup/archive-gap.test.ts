@@ -10,7 +10,7 @@ const at = (index: number, term = 1) => ({ term, index });
 const stored = (...positions: ArchivedEnd["positions"]): ArchivedEnd => ({ untilMs: NOW_MS - 1, positions });
 const until = (untilMs: number): ArchivedEnd => ({ untilMs, positions: [] });
 
-/** Each source gives its answers in turn, and then repeats the last one. */
+/** Looks for a gap with scripted replies. Each list of replies is returned in order, and its last reply is then repeated. */
 function findGap(ends: LogEndsReply["ends"][], archived: ArchivedEnd[]): Promise<string | undefined> {
   let elapsedMs = 0;
   const clock: Clock = {

@@ -21,7 +21,7 @@ function keep(cluster: string, text: string): void {
   state.writeManifest([{ text }]);
 }
 
-/** What the verb passes on, or its error. */
+/** Runs a command line, and returns the options that it passes to its implementation, or its error. */
 async function run(line: string): Promise<Record<string, unknown>> {
   const seen: Record<string, unknown> = {};
   const note = (name: string) => (value: unknown) => void Object.assign(seen, { [name]: value });

@@ -11,7 +11,10 @@ const READY = { state: "ready", timeMs: 1500, sizeBytes: 2000 } as const;
 
 const RECORDED = { recordedMs: 10, timeMs: 1500 };
 
-/** What the verb prints, and its error. @param at the backup's state after so many ms; undefined if it is gone. */
+/**
+ * Runs `pika backup create`, and returns its output and its error.
+ * @param at returns the backup's state after `ms` milliseconds, or undefined if the backup has been deleted.
+ */
 async function create(
   backup: BackupStatus | undefined,
   at: (ms: number) => Partial<NamedBackup> | undefined,

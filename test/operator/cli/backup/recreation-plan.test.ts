@@ -48,7 +48,7 @@ test("recreating a promoted table is refused if the manifest still has the repli
   const stale = { ...PROMOTED, spec: { ...TABLE.spec, replicaOf: REPLICA_OF } };
   expect(judge({ table: PROMOTED, replicaOf: { ...REPLICA_OF, promote: {} } })).toMatch(/was promoted/);
   expect(judge({ table: stale, replicaOf: REPLICA_OF })).toMatch(/was promoted/);
-  // The way back after a second switch.
+  // The table's stored spec no longer has `replicaOf`, so it may become a standby again, as when switching back.
   expect(judge({ table: PROMOTED, replicaOf: REPLICA_OF })).toBeUndefined();
 });
 

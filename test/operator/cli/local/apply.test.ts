@@ -22,7 +22,7 @@ afterEach(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-/** A manifest, and the state directory of its cluster. */
+/** Writes a manifest, and creates the state directory of its cluster. */
 function prepare(record: Pick<ClusterRecord, "supervisor" | "children">) {
   mkdirSync(root, { recursive: true });
   const file = join(root, "m.yaml");

@@ -6,7 +6,7 @@ import { putOrDefer } from "../../../../operator/cli/local/deferred-fields.ts";
 import { faultOf } from "../../../../operator/manager/api/api-reply.ts";
 import { describeLevelRefusal } from "../../../../operator/manager/core/field-levels.ts";
 
-/** A spec with fields that no release has, to show that only the refusal matters. */
+/** A spec with made-up fields. They prove that the code relies only on the manager's refusal, and not on known field names. */
 interface Spec {
   readonly password: string;
   readonly colour?: string;
@@ -21,7 +21,7 @@ function managerAt(currentLevel: number) {
       { field: "shape", level: 8, isUsed: spec.shape !== undefined },
     ].find(({ level, isUsed }) => isUsed && level > currentLevel);
     if (later) {
-      // Through the wire format, and in other words than the manager's.
+      // Pass the refusal through the wire format, and change its message so that the code cannot depend on the wording.
       const { status, body } = faultOf({ code: "NotSupported", ...describeLevelRefusal(later), message: "later" });
       throw readRefusal({ status, body: Buffer.from(JSON.stringify(body)) } as HttpReply);
     }

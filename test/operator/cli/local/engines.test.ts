@@ -1,4 +1,4 @@
-/** The conversion of a local cluster, with scripted node processes in virtual time. */
+/** Tests converting a local cluster to another storage engine, with scripted node processes in virtual time. */
 
 import { expect, test } from "vitest";
 import type { NodeLoad } from "../../../../node/meta/api/manager-api.ts";
@@ -20,11 +20,11 @@ interface ScriptedNode {
   crash?: () => void;
 }
 
-/** Two nodes with LevelDB, each of which converts for twenty minutes. */
+/** A fake cluster of two LevelDB nodes. Each node takes twenty minutes to convert its database. */
 class ScriptedCluster {
   readonly clock = new VirtualClock();
   readonly nodes: ScriptedNode[] = [0, 1].map(() => ({ engine: "LevelDB", readyMs: 0 }));
-  /** Such as `node-0 rocksdb`, with `!` if the other node was converting. */
+  /** One entry for each node start, such as `node-0 rocksdb`. A `!` means that the other node was converting at the time. */
   readonly starts: string[] = [];
   readonly progress: Progress[] = [];
   featureLevel = 3;

@@ -362,7 +362,7 @@ describe("LocalCluster", () => {
     const status = async () => {
       const passedMs = clock.monotonicMs() - startMs;
       const moves = moveSummary({ progressedMs: Math.min(passedMs, copyMs) });
-      // So many slots are asked for only once a second.
+      // Report 40,000 slots, so that the status is polled only once a second.
       const reply = statusOf(passedMs >= 3_600_000);
       return { ...reply, slots: { ...reply.slots, total: 40_000 }, moves };
     };

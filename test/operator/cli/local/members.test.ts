@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(path, { recursive: true }));
 
-/** What node `index` keeps: the cluster had these nodes at that epoch. */
+/** Writes the topology file of node `index`, with the given epoch and node names. A name that contains "gone" is retired. */
 function keep(index: number, epoch: number, names: readonly string[]): void {
   const nodes = names.map((name, i) =>
     topologyNode(i + 1, { name, state: name.includes("gone") ? "retired" : "active" }),

@@ -7,7 +7,7 @@ const ACTIVE = { state: "active", replicas: 4, drainedBy: null };
 const DRAINING = { state: "draining", replicas: 4, drainedBy: "local" };
 const EMPTY = { ...DRAINING, replicas: 0 };
 
-/** One step towards a cluster of one node. Each of the members has a process. */
+/** Runs one step of a scale-in to a single node, and returns its actions. Every member has a process. */
 async function stepsOf(members: readonly object[], { onScaleIn = "Retain", isAlive = false } = {}) {
   const steps: string[] = [];
   const deps = {

@@ -38,7 +38,7 @@ describe("StateDirectory", () => {
     state.prepare();
     const { mtimeMs, mode, size } = statSync(state.secretFile);
     expect([mode & 0o777, size]).toEqual([0o600, 65]);
-    // Logs and data of the nodes are made by them, as their umask says.
+    // Nodes create their logs and data with their own umask, so the state directory itself must be private.
     expect(statSync(state.path).mode & 0o777).toBe(0o700);
     state.prepare();
     expect(statSync(state.secretFile).mtimeMs).toBe(mtimeMs);

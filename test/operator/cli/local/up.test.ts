@@ -42,7 +42,7 @@ interface Launched {
   readonly end: (signal: string) => void;
 }
 
-/** `pika up` with processes that do nothing but end when they are told to. */
+/** Runs `pika up` with fake processes, which do nothing until they are told to exit. */
 async function start(manifest = MANIFEST, answers: Partial<ManagerPort> = {}) {
   const launched: Launched[] = [];
   const lines: string[] = [];

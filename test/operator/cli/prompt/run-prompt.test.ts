@@ -12,7 +12,10 @@ import { waitFor } from "../../../support/wait-for.ts";
 let server: Server;
 afterEach(() => void server.close());
 
-/** A server that answers OK, hangs up at `crash`, and never answers `blpop`. `seen` has each connection's commands. */
+/**
+ * Opens a prompt on a fake server. The server replies OK, except that it disconnects at `crash` and never answers `blpop`.
+ * `seen` collects the commands of each connection.
+ */
 async function open(isTTY: boolean) {
   const seen: string[][] = [];
   server = createServer((socket: Socket) => {

@@ -1,4 +1,4 @@
-/** What `pika ranges` prints when nodes fail. test/e2e/inspection.test.ts runs it against a cluster. */
+/** Tests the output of `pika ranges` when nodes fail. test/e2e/inspection.test.ts runs the command against a real cluster. */
 
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -20,7 +20,7 @@ const SILENT: ProposalReply = {
   missing: [{ node: "n1", reason: "silent" }],
 };
 
-/** @param proposals the managers' replies in turn. The last one stays. */
+/** @param proposals the managers' replies, in order. The last reply is repeated. */
 async function print(proposals: ProposalReply[], format: RangesOptions["format"]): Promise<string> {
   const unled = { slot: 0, firstKey: "", endKey: 'a"b', leader: null, keys: null, bytes: 2000, opsPerSecond: 0 };
   const source = {

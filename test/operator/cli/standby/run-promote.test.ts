@@ -35,7 +35,7 @@ function setUp({ promote, owner = "local/demo" }: { promote?: Promotion; owner?:
     connectManagers: async () => managers,
     requestPromotion: (name: string, promotion: Promotion) => putPromotion(managers, { table: name, promotion }, deps),
   };
-  /** @param typed what a person at a terminal types. */
+  /** @param typed the text that the user enters at the confirmation prompt. */
   const run = (
     promotion: Promotion,
     {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Output } from "../../../../operator/cli/output.ts";
 import { type LossSource, runAcceptLoss } from "../../../../operator/cli/steps/accept-loss.ts";
 
-/** Runs against a table of 8 slots. Without `after`, the manager finds nothing to change. */
+/** Runs `pika accept-loss` on a table of 8 slots. If `after` is omitted, the manager reports that there is nothing to change. */
 async function run(before: object, after?: object): Promise<string[]> {
   let [epoch, counts] = [1, before];
   const source = {

@@ -6,7 +6,10 @@ import { Output } from "../../../../operator/cli/output.ts";
 import { createProgram, type ProgramDeps } from "../../../../operator/cli/program.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
-/** Runs the command line against a manager that gives these replies, the last one for ever. A string is a refusal's code. */
+/**
+ * Runs the command line against a fake manager that gives `replies` in order, and repeats the last one.
+ * A string reply is thrown as an error with that code.
+ */
 async function run(line: string, ...replies: (object | string)[]) {
   const step = vi.fn(async () => {
     const reply = replies.length > 1 ? replies.shift() : replies[0];

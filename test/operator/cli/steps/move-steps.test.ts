@@ -1,4 +1,4 @@
-/** The verbs that wait for moves, through the command line, against a manager whose answers depend on the virtual time. */
+/** Tests the CLI commands that wait for replica moves, against a fake manager whose replies depend on the virtual time. */
 
 import { expect, test } from "vitest";
 import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
@@ -74,7 +74,7 @@ async function pika(line: string, worldAt: (seconds: number) => World) {
   return { ...end, asked, text: texts.join("") };
 }
 
-/** The first world lasts three seconds. */
+/** Returns a script in which the cluster is in the state `first` for three seconds, and in the state `then` afterwards. */
 const after3 = (first: World, then: World) => (seconds: number) => (seconds < 3 ? first : then);
 const EMPTY = { moves: MOVING, node: { replicas: 0 } };
 const MARKED = { moves: MOVING, slot: { move: { from: 2 } } };

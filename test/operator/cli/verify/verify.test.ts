@@ -1,4 +1,4 @@
-/** The command against real jobs and data planes. Clients write and the log is replicated between any two steps. */
+/** Tests `pika verify` against real jobs and data planes. Between any two steps, clients write and the log is replicated. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";

@@ -1,4 +1,7 @@
-/** When the list of held backups may be declared. test/kube/operator/backup.test.ts has the Deployment. */
+/**
+ * Tests when the operator may send the list of held backups to the managers.
+ * test/kube/operator/backup.test.ts covers the archiver's Deployment.
+ */
 
 import { expect, test } from "vitest";
 import type { BackupRequest } from "../../../../node/meta/api/backup-api.ts";

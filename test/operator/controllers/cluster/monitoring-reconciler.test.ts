@@ -49,7 +49,7 @@ beforeEach(() => {
   written = undefined;
 });
 
-/** Reconciles, and keeps the result as the status would. Returns the condition. */
+/** Reconciles once, and passes the result to the next reconcile as the status would. Returns the condition. */
 async function reconcile(spec: object) {
   const { live, spec: parsed } = observe(spec);
   const status = { clusterID: CLUSTER_ID, ...(written && { monitoring: written.names }) };
@@ -142,7 +142,7 @@ test("a restarted operator deletes the obsolete monitoring objects listed in the
   expect([...api.objects.keys()]).toEqual([]);
   api.requests.length = 0;
   await edit({});
-  // No watch tells this cache that the ConfigMap is gone.
+  // Ignore requests for the dashboard. This test has no watch that would tell the cache that the ConfigMap is gone.
   expect(api.requests.filter((request) => !request.endsWith(DASHBOARD))).toEqual([]);
 });
 

@@ -1,4 +1,7 @@
-/** What is asked of the API server for a PikaCluster; what is made of it is in core/ and test/kube. */
+/**
+ * Tests the requests that the operator sends to the API server for a PikaCluster.
+ * The tests in core/ and test/kube cover how the results are used.
+ */
 
 import { expect, test } from "vitest";
 import { ClusterObserver, type ClusterObserverDeps } from "../../../../operator/controllers/cluster/observer.ts";

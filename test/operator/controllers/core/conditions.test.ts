@@ -1,6 +1,6 @@
 /**
- * Which absence of managers is not reported, and when waiting is over; the rest of the conditions is in
- * cluster-status.test.ts and plan-table.test.ts.
+ * Tests which manager outages are not reported, and when the progress deadline expires.
+ * cluster-status.test.ts and plan-table.test.ts cover the other conditions.
  */
 
 import { expect, test } from "vitest";

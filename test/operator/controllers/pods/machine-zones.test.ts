@@ -9,7 +9,7 @@ import {
 import { ApiError } from "../../../../operator/kube/api-error.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
-/** @param nodes a zone, or the HTTP status of a refusal, by the name of a Node. */
+/** @param nodes maps each Kubernetes Node's name to its zone, or to the HTTP status with which reading that Node fails. */
 function setUp(nodes: Record<string, string | number>, maxFeatureLevel = 3) {
   const asked: string[] = [];
   const addresses = ["InternalIP", "ExternalIP", "Hostname"].map((type) => ({ type, address: `the ${type}` }));

@@ -7,7 +7,7 @@ import { memberReply } from "../../../support/operator/cluster-observations.ts";
 interface Scene {
   readonly isLeading?: () => boolean;
   readonly refusal?: Error;
-  /** What the manager says when it is asked again. */
+  /** The state that the manager returns when the step rereads it just before acting. */
   readonly now?: { readonly generation?: number; readonly node?: object };
 }
 

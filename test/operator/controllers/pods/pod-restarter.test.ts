@@ -16,11 +16,11 @@ interface Scene {
   readonly allowInterruption: boolean;
   readonly isLeading?: boolean;
   readonly refusal?: Error;
-  /** Instead of an answer of the managers. */
+  /** If set, the call to the managers throws this error. */
   readonly silence?: Error;
-  /** What the API server says that the PikaCluster is. */
+  /** The PikaCluster's generation, as the API server returns it. */
   readonly generation?: number;
-  /** And what it says that the pod is. */
+  /** The pod as the API server returns it. An explicit undefined means that the pod is gone. */
   readonly found?: object | undefined;
 }
 
@@ -63,7 +63,7 @@ async function renew(scene: Scene, isBroken = false) {
   const asked = reasonOf(await findRestartBlocker(step, call));
   expect([evicted, reported]).toEqual([[], []]);
   const reason = reasonOf(await restartPod(step, call));
-  // What may not go is known before anything is opened for it.
+  // `findRestartBlocker` must predict these refusals, so that a StatefulSet is not switched to OnDelete for a blocked restart.
   if (reason === "RestartUnsafe" || reason === "EvictionBlocked") expect(asked).toBe(reason);
   return { evicted: evicted.length, reason, reported: reported.join() };
 }

@@ -15,7 +15,7 @@ interface Change {
 
 const observation = new VolumeWorld(1).observe();
 
-/** Returns whether the action's write was sent. */
+/** Runs one action of a volume replacement, and returns whether it sent its write. */
 async function attempt(kind: string, name: string, change: Change): Promise<boolean> {
   const member = memberOf(observation, name, "");
   const claim = { ...member.claim, metadata: { ...member.claim?.metadata, resourceVersion: "1" } };

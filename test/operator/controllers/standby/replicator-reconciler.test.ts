@@ -50,7 +50,7 @@ function see(spec: object, scene: Scene = {}): TableObservation {
 
 const plan = (spec: object, scene?: Scene) => planTable(see(spec, scene), hashPassword);
 
-/** What the managers say once they have the spec, and the source's 8 slots. */
+/** Returns the managers' reply for a standby once they have stored its spec and the source's 8 slots. */
 function store(spec: object, standby?: StandbyStatus): TableReply {
   const { desired } = plan(spec);
   const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
@@ -58,7 +58,7 @@ function store(spec: object, standby?: StandbyStatus): TableReply {
   return { ...rest, ...desired, spec: { ...desired?.spec, slots: 8 }, standby } as unknown as TableReply;
 }
 
-/** Consecutive reconciles, on a Kubernetes that has no Secret and no claim. */
+/** Runs consecutive reconciles against a fake Kubernetes that has no Secrets and no volume claims. */
 class Reconciles {
   status: TableStatus = {};
   deployment: KubeObject | undefined;

@@ -1,4 +1,7 @@
-/** What a PikaTable says of managers that refuse it; the rest is in plan-table.test.ts and test/kube/operator/tables.test.ts. */
+/**
+ * Tests the status of a PikaTable that the managers refuse.
+ * plan-table.test.ts and test/kube/operator/tables.test.ts cover the other cases.
+ */
 
 import { describe, expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
@@ -86,7 +89,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     settings: { clusterDomain: "cluster.local" },
   };
   const reconciler = new TableReconciler(deps as unknown as ReconcilerDeps);
-  /** After how long it wants to come again; the time is then. */
+  /** Reconciles once, advances the clock by the requested requeue delay, and returns that delay. */
   const step = async (): Promise<number | undefined> => {
     const { requeueAfterMs } = await reconciler.reconcile("team/orders", new AbortController().signal);
     clock.advance(requeueAfterMs ?? 0);
@@ -135,7 +138,7 @@ describe("a table that a manager refuses", () => {
     const full = `EtcdUnavailable: ${FULL.message}`;
     expect(said()).toEqual([`Reconciling ${full}`]);
     const startMs = clock.monotonicMs();
-    // Not as often as one that is merely on its way, or at rest.
+    // A refused table is requeued less often than one that is still being applied, or one that is idle.
     for (let i = 0; i < 50; i++) expect(await step()).toBe(10_000);
     expect(said()).toEqual([`Reconciling ${full}`]);
     clock.advance(600_000 - (clock.monotonicMs() - startMs));
@@ -171,7 +174,7 @@ describe("a table that a manager refuses", () => {
 
   test("is not sent to the manager until its status write has succeeded", async () => {
     const { api, reported, step } = scene();
-    // Somebody else changes it meanwhile.
+    // Another client changes the PikaTable just before each status write, which makes that write conflict.
     api.before = ({ path }) => {
       if (path.includes("/status")) api.put(PATH, api.objects.get(PATH) ?? {});
     };
@@ -291,7 +294,7 @@ describe("a table that is being deleted with its data", () => {
     const it = scene({ ...ending, suspend: true });
     expect(await it.step()).toBeUndefined();
     expect(it.said()).toEqual(["Reconciling Suspended: its PikaCluster is suspended"]);
-    // For as long as somebody wants.
+    // A suspension may last for any length of time, so the table never becomes Stalled.
     it.clock.advance(3_600_000);
     expect(await it.step()).toBeUndefined();
     expect(it.said()).toEqual(["Reconciling Suspended: its PikaCluster is suspended"]);

@@ -1,4 +1,4 @@
-/** Plans carried out on Secrets as an API server keeps them, read back, until nothing is due. */
+/** Applies certificate plans to Secrets in a fake API server, and reads the Secrets back, until no step is left. */
 
 import { X509Certificate } from "node:crypto";
 import { beforeEach, describe, expect, test } from "vitest";
@@ -49,7 +49,7 @@ const stored = (name: string): Secret => api.objects.get(path(name)) as unknown 
 const texts = (role: CertificateRole) => textsOf(stored(secretNames.certificate("demo", role)));
 const leafOf = (role: CertificateRole) => new X509Certificate(texts(role)["tls.crt"] ?? "");
 
-/** What the observer gathers. */
+/** Reads the certificate Secrets as the cluster's observer does. */
 function observeSecrets() {
   const names = [secretNames.ca("demo"), ...ROLES.map((role) => secretNames.certificate("demo", role))];
   const secrets = new Map(
@@ -68,7 +68,7 @@ function observeSecrets() {
   return { secrets, observation };
 }
 
-/** One reconcile's part. */
+/** Runs the certificate part of one reconcile, and returns its plan. */
 async function once(): Promise<CertificatePlan> {
   const { secrets, observation } = observeSecrets();
   const namesOf = (role: CertificateRole) => joinNames(certificateNames(PLACE, role));
@@ -89,7 +89,7 @@ async function settle(): Promise<CertificatePlan> {
   throw new Error("something is always due");
 }
 
-/** As somebody's hand does. */
+/** Edits a Secret as a person would with kubectl. */
 function edit(name: string, data: Record<string, string | undefined>): void {
   const live = stored(name);
   const encoded = Object.entries(data).map(([key, text]) => [key, text && Buffer.from(text).toString("base64")]);
@@ -124,7 +124,7 @@ describe("two concurrent operators create only one CA", () => {
     const { metadata } = stored("demo-ca") ?? { metadata: { namespace: "team", name: "demo-ca" } };
     api.put(path("demo-ca"), { metadata, data: { "ca.crt": Buffer.from("theirs").toString("base64") } });
   };
-  /** Does it before the next write. */
+  /** Runs `act` once, just before the next apply request. */
   const beforeNext = (act: () => void) => {
     api.before = ({ verb }) => {
       if (verb !== "apply") return;
@@ -151,7 +151,7 @@ describe("two concurrent operators create only one CA", () => {
 test("a certificate Secret that changed since it was read is left alone until the next reconcile", async () => {
   await settle();
   nowMs += 61 * DAY_MS;
-  // The cache has not heard of it yet.
+  // Change the Secret in the API server only, so that the operator's cache is stale.
   api.put(path("demo-tls-node"), { ...stored("demo-tls-node"), data: { "tls.crt": "bmV3ZXI=" } });
   await once();
   expect(stored("demo-tls-node").data).toEqual({ "tls.crt": "bmV3ZXI=" });

@@ -9,7 +9,7 @@ const claimOf = (name: string) => ({
 const GROWTH = { spec: { resources: { requests: { storage: "20Gi" } } } };
 const RELEASE = { metadata: { ownerReferences: [] } };
 
-/** Changes the claims `a` and `b`. The API server answers `refusal` for `a`. */
+/** Patches the claims `a` and `b`. The API server fails the patch of `a` with `refusal`. */
 async function change(refusal: Error, body: object = GROWTH) {
   const changed: string[] = [];
   const runtime = {
@@ -63,7 +63,7 @@ test("the error of a refused volume expansion is written to the PVC at most ever
   };
   const caches = { claims: { byKey: () => claim, put: () => undefined } };
   const call = { runtime: { isLeading: true, client: { merge } }, caches, signal: new AbortController().signal };
-  // The last attempt follows a clock that was set back.
+  // The last attempt happens after the clock has been set back.
   for (const minutes of [60, 60, 64, 65, 66, 0]) {
     const growth = { cluster: {}, message: "", nowMs: minutes * 60_000 };
     expect(await changeClaims([{ claim, body: GROWTH, growth }] as never, call as never)).toBeUndefined();

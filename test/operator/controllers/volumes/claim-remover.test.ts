@@ -10,7 +10,7 @@ interface Scene {
   readonly pod?: object;
   readonly refusal?: Error;
   readonly isGone?: boolean;
-  /** What the API server says that the PikaCluster is. */
+  /** The PikaCluster as the API server returns it. */
   readonly cluster?: object | undefined;
 }
 

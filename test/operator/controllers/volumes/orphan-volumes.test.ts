@@ -24,7 +24,7 @@ const late = claim("2026-01-01T00:09:59Z");
 test("a volume that was created while its cluster was being deleted is deleted with the cluster", () => {
   const ownerReferences = [{ apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", name: "demo", uid: "u1" }];
   expect(plan(cluster("Delete"), [late])).toEqual([{ metadata: { ownerReferences } }]);
-  // Another cluster that was made at once must not go on with it.
+  // A cluster that is recreated immediately with the same name must not reuse the volume.
   expect(plan(cluster("Delete"), [late], cluster("Retain", "c2", "u2"))).toHaveLength(1);
 });
 

@@ -19,9 +19,11 @@ interface Scene {
   readonly role?: "node" | "etcd";
   readonly spec?: object;
   readonly terms?: readonly object[];
-  /** The names of the Nodes that exist, and the label selectors that find one. */
+  /** The names of the Kubernetes Nodes that exist, and the label selectors that match an existing Node. */
   readonly machines?: readonly string[];
-  /** The node in the operator's last poll, and in the manager's reply just before the deletion. */
+  /**
+   * `seen` is the node's state in the operator's last poll. `now` is its state in the manager's reply just before the deletion.
+   */
   readonly seen?: object;
   readonly now?: object;
   readonly generation?: number;

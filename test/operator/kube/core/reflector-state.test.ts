@@ -8,7 +8,7 @@ import {
 
 const failure = (status: number, retryAfterMs?: number) => ({ status, retryAfterMs });
 
-/** A state that listed at 0 and watches since. */
+/** Returns a `ReflectorState` that finished its list at time 0, and has been watching since. */
 function watching(): ReflectorState {
   const state = new ReflectorState();
   state.next(0, 0);

@@ -1,4 +1,4 @@
-/** What the manager answers while leaders change. */
+/** Tests the manager's API replies while slots change their leaders. */
 
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";

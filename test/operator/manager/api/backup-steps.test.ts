@@ -1,4 +1,4 @@
-/** Requests for named backups, through the manager's calls and its store. */
+/** Tests requests for named backups, through the manager's API and its metadata store. */
 
 import { expect, test } from "vitest";
 import { type BackupRequest, MAX_NAMED_BACKUPS } from "../../../../node/meta/api/backup-api.ts";

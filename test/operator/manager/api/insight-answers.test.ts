@@ -1,4 +1,7 @@
-/** What the managers show without any answer of a node: scripted nodes are of 0.2.0, unless they have machines. */
+/**
+ * Tests the monitoring data that managers serve without querying a node.
+ * Scripted nodes act as version 0.2.0, which answers no queries, unless they are started with machines.
+ */
 
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";

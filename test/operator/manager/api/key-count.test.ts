@@ -1,4 +1,4 @@
-/** `keyCount` through the manager's calls, its store and its client. */
+/** Tests `keyCount` through the manager's API, its metadata store and its client. */
 
 import { expect, test, vi } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
@@ -13,7 +13,7 @@ const refusal = (code: string, path: string, words: string) => ({
   error: { code, path, message: expect.stringContaining(words) },
 });
 
-/** Two nodes that support `level`, and the table `t`. */
+/** Starts two nodes that support the feature level `level`, with the table `t`. */
 async function startAt(level: number, table: object = {}): Promise<ScriptedBackup> {
   const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, ...table }, level));
   expect([cluster.status.featureLevel, cluster.table().isReady]).toEqual([level, true]);

@@ -1,4 +1,4 @@
-/** Ordered keys and ranges through the manager's calls and its store. */
+/** Tests ordered keys and ranges through the manager's API and its metadata store. */
 
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
@@ -17,13 +17,13 @@ import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const splitKeys = ["g", "n"];
-/** A control character takes six bytes in JSON. */
+/** The largest possible list of split keys. They are padded with a control character, which takes six bytes in JSON. */
 const LARGEST = Array.from({ length: 1023 }, (_, index) => `${1000 + index}`.padStart(256, "\u0001"));
 const refusal = (code: string, path: string, words: string) => ({
   error: { code, path, message: expect.stringContaining(words) },
 });
 
-/** As the server does it, with the check of the body. `fields` are those of the spec, and `intent`. */
+/** Puts a table as the HTTP server does, including the validation of the body. `fields` holds spec fields and `intent`. */
 async function put(cluster: ScriptedBackup, name: string, fields: object): Promise<object> {
   const { intent, ...spec } = fields as { readonly intent?: object };
   const match = matchRoute("PUT", `/v1/tables/${name}`);
@@ -119,7 +119,7 @@ describe("a Range table", () => {
 });
 
 describe("the ordered index", () => {
-  /** The node reports these shares of its replicas, in the order of the slots. */
+  /** Sends a node's report of how much of each replica's ordered index is built. `shares` are from 0 to 1, in slot order. */
   function report(
     cluster: ScriptedBackup,
     from: number | { number: number; knownEpoch?: number; state?: string },

@@ -1,4 +1,4 @@
-/** Each preview changes nothing, and says what its step then does. */
+/** Tests that each preview changes nothing, and correctly predicts what the real request does. */
 
 import { expect, test } from "vitest";
 import { drainPreviewSchema, handOverPreviewSchema } from "../../../../node/meta/api/insight-api.ts";

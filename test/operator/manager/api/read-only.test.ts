@@ -1,4 +1,4 @@
-/** The read-only token against every row of the route table, at the leading manager and through a standby. */
+/** Tests the read-only token on every API route, both on the leading manager and through a manager that does not lead. */
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -98,7 +98,7 @@ test("the read-only token is limited to GET routes, and cannot read the topology
   );
 });
 
-/** The names of the fields that hold text, or a list of texts. */
+/** Returns the names of a JSON schema's fields that hold a string or a list of strings. */
 function listTextFields(schema: unknown): string[] {
   if (typeof schema !== "object" || schema === null) return [];
   const { properties = {} } = schema as { properties?: Record<string, object> };
@@ -116,13 +116,13 @@ test("the read-only token's replies have no unreviewed field whose name suggests
   expect([...new Set(found)].toSorted()).toEqual([
     "adminPasswordHashes: in a redacted reply",
     "args: in a redacted reply",
-    // The names of the nodes that are behind.
+    // `credentials` holds only the names of the nodes that have not applied the current passwords.
     "credentials: shown",
-    // The bounds of ranges are declared in the table's spec.
+    // Range bounds are not user data, because they are declared in the table's spec.
     "endKey: shown",
     "firstKey: shown",
     "passwordHashes: in a redacted reply",
-    // These are one-way, as the token is.
+    // `secretIds` are derived from the secrets by a one-way function, as the token is.
     "secretIds: shown",
     "splitKeys: in a redacted reply",
   ]);
@@ -161,7 +161,7 @@ test("when a write with the read-only token is refused, the error names the perm
 });
 
 test("a client with a read-only token skips a manager older than 0.4.0, or advises an upgrade if there is no other manager", async () => {
-  // This is how 0.1.0 to 0.3.0 answer a proof that they do not know.
+  // Managers of 0.1.0 to 0.3.0 send this error for a request that is signed with a read-only token.
   const error = { code: "ProofWrong", message: "the request's proof does not match this cluster's secret" };
   const server = createServer((_, outgoing) => outgoing.writeHead(401).end(JSON.stringify({ error })));
   await once(server.listen(0, "127.0.0.1"), "listening");

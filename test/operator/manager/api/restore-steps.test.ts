@@ -1,4 +1,4 @@
-/** How a table is closed for a restore and opened again, through the manager's calls and its store. */
+/** Tests how a table is closed for a restore and reopened, through the manager's API and its metadata store. */
 
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";

@@ -1,4 +1,6 @@
-/** The managers' API over TLS, on real sockets: who is let in, who gets which reply, and what happens when files are renewed. */
+/**
+ * Tests the managers' API over TLS on real sockets: which clients are accepted, the errors for others, and certificate renewal.
+ */
 
 import { connect as connectPlain } from "node:net";
 import { connect } from "node:tls";
@@ -15,13 +17,13 @@ import { waitFor } from "../../../support/wait-for.ts";
 
 const clock = new SystemClock();
 const play = new Playground();
-/** Why the managers refused callers. */
+/** The reasons that the managers have logged for refusing a caller. */
 const reported: string[] = [];
 const warn: Logger["warn"] = (fields) => reported.push(String(fields.reason));
 const listeners = new Set<() => void>();
 let authority: TestCa;
 let other: TestCa;
-/** Of the managers: renewed by the last test. */
+/** The source of the managers' TLS credentials. The last test renews them. */
 const source = {
   current: undefined as unknown as ReturnType<typeof createTlsCredentials>,
   onRenewed: (run: () => void) => {
@@ -48,7 +50,7 @@ beforeAll(async () => {
 });
 afterAll(() => play.stop());
 
-/** What an open path answers to who shows this. */
+/** Requests a path that needs no authentication, using the given TLS material, and returns the response. */
 async function probe(tls: TlsMaterial, path = "/readyz"): Promise<{ status: number; text: string }> {
   const http = new HttpClient(clock, fixedTls(tls));
   const reply = await http.send({ method: "GET", url: leader.url + path, timeoutMs: 5000 });
@@ -177,7 +179,7 @@ describe("the managers' API over TLS", () => {
   });
 });
 
-/** What the leader answers to bytes that are no TLS, until it hangs up. */
+/** Sends bytes without TLS to the leading manager, and returns everything received until it closes the connection. */
 async function answerTo(bytes: Buffer): Promise<string> {
   const socket = connectPlain(Number(new URL(leader.url).port), "127.0.0.1");
   const { promise, resolve } = Promise.withResolvers<string>();

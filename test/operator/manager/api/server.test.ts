@@ -66,7 +66,7 @@ const VALID: readonly (readonly [string, string, object])[] = [
   ["DELETE", "/v1/tables/fuzz", { owner: "test", generation: 1 }],
 ];
 
-/** Every path to a value inside of a JSON value. */
+/** Returns the path of every value within a JSON value. */
 function pathsOf(value: unknown, prefix: readonly (string | number)[] = []): (readonly (string | number)[])[] {
   if (typeof value !== "object" || value === null) return [prefix];
   const inner = Array.isArray(value) ? value.map((element, i) => [i, element] as const) : Object.entries(value);

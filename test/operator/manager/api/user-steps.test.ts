@@ -1,4 +1,4 @@
-/** Users, quotas and the fields of feature level 3, through the manager's calls and its store. */
+/** Tests users, quotas and the fields of feature level 3, through the manager's API and its metadata store. */
 
 import { describe, expect, test } from "vitest";
 import { randomHex } from "../../../../node/base/auth/mac.ts";

@@ -1,4 +1,4 @@
-/** What a leading manager makes of the archiver's checks: status, findings, events and metrics. */
+/** Tests how the leading manager turns the archiver's check results into status, findings, events and metrics. */
 
 import { expect, test } from "vitest";
 import { Metrics } from "../../../../node/base/metrics.ts";

@@ -18,7 +18,7 @@ const DENIED = { reason: "AccessDenied", message: "check the credentials" };
 const healthOf = ({ status: { backup } }: ScriptedBackup) =>
   `${backup?.health} ${backup?.problem?.reason ?? ""}`.trim();
 
-/** Reports the table every 20 s, and returns each health that this leads to. */
+/** Sends an archiver's report for the table every 20 s, and returns the distinct backup health values that result. */
 async function reportFor(cluster: ScriptedBackup, durationMs: number, table: TableBackup): Promise<string[]> {
   const healths = new Set<string>();
   for (let ms = 0; ms <= durationMs; ms += 20_000) {
@@ -136,7 +136,7 @@ test("after a pause in archiving, a lagging archive counts as CatchingUp for a g
   }
   await cluster.report({ tables: [{ ...old, problem: DENIED }] });
   expect(healthOf(cluster)).toBe("failing AccessDenied");
-  // A restart of the archiver must not begin the grace again, or a crash loop would hide a stall.
+  // An archiver restart must not restart the grace period, or a crash loop would hide a stalled backup.
   expect(await reportFor(cluster, RESUME_MS, old)).toContain("failing ArchiveBehind");
   await cluster.report({ run: SECOND_RUN, tables: [] });
   await cluster.report({ run: SECOND_RUN, tables: [old] });

@@ -1,4 +1,4 @@
-/** How a table that waits for its `spec.restore` takes the hash seed of its source, and when it does not. */
+/** Tests when a table that waits for its `spec.restore` adopts the hash seed of its source. */
 
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";

@@ -10,7 +10,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 const NODES = [0, 1, 2].map(nodeIdOf);
 const placed = () => placedCluster(["", "", ""], [{ slots: 1, replicas: 1 }]);
 
-/** Three disks of 1 GB fill by 1 MB a second for 70 s. */
+/** Simulates three 1 GB disks that fill at 1 MB per second for 70 s. */
 function fill(state: ClusterState, isHeard: (second: number) => boolean = () => true): DiskForecaster {
   const heartbeats = new HeartbeatBook();
   const disks = new DiskForecaster(heartbeats);

@@ -55,7 +55,10 @@ async function wipe(play: ScriptedNodes, numbers: readonly number[]): Promise<vo
   for (const number of numbers) await play.join(`demo-nodes-${number}`);
 }
 
-/** Checks every epoch against what the scripted leaders have really established, and that the guard never had to step in. */
+/**
+ * Checks at every epoch that voters change one at a time, and only after a scripted leader has established the previous set.
+ * Also records a fault if `ConsensusReconciler.guard` ever has to intervene.
+ */
 function watchEpochs(play: ScriptedNodes): { readonly faults: string[]; changeCount: number } {
   const seen = { faults: [] as string[], changeCount: 0 };
   const { follow, guard } = ConsensusReconciler.prototype;
@@ -399,7 +402,7 @@ test("the executor refuses to commit an unsafe change of voters", async () => {
 });
 
 describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (leaders) => {
-  /** Records each new mark with the counts of voters that the table has then. */
+  /** Records each change of the slots' `consensus` field or of their lowest voter count. */
   function trace(play: ScriptedNodes): string[] {
     const { follow } = ConsensusReconciler.prototype;
     const all: string[] = [];

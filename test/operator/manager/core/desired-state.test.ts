@@ -124,7 +124,7 @@ describe("desired state", () => {
   });
 
   test("a cluster accepts at most MAX_TABLES tables", () => {
-    // Each putTable copies all tables, so only the first and the last are made by it.
+    // Each `putTable` copies all tables, which is slow. So use it only for the first and the last table.
     const first = withTable(emptyState(CLUSTER), "t1", { slots: 1 });
     const record = present(findTable(first, "t1"), "the first table");
     const ids = Array.from({ length: MAX_TABLES - 1 }, (_, index) => tableId(index + 1));

@@ -3,7 +3,7 @@ import { reachableLevel, withLevel } from "../../../../operator/manager/core/fea
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import { clusterWith, registerRequest } from "../../../support/managers/cluster-states.ts";
 
-/** Two nodes that know these levels, and a spec that holds the level, if it does. */
+/** Builds a cluster of two nodes with the given maximum feature levels. If `hold` is set, the spec pins that level. */
 function cluster(levels: readonly [number, number], hold?: number) {
   let state = clusterWith(["", ""]);
   for (const [number, maxFeatureLevel] of levels.entries()) {

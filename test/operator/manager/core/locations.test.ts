@@ -24,7 +24,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 const MACHINES = ["a1", "a2", "a3", "b1", "b2", "c1"];
 const LABELS = Object.fromEntries(MACHINES.map((machine) => [machine, machine.charAt(0)]));
 
-/** Adds nodes where there are more machines than nodes. */
+/** Puts node i on `machines[i]`. Adds nodes if the list has more machines than the cluster has nodes. */
 function onMachines(state: ClusterState, machines: readonly string[], machineZones = LABELS): ClusterState {
   const grown = withNodes(state, machines.slice(state.nodes.size).fill(""));
   const nodes = new Map(
@@ -45,7 +45,7 @@ function placed(machines: readonly string[], tables: readonly Partial<TableSpec>
   return declare(onMachines(withLevel(clusterWith([]), 3), machines, labels), tables);
 }
 
-/** Makes one move of each plan, as a manager plans again after each. */
+/** Applies one move at a time and then plans again, as a manager does, until no moves are left. */
 function settle(start: ClusterState, choice = 0, check = (_before: ClusterState, _after: ClusterState) => {}) {
   for (let count = 0, state = start; count < 500; count++) {
     const bySlot = [...Map.groupBy(planMoves(state, ALL_WELL).moves, ({ table, slot }) => `${table}/${slot}`).values()];
@@ -57,7 +57,7 @@ function settle(start: ClusterState, choice = 0, check = (_before: ClusterState,
   throw new Error("the moves have no end");
 }
 
-/** Pairs on one machine, in hundreds, and pairs in one zone. */
+/** Scores a placement, where lower is better: 100 for each pair of replicas on one machine, plus 1 for each pair in one zone. */
 function scoreOf(machines: readonly string[]): number {
   const pairs = machines.flatMap((a, i) => machines.slice(0, i).map((b) => (a === b ? 101 : Number(a[0] === b[0]))));
   return pairs.reduce((sum, pair) => sum + pair, 0);

@@ -18,7 +18,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const slotsOf = (state: ClusterState): readonly SlotAssignment[] => [...state.assignments.values()].flat();
 
-/** Node `number` comes back with an empty disk, as node `as`. */
+/** Replaces node `number` with a new node `as`, which has the same name and an empty disk. */
 function replaceNode(state: ClusterState, number: number, as: number): ClusterState {
   return recordStart(state, registerRequest(as, { name: `demo-nodes-${number}` }));
 }
@@ -172,7 +172,7 @@ describe("planning", () => {
       if (before?.replicas[0]?.node === nodeIdOf(0)) expect(after).toEqual({ ...before, leader: -1 });
       else expect(after).toBe(before);
     }
-    // The topology still names the node that has the data, so that everything refers to something.
+    // The topology keeps the retired node that has the data, so that no replica refers to an unknown node.
     expect(toTopology(planned, []).nodes.get(nodeIdOf(0))?.state).toBe("retired");
   });
 });

@@ -33,7 +33,7 @@ describe("registration", () => {
       if (!leads(before, 0)) expect(after).toBe(before);
       else expect(after.term).toBe(after.replicas[0]?.id === known ? 42 : 2);
     }
-    // Recorded last: whoever dies in between gives new terms again.
+    // The start is recorded after the terms are raised. If the manager dies in between, the next one raises the terms again.
     expect(raiseTerms(raised, request)).not.toBe(raised);
     expect(raiseTerms(recordStart(raised, request), request).assignments).toBe(raised.assignments);
   });

@@ -1,4 +1,4 @@
-/** What the manager does with followers that report a replay backlog. */
+/** Tests how the manager treats followers that report a replay backlog. */
 
 import { describe, expect, test } from "vitest";
 import { REPLICA_CATCHING_UP, type StatusReply, type TableSpec } from "../../../../node/meta/api/manager-api.ts";
@@ -8,7 +8,10 @@ import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 const LONG_MS = 60_000;
 const FULL = { disk: { state: "Full", sizeBytes: 1e10, availableBytes: 1e8 } };
 
-/** Three nodes that each hold every slot. `leader` leads some slots, and `slow` has a long backlog in those that it follows. */
+/**
+ * Starts three nodes that each hold every slot. Node `leader` leads some slots.
+ * Node `slow` has a long replay backlog in the slots that it follows, and node `prompt` has none.
+ */
 async function start(table: Partial<TableSpec> = {}) {
   const play = await ScriptedNodes.onMachines(["a", "b", "c"], { replicas: 3, ...table });
   const leader = play.leads.findIndex((count) => count > 0);
@@ -16,7 +19,7 @@ async function start(table: Partial<TableSpec> = {}) {
   play.node(slow).replayMs = LONG_MS;
   await play.pass(100);
   const before = play.leads;
-  /** Returns how many slots the slow and the prompt node have gained, once the leader leads none. */
+  /** Waits until `leader` leads no slots, and returns how many slots `slow` and `prompt` have each taken over. */
   const awaitGains = async () => {
     for (let ms = 0; ms < 5000 && play.leads[leader] !== 0; ms += 50) await play.pass(50);
     return [slow, prompt].map((node) => Number(play.leads[node]) - Number(before[node]));
@@ -51,7 +54,10 @@ describe.each<[string, Partial<TableSpec>]>([
   });
 });
 
-/** One slot on three of five nodes, so that a failover needs neither both followers' confirmations nor a link between them. */
+/**
+ * Starts five nodes with one slot of three replicas.
+ * With two spare nodes, a failover needs neither a confirmation from both followers nor a link between them.
+ */
 async function startWithSpares() {
   const play = await ScriptedNodes.start(5, { replicas: 3, slots: 1 });
   const [leader = 0, slow = 0, prompt = 0] = (play.slots[0]?.replicas ?? []).map(({ node }) =>

@@ -13,7 +13,7 @@ const notesOf = (play: ScriptedNodes) => play.session.leadership.findings(play.s
 const grant = (play: ScriptedNodes, epoch = play.state.epoch) =>
   play.session.leadership.grant(play.state, { ...play.node(0), epoch });
 
-/** Node 0 takes writes that reach no follower. */
+/** Lets node 0 accept writes for `durationMs` that are not replicated to any follower. */
 async function writeAlone(play: ScriptedNodes, durationMs: number): Promise<void> {
   for (let ms = 0; ms < durationMs; ms += 100) {
     play.node(0).index++;

@@ -1,4 +1,4 @@
-/** What the manager does with nodes whose disk is stalled or slow. unfit-leaders.test.ts has the cases that all faults share. */
+/** Tests how the manager treats nodes with a stalled or slow disk. unfit-leaders.test.ts has the cases that all faults share. */
 
 import { describe, expect, test } from "vitest";
 import type { ClusterSpec } from "../../../../node/meta/api/manager-api.ts";

@@ -1,4 +1,4 @@
-/** What the manager does with nodes that report a full or slow disk, or a wrong clock. */
+/** Tests how the manager treats nodes that report a full disk, a slow disk or a wrong clock. */
 
 import { describe, expect, test } from "vitest";
 import type { FitnessReports } from "../../../../node/meta/reports/fitness.ts";

@@ -1,4 +1,4 @@
-/** How a leading manager delays planned hand-overs while the leaders warm their successors. */
+/** Tests how the leading manager delays a planned hand-over while the slot's leader warms its successor's cache. */
 
 import { describe, expect, test } from "vitest";
 import type { HandOverReply } from "../../../../node/meta/api/leadership-api.ts";
@@ -21,7 +21,7 @@ const KINDS: [string, Partial<TableSpec>][] = [
   ["a Together", TOGETHER],
 ];
 
-/** Three nodes whose warmings never end by themselves. Node 0 leads slots. */
+/** Starts three nodes whose cache warmings run until the test ends them. Node 0 leads some slots. */
 async function start(table: Partial<TableSpec> = {}) {
   const play = await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 8, replicas: 3, ...table }, 4);
   play.stepMs = 500;
@@ -37,7 +37,7 @@ const numberOf = (play: ScriptedNodes, id: string | undefined) => NODES.findInde
 const handOver = (play: ScriptedNodes, body: object = { warmingMs: WARMING_LIMIT_MS }) =>
   play.post("/v1/nodes/demo-nodes-0/hand-over", body) as Promise<HandOverReply>;
 
-/** The time until `isReached` holds. */
+/** Advances the clock until `isReached` returns true, and returns the elapsed time in ms. */
 async function measure(play: ScriptedNodes, isReached: () => boolean): Promise<number> {
   const startMs = play.clock.monotonicMs();
   while (!isReached()) {
@@ -53,7 +53,7 @@ async function expectEvictedAfter(play: ScriptedNodes, waitMs: number): Promise<
   expect(tookMs).toBeLessThanOrEqual(waitMs + 2000);
 }
 
-/** Checks that the current orders change nothing while they run, and that their slots go to the warmed nodes afterwards. */
+/** Checks that no leader changes while the ordered warmings run, and that the warmed nodes take over the slots afterwards. */
 async function expectWarmedFirst(play: ScriptedNodes): Promise<void> {
   await play.pass(play.stepMs);
   const [orders, { epoch }] = [ordersOf(play), play.state];
@@ -321,7 +321,7 @@ describe("a new manager", () => {
 });
 
 describe("leader balancing", () => {
-  /** Restarts node 0, and waits until its peers warm it. */
+  /** Restarts node 0, and waits until its peers have begun to warm its cache. */
   async function restart(play: ScriptedNodes): Promise<void> {
     await handOver(play, { warmingMs: 0 });
     await expectEvictedAfter(play, 0);

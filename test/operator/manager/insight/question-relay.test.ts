@@ -20,7 +20,7 @@ class Play {
     return [answers && [...answers.keys()], this.clock.monotonicMs() - startMs];
   }
 
-  /** The node polls once, and answers. Gives the number of questions. */
+  /** Lets the node poll once and answer its questions. Returns the number of questions. */
   async serve(nodeId: NodeId): Promise<number> {
     const { questions } = await this.relay.poll(nodeId, signal);
     for (const { id } of questions) this.relay.noteAnswer({ nodeId, id, answer: { kind: "slow", commands: [] } });

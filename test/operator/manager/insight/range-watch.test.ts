@@ -1,4 +1,7 @@
-/** The warnings about uneven ranges, from heartbeats to the time line and the table's status. Nobody watches the cluster. */
+/**
+ * Tests the warnings about uneven ranges, from the heartbeats to the event timeline and the table's status.
+ * The warnings must appear even if no client is watching the cluster.
+ */
 
 import { expect, test } from "vitest";
 import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
@@ -9,7 +12,7 @@ import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const GIB = 2 ** 30;
-/** Two more polls than the warning needs. */
+/** The delay after which the warning is raised, plus two polls as a margin. */
 const RAISED_MS = RAISE_AFTER_MS + 10_000;
 
 async function startWith(names: readonly string[]): Promise<ScriptedNodes> {

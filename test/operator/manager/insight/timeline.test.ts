@@ -1,4 +1,4 @@
-/** The time line of a leading manager with scripted nodes. */
+/** Tests the event timeline of a leading manager, with scripted nodes. */
 
 import { expect, test } from "vitest";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
@@ -11,7 +11,7 @@ import { relayChange } from "../../../../operator/manager/tables/core/table-user
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
-/** The oldest first, without those of the cluster's creation. */
+/** Returns the events after the cluster's creation, oldest first. */
 async function readEvents(play: ScriptedNodes, query: object = {}): Promise<string[]> {
   const { events } = eventsReplySchema.parse(await play.get("/v1/events", query));
   const startMs = events.findLast(({ kind }) => kind === "NodeJoined" || kind === "Table")?.atMs ?? 0;
@@ -74,7 +74,7 @@ test("a dead node causes only one NodeDown event, even if its peers later connec
   play.node(1).pulse = "gone";
   await play.pass(100);
   await readEvents(play);
-  // Its peers now report a link, and still get no answer.
+  // The dead node's peers now report a connection to it, but their liveness probes still get no answer.
   play.node(1).pulse = "silent";
   await play.pass(600);
   expect((await readEvents(play)).filter((text) => text.startsWith("Node"))).toEqual([

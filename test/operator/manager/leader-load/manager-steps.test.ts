@@ -1,4 +1,4 @@
-/** The spread by load in a leading manager, with scripted nodes. */
+/** Tests leader balancing by load in a leading manager, with scripted nodes. */
 
 import { describe, expect, test } from "vitest";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
@@ -8,12 +8,12 @@ import { WINDOW_MS } from "../../../../operator/manager/leader-load/core/load-hi
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
-/** As rare as keeps a node alive, so that minutes pass quickly. */
+/** The longest heartbeat interval at which a node still counts as alive. Fewer heartbeats make the simulation faster. */
 const HEARTBEAT_MS = 1667;
-/** A window, and the time until its last sample and the hand-over. */
+/** The time for one balancing step: one measurement window, plus a margin for its last sample and the hand-over. */
 const STEP_MS = WINDOW_MS + 50_000;
 
-/** Three nodes, and two busy slots on the first. */
+/** Starts three nodes. The first node leads two busy slots. */
 async function start(table: Partial<TableSpec> = {}, level = 4) {
   const play = await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 8, replicas: 3, ...table }, level);
   play.stepMs = HEARTBEAT_MS;

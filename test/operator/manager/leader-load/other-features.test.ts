@@ -1,4 +1,7 @@
-/** The spread by load among tables of every kind, with a disturbance at its first step. A swarm's seed is too short for that. */
+/**
+ * Tests leader balancing by load with tables of every kind, and disturbs the cluster during the first balancing step.
+ * A run of `make swarm` is too short to cover this.
+ */
 
 import { expect, test } from "vitest";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
@@ -7,7 +10,7 @@ import { WINDOW_MS } from "../../../../operator/manager/leader-load/core/load-hi
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
-/** As rare as keeps a node alive, so that minutes pass quickly. */
+/** The longest heartbeat interval at which a node still counts as alive. Fewer heartbeats make the simulation faster. */
 const HEARTBEAT_MS = 1667;
 const RANGE: Partial<TableSpec> = { slots: 3, orderedKeys: true, splitKeys: ["g", "n"] };
 const CONSISTENT = { consistency: "Consistent" } as const;
@@ -31,7 +34,7 @@ async function passUntil(play: ScriptedNodes, isMet: () => boolean): Promise<voi
   expect(isMet()).toBe(true);
 }
 
-/** Each gets the node that the first step hands a slot to. */
+/** The disturbances by name. `taker` is the node to which the first balancing step hands a slot. */
 const DISTURBANCES: Record<string, (play: ScriptedNodes, taker: string) => Promise<unknown>> = {
   "a drain of the new leader": (play, taker) => play.post(`/v1/nodes/${taker}/drain`, { isDraining: true, owner: "o" }),
   "a new node": (play) => play.join(),
@@ -59,7 +62,7 @@ test.each(Object.entries(DISTURBANCES))(
     const crowded = [...Map.groupBy(units, ({ leader }) => leader).values()].filter(({ length }) => length > 1);
     const hot = crowded.flatMap((own) => own.slice(-2)).slice(0, 4);
     const isHot = (slot: number, table: string) => hot.some((one) => one.table === table && one.index === slot);
-    // A step moves the lighter one of a pair, so it is not a slot of the plain table.
+    // Balancing moves the lighter of two busy slots. Make the plain table `t` heavier, so that another kind of table is moved.
     play.percentOf = (slot, table) => (isHot(slot, table) ? (table === "t" ? 40 : 25) : 0);
     const hotLeaders = () => listSlots(play).flatMap(({ table, index, leader }) => (isHot(index, table) ? leader : []));
     expect([hot.length, new Set(hotLeaders()).size]).toEqual([4, 2]);

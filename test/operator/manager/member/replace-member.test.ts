@@ -1,4 +1,4 @@
-/** A real etcd of three members, a manager that leads on it, and volumes that are lost. */
+/** Tests replacing etcd members that have lost their volumes, with a real etcd of three members and a leading manager. */
 
 import { readFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -37,7 +37,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
 
   const connect = () => new ManagerClient({ managers: [url], secret: SECRET, caller: "test" }, clock);
 
-  /** As a pod's first container: again after each end with a report. */
+  /** Runs the member's preparation until it succeeds, as Kubernetes reruns a failed init container. */
   async function prepareUntilDone(name: string, signal?: AbortSignal): Promise<void> {
     await waitFor(
       () =>
@@ -63,15 +63,15 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     expect(JSON.parse(readFileSync(ground.configFile("m-1"), "utf8"))).toMatchObject({
       "initial-cluster-state": "existing",
     });
-    // Asked again for the same volume before it started: the same member.
+    // A repeated request for the same volume, before the new member has started, must keep the same member id.
     await prepareUntilDone("m-1");
     expect(ids(await members.list(), true)).toEqual(ids(exchanged, true));
     ground.start("m-1");
     await ground.allHealthy();
-    // It has what was there before, and the others can go.
+    // The new member has the earlier data, and the cluster survives the loss of another member.
     await ground.kill("m-0");
     await waitFor(async () => (await store.get("/kept"))?.value.toString() === "x");
-    // With its data back it starts as it is.
+    // Now that the member has data again, a restart must not replace it.
     await ground.kill("m-1");
     await ground.prepare("m-1");
     expect(ids(await members.list().catch(() => exchanged), true)).toEqual(ids(exchanged, true));
@@ -125,7 +125,7 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     await store.commit({ compares: [], writes: [{ kind: "put", key: "/kept", value: Buffer.from("x") }] });
     const lease = await store.grantLease(60_000);
     await ground.kill("m-0");
-    // The others may have to elect one of them first.
+    // Retry the first read, because the remaining members may have to elect a leader first.
     await waitFor(() => store.get("/kept"));
     for (let i = 0; i < 50; i++) {
       await lease.keepAlive();

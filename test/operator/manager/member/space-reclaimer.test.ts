@@ -12,7 +12,7 @@ let isFull: boolean;
 let canBeAsked: boolean;
 let canReclaim: boolean;
 let madeRoom: number[];
-/** Whether there is room again after its history was given up. */
+/** Whether old revisions are what fills etcd, so that compacting them frees the space. */
 let isHistory: boolean;
 
 beforeEach(async () => {

@@ -25,7 +25,7 @@ async function scale(play: ScriptedNodes, nodes: number) {
   while (play.holds.length < nodes) await play.join();
 }
 
-/** A fourth node has come, and is half through its copies. */
+/** Starts three nodes and adds a fourth. Returns when the copies to the new node are half done. */
 async function amidCopies(table: Partial<TableSpec> = {}) {
   const play = await ScriptedNodes.start(3, table);
   play.slotBytes = 100 * MiB;
@@ -358,7 +358,7 @@ describe("faults", () => {
 });
 
 describe("added replicas", () => {
-  /** Each of the 16 slots has 100 MiB. A node reports so much room that the manager may fill it with `counts[number]` more. */
+  /** Gives each of the 16 slots 100 MiB, and makes node `number` report free space for exactly `counts[number]` more replicas. */
   async function withRoom(play: ScriptedNodes, counts: Record<number, number>) {
     play.slotBytes = 100 * MiB;
     for (const [number, count] of Object.entries(counts)) {
@@ -457,7 +457,7 @@ test.each([2, 3])(
     play.node(2).pulse = "gone";
     await play.pass(8000);
     await play.join("demo-nodes-2");
-    // DNS still gives the old pod's address.
+    // The other nodes cannot reach the new node yet, as if DNS still returned the old pod's address.
     for (const other of [0, 1]) play.cut(3, other);
     await play.pass(8000);
     for (const number of [0, 1, 3]) play.node(number).cutFrom.clear();
@@ -488,7 +488,7 @@ test.each([
   await play.pass(30_000);
   if (successor !== undefined) {
     await play.join(successor);
-    // DNS still gives the old pod's address.
+    // The other nodes cannot reach the new node yet, as if DNS still returned the old pod's address.
     for (const other of [0, 1, 3]) play.cut(4, other);
     await play.pass(8000);
     for (const number of [0, 1, 3, 4]) play.node(number).cutFrom.clear();

@@ -1,4 +1,4 @@
-/** Nodes that go, through the API, on either metadata store. */
+/** Tests draining and retiring nodes through the manager's API, on both metadata stores. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { codeOf } from "../../../../node/base/errors.ts";
@@ -19,7 +19,7 @@ afterAll(() => etcd?.stop());
 
 const drain = async (client: ManagerClient, node: string, isDraining = true) =>
   atEpoch(client, (expectedEpoch) => client.drain(node, { expectedEpoch, isDraining, owner: "test" }));
-/** Once the manager no longer hears of it. */
+/** Waits until the manager considers the node down, and then retires it. */
 const retire = async (client: ManagerClient, node: string) => {
   await waitFor(async () => !(await client.node(node)).isAlive);
   return await atEpoch(client, (expectedEpoch) => client.retire(node, { expectedEpoch, isForced: false }));
@@ -62,7 +62,7 @@ describe.each(["embedded", ...(isEtcdThere ? ["etcd"] : [])])("on the %s store",
     expect((await retire(client, id)).node.state).toBe("retired");
     await expect(client.node("c")).rejects.toMatchObject({ code: "NotFound" });
 
-    // What was written is there for the next manager, too.
+    // The retirement is stored, so the next manager knows of it too.
     await manager.stop();
     const next = await play.manager(store, { prefix });
     await waitForLeader([next.manager]);
@@ -91,7 +91,7 @@ describe.each(["embedded", ...(isEtcdThere ? ["etcd"] : [])])("on the %s store",
       message: expect.stringContaining("t: 4 replicas"),
     });
     const forced = { isForced: true };
-    // Who may still live is waited for longer.
+    // A forced retirement waits longer before it considers a node dead, so it is refused with NodeAlive at first.
     const codeOfForced = () =>
       atEpoch(client, (expectedEpoch) => client.retire("a", { ...forced, expectedEpoch })).then(
         () => "retired",

@@ -1,4 +1,4 @@
-/** A leading manager whose nodes report machines, and change them. */
+/** Tests how a leading manager pauses and resumes replica moves when its nodes are rescheduled to other machines. */
 
 import { expect, test } from "vitest";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";

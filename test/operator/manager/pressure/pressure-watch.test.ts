@@ -15,7 +15,7 @@ const SPREAD = { slots: 16, replicas: 2 };
 const TOGETHER = { ...SPREAD, leaders: "Together" } as const;
 const plain = (count: number): string[] => Array(count).fill("");
 
-/** Every table takes the same time. */
+/** Returns a report of a busy command thread, whose time is shared equally by all tables. */
 function threadOf(state: ClusterState, busyPercent = 90): ThreadReport {
   return { busyPercent, tables: [...state.tables.keys()].map((id) => [id, 80 / state.tables.size]) };
 }
@@ -33,7 +33,7 @@ interface Case {
   /** The weight of slot 0, as a multiple of the others'. */
   readonly firstSlot?: number;
   readonly busyCount?: number;
-  /** The blockers of the first node. */
+  /** The expected blockers for the first node's disk pressure and thread pressure. */
   readonly disk?: string;
   readonly thread?: string;
 }
@@ -130,7 +130,10 @@ describe("whether more nodes help", () => {
 });
 
 describe("a thread counts as busy", () => {
-  /** The number of busy nodes after each minute. `!` is a minute with moves, `-` one without a report, `.` one at 70 %. */
+  /**
+   * Simulates one minute for each character, and returns the number of busy nodes at the end.
+   * `!` is a minute with running moves, `-` has no report, and `.` is 70 % busy. Any other character is 71 % busy.
+   */
   function watch(minutes: string): number | undefined {
     const state = placedCluster(plain(3), [SPREAD]);
     let minute = "";

@@ -6,7 +6,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 const playground = new Playground();
 afterEach(() => playground.stop());
 
-/** A cluster of two nodes with a table, whose manager and second node have stopped. */
+/** Starts two nodes with a table, and then stops the manager and the second node. */
 async function loseMetadata() {
   const { manager } = await playground.manager(await playground.embedded());
   const { url } = await waitForLeader([manager]);
@@ -18,7 +18,7 @@ async function loseMetadata() {
   const { clusterId } = await client.status();
   await manager.stop();
   await second.agent.stop();
-  // The wait for other nodes is seven seconds of this clock.
+  // Speed the manager's clock up, because a rebuild waits seven seconds for other nodes.
   const start = async (rebuildClusterId: string, store?: Awaited<ReturnType<Playground["embedded"]>>) => {
     const options = { port: Number(new URL(url).port), rebuildClusterId, clock: new HastyClock(5), leaseTtlMs: 60_000 };
     return await playground.manager(store ?? (await playground.embedded()), options);

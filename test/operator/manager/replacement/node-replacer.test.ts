@@ -25,7 +25,7 @@ class Scene {
   state: ClusterState;
   readonly silent = new Set<number>();
   readonly starting = new Set<number>();
-  /** Nodes that their peers hear, whatever the manager does. */
+  /** Nodes that their peers can reach, even if the manager cannot. */
   readonly heard = new Set<number>();
   obstacles: Blocker[] = [];
   nowMs = 0;
@@ -46,7 +46,7 @@ class Scene {
     this.state = put.state;
   }
 
-  /** The nodes die, and followers take over where there are any. */
+  /** Kills the nodes. Each of their slots fails over to a follower, if it has one. */
   fail(...nodes: number[]): this {
     for (const node of nodes) this.silent.add(node);
     const { isAlive } = this.#view();

@@ -18,7 +18,7 @@ function open(answer: (second: number) => PrepareRestartReply) {
     return answer((clock.monotonicMs() - startMs) / 1000);
   };
   const hold = (id = "p") => waits.hold({ name: "a", id }, { prepareRestart });
-  /** Polls once a second until the node may restart. Returns the reason of each second. */
+  /** Polls once a second until the node may restart, and returns the reason for waiting from each poll. */
   const run = async () => {
     const reasons: string[] = [];
     for (let reason = await hold(); reason !== undefined; reason = await hold()) {

@@ -99,7 +99,7 @@ describe("a restart batch", () => {
       const behind = slots.flatMap(({ replicas }) => replicas.filter(() => dice.chance(0.005)).map(({ id }) => id));
       const failed: NodeId[] = [];
       const stopping = new Set<NodeId>();
-      // No node comes back: each caller has forgotten the earlier batches.
+      // Choose three batches in a row while no stopped node comes back, as if each caller had forgotten the earlier batches.
       for (let call = 0; call < 3; call++) {
         if (dice.chance(0.2)) failed.push(dice.pick(members));
         const request = { first: dice.pick(members), candidates: members, maxUnavailable: dice.pick([2, 4, 100]) };

@@ -1,4 +1,4 @@
-/** The life of a standby at the manager: through its calls, its store and what nodes are sent. */
+/** Tests a standby table's life cycle in the manager: the API, the metadata store, and the topology that nodes receive. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { describeTableRow } from "../../../../console/server/core/table-rows.ts";
@@ -39,7 +39,7 @@ const SOURCE: StandbySource = { clusterId: CLUSTER, folder: "orders-1", slots: 4
 const RANGES = { ...SOURCE, slots: 3, firstKeys: firstKeysOf(["g", "n"]), leaders: "Together" } as const;
 const SHORTFALL = { reason: "StoreUnreachable", message: "the archive did not answer" };
 
-/** A cluster with the ordinary table `t`, in which `s` is the standby. */
+/** A cluster with the ordinary table `t`. The tests use the name `s` for the standby table. */
 class Standby extends ScriptedBackup {
   static async cluster(level = 4): Promise<Standby> {
     const cluster = new Standby(await ScriptedNodes.onMachines(["a", "b"], { slots: 2 }, level));

@@ -10,7 +10,7 @@ import { filesIn, flipBit } from "../../../support/storage/disk-stores.ts";
 
 const open = (directory: string) => EmbeddedMetadataStore.open(directory, new SystemClock());
 
-/** Opening LevelDB turns its write-ahead log into an SST file. */
+/** Creates a store, and returns its directory. Reopening the store turns LevelDB's write-ahead log into an SST file. */
 async function written(openCount: number): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "pika-embedded-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -1,4 +1,4 @@
-/** What an etcd is reached through, and by what it is known: on a real one, and through a proxy that counts. */
+/** Tests a manager's connection to a real etcd: certificate checks, password login, connection reuse and proxies. */
 
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";

@@ -1,4 +1,4 @@
-/** A real etcd with a tiny quota that is used up. */
+/** Tests a real etcd that has exhausted its tiny storage quota. */
 
 import { randomBytes } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -31,7 +31,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
   const put = (key: string) =>
     store.commit({ compares: [], writes: [{ kind: "put", key, value: randomBytes(200_000) }] });
 
-  /** Until it refuses; what it says. */
+  /** Writes until etcd refuses a write, and returns that error. */
   async function fill(nextKey: (i: number) => string): Promise<unknown> {
     for (let i = 0; i < 200; i++) {
       try {
@@ -55,7 +55,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
     await waitFor(() => put("/same").then(() => true), { what: "a write to be taken" });
   }, 60_000);
 
-  // The member m-0 is the one that is asked first, and m-1 is one of the others.
+  // Test both kinds of member: m-0 is the first that the client contacts, and m-1 is one of the others.
   test.each([0, 1])(
     "frees space in every member, even one that lags behind: member %i",
     async (late) => {
@@ -69,7 +69,7 @@ describe.runIf(hasEtcd())("an etcd that has used up its quota", () => {
       ground.setPaused(`m-${late}`, false);
       await making;
       for (const endpoint of ground.endpoints) {
-        // A read waits until this member has all that the others have.
+        // A linearizable read waits until this member has caught up with the others.
         const ask = (path: string, body: unknown) => waitFor(() => askEtcd(endpoint + path, { body }), { what: path });
         await ask("/v3/kv/range", { key: btoa("/none") });
         const { dbSize } = JSON.parse(await ask("/v3/maintenance/status", {}));

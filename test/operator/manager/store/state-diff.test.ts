@@ -20,7 +20,10 @@ import { CLUSTER } from "../../../support/topology-arbitrary.ts";
 
 const keys = new MetadataKeys("/p");
 
-/** Applies the transactions to an empty cluster's entries, and checks after each that the store holds its state. */
+/**
+ * Applies each step's transactions to a map that stands for the store.
+ * Checks after each transaction that the map holds the expected state.
+ */
 function replay(steps: readonly ClusterState[]) {
   const start = emptyState(CLUSTER);
   const values = new Map<string, Buffer>([
@@ -84,7 +87,7 @@ describe("transactions between two states", () => {
   test("the store key that records skipped epochs and ids may be absent, and 0.1.0 managers do not see it when they list keys", () => {
     const { gaps, ...known } = { gaps: keys.gaps, cluster: keys.cluster, epoch: keys.epoch, counters: keys.counters };
     expect(Object.values(known)).not.toContain(gaps);
-    // What they list, and take all of for theirs.
+    // Managers of 0.1.0 list these prefixes, and parse every key that they find under them.
     for (const listed of [keys.nodes, keys.tables, keys.assignments, keys.managers, keys.leader, keys.member("")]) {
       expect(gaps.startsWith(listed)).toBe(false);
     }
@@ -155,7 +158,10 @@ describe("changes appended to an assignment", () => {
   const changeKeys = (steps: ClusterState[]) =>
     [...replay(steps).values.keys()].filter((key) => /assignments\/\d+\//.test(key));
 
-  /** The states that follow `first` when each run of slots, `[from, count]`, gets a new term and a mark. */
+  /**
+   * Returns `first` and one further state for each run `[from, count]`.
+   * In each state, that run's slots get a new term and `acceptsLoss`.
+   */
   function changing(first: ClusterState, runs: readonly (readonly [number, number])[]): ClusterState[] {
     const steps = [first];
     for (const [from, count] of runs) {

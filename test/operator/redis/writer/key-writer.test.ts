@@ -1,4 +1,4 @@
-/** The writer gives the same outcomes over both channels. */
+/** Tests that the key writer gives the same results over both kinds of channel. */
 
 import { describe, expect, onTestFinished, test } from "vitest";
 import { toPayload } from "../../../../migrate/import/value-reader.ts";

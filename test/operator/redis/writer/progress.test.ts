@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Progress, type ProgressSample } from "../../../../operator/redis/writer/progress.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
-/** Returns a function that gives the status line after one more second, at the end of which `change` holds. */
+/** Returns a function that advances the clock by one second, applies `change` to the sample, and returns the status line. */
 function watch(first: ProgressSample): (change: Partial<ProgressSample>) => string {
   const clock = new VirtualClock();
   let [sample, line] = [first, ""];

@@ -1,4 +1,4 @@
-/** The same awkward streams arrive unchanged from each of the three readers, and in each kind of target. */
+/** Tests that streams with unusual states are copied unchanged by each of the three readers, into each kind of target. */
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -45,7 +45,7 @@ const COMMANDS = Object.entries(STREAMS).flatMap(([key, lines]) =>
   lines.map((line) => line.replace("@", key).split(" ")),
 );
 
-/** Without DUMP, an import has to rebuild every stream. */
+/** Starts a Redis without DUMP, so that an import has to rebuild every stream with commands. */
 async function startSource(commands = COMMANDS): Promise<TestEnd> {
   const source = await startRedis("--rename-command", "DUMP", "");
   await source.send(commands);
@@ -58,7 +58,7 @@ const asRedis5: Rewrite = (command) => {
   return command.some((part) => /^(ENTRIESADDED|ENTRIESREAD|CREATECONSUMER|MINID)$/.test(part)) ? ["TOO-NEW"] : command;
 };
 
-/** What all products report alike: the entries, and the consumers and pending entries of each group. */
+/** Reads the stream state that all servers report alike: the entries, and each group's consumers and pending entries. */
 async function readContents({ ask }: TestEnd): Promise<unknown[]> {
   const contents: unknown[] = [];
   for (const key of Object.keys(STREAMS)) {
@@ -145,7 +145,7 @@ test.each(["XADD", "XSETID", "XCLAIM", "XTRIM", "XDEL"])(
   async (name) => {
     const lines = [...READ, "XACK @ two 5-1", "XDEL @ 1-1 3-1 5-1"];
     const [source, redis] = await Promise.all([startSource(lines.map((line) => line.split(" "))), startRedis()]);
-    // The first XSETID of a stream with placeholders is repeated anyway.
+    // Drop the command twice, because a stream with placeholder entries gets a second XSETID that would hide a single loss.
     let leftCount = 2;
     const url = await startProxy(redis, (command) => (command[0] === name && leftCount-- > 0 ? ["PING"] : command));
     expect((await importFile(await saveFrom(source), url)).result).toBe(true);

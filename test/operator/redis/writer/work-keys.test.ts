@@ -5,7 +5,7 @@ import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { isWorkKey, workKeyOf } from "../../../../operator/redis/writer/work-keys.ts";
 import { budget } from "../../../support/random-budget.ts";
 
-/** Few letters, so that keys lie at the edges of ranges, and bounds extend each other. */
+/** Keys from a small alphabet, so that they often lie at the edge of a range, and one bound is often a prefix of another. */
 const anyKey = fc.string({ unit: fc.constantFrom("\0", "\x01", "p", "{", "}", "\xff"), maxLength: 4 });
 const bytesOf = (key: string) => Buffer.from(key, "latin1");
 

@@ -13,7 +13,7 @@ const SLOTS = { total: 4, withLeader: 4, underReplicated: 0, lost: 0 };
 const all = (maxBytes: number): TableQuota => ({ maxBytes, evictionPolicy: "allkeys-lru" });
 const expiring = (maxBytes: number): TableQuota => ({ maxBytes, evictionPolicy: "volatile-ttl" });
 
-/** The table has 4096 bytes. */
+/** Judges a change from the `stored` quota to the `wanted` one. By default, the table holds 4096 bytes. */
 function judge(
   [stored, wanted]: readonly [TableQuota | undefined, TableQuota | undefined],
   { table, ...rest }: Partial<Omit<QuotaChange, "table">> & { readonly table?: Partial<SizedTable> } = {},

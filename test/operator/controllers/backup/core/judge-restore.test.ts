@@ -1,4 +1,4 @@
-/** What a PikaTable says when Kubernetes disturbs the pods of its restore. */
+/** Tests the status of a PikaTable when Kubernetes disrupts the pods of its restore. */
 
 import { expect, test } from "vitest";
 import type { RestoreStatus } from "../../../../../node/meta/api/backup-api.ts";

@@ -17,9 +17,18 @@ import {
 const REPORT = encodeReport({ code: "VolumeLost", message: "the volume is empty", volumeId: "0".repeat(32) });
 
 /**
- * `+` ready, `l` waits with a report, `L` ended with one just now, `x` exchanged and on its way, `c` crashes on its volume.
- * Without a report: `g` it was collected, `k` a kill overwrote it, `s` started again just now, `f` a slow first start, `r` a slow
- * start after a reboot.
+ * Builds an etcd pod in the state that one letter describes. A "report" is the `member` init container's termination message.
+ * - `+`: the pod is ready.
+ * - `l`: the init container is running again, and its previous run reported a lost volume.
+ * - `L`: the init container has just exited with that report.
+ * - `x`: the member has been replaced, and is starting.
+ * - `c`: etcd is crash-looping on its volume.
+ * - `e`: the init container has failed with another error.
+ * - `g`: the report has been garbage-collected.
+ * - `k`: a kill has overwritten the report.
+ * - `s`: the init container has just restarted, and there is no report.
+ * - `f`: the first start is slow.
+ * - `r`: the start after a reboot is slow.
  */
 function pod(state: string, index: number): Pod {
   const [made] = readyPods("etcd", index + 1).slice(-1);
@@ -49,7 +58,7 @@ function pod(state: string, index: number): Pod {
   } as unknown as Pod;
 }
 
-/** Its words are the end of its log. */
+/** Builds a crash-looping manager pod whose termination message ends with `words`. */
 function endedManager(words: string): Pod {
   const [made] = readyPods("manager", 1);
   const terminated = { exitCode: 1, message: `{"level":30}\npika: ${words}\n` };

@@ -1,4 +1,4 @@
-/** `spec.service.announce`, from an observation to the Services, the addresses for the managers, and the status. */
+/** Tests how `spec.service.announce` determines the Services, the addresses that are sent to the managers, and the status. */
 
 import { describe, expect, test } from "vitest";
 import type { ExternalAccess } from "../../../../../node/meta/topology/external-access.ts";

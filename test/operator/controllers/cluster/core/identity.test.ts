@@ -1,4 +1,4 @@
-/** Volumes that are kept and do not fit the spec; whose they are is in plan-cluster.test.ts. */
+/** Tests retained volumes that do not match the spec. plan-cluster.test.ts tests which cluster a volume belongs to. */
 
 import { expect, test } from "vitest";
 import { identify } from "../../../../../operator/controllers/cluster/core/identity.ts";
@@ -21,7 +21,7 @@ const claim = (
   spec: { storageClassName: "slow" },
 });
 
-/** A PikaCluster that has no identity yet. */
+/** Calls `identify` for a PikaCluster that has no cluster id yet, and that finds the given volume claims. */
 function identifyAgain(spec: object, claims: readonly Claim[]) {
   const { live, ...rest } = observe(spec, { claims });
   const observation: ClusterObservation = { ...rest, live: { ...live, status: {} } };
@@ -35,7 +35,7 @@ const inZone = (zone: string): Claim => {
 const zones = (...names: string[]) => ({ nodes: { zones: names.map((name) => ({ name })) } });
 const etcd = (replicas: number, storage: object = {}) => ({ etcd: { managed: { replicas, storage } } });
 const ofClass = (storageClassName: string) => ({ nodes: { storage: { storageClassName } } });
-/** Of a cluster with so many members of etcd. */
+/** Returns the retained volume claims of a cluster with one node and `count` etcd members. */
 const kept = (count: number) => [
   claim("node", "nodes-0"),
   ...Array.from({ length: count }, (_, i) => claim("etcd", `etcd-${i}`, { "pika.io/members": String(count) })),

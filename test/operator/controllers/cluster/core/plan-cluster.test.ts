@@ -40,13 +40,13 @@ const names = (observation: ClusterObservation) =>
 
 const pods = (nodes: number) => [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", nodes)];
 
-/** What the planned StatefulSets are when they exist. */
+/** Returns the planned StatefulSets in the form in which a later reconcile would observe them. */
 function setsOf(observation: ClusterObservation) {
   const children = plan(observation).children.filter(({ resource }) => resource.kind === "StatefulSet");
   return children.map(({ object }) => object) as unknown as ClusterObservation["sets"];
 }
 
-/** Ready pods with the inputs of these StatefulSets. */
+/** Returns ready pods that carry the input hashes of these StatefulSets. */
 function podsOfSets(sets: ClusterObservation["sets"]): ClusterObservation["pods"] {
   return pods(3).map((pod) => {
     const set = sets.find(({ metadata }) => metadata.name === pod.metadata.name?.replace(/-\d+$/, ""));
@@ -115,9 +115,9 @@ describe("a new cluster", () => {
     expect(budget({ manager: leads(3, { slots: slots(1) }) })).toEqual({ ...others, "demo-nodes": 0 });
     const lost = leads(3, { slots: { total: 8, withLeader: 7, underReplicated: 1, lost: 1 } });
     expect(budget({ manager: lost })).toEqual({ ...others, "demo-nodes": 1 });
-    // Nobody knows: a drained machine must not hang on managers that do not answer.
+    // If no manager answers, evictions are allowed, so that `kubectl drain` does not hang.
     expect(budget({})).toEqual({ ...others, "demo-nodes": 1 });
-    // They say so in a moment: until then it is as they said last.
+    // If the managers are only briefly unavailable, the budget follows the slot counts that they last reported.
     const saidLast = (underReplicated: number) => {
       const observation = observe();
       const status = { ...observation.live.status, slots: { ...slots(underReplicated), migrating: 0, summary: "" } };
@@ -384,7 +384,7 @@ describe("volumes that are being deleted with an earlier cluster", () => {
     const unnamed = { ...observation, live: { ...observation.live, status: {} } };
     expect(plan(unnamed).clusterId).toBeUndefined();
     expect(reasonOf(unnamed)).toEqual(["Wait", "WaitingForVolumes"]);
-    // Nor does a later cluster of its id believe that the metadata exist because of them.
+    // Even a new cluster with the same id must not conclude from these volumes that its metadata already exists.
     const named = { ...observation, live: { ...observation.live, status: { clusterID: "a".repeat(32) } } };
     const config = plan(named).children.find(({ resource }) => resource.kind === "ConfigMap");
     expect(config?.object.data).toEqual({ PIKA_NEW_CLUSTER_ID: "a".repeat(32) });
@@ -464,7 +464,7 @@ test("spec.featureLevel is sent to managers of 0.2.0, but not to managers of 0.1
       .desired;
   };
   expect(levelOf("0.2.0")?.spec).toMatchObject({ featureLevel: 1 });
-  // Its managers drop the field: the operator would resend it forever, and the cluster never be ready.
+  // Managers of 0.1.0 drop the field. The operator would then resend it forever, and the cluster would never become ready.
   expect(levelOf("0.1.0")).toBeUndefined();
 });
 

@@ -28,7 +28,7 @@ const NEWER: OperatorSettings = {
 };
 const IMAGES = { pika: "localhost/pika:0.1.0", etcd: "localhost/etcd:test" };
 
-/** A cluster with this status. */
+/** Returns an observation of a cluster with the given spec and status. */
 function clusterOf(spec: object, status: object) {
   const observation = observe(spec);
   return { ...observation, live: { ...observation.live, status: { clusterID: CLUSTER_ID, ...status } } };
@@ -45,7 +45,7 @@ describe("the release of a cluster", () => {
   test("uses the operator's current images until the first manager is elected, so that a wrong image can be corrected", () => {
     const begun = clusterOf({}, { version: "0.1.0", images: { pika: "typo", etcd: "typo" } });
     expect(releaseOf(begun, settings).images).toEqual(IMAGES);
-    // Whoever upgrades has the images of that version, and maybe no others.
+    // An upgraded operator uses its own version's images, because those may be the only ones that the user has.
     const images = { pika: NEWER.image, etcd: NEWER.etcdImage };
     expect(releaseOf(begun, NEWER)).toEqual({ version: "0.2.0", images });
   });

@@ -62,7 +62,7 @@ test.each<[string, string, object]>([
     expect(condition("Stalled")).toMatchObject({ reason, message: expect.stringMatching(`^${field}`) });
     expect(condition("Stalled")?.message).not.toContain("CRD");
     expect(condition("BackupHealthy")?.reason === "InvalidSpec").toBe(field.includes("backup"));
-    // The next reconcile starts from what this one has recorded.
+    // A second reconcile starts from the `acceptedSpec` that the first one recorded, and must produce the same status.
     expect(reconcile(settle({ ...SCALED, ...edit }, JSON.parse(status.acceptedSpec ?? ""))).status).toEqual(status);
   },
 );

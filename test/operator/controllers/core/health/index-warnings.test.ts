@@ -5,7 +5,7 @@ import { IDLE_LOAD } from "../../../../console/server/core/snapshots.ts";
 import { leads, memberReply } from "../../../../support/operator/cluster-observations.ts";
 import { Reconciles } from "../../../../support/operator/reconciles.ts";
 
-/** The first node reports no indexes, like one of 0.5.0. The others need `percent` of their memory for indexes. */
+/** Builds nodes whose indexes need `percent` of their memory limit. The first node reports no indexes, like a 0.5.0 node. */
 function needing(percent: number) {
   const reports = [1024, 1536].map((mib) => ({
     neededBytes: percent,

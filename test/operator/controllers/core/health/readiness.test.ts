@@ -1,4 +1,4 @@
-/** `Ready` names the most harmful cause first, with the replies of a manager that serves no findings. */
+/** Tests that the `Ready` condition names the most serious cause first, when the manager's replies contain no findings. */
 
 import { describe, expect, test } from "vitest";
 import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";

@@ -1,4 +1,4 @@
-/** Findings that a manager serves become conditions and events by their rows alone. */
+/** Tests that a manager's findings become conditions and events, driven only by their rows in the table of reasons. */
 
 import { expect, test } from "vitest";
 import type { Finding } from "../../../../../node/meta/api/findings-api.ts";

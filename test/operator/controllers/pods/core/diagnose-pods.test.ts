@@ -20,9 +20,9 @@ interface Scene {
   readonly pods: readonly Pod[];
   /** Names of volumes that are not bound. */
   readonly pending?: readonly string[];
-  /** Since when the cluster is not Ready; "": it is. */
+  /** The time since which the cluster has not been Ready. An empty string means that it is Ready. */
   readonly since?: string;
-  /** Since when it waits for what its spec says now. */
+  /** The time since which the cluster has been reconciling its current spec. */
   readonly edited?: string;
   readonly strategy?: string;
   readonly seen?: number;

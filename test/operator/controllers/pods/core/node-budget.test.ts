@@ -8,7 +8,10 @@ const { hashPassword, leads, memberReply, NOW_MS, observe, readyPods, settings }
 const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
 const NEW = memberReply("demo-nodes-2").id;
 
-/** All slots are in sync. The first two pods are old, and the third has been ready for so long, or is not. */
+/**
+ * Returns the `maxUnavailable` of the nodes' PodDisruptionBudget. The first two pods have been ready for a day.
+ * The third has been ready for `readySeconds`, or is not ready if that is undefined.
+ */
 function budgetWith(readySeconds: number | undefined, manager: ClusterObservation["manager"]): unknown {
   const pods = readyPods("node", 3).map((pod, i) => {
     const seconds = i < 2 ? 86_400 : readySeconds;

@@ -1,4 +1,4 @@
-/** `spec.nodes.storage.engine` in consecutive reconciles: the pods' flag, the rollout and the status. */
+/** Tests `spec.nodes.storage.engine` over consecutive reconciles: the pods' command-line flag, the rollout and the status. */
 
 import { describe, expect, test } from "vitest";
 import type { NodeLoad } from "../../../../../node/meta/api/manager-api.ts";
@@ -26,7 +26,7 @@ function clusterWith(engine?: string): Reconciles {
   return cluster;
 }
 
-/** @param reports null for a node that the manager has never heard. */
+/** @param reports each node's engine report, or null for a node that has never reported to the manager. */
 function managerOf(featureLevel: number, ...reports: (EngineReport | null)[]): ClusterObservation["manager"] {
   const members = reports.map((storage, i) =>
     memberReply(`demo-nodes-${i}`, {

@@ -33,7 +33,7 @@ const DRAINING = { state: "draining", drainedBy: "operator" } as const;
 interface Scene {
   readonly replicas: number;
   readonly members: readonly NodeReply[];
-  /** Of the StatefulSet; as many as there are members where absent. */
+  /** The StatefulSet's size. Defaults to the number of members. */
   readonly size?: number;
   readonly spec?: { readonly suspend?: boolean; readonly storage?: object; readonly update?: object };
   readonly over?: object;
@@ -49,7 +49,7 @@ function scene({ replicas, members, size, spec = {}, over = {} }: Scene): Cluste
   } as unknown as Partial<ClusterObservation>);
 }
 
-/** What the plan is, in short: nodes, steps, what blocks, what is waited for. */
+/** Summarizes the plan: the number of nodes, the steps, the blocker and the progress message. */
 function planOf(observation: ClusterObservation) {
   const { spread, steps, blocked, progress, leaving } = planSpread(observation);
   return {
@@ -81,7 +81,7 @@ describe("scaling in", () => {
   });
 
   test("shrinks the StatefulSet once the draining nodes are empty", () => {
-    // Until it is smaller they are not gone: nobody may take the cluster for ready.
+    // The plan reports progress until the StatefulSet has really shrunk, so that the cluster does not appear ready too early.
     expect(planOf(scene({ replicas: 3, members: five(DRAINING) }))).toEqual({
       nodes: 3,
       steps: [],
@@ -142,7 +142,7 @@ describe("scaling in", () => {
   });
 
   test.each([
-    // Members, those of them that have left the StatefulSet, and its next size.
+    // Columns: the number of members, how many of them have left the StatefulSet, and the StatefulSet's next size.
     [5, 0, 4],
     [5, 1, 4],
     [3, 0, 2],
@@ -159,7 +159,7 @@ describe("scaling in", () => {
   );
 
   test.each([
-    // update.maxUnavailable, the pods that are down, and the StatefulSet's next size.
+    // Columns: `update.maxUnavailable`, the number of pods that are down, and the StatefulSet's next size.
     [3, 3, 9],
     [3, 2, 8],
     [3, 1, 6],
@@ -212,7 +212,7 @@ describe("scaling in", () => {
     const progress = `${pod} holds nothing and leaves its StatefulSet`;
     expect(going(claims(id))).toEqual({ nodes: 4, steps: [], leaving, progress });
     expect(going({})).toEqual({ nodes: 4, steps: [], progress });
-    // One that a person restored is not known as the cluster's: nobody marks it, and it stays.
+    // A volume that a person has restored lacks the cluster's labels. The operator does not mark it, so it is kept.
     const restored = { metadata: { name: `data-${pod}`, labels: {}, annotations: {} } };
     expect(going({ claims: [restored] })).toEqual({ nodes: 4, steps: [], progress });
     expect(going(claims(), { onScaleIn: "Retain" })).toEqual({ nodes: 4, steps: [], progress });
@@ -254,7 +254,7 @@ describe("nothing is drained or retired", () => {
       steps: [],
     });
     expect(planOf(scene({ replicas: 5, members, over: { sets: [], pods: [] } }))).toEqual({ nodes: 5, steps: [] });
-    // In the middle of going: what is there is what the manager knows, not the spec.
+    // During a scale-in, the recreated StatefulSet gets its size from the manager's list of members, and not from the spec.
     const holding = five({ ...DRAINING, replicas: 4 });
     expect(planOf(scene({ replicas: 3, members: holding, over: { sets: [] } }))).toMatchObject({ nodes: 5, steps: [] });
   });

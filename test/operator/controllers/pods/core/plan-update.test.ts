@@ -40,30 +40,33 @@ function blueprintOf({ spec }: ClusterObservation): ClusterBlueprint {
 const UNSCHEDULABLE = { conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable" }] };
 
 interface Changes {
-  /** Pods that run older inputs. */
+  /** Pods with an outdated input hash. */
   readonly old?: readonly string[];
-  /** Pods that run inputs between those and the wanted ones. */
+  /** Pods with the input hash of a failed update, which is newer than that of `old` but is not the desired one. */
   readonly failed?: readonly string[];
-  /** Pods that no Kubernetes node takes. */
+  /** Pods that Kubernetes cannot schedule. */
   readonly unschedulable?: readonly string[];
   readonly unready?: readonly string[];
-  /** When all pods were made. */
+  /** The creation timestamp of all pods. */
   readonly made?: string;
   readonly missing?: readonly string[];
-  /** StatefulSets with OnDelete. */
+  /** StatefulSets whose update strategy is OnDelete. */
   readonly open?: readonly string[];
   readonly spec?: object;
-  /** Pods that a newer template than theirs exists for, whatever their inputs. */
+  /** Pods whose StatefulSet revision is outdated, regardless of their input hash. */
   readonly behind?: readonly string[];
   readonly restartBlocker?: Blocker;
-  /** When `kubectl rollout restart` was asked for, of all StatefulSets, and up to which time nobody does anything for it. */
+  /**
+   * `at` is the time of a `kubectl rollout restart` of all StatefulSets.
+   * `since` is the `pika.io/restarts-since` annotation, up to which the operator ignores such requests.
+   */
   readonly restart?: { readonly at: string; readonly since?: string };
-  /** Pods that were made after that. */
+  /** Pods that were created after the `kubectl rollout restart`. */
   readonly restarted?: readonly string[];
   readonly over?: Partial<ClusterObservation>;
 }
 
-/** Everything is there, seen and ready, apart from the changes. */
+/** Plans an update for a cluster whose pods all exist, are up to date and are ready, except for the given changes. */
 function plan({
   old = [],
   behind = [],

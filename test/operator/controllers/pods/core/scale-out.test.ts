@@ -32,7 +32,10 @@ const settings = { ...oldSettings, programVersion: "0.4.0" };
 const fresh = { clusterId: "f".repeat(32), clusterSecret: "", adminSecret: "" };
 const GIB = 2 ** 30;
 
-/** A cluster that the operator's plans and statuses act on. Its pods join, and its drains end, only in `settle`. */
+/**
+ * A model cluster to which the operator's plans and statuses are applied.
+ * New pods join and drains finish only when the test advances the model, as `settle` does.
+ */
 class Growing {
   nodes: { replicas: number; maxReplicas?: number | undefined; zones?: object[]; storage?: object };
   spec: object = {};
@@ -61,7 +64,7 @@ class Growing {
     this.settle();
   }
 
-  /** The pods that the StatefulSets are to have, with their zones. */
+  /** The names of the pods that the StatefulSets should have, each with its zone. */
   get pods(): Map<string, string> {
     const pods = this.#sets.flatMap(({ metadata: { name, labels, annotations } }) =>
       Array.from(
@@ -72,13 +75,16 @@ class Growing {
     return new Map(pods);
   }
 
-  /** The reason of each condition about added nodes. */
+  /** The reasons of the `ScalingOut` and `ScaleOutBlocked` conditions, joined by commas. */
   get says(): string {
     const own = this.status.conditions?.filter(({ type }) => ["ScalingOut", "ScaleOutBlocked"].includes(type));
     return own?.map(({ reason }) => reason).join() ?? "";
   }
 
-  /** @param writes how many of its three writes the operator makes before it dies. */
+  /**
+   * Runs one reconcile, which writes the StatefulSets, then the managers' state, and then the status.
+   * @param writes how many of these three writes happen before the operator crashes.
+   */
   reconcile(writes = 3): void {
     const observation = this.#observe();
     const plan = planCluster({ observation, settings, fresh, hashPassword });
@@ -109,7 +115,7 @@ class Growing {
     for (const [name, zone] of this.pods) if (!this.members.has(name)) this.members.set(name, { zone });
   }
 
-  /** Reconciles until nothing changes any more, and gives the number of nodes. */
+  /** Reconciles until nothing changes any more, and returns the number of nodes. */
   settle(): number {
     for (let unchanged = 0, last = ""; unchanged < 2; ) {
       this.reconcile();
@@ -169,7 +175,7 @@ class Growing {
   }
 }
 
-/** Three nodes that have become five, and whose disks have room again. */
+/** Returns a cluster that has scaled out from three to five nodes, and whose disks have enough free space again. */
 function grownCluster(): Growing {
   const cluster = new Growing(3, 8);
   cluster.usedPercent = () => (cluster.members.size < 5 ? 75 : 40);
@@ -394,7 +400,7 @@ describe("while a volume may still grow", () => {
       setClaims(cluster, { request: "15Gi", annotations });
       const pending = [3, "ExpansionPending"];
       expect([reconcileAfter(cluster, 0), reconcileAfter(cluster, 60)]).toEqual([pending, pending]);
-      // The provider has finished, and the nodes have not reported the new size yet.
+      // The storage provider has finished the expansion, but the nodes have not reported the new size yet.
       setClaims(fill(cluster, 85), { request: "15Gi", capacity: "15Gi", annotations });
       expect([reconcileAfter(cluster, 0), reconcileAfter(cluster, 10), reconcileAfter(cluster, 1)]).toEqual([
         pending,
@@ -492,7 +498,7 @@ test.each(seeds({ first: 4, count: 6 }))(
       else if (kind < 7) fill(cluster, random.nextBelow(3) === 0 ? 30 : 80);
       else if (kind < 10) cluster.join();
       const { replicas, maxReplicas } = nodes;
-      // Managers that have not heard of a lower number yet restore theirs.
+      // If the managers have not been told of a lower node count yet, the operator goes back to their higher count.
       const known = cluster.hasManager ? Math.max(count, cluster.declared) : count;
       if (maxReplicas !== undefined) count = Math.max(replicas, Math.min(known, maxReplicas));
       else if (replicas !== oldReplicas) count = replicas;

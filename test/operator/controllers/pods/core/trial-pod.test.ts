@@ -9,7 +9,7 @@ test("the dry-run pod equals the pod that the StatefulSet would create", () => {
       serviceName: "demo-nodes",
       template: {
         metadata: { labels: { a: "b" }, annotations: { c: "d" } },
-        // A volume that is called as a claim gives way to it: twice the same name would be refused.
+        // A claim template replaces the volume of the same name, because Kubernetes refuses duplicate volume names.
         spec: {
           containers: [{ name: "node" }],
           volumes: [

@@ -14,7 +14,7 @@ import {
 
 const fresh = { clusterId: "f".repeat(32), clusterSecret: "", adminSecret: "" };
 
-/** A cluster whose StatefulSets are what the last plan made of them. Nodes are named by zone and ordinal: `a0`. */
+/** A model cluster whose StatefulSets follow the latest plan. Nodes are named by zone and ordinal, such as `a0`. */
 class Zoned {
   featureLevel = 2;
   hasManager = true;
@@ -34,12 +34,16 @@ class Zoned {
     this.#members.set(node, { ...memberReply(name, { zone, replicas: 4, ...over }), id: node as NodeReply["id"] });
   }
 
-  /** As an operator leaves them that does not know the mark. */
+  /** Removes the `pika.io/unfilled` annotations, as if an older operator had written the StatefulSets. */
   dropMarks(): void {
     for (const { metadata } of this.#sets) Reflect.deleteProperty(metadata.annotations ?? {}, UNFILLED);
   }
 
-  /** The sizes of the StatefulSets, with a star for the mark, and then the steps. @param zones a letter for each. */
+  /**
+   * Reconciles once, and returns each zone's StatefulSet size followed by the planned steps.
+   * A `*` marks a StatefulSet with the `pika.io/unfilled` annotation.
+   * @param zones the zones of the spec, one letter for each.
+   */
   reconcile(zones: string, replicas: number): string {
     const { featureLevel } = this;
     const manager = leads(replicas, { members: [...this.#members.values()], featureLevel });

@@ -101,7 +101,7 @@ test("random spec edits during a volume replacement lose no data, and a final `r
     world.spec = { ...world.spec, suspend: false };
     withdraw(world);
     expectAtRest(world);
-    // A retained claim would be in the way of the spare.
+    // Delete the retained claims, because one could block the spare node.
     for (const name of world.claims.keys()) if (!world.pods.has(name)) world.claims.delete(name);
     world.nodeStorage = request("last", "4Gi");
     expectAtRest(world);
@@ -207,7 +207,7 @@ test.each<[string, (world: VolumeWorld) => unknown]>([
   expect([specOf()?.storageClassName, world.pods.get("demo-etcd-0")?.status?.phase]).toEqual(["last", "Running"]);
 });
 
-/** Gives a claim the size and the annotation of an automatic expansion in the past. */
+/** Gives a claim the size and the annotation that an earlier automatic expansion would have left. */
 function grow({ claims }: VolumeWorld, name: string, size: string): void {
   const time = "2025-01-01T00:00:00Z";
   const mark = JSON.stringify({ size, fromBytes: 0, time, firstTime: time });

@@ -1,4 +1,4 @@
-/** Conditions and figures of a PikaCluster's status; what decides `Ready` is in plan-cluster.test.ts. */
+/** Tests the conditions and numbers in a PikaCluster's status. plan-cluster.test.ts covers what decides `Ready`. */
 
 import { describe, expect, test } from "vitest";
 import type { NodeReply, StatusReply } from "../../../../../node/meta/api/manager-api.ts";
@@ -102,7 +102,7 @@ describe("a component that is not running", () => {
     const manager = { kind: "Unavailable", code: "StoreUnavailable", message: "refused" } as const;
     const external = { etcd: { external: { endpoints: ["https://etcd.example:2379"] } } };
     expect(words({ pods: readyPods("manager", 3), manager }, external)).toContain("Ready Unknown EtcdUnavailable");
-    // What waits for a person is the reason for all that is not there.
+    // A problem that needs a person, here a missing Secret, takes precedence as the reason of `Ready`.
     const secret = words({}, { auth: { adminSecretRef: { name: "none", key: "k" } } });
     expect(secret).toEqual(
       expect.arrayContaining(["Ready Unknown SecretNotFound", "Available Unknown ManagerUnavailable"]),
@@ -118,7 +118,7 @@ test("a cache that exceeds the container's memory limit sets MemoryAtRisk, but i
   );
   expect(warned({ config: { cacheBytes: "64Mi" }, ...resources("8Gi") })).toBeUndefined();
   expect(warned({ config: { cacheBytes: "1Gi" } })).toBeUndefined();
-  // Nodes choose a cache that fits.
+  // Without `cacheBytes`, nodes choose a cache size that fits the memory limit.
   expect(warned(resources("256Mi"))).toBeUndefined();
   expect(warned(resources("100Mi"))).toMatch(/^True MemoryLimitLow: /);
 });
@@ -140,9 +140,9 @@ test("Balanced is True only if leaders are spread evenly over the nodes", () => 
     ).condition("Balanced");
   };
   expect(balanced([3, 3, 2])).toMatch(/^True Balanced/);
-  // Of two tables the same node may lead one more each.
+  // Each table may give the same node one extra leader, so two tables allow a difference of two.
   expect(balanced([4, 3, 2], 2)).toMatch(/^True Balanced/);
-  // The first table is being placed.
+  // No node has replicas yet, because the first table is still being placed.
   const empty = [0, 1, 2].map((i) => memberReply(`n${i}`));
   expect(reconcile(observe({}, { manager: leads(3, { members: empty }) })).condition("Balanced")).toMatch(/^True/);
   expect(balanced([4, 0, 4])).toMatch(/^False LeadersUneven: n1 leads 0 slots, n\d 4/);
@@ -364,7 +364,7 @@ test("an admin password with a trailing blank or a BOM sets PasswordDoubtful, wh
 
 const at = (over: Partial<StatusReply>, spec: object = {}) =>
   observe(spec, { manager: leads(3, { featureLevel: 2, moves: moveSummary(), ...over }) });
-/** Reconciles `next` once the status of `first` is written. */
+/** Reconciles `first`, stores the resulting status in `next`, and then reconciles `next`. */
 function reconcileAgain(first: ClusterObservation, next: ClusterObservation) {
   const status = withTransitionTimes(undefined, reconcile(first).status, first.nowMs);
   const seen = reconcile({ ...next, live: { ...next.live, status } });

@@ -10,7 +10,7 @@ import {
 } from "../../../../../operator/controllers/status/core/usage.ts";
 import { NOW_MS } from "../../../../support/operator/cluster-observations.ts";
 
-/** To two digits, as a status reports it the first time. */
+/** Returns a key count as the status first reports it, rounded to two significant digits. */
 const roundUsage = (keys: number) => settleUsage(undefined, { keys }, NOW_MS)?.values.keys ?? Number.NaN;
 
 test.each([
@@ -82,7 +82,7 @@ test("under any load, reported usage changes at most every 20 seconds, except wh
     fc.property(load, (steps) => {
       let nowMs = NOW_MS;
       let known: Usage<{ keys: number }> | undefined;
-      // Times are reported in whole seconds.
+      // The status stores times in whole seconds, so the check below allows one second less.
       let changedMs = Number.NEGATIVE_INFINITY;
       for (const [passedMs, keys] of steps) {
         nowMs += passedMs;

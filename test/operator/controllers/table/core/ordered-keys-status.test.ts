@@ -49,7 +49,7 @@ const plan = (observation: TableObservation) => planTable(observation, hashPassw
 const statusOf = (observation: TableObservation) => tableStatusOf(observation, plan(observation));
 const conditionOf = ({ conditions }: TableStatus, type: string) => conditions?.find((one) => one.type === type);
 
-/** What the managers say once they have the spec. */
+/** Returns the managers' reply for the table once they have stored `spec`. */
 function store(spec: object, percent?: number): TableReply {
   const { desired } = plan(see(spec, { level: 7 }));
   const total = desired?.spec.slots;

@@ -222,7 +222,7 @@ test("a table is sent to the manager once, with its password hash and a request 
     const seen = { ...observation, manager, live: { ...observation.live, status } };
     return tableStatusOf(seen, plan(seen));
   };
-  // The journal of a restore is one key, and its count must not outlive the restore.
+  // During a restore, the key count is 1 for the restore's journal. The status must drop that count as soon as the restore ends.
   expect(seeing("restored", 5000, seeing("restoring", 1)).keys).toBe(5000);
   const rotated = { ...observation, password: { k: base64("q") } };
   expect(plan(rotated).desired?.spec.passwordHashes).toEqual(["hash of q"]);

@@ -75,7 +75,7 @@ const statusOf = (observation: TableObservation) => tableStatusOf(observation, p
 const conditionOf = (observation: TableObservation, type: string) =>
   statusOf(observation).conditions?.find((condition) => condition.type === type);
 
-/** What the managers say once they have what the operator sends. */
+/** Returns the managers' reply for the table once they have stored the spec that the operator sends. */
 function store(observation: TableObservation, over: Partial<TableReply> = {}): TableReply {
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
   const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, notes: [] };
@@ -264,7 +264,7 @@ test.each([
     expect(written(both, "unsent")).toBeUndefined();
     expect(written(both, ["demo-nodes-1"])).toBe(`redis://${username}:old`);
     expect(written(both, [])).toBe(`redis://${username}:new`);
-    // Nodes that are up to date refuse the old one already.
+    // The Secret gets the new password although one node is behind, because the up-to-date nodes already refuse the old one.
     expect(written({ k: "new" }, ["demo-nodes-1"])).toBe(`redis://${username}:new`);
   },
 );

@@ -42,7 +42,7 @@ const plan = (observation: TableObservation) => planTable(observation, hashPassw
 const statusOf = (observation: TableObservation) => tableStatusOf(observation, plan(observation));
 const conditionOf = ({ conditions }: TableStatus, type = "ReadOnly") => conditions?.find((one) => one.type === type);
 
-/** What the managers say once they have the spec. */
+/** Returns the managers' reply for the table once they have stored `spec`. */
 function store(spec: object, state?: ReadOnlyStatus["state"]): TableReply {
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
   const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, notes: [] };
@@ -81,10 +81,10 @@ test("the ReadOnly condition turns True only once the nodes refuse writes, and i
 
 test("after `readOnly` is turned off and on again, the ReadOnly condition stays False until the managers have the latest spec", () => {
   const known = { ...store(ON, "Enforced"), generation: 0 };
-  // The request of the generation in between may still arrive and lift it.
+  // The request that turned `readOnly` off may still reach the managers, and make the table writable.
   const off = statusOf(see({}, { known }));
   expect(conditionOf(statusOf(see(ON, { known, status: off })))?.status).toBe("False");
-  // An edit of another field lifts nothing.
+  // An edit of another field cannot make the table writable, so the condition stays True.
   const on = statusOf(see(ON, { known: store(ON, "Enforced") }));
   expect(conditionOf(statusOf(see(ON, { known, status: on })))?.status).toBe("True");
 });

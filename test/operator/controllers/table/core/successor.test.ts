@@ -7,7 +7,7 @@ const DELETED = { deletionTimestamp: "2026-01-02T00:00:00Z" };
 const APPROXIMATE = { keyCount: "Approximate" };
 const RANGES = { spec: { slots: 2, splitKeys: ["m"] } };
 
-/** The creation times are equal, so the names give the order of age. */
+/** Builds a PikaTable. All of them have the same creation time, so their names decide which counts as older. */
 function table(name: string, spec: object = {}, metadata: object = {}): LiveTable {
   return {
     metadata: { name, uid: name, ...metadata },

@@ -1,4 +1,4 @@
-/** Years of a cluster's inner certificates: at every moment everybody takes what everybody shows. */
+/** Simulates years of a cluster's internal TLS certificates. At every moment, each process must trust all the others. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -10,13 +10,13 @@ const HOUR_MS = 3_600_000;
 const DAY_HOURS = 24;
 const ROLES: readonly CertificateRole[] = ["etcd", "manager", "node", "operator"];
 
-/** All of it at once, as at the start of a cluster. */
+/** Creates all certificates and loads them into every process at once, as when a cluster first starts. */
 function settle(world: CertificateWorld): void {
   for (let i = 0; i < 3; i++) world.operate(10);
   for (const role of ROLES) world.read(role, true);
 }
 
-/** Hours, drawn again and again from what fast-check gives, so that ten years need no array of ten years. */
+/** Returns a seeded generator of numbers in [0, 1). With it, fast-check needs to draw only a seed for years of steps. */
 function dice(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -29,7 +29,7 @@ interface Habits {
   readonly seed: number;
   /** The longest time that the operator is down. */
   readonly downDays: number;
-  /** The longest time until etcd is started again with other authorities. */
+  /** The longest time until etcd restarts and so loads a changed set of CAs. */
   readonly etcdDays: number;
   readonly diesOften: boolean;
 }
@@ -41,7 +41,7 @@ const habits = fc.record({
   diesOften: fc.boolean(),
 });
 
-/** Lives so many years in steps of twelve hours. @param harm done at each step. */
+/** Simulates `years` years in steps of twelve hours. `harm` is called at each step to inject faults. */
 function live(
   { seed, downDays, etcdDays, diesOften }: Habits,
   years: number,
@@ -55,7 +55,7 @@ function live(
   const endMs = world.nowMs + years * 365 * DAY_HOURS * HOUR_MS;
   while (world.nowMs < endMs) {
     world.nowMs += 12 * HOUR_MS;
-    // Files follow within minutes: what was written at the last step is there by now.
+    // Mounted Secrets are updated within minutes, so every process has the files of the previous step by now.
     for (const role of ROLES) world.read(role, false);
     harm(world, roll());
     if (world.nowMs >= backMs) {
@@ -63,7 +63,7 @@ function live(
       for (let pass = 0; pass < 8 && isDue; pass++) isDue = world.operate(diesOften ? Math.floor(roll() * 3) : 10);
       if (roll() < 0.02) backMs = world.nowMs + roll() * downDays * DAY_HOURS * HOUR_MS;
     }
-    // What has just been written, some have already.
+    // Some processes already see the Secrets that were just written.
     for (const role of ROLES) if (roll() < 0.5) world.read(role, false);
     if (world.nowMs >= etcdMs) {
       world.read("etcd", true);
@@ -80,7 +80,7 @@ test("certificates stay trusted over twenty simulated years of operator outages 
     fc.property(habits, (each) => {
       const { taken } = live(each, 20, () => {});
       for (const step of ["stage", "switch", "drop"]) expect(taken.get(step)).toBeGreaterThanOrEqual(2);
-      // About six a year and role; every change of the authority issues once more.
+      // Each of the four roles gets about six certificates a year, plus one for each CA rotation.
       expect(taken.get("issue")).toBeGreaterThan(4 * 20 * 5);
       expect(taken.get("issue")).toBeLessThan(4 * 20 * 9);
     }),
@@ -91,7 +91,8 @@ test("certificates stay trusted over twenty simulated years of operator outages 
 test("certificates stay trusted even if the CA's Secret is occasionally lost", () => {
   fc.assert(
     fc.property(habits, (each) => {
-      // Its certificates can end 30 days later: an outage or a restart of etcd takes less time.
+      // A certificate may expire as soon as 30 days after the CA is lost.
+      // So shorten the operator's outages and etcd's restart delays to stay below that.
       const { taken } = live(
         { ...each, downDays: each.downDays / 5, etcdDays: each.etcdDays / 12 },
         10,

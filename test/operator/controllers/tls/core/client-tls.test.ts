@@ -32,7 +32,7 @@ beforeAll(async () => {
 });
 
 async function issue(leaf: TestLeaf = {}, over: Readonly<Record<string, string>> = {}): Promise<Secret> {
-  // Days are counted from the time of the observations.
+  // `fromDays` and `untilDays` count from NOW_MS, the time of the observations, so convert them to the real clock.
   const [fromDays, untilDays] = [leaf.fromDays ?? -1, leaf.untilDays ?? 90].map(
     (days) => days + (NOW_MS - Date.now()) / 86_400_000,
   ) as [number, number];
@@ -158,7 +158,11 @@ test("the operator's copy of the TLS Secret is deleted once neither the spec nor
 const caSecretRef = { name: "clients", key: "ca.crt" };
 const MUTUAL = { mode: "Required", secretRef, clientCertificates: { caSecretRef } };
 
-/** @param ca the value in the Secret of `caSecretRef`, if that exists. @param kept the CAs that the nodes run with. */
+/**
+ * Returns an observation of a cluster that uses client certificates.
+ * @param ca the value in the Secret of `caSecretRef`, or undefined if that Secret does not exist.
+ * @param kept the client CAs that the nodes currently use.
+ */
 function seenMutual(tls: object, { ca, kept }: { readonly ca?: string; readonly kept?: string }): ClusterObservation {
   const copy = { ...good, data: { ...good.data, "client-ca.crt": base64(kept ?? "") } };
   const annotations = { "pika.io/client-tls": "true", ...(kept && { "pika.io/client-certificates": "true" }) };

@@ -16,7 +16,7 @@ const DAY_MS = 86_400_000;
 const NOW_MS = Date.parse("2030-01-01T00:00:00Z");
 const ROLES: readonly CertificateRole[] = ["etcd", "manager", "node", "operator"];
 
-/** An authority that is this old; it lives ten years. */
+/** Returns a CA that is `ageDays` old and is valid for ten years. */
 function caOf(fingerprint: string, ageDays: number) {
   const notBeforeMs = NOW_MS - ageDays * DAY_MS;
   return { fingerprint, notBeforeMs, notAfterMs: notBeforeMs + CA_LIFE_MS, hasKey: true };
@@ -42,7 +42,7 @@ function role(name: CertificateRole, over: Partial<KnownCertificate> = {}): Role
 
 const all = (over: Partial<KnownCertificate> = {}) => ROLES.map((name) => role(name, over));
 
-/** All roles like that, and the node's as it is given. */
+/** Returns the certificates of all roles, with `over` applied to the node's and `others` to the rest. */
 const nodeIs = (over: Partial<KnownCertificate>, others: Partial<KnownCertificate> = {}) =>
   ROLES.map((name) => role(name, name === "node" ? over : others));
 

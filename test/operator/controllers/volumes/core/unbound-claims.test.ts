@@ -27,7 +27,7 @@ function set(storageClassName: string | undefined, second = 0): StatefulSet {
   return { metadata: { name: "demo-nodes", creationTimestamp: at(second) }, spec } as StatefulSet;
 }
 
-/** The status says that the nodes use the class `typo`. */
+/** Observes a cluster whose spec has `storageClassName`, while its status still records the storage class `typo`. */
 function edited(storageClassName: string | undefined, over: Partial<ClusterObservation>, wasBound = false) {
   const seen = observe({ nodes: { storage: { storageClassName } } }, over);
   const volumes = { nodes: { wasBound, storageClassName: "typo" } };

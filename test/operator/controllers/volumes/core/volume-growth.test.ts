@@ -27,7 +27,7 @@ interface Volume {
   readonly annotations?: Record<string, string>;
   readonly ageMinutes?: number;
   readonly status?: object;
-  /** Null: the node has not joined. */
+  /** Overrides for the manager's view of the node. Null means that the node has not joined. */
   readonly node?: Partial<NodeReply> | null;
 }
 

@@ -12,14 +12,14 @@ type Curve = (second: number) => number;
 
 interface Story {
   readonly seconds: number;
-  /** The bytes that the tables have gained. The disk holds them too. */
+  /** The growth of the tables over time, in bytes. It also counts towards the disk's usage. */
   readonly data?: Curve;
   /** Other bytes on the disk. */
   readonly extra?: Curve;
   readonly over?: (second: number) => Partial<DiskSample>;
 }
 
-/** The forecast after each step, on a disk of 100 GB that starts half full. */
+/** Simulates a 100 GB disk that starts half full, and passes the forecast after each step to `each`. */
 function play({ seconds, data = () => 0, extra = () => 0, over }: Story, each?: (fullInSeconds?: number) => void) {
   const [history, tables] = [new DiskHistory(), new Trend()];
   let roomBytes = 0;
@@ -103,7 +103,7 @@ test("the disk-full forecast clears within 25 s after a burst of writes ends, an
 test("a disk whose usage jumps every 30 s has an uninterrupted forecast after the first minute", () => {
   const data: Curve = (second) => second * 5e7;
   const forecasts: (number | undefined)[] = [];
-  // What is written reaches the disk every 30 s.
+  // Written data reaches the disk only every 30 s.
   play({ seconds: 600, data, extra: (second) => -data(second % 30) }, (seconds) => forecasts.push(seconds));
   const errors = forecasts.map((seconds = 0, i) => Math.abs(seconds / (1000 - i * STEP) - 1)).slice(MINUTE / STEP);
   expect(Math.max(...errors)).toBeLessThan(0.8);

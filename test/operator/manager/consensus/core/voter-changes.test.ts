@@ -17,7 +17,10 @@ import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const EPOCH = 7;
 
-/** One letter for each replica of a slot that the first leads: voter, learner, down, suspect, retired. */
+/**
+ * Builds a slot with one replica for each letter. The first replica is the leader.
+ * The letters are the initials of voter, learner, down, suspect and retired.
+ */
 function arrange(letters: string, { elected = REPLICA_SETTLED, keptEpoch = EPOCH, term = 1 } = {}) {
   const nodes = [...letters].map((_, number) => nodeIdOf(number));
   const letterOf = (node: NodeId) => letters[nodes.indexOf(node)];

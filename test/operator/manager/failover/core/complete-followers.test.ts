@@ -1,4 +1,4 @@
-/** The cluster has started without node 0, so no follower has been in sync with it since its own start. */
+/** Tests a cluster that has restarted without node 0. No follower has been in sync with node 0 since the follower started. */
 
 import { describe, expect, test } from "vitest";
 import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../../node/meta/api/manager-api.ts";
@@ -24,7 +24,7 @@ const NEXT_START = registerRequest(0, { startId: "6".repeat(32) });
 
 interface Scene {
   readonly table?: Partial<TableSpec>;
-  /** What all other nodes report for all their replicas. */
+  /** The evidence of completeness that the other nodes report for all their replicas: a stop record, or an intact log. */
   readonly evidence?: "record" | "intact";
   readonly suspect?: number;
   readonly down?: number;
@@ -71,7 +71,7 @@ function setUp({ table, evidence, suspect, down, isSettled = true, change = (sta
   return { state, view };
 }
 
-/** Why the damaged node is not replaced. */
+/** Returns the reason why the manager refuses to retire the damaged node, or undefined if it agrees. */
 function refusalOf(scene: Scene): string | undefined {
   const { state, view } = setUp(scene);
   const result = retireNode(state, ABSENT, {

@@ -12,7 +12,7 @@ const at = (index: number, term = 1): ObservedPosition => ({ term, index, state:
 const slotOf = (state: ClusterState) => [...state.assignments.values()][0]?.[0] as SlotAssignment;
 const leaderOf = (state: ClusterState) => slotOf(state).replicas[slotOf(state).leader]?.node;
 
-/** A slot with one replica for each position, on the nodes from 0 on. Node 0 led it and came back with an empty disk. */
+/** Builds a slot whose replica on node i has `positions[i]`. Node 0 was the leader, and has returned with an empty disk. */
 function afterLoss(positions: readonly (ObservedPosition | undefined)[], down: readonly number[] = []) {
   const spec = { slots: 1, replicas: positions.length };
   const placed = planState(withTable(clusterWith(["", "", ""]), "t", spec), planContext());

@@ -6,7 +6,10 @@ import type { LossView } from "../../../../../operator/manager/failover/core/los
 import { explainWaitingLeaders } from "../../../../../operator/manager/failover/core/waiting-leaders.ts";
 import { ScriptedNodes } from "../../../../support/managers/scripted-nodes.ts";
 
-/** Node 0 is dead, and node 1 has just restarted. The second view says that its machine lost power. */
+/**
+ * Sets up a cluster in which node 0 is dead and node 1 has just restarted. Returns the cluster and two views of it.
+ * In the second view, node 1's replicas are suspect, as after a power cut.
+ */
 async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]> {
   const failover = { mode: "Manual", detectionSeconds: 2 } as const;
   const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, { failover });
@@ -52,7 +55,7 @@ test.each([
       .slice(0, 6);
     const { leadership } = play.session;
     const viewOf = leadership.viewOf.bind(leadership);
-    // Three of its slots are not led in their present term, and their followers have no stream.
+    // Node 1 has not begun to lead three of its slots in their current term, so their followers have no replication stream.
     leadership.viewOf = (state) => {
       const view = viewOf(state);
       const positionOf: LossView["positionOf"] = (id) => {

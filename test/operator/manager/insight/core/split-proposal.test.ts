@@ -15,7 +15,7 @@ const numbered = (prefix: string, count: number): string[] =>
 const rangesOf = (firstKeys: readonly string[]) => new KeyRanges(firstKeys.map((key) => Buffer.from(key)));
 const bytesOf = (drawn: Drawn): number => drawn.reduce((sum, [, sizeBytes]) => sum + sizeBytes, 0);
 
-/** @param scale how many keys each drawn one stands for. */
+/** @param scale how many of the slot's keys each sampled key represents. */
 function slotOf(slot: number, drawn: Drawn, scale = 1): SlotSample {
   return { slot, keys: scale * drawn.length, bytes: scale * bytesOf(drawn), drawn, large: [] };
 }
@@ -32,7 +32,7 @@ function propose(drawn: Drawn, count: number, by: Measure = "bytes") {
   return proposeFrom({ slots: [slotOf(0, drawn)], unanswered: [], ranges: [] }, count, by);
 }
 
-/** The keys of each range, as a node would route them. */
+/** Groups the keys by range, as a node would route them. */
 function divide(drawn: Drawn, splitKeys: readonly string[]): Drawn[] {
   const ranges = rangesOf(["", ...splitKeys]);
   const bySlot = Map.groupBy(drawn, ([key]) => ranges.slotOf(Buffer.from(key, "latin1"), 0, key.length));
@@ -72,7 +72,7 @@ test("proposed ranges have similar sizes, and keys with the same `user:<id>:` pr
     const ranges = divide(drawn, propose(drawn, count).splitKeys);
     expect(ranges).toHaveLength(count);
     const fair = drawn.length / count;
-    // A cut moves by up to 2 % and one user, and the later ranges share what that adds or takes.
+    // A split key may shift by 2 % of a range plus one user's keys. The later ranges absorb the difference.
     for (const { length } of ranges) expect(Math.abs(length - fair)).toBeLessThan(3 * (0.02 * fair + 5));
     const usersOf = (keys: Drawn) => new Set(keys.map(([key]) => key.split(":")[1])).size;
     expect(ranges.reduce((sum, keys) => sum + usersOf(keys), 0)).toBe(ids.length);

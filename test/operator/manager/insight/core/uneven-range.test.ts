@@ -13,7 +13,7 @@ import { budget } from "../../../../support/random-budget.ts";
 const STEP_MS = 5000;
 const MIB = 2 ** 20;
 
-/** After each reading, the slot that is warned of. */
+/** Feeds the readings in order, and returns the slot that has a warning after each, or undefined for none. */
 function play(kind: UnevenKind, readings: readonly (readonly number[])[]): (number | undefined)[] {
   let known = EVEN;
   return readings.map((figures, step) => {

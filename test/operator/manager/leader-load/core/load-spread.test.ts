@@ -1,4 +1,7 @@
-/** Seeded properties of the spread by load together with the spread by number, on a model whose hand-overs succeed at once. */
+/**
+ * Tests leader balancing by load together with balancing by slot count, on seeded random loads.
+ * Hand-overs in the model succeed instantly.
+ */
 
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../../../../node/base/prng.ts";
@@ -14,7 +17,7 @@ function seededRandom(seed: number): () => number {
   return () => prng.nextFloat();
 }
 
-/** Slots 0, 4, 8 and 12 start on the first node. */
+/** A load with two busy slots, 0 and 4. Both start on the first node, which leads slots 0, 4, 8 and 12. */
 const twoOnOneNode = (slot: number) => (slot === 0 || slot === 4 ? 35 : 0);
 
 describe("load balancing makes no hand-over", () => {
@@ -59,7 +62,7 @@ test.each(SEEDS)("leader balancing converges under a steady load, and never rais
   expect(cluster.peakPercent).toBeLessThan(0.85 * (peaks[0] ?? 0));
   const count = cluster.handOvers.length;
   expect(count).toBeLessThanOrEqual(16);
-  // A new manager has no history, and all holds end meanwhile.
+  // The leaders must stay put under a new manager, which has no load history, even after all cooldowns have expired.
   expect(cluster.elect().run(40 * MINUTE_MS).handOvers).toHaveLength(count);
 });
 
@@ -74,7 +77,7 @@ test.each(SEEDS)("random fluctuations of the load do not cause repeated hand-ove
 test.each([12, 45])(
   "load balancing moves a slot's leader at most six times a day, even if the load shifts every %i minutes",
   (minutes) => {
-    // On two nodes no placement suits all three phases.
+    // The two busy slots rotate among slots 0 to 2. With two nodes, no placement separates them in all three phases.
     const load = (slot: number, ms: number) =>
       slot < 3 && slot !== Math.floor(ms / (minutes * MINUTE_MS)) % 3 ? 40 : 0;
     const cluster = new LoadedCluster({ nodeCount: 2, slotCount: 4, replicas: 2 }, load);

@@ -5,7 +5,10 @@ const joiner = { name: "m-1", peerUrl: "http://m-1:2380", volumeId: "new" };
 
 type Members = MemberObservation["members"];
 
-/** `+` healthy, `-` not, `*` added and not started; member i has the id `i`. */
+/**
+ * Builds one etcd member for each character: `+` is healthy, `-` is unhealthy, and `*` is added but not started.
+ * By default, a member's id is its index.
+ */
 function membersOf(states: string, ids: readonly string[] = []): Members {
   return [...states].map((state, i) => ({
     id: ids[i] ?? `${i}`,

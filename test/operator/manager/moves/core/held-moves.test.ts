@@ -11,7 +11,10 @@ const declareCluster = (play: ScriptedNodes) =>
   play.session.putCluster({ owner: "o", generation: 1, spec: { nodes: 3, adminPasswordHashes: [] } });
 
 describe("after the metadata is restored from a backup", () => {
-  /** The change is made after the copy and comes true. Then the copy is put back, and a node reports its topology. */
+  /**
+   * Backs up the metadata, applies `change`, and waits for its moves to finish.
+   * Then restores the backup, and lets a node report its newer topology.
+   */
   async function restoredAfter(change: (play: ScriptedNodes) => Promise<unknown>) {
     const play = await ScriptedNodes.start(3);
     const putBack = await play.copyMetadata();
@@ -29,7 +32,7 @@ describe("after the metadata is restored from a backup", () => {
     const placement = { nodes: ["demo-nodes-0", "demo-nodes-2"] };
     const play = await restoredAfter((play) => declare(play, { placement }));
     expect(seen(play)).toMatchObject(isHeld("the cluster"));
-    // The operator declares again what has another generation than its resource.
+    // The stored generations are reset to 0, because the operator resends a spec whose generation differs from its resource's.
     expect([play.state.settings.desired, ...play.state.tables.values()]).toMatchObject(
       Array(2).fill({ generation: 0 }),
     );

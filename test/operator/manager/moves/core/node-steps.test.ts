@@ -10,7 +10,7 @@ import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 const dead = () => false;
 const alive = () => true;
 
-/** Three nodes, of which the last has come after the table was placed on the others. */
+/** `placed` has a table on two nodes. `grown` adds a third node, which holds no replicas yet. */
 const placed = planState(withTable(clusterWith(["", ""]), "t", { slots: 8, replicas: 2 }), planContext());
 const grown = recordStart(placed, registerRequest(2));
 
@@ -154,7 +154,8 @@ describe("retiring", () => {
       const request = { expectedEpoch: grown.epoch, isForced: true };
       return faultOf(retireNode(grown, "demo-nodes-0", { request, observed, mayBeAlive: dead }))?.code;
     };
-    // Without its leader no follower is in sync: one that has as much as was heard of is as good.
+    // No follower is in sync while its leader is down.
+    // A follower counts as in sync if it has reached the leader's last reported log index.
     expect([forced(4, 2), forced(5, 2), forced(5, 1)]).toEqual(["HoldsReplicas", undefined, "HoldsReplicas"]);
   });
 });
@@ -170,7 +171,7 @@ test("a damaged node's request to be retired is accepted only if other nodes can
     const after = planState(result.state, observed);
     return [...after.assignments.values()].flat().filter(({ leader }) => leader < 0).length;
   };
-  // Nobody is chosen before all others have said how far they are.
+  // No new leader is chosen until all other replicas have reported their log positions.
   expect([without([]), without([2])]).toEqual([0, 1]);
   expect(without([], "EIO")).toBe(0);
   expect(without([2], "EIO")).toContain("t: 1 slots");

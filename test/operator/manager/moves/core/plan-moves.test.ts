@@ -105,13 +105,13 @@ test("a zone in a table's placement that has no node is reported as TooFewZones"
   ]);
 });
 
-/** A table that was spread over five nodes and is now to lead together. */
+/** Returns a table that was placed on five nodes with `leaders: Spread`, and has just been changed to `leaders: Together`. */
 function gathering(slots: number, replicas: number): ClusterState {
   const spread = placedCluster(plain(5), [{ slots, replicas }]);
   return planState(withTable(spread, "t0", { slots, replicas, leaders: "Together" }), planContext());
 }
 
-/** Makes the moves that a manager would begin while one node is not ready, until there are none. */
+/** Applies the moves that a manager would start while the node `unready` is not ready, until none are left. */
 function movedExceptTo(state: ClusterState, unready: NodeId, view: MoveView): ClusterState {
   for (let count = 0, next = state; count < 400; count++) {
     const starts = chooseStarts(next, planMoves(next, view).moves, { ...reportsOf(next, unready), ...view });
@@ -121,7 +121,7 @@ function movedExceptTo(state: ClusterState, unready: NodeId, view: MoveView): Cl
   throw new Error("the moves have no end");
 }
 
-/** All nodes live, and all replicas are in sync. */
+/** Returns a view in which all nodes are alive and all replicas are in sync, but the node `unready` has sent no report. */
 function reportsOf(state: ClusterState, unready: NodeId): FailoverView {
   const slots = [...state.assignments.values()].flat();
   const terms = new Map(slots.flatMap(({ term, replicas }) => replicas.map(({ id }) => [id, term] as const)));
@@ -147,7 +147,7 @@ test.each([2, 4, 8].flatMap((slots) => [2, 3].map((replicas) => [slots, replicas
   },
 );
 
-// In seed 44 a table went to and fro while the moves of another one waited.
+// Seed 44 is a regression case: one table's replicas must not move back and forth while another table's moves wait.
 test.each([44, ...seeds({ first: 1, count: 10 })])(
   "moves converge to the desired state in whatever order they finish, seed %i",
   (seed) => {

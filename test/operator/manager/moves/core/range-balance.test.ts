@@ -87,7 +87,7 @@ test.each(seeds({ first: 1, count: 10 }))(
   "balancing ranges by size terminates, and never raises the largest node load: seed %i",
   (seed) => {
     const random = new Prng(seed);
-    // Whole GiB from 1 on, so that the planner's weight of a range is 4 × size − 0.5.
+    // Sizes are whole GiB and at least 1, so that the planner's weight for a range is exactly 4 × size − 0.5.
     const sizes = listOf(2 + random.nextBelow(60), () => 2 ** random.nextBelow(8));
     const state = withNodes(
       place(2 + random.nextBelow(4), sizes.length, 1 + random.nextBelow(2)),

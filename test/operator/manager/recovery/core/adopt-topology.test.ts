@@ -23,7 +23,7 @@ const HOUR_MS = 3600 * 1000;
 const PASSWORDS = { old: ["1".repeat(64)], new: ["2".repeat(64)] };
 let seeds = 0;
 
-/** As a manager that was elected at some hour has it: its first change. */
+/** Applies the first write of a manager that is elected at `hour`, which raises the epoch and the ids from the clock. */
 const elected = (state: ClusterState, hour: number) => beginNumbers(state, NUMBERS_BEGIN_MS + hour * HOUR_MS);
 const plan = (state: ClusterState) => planState({ ...state, epoch: state.epoch + 1 }, planContext());
 
@@ -55,7 +55,10 @@ const identityOf = (state: ClusterState, name: string) => findTable(state, name)
 
 const withOtherLeader = (slot: SlotAssignment): SlotAssignment => ({ ...slot, leader: 1 - slot.leader });
 
-/** A copy that has a table; what became of it after that; and the copy as it goes on after it was put back. */
+/**
+ * Simulates a metadata backup that has the table `old`, a later `change`, and a restore of the backup.
+ * `lost` is the state after the change, `found` is its topology as the nodes have it, and `restored` is the restored state.
+ */
 function lose(change: (state: ClusterState) => ClusterState) {
   const copy = plan(put(elected(clusterWith(["", ""]), 1), "old", { passwordHashes: PASSWORDS.old }));
   const lost = plan(change(elected(copy, 2)));
@@ -72,7 +75,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     const before = lost.assignments.get(id) ?? [];
     expect(state.assignments.get(id)).toEqual(before.map((slot) => ({ ...slot, term: slot.term + 1 })));
     expect(isUnknownEpoch(state, found.epoch)).toBe(false);
-    // Who owns it says so, without a proof.
+    // The recovered table has no owner, so the first caller that declares it becomes its owner.
     expect(findTable(put(state, "alpha"), "alpha")).toMatchObject({ owner: "o" });
   });
 
@@ -120,7 +123,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     const { lost, found, restored } = lose((state) => put(state, "alpha"));
     const alpha = findTable(lost, "alpha")?.table;
     const id = alpha?.id as never;
-    // What managers of 0.1.0 made of it.
+    // Managers of 0.1.0 gave the same id to a new table after a restore.
     const other = { ...alpha, name: "beta", hashSeed: "f".repeat(16) } as TopologyTable;
     const doubled = { ...found, epoch: found.epoch + 1, tables: new Map(found.tables).set(id, other) };
     const holder = found.assignments.get(id)?.[0]?.replicas[0]?.node as never;
@@ -129,7 +132,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     const nodesOf = (topology: Pick<Topology, "assignments">) =>
       topology.assignments.get(id)?.map(({ replicas }) => replicas.map(({ node }) => node));
     expect(nodesOf(state)).toEqual(nodesOf(found));
-    // Somebody leads again.
+    // The recovered slots get leaders again.
     expect(
       plan(state)
         .assignments.get(id)
@@ -168,9 +171,9 @@ describe("adopting a node's newer topology into restored metadata", () => {
     const replicasOf = (state: ClusterState) => state.assignments.get(id)?.map(({ replicas }) => replicas);
     const all = () => ({ term: 2, index: 9, state: 0 });
     expect(replicasOf(adopt(placed, found, { positionOf: all }))).toEqual(replicasOf(placed));
-    // Who holds the found ones may not have been heard yet.
+    // Without any reported positions, the replicas of the node's topology win, because their nodes may not have reported yet.
     expect(replicasOf(adopt(placed, found))).toEqual(replicasOf(lost));
-    // Of those that were placed last, only the found ones got all that was written.
+    // The replicas of the node's topology also win if only they have the data, and the newly placed ones are empty.
     const second = new Set(lost.assignments.get(id)?.map(({ replicas }) => replicas[1]?.id));
     const positionOf = (replica: never) => ({ term: 2, index: second.has(replica) ? 9 : 0, state: 0 });
     expect(replicasOf(adopt(placed, found, { positionOf }))).toEqual(replicasOf(lost));
@@ -205,7 +208,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect(isKnown).toEqual([...drafts.slice(1).map(() => false), true]);
     expect(drafts.length).toBeGreaterThan(1);
     expect(drafts.at(-1)?.state.gaps).toEqual(adopted.gaps);
-    // A manager that died in the middle receives the topology again.
+    // If the manager dies after the first transaction, the next manager receives the topology again and finishes the adoption.
     const again = adopt(drafts[0]?.state ?? restored, found);
     expect(new Set(again.tables.keys())).toEqual(new Set(adopted.tables.keys()));
     expect(again.assignments.size).toBe(adopted.assignments.size);

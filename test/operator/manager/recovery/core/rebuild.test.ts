@@ -27,7 +27,9 @@ function lose(change: (state: ClusterState) => ClusterState = (state) => state, 
   return toTopology(planState(change(tables), planContext()), []);
 }
 
-/** An empty store with which these nodes have registered: their numbers, and those of their names. */
+/**
+ * Returns an empty state with the given nodes registered. Each node is a pair of numbers: one for its id, and one for its name.
+ */
 function registered(nodes: readonly (readonly [id: number, name?: number])[], from = emptyState(CLUSTER)) {
   const start = (id: number, name: number) => registerRequest(id, { name: `demo-nodes-${name}`, maxFeatureLevel: 3 });
   return nodes.reduce((state, [id, name = id]) => recordStart(state, start(id, name)), from);
@@ -72,7 +74,7 @@ test.each([
   ["was set back, and the new store's epoch has passed the lost store's", 0, lose().epoch + 3],
 ])("a metadata rebuild keeps the tables and reuses no epoch or id if the clock %s", (_, nowMs, epoch) => {
   const found = lose((state) => withTable(state, "ledger", { slots: 2, consistency: "Consistent" }));
-  // Tables that were deleted had the highest ids.
+  // The highest table ids belonged to deleted tables, so only the topology's history knows of them.
   const nextTable = (found.history?.nextTable ?? 0) + 500;
   const newest = { ...found, history: { epochs: [], tables: [], ...found.history, nextTable } };
   const before = registered(ALL, { ...beginNumbers(emptyState(CLUSTER), nowMs), ...(epoch > 0 && { epoch }) });

@@ -26,7 +26,7 @@ interface Report {
   isAlive: boolean;
 }
 
-/** Three nodes, of which one holds nothing of the table. */
+/** Three nodes, one of which has no replica of the table. */
 class Scene {
   state: ClusterState;
   readonly leader: Report = { epoch: 0, index: 10, state: REPLICA_IN_SYNC, isAlive: true };
@@ -92,7 +92,7 @@ test("readOnly is Enforced only once every node of the table has stored the sett
   expect(scene.plan()).toBe("Applying replicate the last writes");
   Object.assign(follower, { index: 15, state: REPLICA_CATCHING_UP });
   expect(scene.plan()).toBe("Applying replicate the last writes");
-  // Expiry goes on.
+  // The leader's log keeps growing, because keys still expire in a read-only table.
   leader.index = 17;
   follower.state = REPLICA_IN_SYNC;
   expect(scene.plan()).toBe("Enforced");

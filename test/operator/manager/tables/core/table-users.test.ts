@@ -36,7 +36,7 @@ const user = (name: string, rules = "+get ~*") => ({ name, rules, passwordHashes
 const set = (name: string, ...words: string[]): UserChange => ({ action: "set", name, words });
 const longPattern = (length: number) => `~${"k".repeat(length)}`;
 
-/** A cluster whose changes each take an epoch, as the executor commits them. */
+/** A cluster state in which each change raises the epoch, as the executor's commits do. */
 class Metadata {
   state: ClusterState = withLevel(clusterWith([""]), 3);
 
@@ -48,7 +48,7 @@ class Metadata {
     return undefined;
   }
 
-  /** The number of deleted users, or the refusal. */
+  /** Applies a user change that a node has relayed. Returns the number of deleted users, or the refusal's message. */
   relay(name: string, change: UserChange, id = randomHex(16)): number | string {
     const result = relayChange(this.state, { id, table: this.record(name).table.id, knownEpoch: 0, change });
     if (!result.ok) return result.message;
@@ -197,7 +197,7 @@ describe("an ACL change that a node relays", () => {
 });
 
 describe("the size limits of users", () => {
-  /** Adds dynamic users until one is refused, and returns why. */
+  /** Adds users as ACL SETUSER does until one is refused, and returns the refusal's message. */
   function fill(metadata: Metadata, table: string, rule: string): string {
     for (let i = 0; ; i++) {
       const result = metadata.relay(table, set(`dynamic${i}`, rule));
@@ -246,7 +246,7 @@ test("after random user changes, a table's users match a reference model and sur
   const check = (steps: readonly { kind: string; names: string[] }[]) => {
     const metadata = new Metadata();
     metadata.put("t");
-    /** Whether each user is declared, and the step that created it. */
+    /** The reference model: for each user, whether it is declared in the spec, and the step that created it. */
     const model = new Map<string, { isDeclared: boolean; life: number }>();
     const lives = new Map<string, number>();
     let seen = toTopology(metadata.state, []);
