@@ -1,4 +1,4 @@
-/** The program ends when it is told to, however early that is. */
+/** Tests that `pika` exits on SIGTERM, however early the signal arrives. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -16,11 +16,11 @@ const ROOT = join(import.meta.dirname, "../..");
 
 const lacks = process.platform === "linux" && process.getuid?.() === 0 ? "" : "it needs root on Linux";
 
-/** Says when the program begins to load its parts. */
+/** A module for `--import` that prints "loading" when the program starts to import pika.ts. */
 const REPORT_LOADING = `data:text/javascript,import { registerHooks } from "node:module"; import { writeSync } from "node:fs";
 registerHooks({ resolve(name, context, next) { if (name.endsWith("pika.ts")) writeSync(1, "loading"); return next(name, context); } });`;
 
-// The kernel drops a signal that process 1 of a container does not listen to.
+// The kernel drops a signal to a container's PID 1 if that process has no handler for it.
 describe.runIf(canRun("the program as process 1", lacks))("pika as PID 1", () => {
   test("exits on a SIGTERM that arrives right after its start", async () => {
     const program = [process.execPath, "--import", REPORT_LOADING, join(ROOT, "bin/pika-start.ts")];
@@ -51,7 +51,7 @@ describe("exit codes", () => {
 
   test("a command that SIGTERM interrupts exits with code 143", async () => {
     const directory = mkdtempSync(join(tmpdir(), "pika-start-"));
-    // It hears no SIGTERM, so that `pika down` waits for it.
+    // This process ignores SIGTERM, so `pika down` keeps waiting for it.
     const deaf = spawn(process.execPath, [
       "-e",
       "process.on('SIGTERM', () => console.log('heard')); console.log('up'); setInterval(() => {}, 1e9)",

@@ -113,7 +113,10 @@ test("a node with a full disk serves reads, and refuses writes until space is fr
   expect(await node.run(0, "GET", "a")).toBe("$1\r\n3\r\n");
 });
 
-/** A node with `a` = 1 in the database, not cached, which a full disk closed and does not let open. */
+/**
+ * Returns a node whose database was closed because the disk is full, and cannot reopen until `makeRoom` is called.
+ * The database has `a` = 1, which is not cached.
+ */
 async function withClosedDatabase(): Promise<{ node: TestDataPlane; makeRoom: () => Promise<void> }> {
   const first = await new TestDataPlane(new TestDisk()).lead(2);
   await first.run(0, "SET", "a", 1);
@@ -217,7 +220,7 @@ test("after any crash, each slot holds a prefix of its writes that includes ever
   );
   const policy = fc.constantFrom("always" as const, "everysec" as const);
   const power = { kind: "power" as const, seed: 0 };
-  /** The process that died amid a turn once wrote it after the next one had started. */
+  /** A fixed example: a process that dies in the middle of a turn must not write that turn after its successor has started. */
   const amidTurn = [
     power,
     { kind: "set" as const, slot: 0, key: "a", size: 0 },
@@ -229,7 +232,7 @@ test("after any crash, each slot holds a prefix of its writes that includes ever
       const options = { fsync, segmentBytes: 3000, pinnedLogBytes: 6000 };
       let node = await new TestDataPlane(new TestDisk(), options).lead(3);
       const contents = () => Promise.all([0, 1, 2].map((at) => node.read(at, KEYS)));
-      /** What the slots may hold after a crash now: what the last turn left, or what a flush since then has ended. */
+      /** The contents that a crash may leave: those after the last completed turn, or after any flush since then. */
       let allowed = [await contents()];
       let count = 0;
       for (const at of steps) {
@@ -258,7 +261,7 @@ test("after any crash, each slot holds a prefix of its writes that includes ever
           const disk = await node.die(at.kind === "power" ? at.seed : undefined);
           node = await new TestDataPlane(disk, options).lead(3);
           const after = await contents();
-          // A loss of power may take the last seconds under everysec; the order is checked in recovery.test.ts.
+          // With everysec, a power cut may lose the last seconds. binlog/recovery.test.ts checks that a prefix survives.
           if (at.kind === "kill" || fsync === "always") expect(allowed).toContainEqual(after);
           allowed = [after];
         }
@@ -269,7 +272,7 @@ test("after any crash, each slot holds a prefix of its writes that includes ever
   );
 });
 
-/** Lets time pass in steps, so that what one timer begins is done before the next. */
+/** Advances the clock in steps of 250 ms, so that the work of one timer ends before the next timer fires. */
 async function pass(node: TestDataPlane, ms: number): Promise<void> {
   for (let at = 0; at < ms; at += 250) {
     await node.clock.advanceAsync(250);
@@ -354,7 +357,7 @@ test("a follower of an idle slot does not pin old log segments after a crash", a
   await node.plane.start();
   node.replica(0).becomeFollower(node.replica(0).term);
   await node.replica(1).becomeLeader(node.replica(1).term + 1);
-  // Replication says this once a replica leads or has joined its leader's stream.
+  // Replication makes this call once a replica leads, or has joined its leader's stream.
   for (const replica of node.plane.replicas.all()) replica.setFollowerProgress(progressOf([]));
   for (let i = 0; i < 100; i++) {
     await node.run(1, "SET", "k", "x".repeat(100));

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { canRun } from "../../support/not-run.ts";
 
-/** Lines go to standard error of the process, so it is one of its own. */
+/** Runs `program` and returns its parsed log lines. It runs in a child process, because the logger writes to stderr. */
 function linesOf(program: string): { level: string; msg: string; part?: string }[] {
   const url = join(import.meta.dirname, "../../../node/base/log.ts");
   const code = `import { createLogger } from ${JSON.stringify(url)}; ${program}`;

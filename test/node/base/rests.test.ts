@@ -2,7 +2,10 @@ import { expect, test } from "vitest";
 import { Rests } from "../../../node/base/rests.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
-/** The pause after each step of 2 ms. Before each, the node answers as often as `commands` says. */
+/**
+ * Simulates long commands with steps of 2 ms, and returns the throttling pause after each step, in ms.
+ * `commands[i][j]` is the number of other commands that the node answers before step j of long command i.
+ */
 function pausesOf(commands: readonly (readonly number[])[], { waitMs = 500, gapMs = 0 } = {}): number[] {
   const clock = new VirtualClock();
   let stepCount = 0;

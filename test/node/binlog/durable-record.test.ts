@@ -1,4 +1,4 @@
-/** Whatever was reported as durable counts as damage when a bit of it flips, even if it is the log's last record. */
+/** Tests that a flipped bit in a record that was reported as durable counts as damage, even in the log's last record. */
 
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
@@ -20,7 +20,7 @@ import { CLUSTER } from "../../support/topology-arbitrary.ts";
 
 const VALUE = "acknowledged";
 
-/** Kills the process, flips a bit in the last occurrence of `bytes`, and returns what recovery makes of the log. */
+/** Simulates a kill, flips a bit in the last occurrence of `bytes` in the log, and returns the outcome of recovery. */
 function recoverFlipped(disk: MemoryFileSystem, bytes: string | Buffer, identity = LOG_IDENTITY): unknown {
   const files = disk.takeOver();
   const segments = files.list(LOG_DIRECTORY).map((name) => files.files.get(`${LOG_DIRECTORY}/${name}`)?.bytes);

@@ -8,7 +8,7 @@ import { appendSet, REPLICA, TABLE, TestLog } from "../../support/storage/test-l
 
 const VALUES = [randomBytes(7_000_000), randomBytes(7_000_000)];
 
-/** A log of two slots with one large entry each, which are only in the file. */
+/** Returns a reopened log of two slots with one large entry each. The entries are on disk, but not in memory. */
 function reopened(machine = new TestLog()): Binlog {
   const log = machine.open();
   for (const [slot, value] of VALUES.entries()) appendSet(log, slot, value);

@@ -15,7 +15,7 @@ import { type FollowerOptions, LogFollower } from "../../support/storage/log-fol
 import { REPLICA, TestLog } from "../../support/storage/test-log.ts";
 
 const MIB = 1024 * 1024;
-/** 10 Mbit/s. */
+/** The bandwidth of a slow link in bytes per ms, which is 10 Mbit/s. */
 const NARROW = 1250;
 const VALUE = Buffer.alloc(MIB, "v");
 
@@ -25,7 +25,7 @@ interface Write {
   readonly sizeBytes?: number;
 }
 
-/** A log of which only the newest chunk is in the tail, on a disk that takes 2 ms for a read. */
+/** A log that has only its newest chunk in memory, on a disk that takes 2 ms for each read. */
 class OldLog extends TestLog {
   readonly log: Binlog;
   #count = 0;
@@ -36,7 +36,7 @@ class OldLog extends TestLog {
     this.files.beforeBackgroundRead = () => delay(this.clock, 2);
   }
 
-  /** How many times the log's size has been read. */
+  /** The bytes read in the background so far, as a multiple of the log's size. */
   get passes(): number {
     return this.files.backgroundReads.sizeBytes / this.log.sizeBytes();
   }
@@ -68,7 +68,7 @@ class OldLog extends TestLog {
     return this.clock.monotonicMs() - startMs;
   }
 
-  /** The CRCs of the slot's entries from `from` on, as a blocking read finds them. */
+  /** Returns the CRCs of the slot's entries from index `from` on, using a blocking read. */
   readCrcs(slot: SlotLog, from = 1): number[] {
     const crcs: number[] = [];
     this.log.reader.read(slot, { from, to: slot.index }, ({ crc }) => crcs.push(crc) > 0);
@@ -80,7 +80,7 @@ const evenly = (slotCount: number, sizeBytes?: number) => (prng: Prng) => ({
   slot: prng.nextBelow(slotCount),
   ...(sizeBytes && { sizeBytes }),
 });
-/** Slot 0 gets a quarter of the writes, and the last slots get one in a few hundred. */
+/** Picks one of 64 slots for a write. Slot 0 gets a quarter of the writes, and each of the last slots about 1 in 200. */
 const skewed = (prng: Prng) => ({ slot: Math.floor(64 * (prng.nextBelow(10_000) / 10_000) ** 3) });
 
 afterEach(() => void Object.assign(testMemory, UNMEASURED_MEMORY));
@@ -127,7 +127,7 @@ test("twelve followers at different positions share the window without blocking 
     (_, i) => new LogFollower(old.log, { bytesPerMs: 5000, from: ({ index }) => 1 + Math.floor((index * i) / 12) }),
   );
   await old.run(followers);
-  // Together they need six and a half times the log.
+  // In total, the twelve followers need 6.5 times the log's size.
   expect(old.passes).toBeLessThan(1.5 * 6.5);
   expect(old.files.blockingReads.count).toBe(0);
 });
@@ -305,7 +305,7 @@ test.each(seeds({ first: 1, count: 8 }))("followers get what a blocking read get
   }
   for (const stream of streams) stream.isBlocked = false;
   await old.run(followers);
-  // Without the window, the blocking read gets everything from the files.
+  // Stopping the log drops its read window, so the blocking read below gets every entry from the files.
   await old.log.stop();
   for (const { log, crcs } of streams) expect(crcs).toEqual(old.readCrcs(log, log.index + 1 - crcs.length));
 });

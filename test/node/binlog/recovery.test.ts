@@ -180,7 +180,7 @@ test("recovery fails if the only segment has lost all its content and the databa
     machine.stored.set(0, { replica: REPLICA, term, index, crc });
     expect(() => machine.open()).toThrow(expect.objectContaining({ code: "BinlogMissing" }));
   }
-  // Killed in the moment in which it made its first one.
+  // With no applied entry, recovery succeeds: the process may have been killed while it created its first segment.
   machine.stored.set(0, { replica: REPLICA, term: 0, index: 0, crc: 0 });
   machine.open();
 });
@@ -231,7 +231,7 @@ test("recovery ignores a snapshot that would rewind the log if the database neve
     machine.stored.set(0, own);
     const again = machine.open();
     expect(readValues(again, 0)).toEqual(["a", "b", "c"]);
-    // Tried once more, and given up.
+    // A second snapshot is logged, and the database does not switch to that one either.
     const second = { ...snapshot, crc: 78, replacedCrc: own.crc };
     again.writer.appendPosition(again.slot(TABLE, 0, REPLICA), REPLICA, second);
     again.writer.endTurn();
@@ -374,7 +374,8 @@ test("after a power cut, the log holds a prefix of the writes that includes ever
     fc.asyncProperty(policy, fc.array(step, { maxLength: 60 }), async (fsync, steps) => {
       const machine = new TestLog();
       let log = machine.open({ fsync, segmentBytes: 400, tailBytes: 0 });
-      // A log whose very first file is lost, and not the next one, is refused: file systems keep that order.
+      // Make the first segment durable, because recovery rejects a log that has lost its first file but not the next.
+      // Real file systems do not lose files in that order.
       await log.syncer.sync();
       const written: string[][] = [[], [], []];
       const pending: string[][] = [[], [], []];
@@ -402,7 +403,7 @@ test("after a power cut, the log holds a prefix of the writes that includes ever
             const values = readValues(log, slot) as string[];
             const before = written[slot] as string[];
             expect(values.length).toBeGreaterThanOrEqual(durable[slot] as number);
-            // A turn that was being made is gone; one that was written may be there in whole or in part.
+            // The entries of an unfinished turn are lost. Those of a written turn may survive completely or in part.
             expect(values).toEqual(before.slice(0, values.length));
             written[slot] = values;
             pending[slot] = [];

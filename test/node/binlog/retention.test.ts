@@ -12,7 +12,7 @@ const segments: Segment[] = [1, 2, 3, 4].map((n) => ({
 const NONE = Number.POSITIVE_INFINITY;
 const wide = { followerBytes: 1e9, copyBytes: 1e9, pinnedBytes: 1e9 };
 
-/** A slot with entry i in segment `places[i - 1]`. */
+/** Returns a slot's log whose entry i is in segment `places[i - 1]`. */
 function slotWith(slot: number, ...places: number[]): SlotLog {
   const log = new SlotLog(1 as TableId, slot, 1 as ReplicaId);
   for (const place of places) log.advance(segments[place] as Segment, 80);

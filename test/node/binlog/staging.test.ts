@@ -20,7 +20,10 @@ function prepareLong(log: Binlog) {
   return { prepared, append };
 }
 
-/** A log with one written entry and a long one that is staged. `turn` writes that between two short ones. */
+/**
+ * Opens a log with one written entry and one long, staged entry.
+ * The returned `turn` appends the long entry between two short ones, and ends the turn.
+ */
 function staged(options: Partial<BinlogOptions> = {}, machine = new TestLog()) {
   const log = machine.open(options);
   const { prepared, append } = prepareLong(log);

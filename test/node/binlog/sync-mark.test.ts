@@ -7,7 +7,7 @@ import { MemoryFileSystem } from "../../support/storage/memory-file-system.ts";
 
 type Step = "kill" | "powerCut" | "stop" | "reboot" | "caughtUp" | FsyncPolicy;
 
-/** Every step that ends the process is followed by a start. */
+/** Runs the steps, and returns whether the log is then suspect. The node restarts after each step that ends its process. */
 async function isSuspectAfter(fsync: FsyncPolicy, steps: readonly Step[]): Promise<boolean | undefined> {
   const machine = new ReplicaMachine();
   let boot = 0;

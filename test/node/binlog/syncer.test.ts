@@ -62,7 +62,7 @@ test.each([
   const { clock, files } = machine;
   const log = machine.open({ fsync: "everysec" });
   vi.spyOn(files, "awaitRelease").mockImplementation(() => delay(clock, syncMs));
-  // A new file's first sync takes longer, because it includes the directory.
+  // Sync once before measuring: a new file's first sync takes longer, because it also syncs the directory.
   appendSet(log, 0, "first");
   log.writer.endTurn();
   log.syncer.syncNow();

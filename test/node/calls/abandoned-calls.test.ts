@@ -1,4 +1,7 @@
-/** A client times out, closes, and sends its command again. Long commands stand still until the test lets them go on. */
+/**
+ * Tests a client that times out, closes its connection and sends its command again.
+ * Long commands are paused until the test resumes them.
+ */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { GIVE_UP_MS, REPEATED } from "../../../node/calls/abandoned-calls.ts";
@@ -32,7 +35,10 @@ async function start(node: number) {
   onTestFinished(() => void vi.restoreAllMocks());
   const { clients } = harness.node(node).server;
 
-  /** Sends the command on a new connection, which then stops sending after `silentMs`. */
+  /**
+   * Sends the command on a new connection.
+   * If `silentMs` is given, the client then half-closes the connection, as if it had waited that long for the reply.
+   */
   async function send(text: string, silentMs?: number): Promise<RespClient> {
     const client = await harness.client(node);
     const [callCount, endCount] = [calls.mock.calls.length, ends.mock.calls.length];

@@ -1,4 +1,7 @@
-/** Clients send the same read and close. The read misses in one slot until the test lets it go on, and executions are counted. */
+/**
+ * Tests clients that send the same read and then close, and counts how often the read is executed.
+ * In one slot, the read waits for the disk until the test releases it.
+ */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { present } from "../../../node/base/assert.ts";
@@ -9,7 +12,7 @@ import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { openHarness } from "../../support/nodes/open-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-/** Node 0 leads the key b, and node 1 the key c. Only the slot of b is slow. */
+/** Starts two nodes. Node 0 leads the key b, and node 1 leads the key c. Only the slot of b is slow. */
 async function start(node: number, read: string, version = 10) {
   const clock = new VirtualClock();
   const harness = await openHarness({

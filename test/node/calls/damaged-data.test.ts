@@ -1,4 +1,4 @@
-/** A node with the only copy of damaged data: each command that needs them gets the error, and all other work goes on. */
+/** Tests a node whose only copy of some data is damaged. Commands that need that data get an error, and all others work. */
 
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -27,7 +27,7 @@ const SET_KEYS: Commands = KEYS.map((key) => ["SET", key, "value"]);
 const ORDERED = { table: { orderedKeys: true } };
 const records = (generation: number) => recordRange({ generation, keyspace: 0 }, 0);
 
-/** A node that has these data on its disk, and nothing in its cache. */
+/** Starts a node that has the data of `commands` on its disk, and nothing in its cache. */
 async function startWith(commands: Commands, options: LiveNodeOptions = {}) {
   const all = { disk: new TestDisk(), cacheBytes: 8 * 1024 * 1024, toleratesDamage: true, ...options };
   const first = await LiveNode.start(all);
@@ -46,7 +46,7 @@ async function startWith(commands: Commands, options: LiveNodeOptions = {}) {
   return { ...(await openEnd(node.port)), engine, spaceOf, damage };
 }
 
-/** Sends each command alone, in a transaction and in a script. Returns the ways that did not end in the error. */
+/** Sends each command alone, in a transaction and in a script. Returns the cases that did not get the damage error. */
 async function findUnrefused(node: Awaited<ReturnType<typeof startWith>>, commands: Commands): Promise<string[]> {
   const unrefused: string[] = [];
   for (const command of commands) {

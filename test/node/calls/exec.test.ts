@@ -267,7 +267,7 @@ describe("a forwarded EXEC of one or two commands", () => {
   });
 });
 
-/** A spy of vitest would keep the arguments of every call. */
+/** Counts the calls of a `KeyWatchers` method. A vitest spy is no option, because it retains the arguments of every call. */
 function countCalls(name: "versionOf" | "release"): { count: number } {
   const counter = { count: 0 };
   const original = KeyWatchers.prototype[name];

@@ -1,4 +1,7 @@
-/** What cluster clients see of a table whose slots lead together: node 0 leads, node 1 follows, node 2 holds nothing. */
+/**
+ * Tests reads from followers as cluster clients see them, in a `Together` table.
+ * Node 0 leads, node 1 follows, and node 2 has no replica.
+ */
 
 import { Cluster, Redis } from "ioredis";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
@@ -9,7 +12,7 @@ import { waitFor } from "../../support/wait-for.ts";
 
 const system = new SystemClock();
 let nowMs = 0;
-/** It stands still, so a busy machine does not make the follower stale. */
+/** This clock stands still, so that the follower does not become stale on a busy machine. */
 const clock: Clock = {
   wallMs: () => 1_800_000_000_000 + nowMs,
   monotonicMs: () => nowMs,
@@ -29,7 +32,7 @@ afterEach(async () => {
 });
 
 const portOf = (node: number) => nodes.node(node).server.port;
-/** Keys that reads have found or missed in a node's own data. */
+/** Returns the number of key lookups (hits plus misses) in the node's own data. */
 const lookupsAt = (node: number) => Object.values(nodes.node(node).plane.executors.keyspace).reduce((a, b) => a + b);
 
 async function connect(node: number, isReadOnly = false): Promise<Redis> {
@@ -39,7 +42,7 @@ async function connect(node: number, isReadOnly = false): Promise<Redis> {
   return client;
 }
 
-/** The node that answers a GET of the client from its data. */
+/** Sends a GET, and returns the node that served it: 1 for the follower, or 0 for the leader. */
 async function servingNodeOf(client: Redis): Promise<number> {
   const before = lookupsAt(1);
   await client.get("k");
@@ -127,7 +130,10 @@ it("a follower forwards reads while its leader is silent or while it lags far be
   expect(await client.get("k")).toBe("new");
 });
 
-/** The follower logs what the leader sends and executes none of it. It stays fresh, because the clock stands still. */
+/**
+ * Stops the follower's replay, so it logs the leader's entries without applying them.
+ * The follower does not become stale, because the clock stands still.
+ */
 function stopReplay(): void {
   for (const shard of nodes.node(1).plane.executors.all()) {
     vi.spyOn(shard, "replayRest").mockReturnValue(new Promise(() => {}));
@@ -217,7 +223,7 @@ it("a follower serves uncached keys while it applies writes, but forwards reads 
 const PLAIN_USER = { name: "app", rules: "on nopass ~* &* +@all", passwordHashes: [], id: 1 };
 const LOCAL_USER = { ...PLAIN_USER, readFrom: "Local" } as const;
 
-/** Replaces the nodes with others whose table has a user with `readFrom: Local`. */
+/** Replaces the nodes with new ones, whose table has a user with `readFrom: Local`. */
 async function startWithLocalUser(options: LinkedOptions): Promise<void> {
   await nodes.stop();
   nodes = await new LinkedNodes({ clock, ...options, table: { ...options.table, users: [LOCAL_USER] } }).start();
@@ -249,7 +255,10 @@ it.each<[string, LinkedOptions]>([
   },
 );
 
-/** In a Spread table, node 1 follows the slots of both keys. It has the value `old`, while their leader has `new`. */
+/**
+ * Starts a Spread table, and returns two keys whose slots node 1 follows.
+ * The keys have the value `old` on node 1, and `new` on their leader.
+ */
 async function startWithStaleKeys(): Promise<[string, string]> {
   await startWithLocalUser({ isSpread: true });
   const [key, other] = [nodes.tagOf(0), nodes.tagOf(3)];

@@ -1,4 +1,4 @@
-/** The order of one client's calls, whatever they have to wait for and wherever their slots are led. */
+/** Tests that one client's calls stay in order, whatever they wait for and whichever nodes lead their slots. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -18,7 +18,7 @@ async function start(options: HarnessOptions = {}) {
   const own = await openHarness({ nodeCount: 3, tables: [{ name: "default", slots: 4 }], ...options });
   const leaders = [0, 1, 2, 0];
   const slots = leaders.map((node, slot) => own.nodes[node]?.executors.find(TABLE, slot));
-  // A slot's data go with its leadership, as if the new leader had all of the log.
+  // All nodes share one executor for each slot, so a new leader has all the data, as if it had the whole log.
   for (const [node, { executors }] of own.nodes.entries()) {
     executors.find = (_table, slot) => (leaders[slot] === node ? slots[slot] : undefined);
   }
@@ -31,7 +31,7 @@ async function start(options: HarnessOptions = {}) {
     own.topology.replace({ assignments: new Map([[TABLE, assignments]]) });
   };
   const executorOf = (slot: number) => slots[slot] as NonNullable<(typeof slots)[0]>;
-  /** The slot's next command waits for records until `load` is called. */
+  /** Makes the slot's next command wait for a disk read, until the returned `load` is called. */
   const stall = (slot: number) => {
     const { promise, resolve } = Promise.withResolvers<void>();
     Object.assign(executorOf(slot), { missNext: 1, loaded: () => promise });

@@ -1,4 +1,4 @@
-/** A table's `redisVersion` on every path that a command can take, and what it may not change: the replicas' data. */
+/** Tests that a table's `redisVersion` applies on every path of a command, and that the replicas' data does not depend on it. */
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
@@ -8,13 +8,13 @@ import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
 
 const SLOTS = 4;
 const REDIS_74: Partial<TopologyTable> = { redisVersion: "7.4" };
-/** A node keeps a script in one go only for some milliseconds. */
+/** Lua code that runs for 150 ms. A node runs a script uninterrupted for only a few ms, so this one is time-sliced. */
 const SLOW = "local t = os.clock() while os.clock() - t < 0.15 do end";
 
 const nodes = new LinkedNodes({ slots: SLOTS, cacheBytes: 16 << 20 });
 const sockets: RespClient[] = [];
 
-/** Sends commands, each as a line or as its words, and gives the reply of the last. */
+/** Sends commands, each as a line or as an array of words, and returns the reply to the last one. */
 type Ask = (...commands: (string | string[])[]) => Promise<unknown>;
 
 async function connect(node: number): Promise<Ask> {
@@ -36,7 +36,7 @@ function countEntries(): number {
 
 let leader: Ask;
 let follower: Ask;
-/** At the node that holds nothing. */
+/** A client of node 2, which has no replica. */
 let other: Ask;
 
 beforeAll(async () => {
@@ -82,7 +82,7 @@ describe.each([
     const watcher = await connect(2);
     const popped = other("bzpopmin queue 0");
     await expect.poll(() => watcher("info clients")).toContain("blocked_clients:1");
-    // This takes the same link as the pop, so it comes after it.
+    // The ZADD is forwarded over the same link as the pop, so it reaches the leader after the pop.
     await watcher("zadd queue 9.9 m");
     expect(await popped).toEqual(["queue", "m", score]);
   });

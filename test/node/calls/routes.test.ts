@@ -1,4 +1,4 @@
-/** What clients see while slots change their leaders. */
+/** Tests the replies that clients get while slots change their leaders. */
 
 import fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
@@ -16,7 +16,7 @@ afterEach(async () => {
   await stopped;
 });
 
-/** A client at the node. Node 0 leads the keys `a` and `b`. */
+/** Starts the cluster, and returns a client of `node`. Node 0 leads the keys `a` and `b`. */
 async function start(node: number, minInSync = 0) {
   cluster = await new MovingSlots().start(minInSync);
   return await cluster.harness.client(node);
@@ -25,7 +25,7 @@ async function start(node: number, minInSync = 0) {
 const arrived = (count: number) => waitFor(() => cluster.harness.links.arrived.length === count);
 const POPPED = "*2\r\n$1\r\nb\r\n$1\r\nx\r\n";
 
-/** A command of the kind and its reply. `lengths` has the client's keys so far. */
+/** Returns a command of the given kind and its expected reply. `lengths` tracks the length of each of the client's values. */
 function request(kind: string, keys: readonly string[], lengths: Map<string, number>): [string, string] {
   const [key = "", other = ""] = keys;
   const length = lengths.get(key) ?? 0;
@@ -246,7 +246,10 @@ describe("a blocking command that times out during a failover", () => {
     ["BZPOPMIN b 0.1", "ZADD b 1 x", "*3\r\n$1\r\nb\r\n$1\r\nx\r\n$1\r\n1\r\n"],
   ];
 
-  /** A client of node 1 whose command never reached node 0, which has died. Its timeout has passed. */
+  /**
+   * Returns a client of node 1 whose blocking command never reached node 0, because that node has died.
+   * The command's timeout has already passed.
+   */
   async function loseLeader(asked: string, write = "PING") {
     const client = await start(1);
     const { links } = cluster.harness;
@@ -262,7 +265,7 @@ describe("a blocking command that times out during a failover", () => {
     return client;
   }
 
-  /** Moves the clock until the client has a reply or is closed. */
+  /** Advances the clock until the client has a reply or is closed. */
   const outcomeOf = (client: RespClient) =>
     waitFor(async () => {
       await cluster.clock.advanceAsync(500);

@@ -1,4 +1,6 @@
-/** A hand-over gives the slots of a `Together` table different leaders for a moment. A pipeline must keep its order meanwhile. */
+/**
+ * Tests that a pipeline keeps its order during a hand-over, when the slots of a `Together` table briefly have different leaders.
+ */
 
 import { expect, onTestFinished, test } from "vitest";
 import { present } from "../../../node/base/assert.ts";
@@ -7,7 +9,7 @@ import { tableId } from "../../../node/meta/ids.ts";
 import { MovingSlots } from "../../support/nodes/moving-slots.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-/** Lets the given nodes lead the slots of `b`, `c`, `d` and `a`. Each slot has replicas on the three nodes. */
+/** Makes `leaders` the leaders of the slots of `b`, `c`, `d` and `a`. Each slot has a replica on all three nodes. */
 function lead(cluster: MovingSlots, leaders: readonly number[]): void {
   const { topology } = cluster.harness;
   const slots = present(topology.value.assignments.get(tableId(1)), "the slots").map((old, slot) => {

@@ -1,4 +1,4 @@
-/** WATCH and EXEC while their slot changes its leader. */
+/** Tests WATCH and EXEC while the watched slot changes its leader. */
 
 import fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
@@ -20,7 +20,7 @@ afterEach(async () => {
   await stopped;
 });
 
-/** Two clients at the node. Node 0 leads slot 0, which has the key `b` and all with that tag. */
+/** Starts the cluster, and returns two clients of `node`. Node 0 leads slot 0, which has `b` and all keys tagged `{b}`. */
 async function start(node: number, { minInSync = 0, version = 5 } = {}) {
   cluster = await new MovingSlots({ version }).start(minInSync);
   return { client: await cluster.harness.client(node), other: await cluster.harness.client(node) };
@@ -40,7 +40,7 @@ describe.each([0, 1])("for a client at node %i", (node) => {
         await other.send("SET {b}other b\r\n").expect(OK);
         cluster.move(0, to);
       }
-      // This write and the EXEC come in one turn, so the log is read beyond what is in its file.
+      // The SET and the EXEC run in one event-loop iteration, so EXEC must also check log entries that are not on disk yet.
       await client.send(`SET {b}other 1\r\n${EXEC}`).expect(OK);
       await expectOneRun(client);
     });
@@ -149,7 +149,7 @@ test("EXEC returns nil after the watched slot's leader restarts, even if the cli
   await client.send("WATCH b\r\n").expect(OK);
   cluster.move(0, 2);
   topology.lag(1);
-  // Node 2 restarts, which all nodes but itself see as a takeover.
+  // Simulate a restart of node 2. To the other nodes, it is a takeover: a new term without a hand-over.
   cluster.move(0, 2);
   client.send(EXEC);
   await waitFor(() => links.arrived.length === 1);

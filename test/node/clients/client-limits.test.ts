@@ -1,4 +1,4 @@
-/** What bounds the memory of clients, each with its outcome when it is reached (docs/reference/limits.md). */
+/** Tests each limit on the memory of clients, and the behavior when it is reached (docs/reference/limits.md). */
 
 import { connect } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
@@ -15,7 +15,7 @@ import { waitFor } from "../../support/wait-for.ts";
 const MIB = 1024 * 1024;
 const ONE_SLOT = { tables: [{ name: "default", slots: 1 }] };
 
-/** The server's side of the connection that was made as number `id`. */
+/** Returns the server's side of the `id`-th connection to `node`. */
 function clientOf(own: Harness, id: number, node = 0): Client | undefined {
   return [...(own.nodes[node]?.server.clients.all() ?? [])].find(
     ({ session }) => session.id === own.clientId(node, id),
@@ -28,8 +28,9 @@ async function isServed(own: Harness, node = 0): Promise<void> {
 }
 
 /**
- * Waits until the client `id` of a node has unsent output, and neither that nor `progress` changes while another client is served
- * 50 times. Returns the highest output that was seen. How much remains depends on what the kernel took from the last write.
+ * Waits until the node has stalled on client `id`: its unsent output and `progress` stay the same for
+ * 50 round trips of another client.
+ * Returns the peak of the unsent output, in bytes. The final amount varies with how much the kernel took from the last write.
  */
 async function untilStalled(
   own: Harness,
@@ -50,7 +51,10 @@ async function untilStalled(
   return highest;
 }
 
-/** Writes as fast as the socket takes it, until `totalBytes`; answers how much was handed to the system. */
+/**
+ * Writes `piece` repeatedly, as fast as the socket accepts it, up to `totalBytes`.
+ * Returns a function that reports how many bytes the kernel has accepted.
+ */
 function writeMuch(client: RespClient, piece: Buffer, totalBytes: number): () => number {
   const { socket } = client;
   let written = 0;
@@ -76,7 +80,7 @@ it("input after a blocked command is buffered only up to a limit, and all of it 
   const count = 400;
   const taken = writeMuch(blocked, set, count * set.length);
   let before = -1;
-  // It is at rest when nothing was taken for some while.
+  // Wait until the node has stopped reading, which shows in the kernel accepting no more bytes between two polls.
   await waitFor(async () => {
     const now = taken();
     const isAtRest = now === before && (clientOf(own, 1)?.bufferUse.inputBytes ?? 0) > MIB;
@@ -107,7 +111,7 @@ it("a pipeline of large replies produces a bounded amount of output per event-lo
   const reply = `$300000\r\n${"x".repeat(300_000)}\r\n`;
   for (const client of [first, second]) client.send(command("GET", "a").repeat(40));
   await Promise.all([first.expect(reply.repeat(40)), second.expect(reply.repeat(40))]);
-  // Two connections: each a MiB and the reply that passed it.
+  // Each of the two connections may produce 1 MiB, plus the reply that crosses that limit.
   expect(Math.max(...shares)).toBeLessThanOrEqual(2 * (MIB + reply.length));
   expect(Math.max(...shares)).toBeGreaterThan(MIB);
 });
@@ -141,7 +145,7 @@ it("only a few large local and forwarded replies are buffered for a client that 
   const own = await openHarness({ tables: [{ name: "default", slots: 2 }], nodeCount: 2 });
   const client = await own.client();
   const value = "x".repeat(MIB);
-  // "b" lies in slot 0, which this node leads, "a" in slot 1.
+  // The key "b" is in slot 0, which this node leads. The key "a" is in slot 1, which the other node leads.
   await client.send(command("SET", "a", value) + command("SET", "b", value)).expect("+OK\r\n+OK\r\n");
   client.socket.pause();
   const count = 100;
@@ -161,7 +165,7 @@ it("a client is closed if the forwarded replies that queue behind a slow reply e
   });
   const client = await own.client();
   await client.send(command("SET", "a", "x".repeat(MIB))).expect("+OK\r\n");
-  // The first reply never comes, those behind it wait for it.
+  // The reply to the first GET never arrives, so all later replies queue behind it.
   Object.assign(own.nodes[1]?.executors.find(1 as never, 1) ?? {}, {
     missNext: 1,
     loaded: () => new Promise(() => undefined),
@@ -264,7 +268,7 @@ it("maxclients counts half-open connections too, and admits a new client once an
   const third = await own.client();
   await third.send(command("PING")).expect("-ERR max number of clients reached\r\n");
   await third.closed();
-  // Gone at the node, too, though the client sent what nobody reads.
+  // The node must close its socket too, even though the refused client has sent input that was never read.
   await waitFor(() => countSockets() === before);
   halfOpen.end();
   await waitFor(() => own.nodes[0]?.server.clients.count === 1);
@@ -305,7 +309,7 @@ it("a transaction is aborted if its queued commands exceed four fifths of the ma
   const own = await openHarness(ONE_SLOT);
   const client = await own.client();
   await client.send(command("MULTI")).expect("+OK\r\n");
-  // With its name, its key and 128 bytes for the command, each counts as 1 MiB.
+  // Each SET counts as exactly 1 MiB, including its name, its key and 128 bytes of overhead.
   const set = command("SET", "a", "x".repeat(MIB - 132));
   for (let i = 0; i < 6; i++) await client.send(set).expect("+QUEUED\r\n");
   const reason = `this node's memory allows ${6 * MIB} bytes; split it, or use a pipeline without MULTI`;

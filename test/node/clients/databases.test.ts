@@ -1,4 +1,4 @@
-/** Numbered databases as clients see them, beside a redis-server. */
+/** Compares the numbered databases with those of a redis-server, through client connections. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { startRedis } from "../../support/backup/import-bench.ts";
@@ -55,13 +55,16 @@ function drawCommand(random: RandomSource, isSpread: boolean): string {
   ]);
 }
 
-/** Without what may differ: the order of keys, and the mean time to live. */
+/** Removes the parts of a reply that may differ from Redis's: the order of keys, and `avg_ttl`. */
 function comparable(line: string, reply: Decoded | undefined): unknown {
   if (line.startsWith("INFO")) return String(reply).replaceAll(/avg_ttl=\d+/g, "");
   return /^(KEYS|SCAN)/.test(line) ? ([reply] as unknown[]).flat(2).sort() : reply;
 }
 
-/** Two clients take turns. In a table that is not spread the first one also watches, and runs transactions. */
+/**
+ * Sends the same random commands to this server and to Redis, from two clients each, and compares the replies.
+ * Unless the table is Spread, the first client also uses WATCH and MULTI.
+ */
 async function expectSameAsRedis(ours: readonly Ask[], isSpread: boolean): Promise<void> {
   const random = new RandomSource(SEED);
   const redis = await startRedis();

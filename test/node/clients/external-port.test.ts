@@ -24,7 +24,10 @@ async function isOpen(port: number): Promise<boolean> {
   return client !== undefined;
 }
 
-/** `default` redirects, and its keys b, c and d are led by the nodes 0, 1 and 2. `orders` leads on node 0, and node 1 follows. */
+/**
+ * Starts three nodes. The table `default` redirects clients, and the nodes 0, 1 and 2 lead its keys b, c and d.
+ * Node 0 leads all slots of the table `orders`, and node 1 follows.
+ */
 async function start() {
   const tables = [
     { name: "default", slots: 4 },

@@ -1,4 +1,4 @@
-/** Commands for slots that nobody serves: a client that sent many at once waits once, not once for each. */
+/** Tests commands for slots that have no leader. A pipeline of such commands times out once, not once for each command. */
 
 import { afterEach, expect, test } from "vitest";
 import type { NodeId } from "../../../node/meta/ids.ts";
@@ -22,7 +22,7 @@ async function expectRefused(node: number): Promise<void> {
   expect(client.received.replaceAll(/-CLUSTERDOWN [^\r]*\r\n/g, "")).toBe("");
 }
 
-/** All slots as `change` has them, from before the nodes start. */
+/** Applies `change` to the assignment of every slot, and then starts the nodes. */
 function place(change: (slot: SlotAssignment) => SlotAssignment, options: HarnessOptions = {}): Promise<Harness> {
   harness = new Harness(options);
   const { assignments } = harness.topology.value;

@@ -1,4 +1,4 @@
-/** What a table's `modules` changes in MODULE LIST, HELLO and INFO. */
+/** Tests how a table's `modules` setting changes the replies of MODULE LIST, HELLO and INFO. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { startThreeNodes } from "../../support/nodes/server-harness.ts";

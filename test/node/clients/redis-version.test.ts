@@ -1,4 +1,4 @@
-/** What a table with `redisVersion: "7.4"` reports, and the connection commands that Redis 7.2 and 7.4 added. */
+/** Tests how a table with `redisVersion: "7.4"` describes itself, and the connection commands added in Redis 7.2 and 7.4. */
 
 import { describe, expect, onTestFinished, test } from "vitest";
 import { startProgram, startRedis, startTable, type TestEnd } from "../../support/backup/import-bench.ts";

@@ -12,7 +12,10 @@ import { nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
 
 const NO_CLUSTER = { error: "ERR This instance has cluster support disabled" };
 
-/** `orders` leads together on node 0, and `open` is spread. Both are Standalone, and `default` is not. */
+/**
+ * Starts three nodes with the Standalone tables `orders` (all led by node 0) and `open` (Spread).
+ * The table `default` is not Standalone.
+ */
 async function start(): Promise<Harness> {
   const tables = [
     { name: "default", slots: 4 },

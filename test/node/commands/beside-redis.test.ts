@@ -6,19 +6,22 @@ import { hasNewerServers, NEWER_SERVERS, programOf } from "../../support/redis/f
 import { RedisServer } from "../../support/redis/redis-server.ts";
 import { hasRedis, startBesideRedis } from "../../support/redis/side-by-side.ts";
 
-/** Containers that are not here, or not wholly: scripts; ACL has a test of its own. */
+/** Container commands that are not compared: the script commands are incomplete here, and ACL has a test of its own. */
 const ABSENT = new Set(["acl", "function", "script"]);
-/** They need a cluster there, or do something to the connection or the server. */
+/** Container commands that are not called: in Redis they need cluster mode, or they affect the connection or the server. */
 const NOT_CALLED = new Set(["cluster", "debug"]);
-/** Refused here by words of our own, as the things are not there; and documents, which have no list of arguments here. */
+/**
+ * Subcommands whose replies differ on purpose. The first four are unsupported here, and get our own error messages.
+ * COMMAND DOCS has no list of arguments here.
+ */
 const OWN_WORDS = new Set([...["config|rewrite", "module|load", "module|loadex", "module|unload"], "command|docs"]);
 
-/** What a client relies on: the words of errors, the names in maps, and the kinds of all else. */
+/** Reduces a reply to the parts that clients rely on: error messages, the keys of maps, and the types of all other values. */
 function shapeOf(value: Decoded): unknown {
   if (value instanceof Map) {
     const shapes = [...value].map(([name, item]) => [String(name), shapeOf(item)]);
     const kinds = distinct(shapes.map(([, shape]) => shape));
-    // Where all are alike the names are data: commands, or times.
+    // If all values have the same shape, the map's keys are data, such as command names or times, and are not compared.
     return kinds.length === 1 ? { any: kinds } : Object.fromEntries(shapes);
   }
   if (value instanceof Set) return "set";
@@ -36,16 +39,16 @@ const OWN = new Set(["debug|object", "pkpatternmatchdel", ...PIKAS]);
 /** The data commands that Redis or Valkey has too, without any module. */
 const SHARED = dataCommands.filter(({ name }) => !OWN.has(name) && !/^(pika\||json\.|bf\.)/.test(name));
 
-/** Redis 7.0 lacks it, or has another arity for it. */
+/** Whether Redis 7.0 lacks the command, or has a different arity for it. */
 function isNewer({ name, level }: DataCommand): boolean {
   return level >= 3 || name === "zrank" || name === "zrevrank";
 }
 
-/** Of a reply of COMMAND INFO. */
+/** Extracts each command's name, arity and key specs from a reply of COMMAND INFO. */
 function keysOf(reply: Decoded) {
   return (reply as Decoded[][]).map(([name, arity, , first, last, step, , , uses]) => {
     const specs = [...(uses as Set<Map<string, Decoded>>)];
-    // Notes for people are not here.
+    // Our key specs have no human-readable notes.
     for (const use of specs) use.delete("notes");
     return { name, arity, first, last, step, specs };
   });

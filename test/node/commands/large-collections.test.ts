@@ -1,4 +1,6 @@
-/** Commands that sort and build whole trees, or search leaf by leaf, at sizes that take those paths. Arrays are the model. */
+/**
+ * Tests the code paths for large collections, which sort, build whole trees or search leaf by leaf. Arrays serve as the model.
+ */
 
 import fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -24,7 +26,7 @@ function makeRunner({ level = 5, compareMisses = false } = {}): CommandRunner {
   return Object.assign(new CommandRunner([...commands, ...sortCommands], { compareMisses }), { level });
 }
 
-/** Some names are numbers, which a payload encodes otherwise. */
+/** Every fifth name is a number, because a DUMP payload encodes numbers differently. */
 const nameOf = (i: number) => (i % 5 === 0 ? `${i}` : `member:${i}`);
 const textOf = (score: number) => `${score}`.replace("Infinity", "inf");
 const byName = (one: string, other: string) => (one < other ? -1 : Number(one > other));
@@ -123,7 +125,7 @@ test("ZUNION of many small collections does not allocate a buffer for each of th
     if (i % 2 === 0) runner.call("SADD", key, i % 7);
     else runner.call("ZADD", key, 2, i % 7);
   }
-  // Each handle has a buffer of its own for keys.
+  // Each collection handle allocates its own key buffer, so the number of allocations shows how many handles are created.
   const allocate = vi.spyOn(Buffer, "allocUnsafeSlow");
   onTestFinished(() => allocate.mockRestore());
   expect(runner.call("ZUNION", keys.length, ...keys)).toHaveLength(7);

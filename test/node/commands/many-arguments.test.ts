@@ -4,11 +4,11 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 
 const SWEEP = fileURLToPath(new URL("../../support/commands/many-arguments.ts", import.meta.url));
-/** A call with this many arguments takes 8 bytes of stack for each, which is more than all of it. */
+/** A JavaScript call takes 8 bytes of stack for each argument, so spreading this many overflows a stack of `STACK_KIB`. */
 const COUNT = 10_000;
 const STACK_KIB = 72;
 
-/** A transaction and a Spread table differ from the first case in how they handle keys. */
+/** Selects the commands to repeat in MULTI and in a Spread table. Those two modes differ only in how they handle keys. */
 const OF_MANY_KEYS = "[kxnj]#|^(function|rpush|sadd @one|bl.*pop|xread) ";
 
 test.each([

@@ -1,4 +1,4 @@
-/** The string and key families over the real engine with a tiny cache, flushes and crashes, against KeyModel. */
+/** Compares string and key commands with `KeyModel`, on the real engine with a tiny cache, flushes and crashes. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -13,7 +13,7 @@ import { EngineHarness, TINY_CACHE_BYTES } from "../../support/storage/engine-ha
 
 const families = [...stringCommands, ...keyCommands];
 
-/** Records with an expiry: as counted, and as a scan finds them. */
+/** Returns the number of records with an expiry twice: from the slot's counter, and from a scan. */
 function countExpiring(harness: EngineHarness): Promise<[number, number]> {
   return harness.run((tx) => {
     let found = 0;

@@ -1,4 +1,4 @@
-/** Random runs of the string and key families against KeyModel, with virtual time; each call on warm and missing reads. */
+/** Compares random string and key commands with `KeyModel` in virtual time, both with and without cache misses. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -9,7 +9,10 @@ import { keyStep } from "../../support/commands/key-steps.ts";
 import { CommandRunner } from "../../support/commands/run-command.ts";
 import { budget } from "../../support/random-budget.ts";
 
-/** Every page belongs to the tree of a record that is stored, expired or not: nothing leaks, nothing is lost. */
+/**
+ * Counts the trees that have pages, and the stored records (expired or not) that refer to a tree.
+ * The two counts are equal unless a tree was leaked or lost.
+ */
 function countTrees(runner: CommandRunner): { readonly stored: number; readonly described: number } {
   const trees = new Set([...runner.tx.pages.keys()].map((name) => name.split(":")[0]));
   const described = [...runner.tx.records.values()].filter((bytes) => ((bytes[0] as number) & 0x20) !== 0);

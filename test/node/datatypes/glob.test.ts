@@ -12,7 +12,7 @@ function matches(pattern: string, text: string): boolean {
   return matchesGlob(range(pattern), range(text));
 }
 
-/** The obvious matcher, exponential, for patterns of letters, `?` and `*`. */
+/** A naive reference matcher for patterns of letters, `?` and `*`. It takes exponential time. */
 function matchesPlainly(pattern: string, text: string): boolean {
   if (pattern === "") return text === "";
   if (pattern[0] === "*")

@@ -9,7 +9,7 @@ function add(one: string, other: string): string | undefined {
   return sum && formatLongDouble(sum);
 }
 
-/** The expected texts are what redis-server 7.0 on x86-64 answers. */
+/** The expected texts are the replies of redis-server 7.0 on x86-64. */
 test.each([
   ["0", "1.5", "1.5"],
   ["10.50", "0.1", "10.6"],

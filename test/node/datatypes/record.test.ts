@@ -29,7 +29,7 @@ function payload(): string {
   return record.buf.toString("latin1", record.payloadStart, record.payloadEnd);
 }
 
-/** A descriptor with the id of a tree that has one page. */
+/** Creates a tree with one page, and returns its id and its descriptor. */
 function makeTree(): { readonly id: number; readonly descriptor: string } {
   const id = tx.runToEnd(() => {
     const tree = tx.newTreeId();
@@ -153,7 +153,7 @@ test("a record keeps no reference to the buffer of a huge command", () => {
   tx.runToEnd(() => {
     record.find(tx, huge, 7, 8);
     record.write(tx, RECORD_STRING, huge, 0, 3);
-    // Both lie in a block of scratch memory.
+    // Both the key and the record are in a 16 KiB scratch block, not in the command's buffer.
     expect([record.key.buf.buffer.byteLength, record.buf.buffer.byteLength]).toEqual([16 * 1024, 16 * 1024]);
   });
   expect(tx.records.get("k")?.toString("latin1")).toBe("\x01kkk");

@@ -75,7 +75,7 @@ test.runIf(canRun("a write that the system cuts short", lacksLimits))(
     first.release();
     const source = import.meta.resolve("../../../node/engine/data-directory.ts");
     const program = `const { DataDirectory } = await import("${source}"); DataDirectory.open({ path: process.argv[1] }).noteData();`;
-    // The limit has room for the lock and for half of the identity.
+    // The file size limit allows the lock file, but only half of identity.json.
     const { stderr } = spawnSync("prlimit", ["--fsize=64", process.execPath, "-e", program, path], {
       encoding: "utf8",
     });
@@ -106,7 +106,7 @@ test("a directory with a log but no database is refused", () => {
   DataDirectory.open({ path, cluster }).release();
   rmSync(join(path, "database"), { recursive: true });
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("DataDirectoryDamaged"));
-  // A directory without its mark says nothing: nothing was moved there.
+  // An empty quarantine directory does not explain the missing database, because nothing was moved into it.
   mkdirSync(join(path, `retired-${identity.node}`));
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("DataDirectoryDamaged"));
 });
@@ -175,12 +175,12 @@ test("the directory's lock blocks a second open, unless its owner is dead", () =
 test("the lock of a zombie process can be taken over", async () => {
   const path = fresh();
   DataDirectory.open({ path, cluster }).release();
-  // The shell leaves its child to a program that never asks for it: the child stays a zombie.
+  // The shell execs `sleep`, which never reaps the shell's child. So that child stays a zombie after it is killed.
   const parent = spawn("sh", ["-c", "sleep 60 & echo $!; exec sleep 60"], { stdio: ["ignore", "pipe", "ignore"] });
   try {
     const [line] = (await once(parent.stdout, "data")) as [Buffer];
     const zombie = Number(line.toString());
-    // As long as the parent is the shell, it would reap a child that ends.
+    // Wait for the exec, because the shell itself would reap the child.
     await waitFor(() => readFileSync(`/proc/${parent.pid}/comm`, "latin1") === "sleep\n", { what: "the exec" });
     process.kill(zombie, "SIGKILL");
     const fields = () => {
@@ -202,7 +202,7 @@ test("the lock file is created with its full content, and no temporary file rema
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("DataDirectoryInUse"));
   expect(readdirSync(path).toSorted()).toEqual(["identity.json", "lock"]);
   held.release();
-  // What a process with this pid left when it died between the two steps.
+  // Simulate the temporary file of an earlier process with this pid, which died while it was creating the lock.
   writeFileSync(join(path, `lock.${process.pid}`), "left");
   DataDirectory.open({ path, cluster }).release();
   expect(readdirSync(path)).toEqual(["identity.json"]);
@@ -214,11 +214,11 @@ test("the lock of a dead process is taken over by one process at a time", () => 
   const dead = "4194304 17\n";
   const claim = join(path, "lock.of-4194304-17");
   writeFileSync(join(path, "lock"), dead);
-  // Another one is at it, and has not got to the lock yet.
+  // A live process has claimed the takeover, but has not replaced the lock yet.
   writeFileSync(claim, `${process.ppid} ${startTimeOf(process.ppid)}\n`);
   expect(() => DataDirectory.open({ path, cluster })).toThrow("in use by a process that is taking it over");
   expect(readFileSync(join(path, "lock"), "utf8")).toBe(dead);
-  // That one died as well.
+  // The process that claimed the takeover has died too.
   writeFileSync(claim, "4194303 5\n");
   DataDirectory.open({ path, cluster }).release();
   expect(readdirSync(path)).toEqual(["identity.json"]);

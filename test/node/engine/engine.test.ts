@@ -1,4 +1,4 @@
-/** The engine against a model: transactions with flushes, evictions, crashes, losses of power and slow reads between. */
+/** Compares the engine with a model, with flushes, evictions, crashes, power cuts and slow reads between the transactions. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -20,7 +20,7 @@ for (const [name, options] of Object.entries(CACHES)) {
         fc.asyncProperty(fc.array(event, { maxLength: 40, size: "max" }), async (events) => {
           const first = await EngineHarness.open(options);
           first.slowReads(readUs);
-          // Writes and pool reads take some turns, so that commands run meanwhile.
+          // Writes and thread-pool reads take a few event-loop iterations, so that commands run while they are in flight.
           first.store.faults.beforeWrite = () => nextTurn().then(nextTurn);
           first.store.faults.delayRead = nextTurn;
           const scenario = new Scenario(first, async () => {

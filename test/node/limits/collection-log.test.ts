@@ -12,7 +12,7 @@ function start() {
   return { log, ask: () => new Promise<boolean>((resolve) => log.askIfMarking(resolve)) };
 }
 
-/** V8 begins to mark when buffers have grown by some 64 MiB. These are never written to, so they take no memory. */
+/** Allocates a buffer that is never written, and so takes no physical memory. About 64 MiB of them make V8 start marking. */
 const newBuffer = () => Buffer.allocUnsafeSlow(8 * 1024 * 1024);
 
 test("the GC log counts both full and young-generation collections when they end", async () => {
@@ -25,7 +25,7 @@ test("the GC log counts both full and young-generation collections when they end
   }
 });
 
-/** Has V8 begin a full collection. The function that it returns says whether that is still under way. */
+/** Makes V8 start a full garbage collection. Returns a function that reports whether the collection is still running. */
 function beginMarking(): () => boolean {
   const witness = new GCProfiler();
   const held: Buffer[] = [];
@@ -50,7 +50,7 @@ test.each(["before the question", "just before the answer"])(
   "askIfMarking reports a running full GC that began %s",
   async (when) => {
     const { log, ask } = start();
-    // V8 may finish before the answer, and then that round shows only the other case.
+    // V8 may finish the collection before `ask` returns. Repeat until one round has seen it still running.
     for (let round = 0, wasMarking = false; !wasMarking; round++) {
       expect(round).toBeLessThan(100);
       let isInProgress = when === "before the question" ? beginMarking() : undefined;

@@ -52,7 +52,7 @@ test.each([
   expect(held.length).toBe(10);
   held = undefined;
   collect();
-  // The buffers are freed on another thread.
+  // Poll, because V8 frees the buffers on another thread.
   await waitFor(() => before - process.memoryUsage().arrayBuffers > 80 * MIB);
 });
 

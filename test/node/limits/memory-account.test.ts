@@ -4,7 +4,10 @@ import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
 const FLOOR_BYTES = 500;
 
-/** Buffers may take 12,000 bytes, so the slack is 1,000. The cache has 8,000, and 2,000 are in use beside it. */
+/**
+ * Creates a `MemoryAccount` with a buffer limit of 12,000 bytes, which gives a slack of 1,000 bytes.
+ * The cache holds 8,000 bytes, and other buffers hold 2,000.
+ */
 function setUp({ collectionMs = 0 } = {}) {
   const clock = new VirtualClock();
   const state = { cacheBytes: 8000, usedBytes: 2000, garbageBytes: 0, otherBytes: 0, spareBytes: 0, collections: 0 };
@@ -53,7 +56,7 @@ test("the cache shrinks under constant garbage so that fewer GCs are needed, and
     }
   };
   run(300, 300);
-  // With the slack alone, the 90,000 bytes of garbage take more than 90 collections.
+  // If the cache did not shrink, 90,000 bytes of garbage and a slack of 1,000 bytes would need over 90 collections.
   expect(state.collections).toBeLessThan(50);
   expect(state.cacheBytes).toBeGreaterThanOrEqual(6000);
   state.garbageBytes = 0;

@@ -10,7 +10,7 @@ import { testMemory } from "../../support/limits/test-memory.ts";
 const MEMORY_BYTES = 4 * 1024 * 1024;
 const [STOP, NO_MEMORY, NO_TIME] = [new Error("stop"), new Error("memory"), new Error("time")];
 
-/** Counts questions instead of time, so that no test depends on the machine's speed. */
+/** Returns a script's environment that times out after `questionCount` calls of `wantsPause`, whatever the machine's speed. */
 function worldOf(parts: Partial<ScriptWorld> = {}, questionCount = 2000): ScriptWorld {
   let leftCount = questionCount;
   return {
@@ -45,7 +45,7 @@ function run(sandbox: Sandbox, source: string, world = worldOf()): unknown {
   return decodeReplies(reply.buf.subarray(0, reply.length))[0];
 }
 
-/** Ways in which a script may try to go on after `f` was ended. */
+/** Lua snippets that try to keep running after the sandbox has aborted the function `f`. */
 const CATCHERS = [
   "f()",
   "while true do pcall(f) end",

@@ -7,10 +7,10 @@ import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { ReplicaMachine } from "../../support/replication/replica-machine.ts";
 
 const [EXACT, APPROXIMATE] = [1, 2];
-/** One sweep of so many small records takes 100 s. */
+/** A sweep of this many small records takes 100 s. */
 const RECORD_COUNT = 3_200_000;
 
-/** Returns a function that keeps a table's lag for some seconds, and returns the lag that is reported then. */
+/** Returns a function that keeps the table's expiry lag at a given value for some seconds, and then returns the reported lag. */
 function watchTable(table: number) {
   const shard = { recordCount: RECORD_COUNT, state: { nowMs: 1 }, data: { nextExpiryMs: 1, sizeBytes: 2 ** 28 } };
   const replicas = [EXACT, APPROXIMATE].map((id) => ({ table: id, slot: 0, shard }));

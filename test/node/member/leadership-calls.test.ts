@@ -5,7 +5,7 @@ import type { ManagerAgent } from "../../../node/member/manager-agent.ts";
 import { RELIEF_LIMIT_MS } from "../../../node/meta/api/leadership-api.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 
-/** Stops a node whose manager warms for as long as it is allowed to, and then never finishes the hand-over. */
+/** Stops a node whose fake manager uses all the time allowed for cache warming, and then never finishes the hand-over. */
 async function stopWith(warmingMs: number) {
   const clock = new VirtualClock();
   const deadlines = new Set<number>();

@@ -120,6 +120,6 @@ test("an unknown, restart-only, invalid or refused option logs a warning and cha
   declare({ maxClients: "13" });
   expect(warnings.at(-1)).toContain("unlucky");
   declare({ maxClients: "13", idleSeconds: "5" });
-  // Tried again: the refusal may have been of its time.
+  // The refused option is tried again at the next change, because the refusal may have been temporary.
   expect(taken()).toEqual(["maxclients 13", "maxclients 13", "timeout 5"]);
 });

@@ -29,7 +29,7 @@ async function startCluster() {
   return { ...running, client };
 }
 
-/** Answers every request the same way, without any proof. */
+/** Starts a fake manager that gives the same reply to every request, without proof that it knows the cluster secret. */
 async function startImpostor(status: number, body: object): Promise<{ url: string; server: Server; calls: string[] }> {
   const calls: string[] = [];
   const server = createServer((incoming, outgoing) => {
@@ -45,9 +45,9 @@ async function startImpostor(status: number, body: object): Promise<{ url: strin
 }
 
 /**
- * Stands between nodes and a manager on `targetPort`; on demand it swallows the answer to one long poll, or heartbeats,
- * or the answers to heartbeats.
- * @param options.isAnswerLost asked when the manager has taken a heartbeat.
+ * Starts an HTTP proxy to the manager on `targetPort`.
+ * After `swallowPoll`, it drops the reply to one long poll. After `loseHeartbeats`, it drops all heartbeats.
+ * @param options.isAnswerLost called for each heartbeat that the manager has accepted. Returning true drops the reply.
  */
 async function startProxy(
   targetPort: number,
@@ -131,9 +131,9 @@ describe("the manager agent", () => {
     await waitFor(() => impostor.calls.length >= 4, { what: "the node to have tried again" });
     const about = (text: string) => reported.filter((line) => line.includes(text)).length;
     expect(about("CertificateRefused: it has expired")).toBeGreaterThan(0);
-    // By heartbeats and by the long poll.
+    // The failure is logged at most twice: once for the heartbeats, and once for the long poll.
     expect(about("CertificateRefused: it has expired")).toBeLessThanOrEqual(2);
-    // Nobody listens there yet: that is waited for.
+    // A manager address on which nothing listens yet causes no warning. The node just waits for it.
     expect(about("127.0.0.1:1/")).toBe(0);
   });
 
@@ -251,7 +251,7 @@ describe("the manager agent", () => {
   test("reports a replica's state again if it changes back after a heartbeat whose reply was lost", async () => {
     const port = await freePort();
     let state: ReplicaPosition[3] = REPLICA_IN_SYNC;
-    /** What the last heartbeat said. */
+    /** The replica's state in the last heartbeat. */
     let reported: ReplicaPosition[3] = state;
     const isAnswerLost = () => {
       if (reported !== REPLICA_COPYING) return false;
@@ -283,7 +283,7 @@ describe("the manager agent", () => {
     const node = await play.node([manager.url], { name: "n" });
     await waitFor(() => node.agent.isConfirmed);
     await manager.stop();
-    // As after restoring metadata of before the node's first start.
+    // Delete the node's record, as a restore of metadata from before the node's first start would.
     await store.commit({ compares: [], writes: [{ kind: "delete", key: `/pika/test/demo/nodes/${node.nodeId}` }] });
     const port = Number(new URL(manager.url).port);
     const next = await play.manager(store, { port });
@@ -304,7 +304,7 @@ describe("the manager agent", () => {
     await before.manager.stop();
     const seen: (number | undefined)[] = [];
     node.agent.onChange(() => seen.push(node.agent.current()?.tables.size));
-    // As if a copy from the cluster's first moment had been put back.
+    // Start a manager with an empty store, as if a backup from the cluster's very beginning had been restored.
     const after = await play.manager(await play.embedded(), { ...cluster, port });
     await waitForLeader([after.manager]);
     await waitFor(() => (node.agent.current()?.epoch ?? 0) > (known?.epoch ?? 0), { what: "a newer topology" });

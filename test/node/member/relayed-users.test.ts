@@ -17,7 +17,7 @@ describe("a node with a running manager", () => {
   const playground = new Playground();
   afterEach(() => playground.stop());
 
-  /** Heartbeats are rare here, so only those that a change triggers can confirm it. */
+  /** Starts a manager and nodes. With a long `heartbeatMs`, a change is confirmed only if it triggers a heartbeat itself. */
   async function start(heartbeatMs: number, quotas: () => QuotaReport[] = () => []) {
     const { manager } = await playground.manager(await playground.embedded(), { heartbeatMs, grantMs: 60_000 });
     await waitForLeader([manager]);

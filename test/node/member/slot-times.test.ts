@@ -5,7 +5,7 @@ import { MAX_LED_SHARES, threadReportSchema } from "../../../node/meta/reports/t
 
 const TABLE = 1 as TableId;
 
-/** The report after five seconds of this work. Slots are numbered in order. */
+/** Returns the report after five seconds in which the table and its replicas did this work. `replicas[i]` is slot i. */
 function measure(table: Partial<TableWork>, replicas: readonly Partial<ReplicaWork>[]) {
   const idle = replicas.map((_, slot) => ({
     id: slot,

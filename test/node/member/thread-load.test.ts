@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ThreadLoad } from "../../../node/member/thread-load.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 
-/** @param totalsMs what the tables 1, 2, … were charged since the start. */
+/** Returns a sample at `seconds`. `totalsMs` has the thread time that the tables 1, 2, … have used since the start. */
 const sampleAt = (seconds: number, ...totalsMs: number[]) => ({
   nowMs: 1000 * seconds,
   busyMs: 0,
@@ -21,7 +21,7 @@ test("the report lists each active table's share of the thread over the last 5 t
   expect(load.report(sampleAt(0, 9000, 0, 0)).tables).toBeUndefined();
   const shares = Array.from({ length: 20 }, (_, i) => {
     const seconds = i + 1;
-    // Table 1 works for ten seconds, and table 2 all the time.
+    // Table 1 is busy for the first ten seconds, and table 2 is busy all the time.
     const { tables } = load.report(sampleAt(seconds, 9000 + 125 * Math.min(10, seconds), 600 * seconds, 0.1 * seconds));
     return tables?.join(" ");
   });

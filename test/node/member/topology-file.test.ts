@@ -29,7 +29,7 @@ describe("the topology file", () => {
   test.skipIf(!canMount())("can be replaced by a larger topology on a completely full disk", async () => {
     const disk = new SmallDisk(directory, 1);
     try {
-      // As 0.3.0 has left it.
+      // Start with the file in the format that release 0.3.0 writes.
       await writeFile(join(directory, "topology.json"), JSON.stringify(encodeTopology(topology)));
       await writeTopologyFile(directory, topology);
       for (const count of [1, 16, 2, 12]) {

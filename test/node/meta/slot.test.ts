@@ -15,7 +15,7 @@ const redisSlot = (key: string) => {
 
 describe("slot of a key", () => {
   test.each([
-    // The check value of CRC16-XMODEM is 0x31c3; the others are what redis-server's CLUSTER KEYSLOT answers.
+    // 0x31c3 is the check value of CRC16-XMODEM. The other slots are replies of redis-server to CLUSTER KEYSLOT.
     ["123456789", 0x31c3],
     ["", 0],
     ["foo", 12182],
@@ -29,13 +29,13 @@ describe("slot of a key", () => {
 
   test.each([
     ["{user1000}.following", "user1000"],
-    ["foo{}{bar}", "foo{}{bar}"], // empty tag: the whole key
+    ["foo{}{bar}", "foo{}{bar}"], // The first tag is empty, so the whole key is hashed.
     ["foo{{bar}}zap", "{bar"],
     ["foo{bar}{zap}", "bar"],
     ["foo{bar", "foo{bar"],
     ["foo}bar{", "foo}bar{"],
   ])("%s hashes as %s", (key, hashed) => {
-    // crc16 of a text without braces is its own slot; with braces compare by wrapping it in a tag where possible.
+    // `redisSlot` could find a hash tag in a text with braces, so such a text is hashed with the reference CRC.
     const reference = hashed.includes("{") || hashed.includes("}") ? crcReference(hashed) : redisSlot(hashed);
     expect(redisSlot(key)).toBe(reference);
   });
@@ -65,7 +65,7 @@ describe("slot of a key", () => {
   });
 });
 
-/** Bit by bit, for texts that contain braces. */
+/** Returns the Redis slot of the whole text, ignoring hash tags. It computes the CRC16 bit by bit. */
 function crcReference(text: string): number {
   let crc = 0;
   for (const byte of Buffer.from(text)) {

@@ -9,7 +9,7 @@ import { messagesIn } from "../../support/replication/link-ends.ts";
 const PART = 16 * 1024;
 const MIB = 1024 * 1024;
 
-/** A queue in which the id of a message is its table. */
+/** Creates a `BulkQueue`. Each pushed message gets its table's number as its id. */
 function open() {
   const queue = new BulkQueue();
   const written: Buffer[] = [];

@@ -12,7 +12,10 @@ import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 describe.each(["dialer", "acceptor"])("the %s of a link", (role) => {
-  /** The second in which the link closes, where the peer reports `stallAt(ms since it fell silent)`. */
+  /**
+   * Returns the seconds until the link to a silent peer closes.
+   * `stallAt(silentMs)` is the stall that the peer reports to the liveness probe, in ms.
+   */
   async function closingSecond(stallAt: (silentMs: number) => number): Promise<number> {
     const clock = new VirtualClock();
     const probe = async () => ({ durationMs: stallAt(clock.monotonicMs()), isWritingLog: false });
@@ -33,7 +36,7 @@ describe.each(["dialer", "acceptor"])("the %s of a link", (role) => {
       await nextTurn();
     }
     expect(own.closed).toEqual(["the peer is silent"]);
-    // The first interval has heard the handshake.
+    // The first second does not count as silence, because the handshake arrived in it.
     return second - 1;
   }
 

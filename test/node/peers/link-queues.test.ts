@@ -1,4 +1,4 @@
-/** The queues of a link over real sockets: who overtakes whom, and what a held link does. */
+/** Tests a link's send queues over real sockets: which messages overtake others, and how a paused link behaves. */
 
 import { describe, expect, it, onTestFinished } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
@@ -11,10 +11,10 @@ import { TRANSPORTS } from "../../support/replication/transports.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const { pingIntervalMs, maxSilentIntervals } = DEFAULT_LINK_LIMITS;
-/** The payload of a Watch of one key of 2^17 bytes, which is half a part. */
+/** The payload of a Watch message for one key of 2^17 bytes, which is half of `PART_BYTES`. */
 const WATCH = [Buffer.from("00000001" + "0000" + "01" + "808008", "hex"), Buffer.alloc(PART_BYTES / 2)];
 
-/** Enough turns for all to arrive that can over loopback. */
+/** Runs enough event-loop iterations for all data in flight to arrive over loopback. */
 async function flow(): Promise<void> {
   for (let turn = 0; turn < 50; turn++) await nextTurn();
 }

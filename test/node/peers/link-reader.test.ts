@@ -12,7 +12,10 @@ const LONG = randomBytes(4 * TURN_READ_BYTES);
 const SHORT = Buffer.from("x");
 const { forward, forwardReply, binlogSync } = MESSAGES;
 
-/** Reads chunks that are all there at once, one message in each, and notes the turn in which each is handed on. */
+/**
+ * Gives all chunks to a `LinkReader` at once, with one message in each.
+ * Returns the messages, each with the event-loop iteration in which the reader delivered it.
+ */
 async function read(chunks: readonly Buffer[], messageMs = 0, version = 3) {
   const socket = new Readable({ objectMode: true, read: () => {} });
   const clock = new VirtualClock();

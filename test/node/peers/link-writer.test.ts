@@ -14,7 +14,7 @@ const rowOf = (type: number): MessageRow<Buffer> => ({
 const REPLY = rowOf(MESSAGES.forwardReply.type);
 const LOG = rowOf(MESSAGES.binlogSync.type);
 
-/** A writer on a socket that takes all at once. */
+/** Creates a `LinkWriter` on a fake socket that accepts every write immediately. */
 function open() {
   const written: Buffer[] = [];
   const socket = { writableLength: 0, write: (bytes: Buffer) => written.push(Buffer.from(bytes)) };

@@ -14,7 +14,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** A network that changes or cuts the stream once so many bytes have passed in one direction. */
+/** Starts a TCP proxy that corrupts one byte, or cuts the connection, after `fault.bytes` bytes in one direction. */
 async function faultyNetwork(to: number, fault: { bytes: number; isToAcceptor: boolean; flips: boolean }) {
   let isArmed = true;
   const server = createServer((inner) => {
@@ -51,24 +51,24 @@ async function faultyNetwork(to: number, fault: { bytes: number; isToAcceptor: b
   return (server.address() as AddressInfo).port;
 }
 
-/** Rounds of the event loop in which all that is on its way over loopback arrives. */
+/** The number of event-loop iterations within which all data in flight arrives over loopback. */
 const ROUNDS_A_STEP = 20;
-/** Only a fault costs that long: 64 MiB are on their way in some rounds of a busy machine. */
+/** The real time after which `until` fails. Sending 64 MiB takes far less, even on a busy machine. */
 const MOST_WAIT_MS = 20_000;
 const systemClock = new SystemClock();
-/** Far more than the system keeps between two sockets. */
+/** Far more than the kernel buffers between two sockets. */
 const LONG_BYTES = 48 * 1024 * 1024;
 
 interface Step {
   readonly ms: number;
   readonly run?: () => void;
-  /** Whether what `run` let through has passed; absent: there is nothing to wait for. */
+  /** Whether the data that `run` released has passed through the proxy. Absent if there is nothing to wait for. */
   readonly hasPassed?: () => boolean;
 }
 
 /**
- * Lets time pass only as the network is done with what was to come before: however busy the machine is, nothing is
- * late by its own time.
+ * Advances the virtual clock in steps until `isDone`.
+ * Each step first waits for the real network to deliver its data, so a busy machine cannot cause a timeout in virtual time.
  */
 async function until(clock: VirtualClock, isDone: () => boolean, step: Step) {
   const deadlineMs = systemClock.monotonicMs() + MOST_WAIT_MS;
@@ -144,7 +144,8 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     kept = [];
     const answer = client.ask(responder.id, Argv.of("GET", value));
     await waitFor(() => Buffer.concat(kept ?? []).length > value.length);
-    // Without a turn of the event loop in between, so the client is too busy to read. The second write meets the reset.
+    // Deliver the reply and close within one event-loop iteration, so the client cannot read in between.
+    // The client's second write then hits the connection reset.
     toClient?.write(Buffer.concat(kept));
     toClient?.destroy();
     for (let i = 0; i < 3; i++) {
@@ -195,7 +196,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
 
   it("stays open while a message is arriving slowly, and times out when no bytes arrive", async () => {
     const clock = new VirtualClock();
-    // Without a window, as towards a peer of protocol 3: nothing at all comes back while the message is on its way.
+    // Disable the send window, as for a peer of protocol 3, so that the peer sends nothing while the message is in flight.
     const limits = { pingIntervalMs: 100, maxSilentIntervals: 5, hasWindow: false };
     const sizes: number[] = [];
     const handlers = answering((argv) => {
@@ -243,7 +244,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
   });
 });
 
-/** A network that, while it is slow, passes only what it is allowed to towards the acceptor, and no answers. */
+/** Starts a TCP proxy. While `isSlow` is set, it holds back all replies, and forwards only the bytes granted with `allow`. */
 async function slowNetwork(to: number) {
   const network = { port: 0, isSlow: false, allow: (_bytes: number): void => {}, hasPassed: () => true };
   const server = createServer((inner) => {

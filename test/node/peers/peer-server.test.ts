@@ -21,7 +21,7 @@ async function started(options: PeerNodeOptions): Promise<PeerNode> {
 const portOf = (node: PeerNode) => ({ number: node.number, port: node.server.port });
 const failureOf = (node: PeerNode) => node.pool.status()[0]?.lastFailure;
 
-/** A stranger's connection: what it got, and whether it was closed. */
+/** Opens a raw TCP connection to the port. Records the data that it receives, and whether it was closed. */
 async function stranger(port: number): Promise<{ socket: Socket; got: Buffer[]; isClosed: () => boolean }> {
   const socket = connect({ host: "127.0.0.1", port });
   const got: Buffer[] = [];
@@ -61,7 +61,7 @@ it("the server closes a connection without a reply if it sends anything but a ha
   const early = new FrameWriter();
   early.beginFrame(16, 1);
   early.endFrame();
-  // The first part of a Hello that would never end.
+  // This frame is the first part of a multi-part Hello message whose other parts never come.
   const cut = Buffer.from("00000000000000000101000000000000", "hex");
   cut.writeUInt32BE(crc32(cut.subarray(8)), 4);
   const garbage = ["GET / HTTP/1.1\r\nHost: a\r\n\r\n", Buffer.alloc(64, 255), Buffer.from(early.written()), cut];

@@ -34,7 +34,7 @@ beforeAll(async () => {
   stranger = { ...(await other.issue("stranger")), ca: `${authority.ca}\n${other.ca}` };
 });
 
-/** A source that the test renews. */
+/** A `TlsSource` whose certificate the test can replace. */
 class RenewedTls implements TlsSource {
   readonly #listeners = new Set<() => void>();
   current;
@@ -57,7 +57,7 @@ class RenewedTls implements TlsSource {
 interface Started {
   readonly node: PeerNode;
   readonly port: number;
-  /** Why dialers were rejected. */
+  /** The reasons for which the node has rejected incoming connections. */
   readonly rejected: string[];
 }
 
@@ -76,7 +76,7 @@ async function start(
   return { node, port: node.server.port, rejected };
 }
 
-/** Node 1 dials node 2; what keeps it from a link. */
+/** Makes node 1 connect to node 2, and returns the error that prevents the link. */
 async function failureOf(dialer: TlsSource | undefined, acceptor: Started): Promise<string> {
   const { node } = await start(1, dialer);
   node.knows([{ number: 2, port: acceptor.port }]);
@@ -143,7 +143,7 @@ describe("links over TLS", () => {
     const silent = Array.from({ length: 300 }, () => connectPlain(acceptor.port, "127.0.0.1"));
     for (const socket of silent) socket.on("error", () => undefined);
     cleanups.push(() => silent.forEach((socket) => void socket.destroy()));
-    // Those beyond the limit are rejected at once; the others would be given their time.
+    // Connections beyond the limit of 256 are rejected at once. The others stay open until their handshake times out.
     await waitFor(() => silent.filter((socket) => socket.closed).length === 300 - 256, { what: "the limit" });
     for (const socket of silent) socket.destroy();
     await waitFor(() => acceptor.rejected.length >= 256, { what: "the others to be gone" });
@@ -169,7 +169,7 @@ describe("links over TLS", () => {
 
   it("never resume a TLS session, so every connection's certificate is verified", async () => {
     const acceptor = await start(2, fixedTls(good));
-    /** Whether the session was resumed, and those that it may be resumed by. */
+    /** Connects with TLS. Returns whether `session` was resumed, and the new sessions that the server has offered. */
     const dial = async (session?: Buffer): Promise<{ isResumed: boolean; sessions: Buffer[] }> => {
       const { port } = acceptor;
       const socket = connect({ host: "127.0.0.1", port, ...good, ...(session && { session }) });
@@ -178,7 +178,7 @@ describe("links over TLS", () => {
       socket.on("session", (one) => sessions.push(one));
       socket.on("secureConnect", () => {
         isResumed = socket.isSessionReused();
-        // No frame: it is hung up on.
+        // These bytes are not a valid frame, so the server closes the connection.
         socket.write(Buffer.alloc(64, 255));
       });
       socket.resume();
@@ -212,7 +212,7 @@ describe("a CA rotation", () => {
     for (const [i, step] of steps.entries()) {
       await step();
       expect(link.isOpen).toBe(true);
-      // A new link each way, made with what is current.
+      // Open a new link in each direction, using the current certificates.
       const [a, b] = [await start(10 + i, sources[0]), await start(30 + i, sources[1])];
       a.node.knows([{ number: 2, port: second.port }]);
       b.node.knows([{ number: 1, port: first.port }]);

@@ -10,7 +10,7 @@ import { CrashCheck } from "../../../node/program/crash-check.ts";
 import { HastyClock } from "../../support/clocks/hasty-clock.ts";
 
 const hasty = new HastyClock(1000);
-/** Pauses end at once, and the time stands still: how much is read does not depend on the machine's speed. */
+/** A clock whose time stands still and whose timers fire almost at once, so the check reads the same on any machine. */
 const clock: Clock = { wallMs: () => 0, monotonicMs: () => 0, after: (delayMs, run) => hasty.after(delayMs, run) };
 const { signal } = new AbortController();
 let directory: string;
@@ -28,7 +28,7 @@ beforeEach(async () => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-/** A process that runs no more has left its lock. */
+/** Simulates a crash by leaving the lock file of a dead process. Returns the check that the next start would run. */
 function crash(): CrashCheck {
   writeFileSync(join(directory, "lock"), "999999999 1\n");
   const check = CrashCheck.afterCrash(directory, clock);

@@ -47,7 +47,7 @@ function report(files: MemoryFileSystem, paths: readonly string[], isJson = fals
 
 test("the report prints a SELECT whenever the database changes between commands", async () => {
   const body = entry(3, ["DEL", "a"], ["DEL", "b"]);
-  // The database is in the top bits of the first command's count.
+  // The database number is stored in the top bits of the first command's argument count.
   body[ENTRY_HEADER_BYTES] = 15 << 3;
   const { files, path } = await write(body);
   expect(report(files, [path]).lines[0]).toMatch(/Z "SELECT" "15" ; "DEL" "a" ; "SELECT" "0" ; "DEL" "b"$/);

@@ -1,4 +1,4 @@
-/** A client repeats what `pika lost-writes` prints of a real node's log, and gets the same data. */
+/** Tests that a client gets the same data by running the commands that `pika lost-writes` prints for a real node's log. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { EntryHeader } from "../../../node/binlog/entry.ts";
@@ -34,7 +34,7 @@ async function start(): Promise<{ node: LiveNode; client: RespClient }> {
   return { node, client };
 }
 
-/** Saves each entry in a file of its own. */
+/** Saves each log entry that `isSaved` accepts in its own lost-writes file, and returns the report's lines. */
 async function print(node: LiveNode, isSaved = (_body: Buffer) => true): Promise<Line[]> {
   const files = new MemoryFileSystem();
   for (const replica of node.plane.replicas.all()) {

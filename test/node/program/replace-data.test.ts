@@ -19,7 +19,7 @@ import { waitFor } from "../../support/wait-for.ts";
 const play = new Playground();
 afterEach(() => play.stop());
 
-/** Timers go off, and no time has passed: who waits for its end asks for ever. */
+/** A clock whose timers fire but whose time stays at 0, so code that retries until a deadline would never stop. */
 class StillClock extends SystemClock {
   override monotonicMs(): number {
     return 0;

@@ -63,7 +63,7 @@ test("SIGTERM cleanly stops a node that is waiting for managers at its first sta
   await waitFor(() => said.includes("waiting for the managers"), { what: "the node to look for managers" });
   child.kill("SIGTERM");
   expect(await gone).toEqual([0, null]);
-  // The data directory can be taken by the next one.
+  // The node has released its lock, so another process can open the data directory.
   DataDirectory.open({ path: join(directory, "data"), cluster: undefined }).release();
 });
 
@@ -125,7 +125,7 @@ test.each(["leveldb", "rocksdb"])(
     const client = play.client([manager]);
     await client.putCluster(putClusterRequest(2));
     await client.putTable("default", putTableRequest({ slots: 2, replicas: 2 }));
-    /** Starts a member; once it answers, `key` is what it says. */
+    /** Starts a node, and waits until it has accepted a SET of `key` to the node's name. */
     const start = async (name: string, key: string, followers = 0) => {
       const port = await freePort();
       const ports = { port: `${port}`, peerPort: `${await freePort()}`, httpPort: `${await freePort()}` };
@@ -146,7 +146,7 @@ test.each(["leveldb", "rocksdb"])(
       };
       const ask = async (...command: string[]) => {
         const client = await RespClient.connect(port, { protocol: 2 });
-        // Behind a write: until a follower has it.
+        // The WAIT returns once `followers` followers have the write.
         return (await client.askAll([command, ["WAIT", followers, 30_000]]).finally(() => client.close()))[0];
       };
       await waitFor(() => ask("SET", key, name), { timeoutMs: 60_000, what: `${name} to serve` });
@@ -160,7 +160,7 @@ test.each(["leveldb", "rocksdb"])(
       what: "a cluster with all replicas",
     });
     await first.stop();
-    // LevelDB makes tables of its log when it is opened again.
+    // Restart once, because LevelDB turns its write-ahead log into SST files when it is reopened.
     await (await start("one", "c", 1)).stop();
     const path = join(directory, "one");
     const before = identityOf(path)?.node;

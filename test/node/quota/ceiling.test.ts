@@ -1,4 +1,4 @@
-/** The hard ceiling above `quota.maxBytes`, on three linked nodes that hold more than 64 MiB. */
+/** Tests the hard ceiling above `quota.maxBytes`, on three linked nodes that hold more than 64 MiB. */
 
 import { expect, test } from "vitest";
 import { waitsForRoom } from "../../../node/calls/table-limits.ts";
@@ -13,7 +13,9 @@ const MIB = 1024 * 1024;
 const TIGHT = { maxBytes: 1000 };
 const ROOMY = { maxBytes: 1024 * MIB };
 const LONG_NAME = "n".repeat(4000);
-/** An expiry or a pending entry may add this much, once for each key, field or entry. */
+/**
+ * The growth that is tolerated above the ceiling. An expiry or a pending entry adds at most this once per key, field or entry.
+ */
 const BOUNDED_BYTES = 200;
 
 const SEED = [
@@ -30,7 +32,7 @@ const SEED = [
   "XREADGROUP GROUP g c COUNT 1 STREAMS x >",
 ];
 
-/** Writes without `denyoom` that work on the seed, and that a table above its ceiling takes. */
+/** Writes without the flag `denyoom` that a table accepts even above its hard ceiling. They use the keys from `SEED`. */
 const TAKEN = [
   ...["del str", "unlink str", "getdel str", "delex str", "delifeq str v", "delvx str v", "move str 2"],
   ...["expire str 1000", "pexpire str 1000000", "expireat str 9999999999", "pexpireat str 9999999999000"],
@@ -51,7 +53,10 @@ const REFUSED = [
   ...["rename str new", "renamenx str new", "smove set new a", "xclaim x g new 0 1-1", "xautoclaim x g new 0 0"],
   ...["xreadgroup GROUP g new STREAMS x >", "xreadgroup GROUP g new BLOCK 1 STREAMS x 0"],
 ];
-/** The ways to send a command. The script has written before, so a table that is merely full would let it go on. */
+/**
+ * The ways to send a command: alone, in MULTI, and in a script.
+ * The script writes first, because a table that is full but below its ceiling lets such a script keep writing.
+ */
 const WAYS: readonly ((client: RespClient, words: readonly string[]) => Promise<unknown>)[] = [
   (client, words) => client.call(words),
   async (client, words) => (await client.pipeline("MULTI", words.join(" "), "EXEC")).slice(1),
@@ -61,7 +66,7 @@ const WAYS: readonly ((client: RespClient, words: readonly string[]) => Promise<
 const isOom = (reply: unknown) => JSON.stringify(reply ?? null).includes("OOM command not allowed");
 const isOf = (line: string, { name }: DataCommand) => `${line} `.startsWith(`${name.replace("|", " ")} `);
 
-/** Fills database 1 with a script that a full table takes, until the ceiling stops it. */
+/** Starts nodes, and fills database 1 up to the hard ceiling. The script for that may write even when the table is full. */
 async function openAboveCeiling(): Promise<LinkedNodes> {
   const nodes = await openNodes({ quota: TIGHT });
   const client = nodes.client(0);
@@ -85,7 +90,7 @@ test("above the quota's hard ceiling, no write command can grow the table, howev
   const writes = dataCommands.filter(({ isWrite, isProgram }) => isWrite && !isProgram);
   const lines = [...TAKEN, ...REFUSED];
   const unknown = writes.filter((command) => !command.isLimited && !lines.some((line) => isOf(line, command)));
-  // A new write command needs `denyoom`, or a line above. The next test has the flushes.
+  // A new write command needs the flag `denyoom`, or a line in TAKEN or REFUSED. The next test covers the flush commands.
   expect(unknown.map(({ name }) => name)).toEqual(["flushdb", "flushall", "pkpatternmatchdel"]);
   await seed(nodes, client);
   expect(await client.pipeline("PKPATTERNMATCHDEL * zset", "PKPATTERNMATCHDEL st?")).toEqual([1, 1]);
@@ -140,7 +145,7 @@ test("above the hard ceiling, a refused write changes nothing, and deletions sti
   expect(nodes.table(0).refuseAboveCeiling()).toBeDefined();
   nodes.table(0).hasDeclaredRestore = true;
   expect(nodes.table(0).refuseAboveCeiling()).toBeUndefined();
-  // A cache that can evict refuses nothing, and makes these commands wait instead.
+  // A table that can evict keys refuses nothing, and makes these commands wait for the eviction instead.
   nodes.limit({ ...TIGHT, evictionPolicy: "volatile-lru" });
   expect(nodes.table(0).refuseAboveCeiling()).toBeUndefined();
   const waiting = dataCommands.filter(
@@ -151,7 +156,7 @@ test("above the hard ceiling, a refused write changes nothing, and deletions sti
     waitsForRoom({ isWrite: true, command }, nodes.table(0)),
   );
   expect(waits).toEqual([false, true]);
-  // Its few keys with an expiry are soon gone.
+  // The table has few keys with a TTL. Once they are evicted, it answers OOM again.
   while (!isOom(await far.call("RENAMENX list list"))) expect(nodes.table(0).exceedsCeiling).toBe(true);
 
   expect(await run("if redis.call('GET', 'str') == 'v' then return redis.call('DEL', 'str') end")).toBe(1);
@@ -168,7 +173,7 @@ test("a multi-slot command is checked against its own table's ceiling, not that 
   const nodes = await openNodes({ quota: ROOMY });
   const client = nodes.client(0);
   const keys = [1, 2].map((slot) => `${nodes.tagOf(slot)}x`);
-  // No transaction or script of this table may come before the read.
+  // Use plain commands for the setup: no transaction or script of this table may run before the XREADGROUP.
   for (const key of keys) await client.pipeline(`XGROUP CREATE ${key} g 0 MKSTREAM`, `XADD ${key} 1-1 f v`);
   for (let i = 0; i < 65; i++) await client.call(["SET", `ballast${i}`, "v".repeat(MIB)]);
   nodes.limit(TIGHT);

@@ -1,4 +1,4 @@
-/** Eviction pauses while a script in slices holds the table. */
+/** Tests that eviction pauses while a time-sliced script has locked the table. */
 
 import { expect, test } from "vitest";
 import { sendMany } from "../../support/clients/common-calls.ts";

@@ -1,4 +1,4 @@
-/** Tables with an eviction policy, as clients of three linked nodes see them. */
+/** Tests tables with an eviction policy, through clients of three linked nodes. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { tableId } from "../../../node/meta/ids.ts";
@@ -27,7 +27,7 @@ function settled(nodes: LinkedNodes, limitBytes = maxBytes): Promise<unknown> {
 test.each(EVICTION_POLICIES.slice(1))(
   "an evicting table accepts every write and stays near its limit: %s",
   async (evictionPolicy) => {
-    // The data is larger than the record cache, so victims are both stored and dirty.
+    // The data exceeds the record cache, so both stored keys and unflushed keys get evicted.
     const nodes = await openNodes({ quota: { maxBytes, evictionPolicy }, cacheBytes: 128 * 1024 });
     const client = nodes.client(2);
     await write(client, 700, (i) => `SET k${i} ${VALUE} EX ${1000 + i}`);
@@ -126,7 +126,7 @@ test("volatile-lru evicts all of the few keys with a TTL before it answers OOM",
   await write(client, 185, (i) => `SET ${nodes.tagOf(i % 2)}lasting${i} ${VALUE}`);
   await nodes.flush();
   let count = 0;
-  // These go to a node that has no key to evict.
+  // These writes go to a node that has no key with a TTL to evict.
   await waitFor(async () => (await client.call(`SET ${nodes.tagOf(0)}more${count++} ${VALUE}`)) !== "OK", {
     what: "OOM",
   });

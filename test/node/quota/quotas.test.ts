@@ -1,4 +1,4 @@
-/** What quotas cost a node: nothing without one, and no messages but the repeated sizes while a table is idle. */
+/** Tests the overhead of quotas. A table without a quota has none, and an idle table sends only its periodic size reports. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
@@ -37,7 +37,7 @@ test("setting a quota recounts each replica's size, and corrects a wrong size on
   await sendMany(client, 10, (i) => `SET k${i} 1234567`);
   await nodes.caughtUp();
   const spaces = [0, 1].flatMap((index) => nodes.node(index).plane.engine.slot(1, 0) ?? []);
-  // As release 0.1.0 leaves a slot whose lists were trimmed.
+  // Make the stored size too large, as release 0.1.0 does in a slot whose lists were trimmed.
   for (const space of spaces) space.sizeBytes += 1_000_000;
   await nodes.flush();
   nodes.limit({ maxBytes: 1000 });

@@ -1,4 +1,4 @@
-/** `quota.maxBytes` without eviction, as clients of three linked nodes see it. */
+/** Tests `quota.maxBytes` without eviction, through clients of three linked nodes. */
 
 import { expect, test } from "vitest";
 import { Metrics } from "../../../node/base/metrics.ts";

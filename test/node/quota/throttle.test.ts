@@ -1,4 +1,7 @@
-/** `quota.maxOpsPerSecond`: three throttles in virtual time for the rates, and linked nodes for what counts and who waits. */
+/**
+ * Tests `quota.maxOpsPerSecond`. Three throttles in virtual time test the rates.
+ * Linked nodes test which commands count and which clients wait.
+ */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { every } from "../../../node/base/clock.ts";
@@ -16,17 +19,17 @@ const NO_SIZES = { table: tableId(1), flags: { wantsSizes: false, canEvict: fals
 
 interface Load {
   readonly node: number;
-  /** Commands that it sends together, and then its pause in ms. */
+  /** The client sends `depth` commands at once, and then pauses for `pauseMs`. */
   readonly depth?: number;
   readonly pauseMs?: number;
-  /** Commands that each of its scripts calls, at the last node. */
+  /** The number of commands that each of the client's scripts calls. They are charged on the last node. */
   readonly calls?: number;
 }
 
 class Simulation {
   readonly clock = new VirtualClock();
   readonly throttles: Throttle[];
-  /** It neither sends nor hears reports. */
+  /** The node that neither sends nor receives reports, or -1 for none. */
   downNode = -1;
 
   constructor(limit: number, nodeCount = 3) {
@@ -51,7 +54,7 @@ class Simulation {
     });
   }
 
-  /** The commands a second of each load. */
+  /** Runs the loads for `seconds`, and returns the commands per second that each one achieved. */
   run(loads: readonly Load[], seconds: number): number[] {
     const endMs = this.clock.monotonicMs() + 1000 * seconds;
     const counts = loads.map(() => 0);
@@ -153,7 +156,7 @@ describe("the rate limit on real nodes", () => {
     const slicedRuns = vi.spyOn(LongScript.prototype, "run");
     onTestFinished(() => void vi.restoreAllMocks());
     const endless = client.call(["EVAL", "for i = 1, 5 do redis.call('GET', 'a') end while true do end", "0"]);
-    // The script first runs as a short one, and then again in slices. Either may end before its calls.
+    // The script first runs unsliced, and is then rerun in slices. Either run may be interrupted before its GETs.
     const countSlicedGets = () => {
       const [startedAt = Number.POSITIVE_INFINITY] = slicedRuns.mock.invocationCallOrder;
       const { invocationCallOrder, results } = gets.mock;

@@ -1,4 +1,4 @@
-/** Which keys are evicted where they are unevenly spread over slots, nodes, databases and the expiry index. */
+/** Tests which keys are evicted when keys are unevenly spread over slots, nodes, databases and the expiry index. */
 
 import { expect, test, vi } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -21,7 +21,7 @@ async function countExisting(client: RespClient, count: number, keyOf: (i: numbe
   return Number(await client.call(["EXISTS", ...Array.from({ length: count }, (_, i) => keyOf(i))]));
 }
 
-/** Sets the limit a little above what the table has now. Answers a function that waits until the table is within it. */
+/** Sets the limit a little above the table's current size. Returns a function that waits until the table is within the limit. */
 async function limitToSize(nodes: LinkedNodes, evictionPolicy: EvictionPolicy): Promise<() => Promise<unknown>> {
   const maxBytes = nodes.usedBytes + 500;
   nodes.limit({ maxBytes, evictionPolicy });
@@ -29,12 +29,12 @@ async function limitToSize(nodes: LinkedNodes, evictionPolicy: EvictionPolicy): 
   return () => waitFor(() => nodes.usedBytes <= maxBytes, { what: "the table to be within its limit" });
 }
 
-/** Uses are remembered from the start, but nothing is evicted yet. */
+/** Starts nodes with an eviction policy and a very high limit, so they track key use but evict nothing yet. */
 function openRoomy(evictionPolicy: EvictionPolicy, options: LinkedOptions): Promise<LinkedNodes> {
   return openNodes({ quota: { maxBytes: 1e9, evictionPolicy }, ...options });
 }
 
-/** Hashes whose field expires in an hour. @param keySeconds their own expiry, or 0. */
+/** Writes hashes with one field that expires in an hour. `keySeconds` is the TTL of the keys themselves, or 0 for none. */
 async function writeHashes(client: RespClient, count: number, keySeconds = 0): Promise<void> {
   const script = `for i = 1, ${count} do
     redis.call('HSETEX', 'h' .. i, 'EX', 3600, 'FIELDS', 1, 'f', 'v')
@@ -138,7 +138,7 @@ test("allkeys-random does not empty the nodes and databases that have few keys",
   const settled = await limitToSize(nodes, "allkeys-random");
   await write(client, 1500, (i) => `SET {a}new${i} ${value}`);
   await settled();
-  // Each key stays with a chance of 78 %. The keys of one node go in groups.
+  // Each key survives with a chance of 78 %. The bounds are loose, because a node evicts its keys in batches.
   expect(await countExisting(client, 100, (i) => `few${i}`)).toBeGreaterThan(40);
   expect((await inDatabases(() => "EXISTS {a}alone")).filter((reply) => reply === 1).length).toBeGreaterThan(4);
 });
@@ -156,7 +156,8 @@ test.each(["fails", "does not try"])(
       vi.spyOn(nodes.node(1).plane.engine.sampler, "sample").mockRejectedValue(failure);
     } else vi.spyOn(nodes.table(1).size?.ledger as SizeLedger, "excessBytes", "get").mockReturnValue(0);
     const settled = await limitToSize(nodes, "volatile-ttl");
-    // A node that fails says so itself. Otherwise the others notice only when writers wait, from 4 % above the limit.
+    // A node whose eviction fails reports that at once.
+    // If it just does not evict, the other nodes notice only when writers start to wait, at 4 % above the limit.
     await client.call(`SET ${late(100)} ${VALUE.repeat(fault === "fails" ? 2 : 20)} EX 9000`);
     const hasEvicted = () => {
       nodes.skip(1000);

@@ -100,7 +100,7 @@ test.each([false, true])(
     const send = (_name: string, _id: number, message: unknown) => void answers.push(message as ArchiveEntries);
     const channel: Channel = { peer: undefined, isOpen: true, hasBulkRoom: true, send, sendUrgent: send };
     const behind = replicas.map((log) => ({ slot: log.slot, known: [START], log }));
-    // The clock stands still, so this ends only if no slot waits for a time limit.
+    // The clock stands still, so this loop ends only if no slot has to wait for a timeout.
     while (behind.length > 0) {
       source.handlers.archiveFetch(channel, 1, { ...TABLE, acceptsFollower, slots: behind });
       while (answers.length === 0) await nextTurn();

@@ -1,4 +1,4 @@
-/** Replication of real data planes (engine, log, snapshots over disks in memory) through real links. */
+/** Tests replication between real data planes (engine, log and snapshots) with in-memory disks, over real links. */
 
 import { describe, expect, it, onTestFinished } from "vitest";
 import { present } from "../../../node/base/assert.ts";
@@ -19,7 +19,10 @@ import { waitFor } from "../../support/wait-for.ts";
 
 const NUMBERS = [1, 2, 3];
 
-/** The links have the real clock. The data planes have `clock`, so they flush and drop their logs only when a test lets them. */
+/**
+ * Three nodes with peer links, which use the real clock.
+ * The data planes use the virtual `clock`, so they flush and trim their logs only when a test advances it.
+ */
 class PeeredMachines {
   readonly clock = new VirtualClock();
   readonly slots: readonly number[];
@@ -41,7 +44,7 @@ class PeeredMachines {
     return present(this.#peerings.get(number), "a node that runs");
   }
 
-  /** The node gets a new port, which only the next topology has. */
+  /** Starts the node on a new port. Its peers learn that port only from the next `publish`. */
   async start(number: number): Promise<void> {
     await this.machine(number).start(this.#options);
     const peering = new Peering(
@@ -66,7 +69,7 @@ class PeeredMachines {
     if (this.#peerings.delete(number)) await this.machine(number).crash(crash);
   }
 
-  /** A new term for all slots, which `leaders` lead in turn. */
+  /** Publishes a topology with a new term for all slots. The slots are assigned to `leaders` round-robin. */
   publish(leaders: readonly number[], members = NUMBERS): void {
     const nodes = [...this.#peerings].map(([number, { port }]) => topologyNode(number, { peerPort: port }));
     const assignments = this.slots.map((slot) => ({
@@ -81,7 +84,7 @@ class PeeredMachines {
     });
   }
 
-  /** The node's machine, once it serves the slots in the newest term. */
+  /** Waits until the node serves the slots in the newest term, and returns its machine. */
   async leads(number: number, slots = this.slots): Promise<ReplicaMachine> {
     const isServing = (slot: number) => {
       const { term, shard } = this.machine(number).replica(slot);
@@ -91,7 +94,7 @@ class PeeredMachines {
     return this.machine(number);
   }
 
-  /** Waits until all nodes that run have the same data. */
+  /** Waits until all running nodes have the same data. */
   async agree(): Promise<void> {
     const machines = [...this.#peerings.keys()].map((number) => this.machine(number));
     for (const slot of this.slots) {
@@ -277,7 +280,7 @@ it("after a power cut, a leader recovers its lost entries from the followers bef
   const old = await cluster.leads(1);
   await write(old, 0, 50);
   const last = [0, 1].map((slot) => old.replica(slot).last.index);
-  // Not by the digest: that writes to the database, and so syncs the log.
+  // Compare log indexes instead of digests. A digest flushes the database, which would sync the leader's log.
   for (const number of [2, 3]) {
     const follower = cluster.machine(number);
     await waitFor(() => [0, 1].every((slot) => follower.replica(slot).last.index === last[slot]));
@@ -374,7 +377,7 @@ describe("nodes with four slots", () => {
     (await cluster.leads(2, [0])).write(0);
     await cluster.agree();
     expect(old.plane.lostEntryCount).toBe(0);
-    // The entry that the slot began with, and four writes.
+    // The log has the slot's initial no-op entry and four writes.
     expect(old.replica(0).last.index).toBe(5);
   });
 

@@ -1,4 +1,4 @@
-/** How replicas recover from crashes, lost logs, new leaders and absent managers, one scenario at a time. */
+/** Tests how replicas recover from crashes, lost logs, leader changes and manager outages, one scenario at a time. */
 
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
@@ -18,7 +18,8 @@ it("a recovering leader also fetches from a replica that returns while it is fet
   await cluster.crashNode(0, "powerCut");
   for (const node of [0, 2]) await cluster.startNode(node);
   cluster.connect();
-  // Node 0 gives up waiting for node 1, which has most, and is stuck in a copy from node 2 when node 1 comes back.
+  // Node 1 has the longest log, but node 0 gives up waiting for it and starts a copy from node 2.
+  // The held disk keeps that copy unfinished until node 1 has returned.
   const release = cluster.machine(0).holdDisk();
   await cluster.passUntil(() => cluster.processes[0]?.follower.isCopying(TABLE, 0) === true);
   await cluster.startNode(1);
@@ -36,7 +37,7 @@ it("a candidate does not become leader after its process has crashed", async () 
   await cluster.startNode(0);
   const replica = cluster.replica(0, 0);
   await cluster.crashNode(0, "powerCut");
-  // As long as it would have waited for the others that it asked.
+  // Wait as long as the crashed candidate would have waited for the other replicas' answers.
   await cluster.pass(4000);
   expect(replica.role).toBe("recovering");
 });
@@ -57,7 +58,7 @@ it("a returning follower gets a snapshot of only the slot whose entries the lead
   await cluster.expectAgreement();
 });
 
-/** A divergent tail at the old leader of slot 0: the new one was chosen while nobody could reach the other. */
+/** The old leader of slot 0 keeps writing while it is cut off, and a new leader is chosen meanwhile. */
 it.each([
   { isLogDropped: false, newCount: 100 },
   { isLogDropped: true, newCount: 100 },
@@ -66,7 +67,7 @@ it.each([
   "a former leader saves its diverged entries as lost writes and rejoins without a snapshot: %o",
   async ({ isLogDropped, newCount }) => {
     const cluster = await (isLogDropped ? withUnsyncedLeader(8) : ScriptedReplicas.start({ seed: 8 }));
-    // This is longer than a node waits after its start for others that have no link, and old segments go meanwhile.
+    // Wait longer than a starting node waits for unlinked peers. Old log segments are deleted in this time.
     await cluster.pass(5000);
     expect(cluster.replica(0, 0).firstIndex).toBe(isLogDropped ? ENTRY_COUNT + 1 : 1);
     cluster.breakLinks();
@@ -78,17 +79,17 @@ it.each([
     await cluster.heal();
     expect(cluster.machine(0).plane.lostEntryCount).toBe(200);
     expect(cluster.machine(0).watch.copiedSlots).toEqual([]);
-    // Recovery meets the entries that were cut, and what has replaced them.
+    // Restart, so that recovery reads a log with both the truncated entries and their replacements.
     await cluster.crashNode(0, "kill");
     await cluster.heal();
     await cluster.expectAgreement();
   },
 );
 
-/** 100 writes behind the entry that each slot begins with once it is led. */
+/** The log's length: the no-op entry with which each led slot begins, plus 100 writes. */
 const ENTRY_COUNT = 101;
 
-/** Slot 0 with so many entries at all, of which the leader has synced none. */
+/** Starts a cluster in which every replica of slot 0 has `ENTRY_COUNT` entries. The leader has synced none of them. */
 async function withUnsyncedLeader(seed: number): Promise<ScriptedReplicas> {
   const cluster = await ScriptedReplicas.start({ seed });
   cluster.write(0, 100);
@@ -147,10 +148,10 @@ it("a recovering leader keeps a multi-slot transaction whole, however long the s
   expect(ends.map(({ index }, slot) => cluster.replica(slot, 0).positionAt(index))).toEqual(ends);
 });
 
-/** The entries of slot 0. The tail of slot 2 is only the noop that it began with, so no write is lost there. */
+/** The expected number of lost entries, all from slot 0. Slot 2 loses only its initial no-op, which does not count. */
 const TAIL_COUNT = ENTRY_COUNT;
 
-/** All have crashed, and only node 1, which is still down, has the entries. */
+/** Returns a cluster after all its nodes have crashed. Only node 1, which is still down, has the entries of slot 0. */
 async function withTailOnAbsentFollower(seed: number): Promise<ScriptedReplicas> {
   const cluster = await withUnsyncedLeader(seed);
   for (const node of [0, 1, 2]) await cluster.crashNode(node, node === 1 ? "kill" : "powerCut");
@@ -199,7 +200,7 @@ it("a leader that lost its disk recovers the slot's data from its followers", as
 it("new slots get leaders immediately, without waiting for peer links", async () => {
   const cluster = new ScriptedReplicas({ seed: 12 });
   for (let node = 0; node < NODE_COUNT; node++) await cluster.startNode(node);
-  // No link is made, and this is the time of a sync or two.
+  // The nodes have no links, and 100 ms are enough for only one or two log syncs.
   await cluster.pass(100);
   for (let slot = 0; slot < SLOT_COUNT; slot++) expect(cluster.leaderReplica(slot)).toBeDefined();
 });
@@ -243,7 +244,7 @@ it("a node asks for a newer term if the managers assign one that was already use
   cluster.write(0, 1);
   await cluster.heal();
   await cluster.crashNode(0, "kill");
-  // The leader forgets that term with its disk. The managers have not heard of it, and give it out again.
+  // The leader loses its disk, and with it the term. The managers never learned of that term, and assign it again.
   cluster.areManagersUp = true;
   cluster.loseDisk(0);
   cluster.assignments = cluster.assignments.map((slot) => ({ ...slot, term: used }));

@@ -21,7 +21,7 @@ function append(machine: ReplicaMachine, bodies: readonly Buffer[]): void {
   machine.plane.executors.endTurn();
 }
 
-/** A follower with two entries, whose leader has stopped at the second. */
+/** Returns a follower with two entries, whose leader has stopped cleanly after the second one. */
 async function follower(before?: (machine: ReplicaMachine) => Promise<void>): Promise<ReplicaMachine> {
   const machine = await ReplicaMachine.withReplicas(1);
   machine.replica(0).becomeFollower(TERM);

@@ -3,7 +3,7 @@ import { tableId } from "../../../node/meta/ids.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import { TableOutlets } from "../../../node/replication/table-outlet.ts";
 
-/** A link that has room for a number of messages of each table. */
+/** Creates a fake link. `room` holds the number of messages that it can still accept for each table. */
 function open() {
   const room = new Map<number, number>();
   const sent: string[] = [];

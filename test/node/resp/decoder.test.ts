@@ -9,7 +9,10 @@ interface Result {
   error: string;
 }
 
-/** Feeds the chunks one by one and gives all commands, as latin1 texts, up to the first error. A refusal stands for its command. */
+/**
+ * Feeds the chunks one by one, and returns the decoded commands as latin1 texts, up to the first error.
+ * For a command that the decoder refuses, the result has the refusal in its place.
+ */
 function decode(chunks: readonly Buffer[], limits: DecoderLimits = FULL_LIMITS): Result {
   const decoder = new Decoder(limits);
   const commands: string[][] = [];
@@ -35,7 +38,7 @@ function cut(bytes: Buffer, cuts: readonly number[]): Buffer[] {
   const chunks: Buffer[] = [];
   let from = 0;
   for (const place of [...places, bytes.length]) {
-    // A chunk of its own memory, as a socket gives it.
+    // Copy each chunk into its own buffer, as a socket would deliver it.
     chunks.push(Buffer.from(bytes.subarray(from, place)));
     from = place;
   }
@@ -252,7 +255,7 @@ describe("to save memory, the decoder", () => {
       buffers.add(decoder.argv.buf.buffer);
     }
     expect(decoder.argv.lengthOf(2)).toBe(size);
-    // Doubling from 1,000 bytes to 8 MiB: about 13 buffers, where copying each time would make 8,000.
+    // Doubling from 1,000 bytes to 8 MiB takes about 13 buffers. Copying for each chunk would take 8,000.
     expect(buffers.size).toBeLessThan(20);
   });
 

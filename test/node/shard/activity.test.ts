@@ -1,4 +1,4 @@
-/** Which command a node names while it runs, and which commands it counts as executed. */
+/** Tests which command a node reports as currently running, and which commands it counts as executed. */
 
 import { expect, test, vi } from "vitest";
 import { Activity } from "../../../node/base/activity.ts";
@@ -9,7 +9,7 @@ import { leadSlots, type TestDataPlane } from "../../support/storage/test-data-p
 
 const names = new ActivityNames(dataCommands.map(({ name }) => name));
 
-/** Collects what the HTTP thread would read whenever INCR runs. */
+/** Records the activity that the HTTP thread would read while INCR is running. */
 function watchIncr(shards: TestDataPlane): unknown[] {
   const seen: unknown[] = [];
   const incr = dataCommands.find(({ name }) => name === "incr") as (typeof dataCommands)[number];

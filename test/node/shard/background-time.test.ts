@@ -1,4 +1,6 @@
-/** The sum of background work on a real data plane. Each step takes what the test says, so no machine's speed is asserted. */
+/**
+ * Tests the total time budget of background work on a real data plane. Steps cost virtual time, so machine speed does not matter.
+ */
 
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
@@ -11,7 +13,7 @@ const OPTIONS = { cacheBytes: 32 * MIB, segmentBytes: 32 * MIB };
 const LED_COUNT = 4;
 const SLOTS = Array.from({ length: 16 }, (_, i) => LED_COUNT + i);
 const KEY_COUNT = 400;
-/** Of replaying an entry, expiring a key, and adding a record to a flush. So 5 ms are 500 steps. */
+/** The cost of replaying one entry, expiring one key, or adding one record to a flush. 500 such steps take 5 ms. */
 const STEP_MS = 0.01;
 
 async function fill(node: TestDataPlane, slots: readonly number[], ...options: readonly string[]): Promise<void> {
@@ -76,7 +78,7 @@ test("log replay in 16 slots, a flush and expiry share one time budget per tick"
   const counts = Object.groupBy(ticks.flat(), (kind) => kind);
   expect([counts.replay?.length, counts.expiry?.length]).toEqual([SLOTS.length * KEY_COUNT, 2 * KEY_COUNT]);
   expect(counts.flush?.length).toBeGreaterThan(2 * KEY_COUNT);
-  // A tick here overlaps two of the account's. Each has 500 steps, and may overrun by one batch of 200 entries.
+  // A tick of the test overlaps two ticks of `TimeAccount`. Each allows 500 steps, plus one batch of 200 entries.
   expect(Math.max(...ticks.map(({ length }) => length))).toBeLessThanOrEqual(2 * (500 + 200));
   expect(node.fatals).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** Numbered databases below the calls: the log, recovery, a turn that is undone, snapshots and digests agree on them. */
+/** Tests numbered databases in the shard layer: in the log, in recovery, in an undone turn, in snapshots and in digests. */
 
 import { expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
@@ -49,7 +49,7 @@ async function change(node: TestDataPlane, random: Prng, count: number): Promise
   }
 }
 
-/** All that clients can see. */
+/** Returns everything that clients can see: the key counts, and each database's keys, values and expiries. */
 async function contents(node: TestDataPlane): Promise<string[]> {
   const seen = [await runIn(node, 0, "PIKA", "KEYSPACE")];
   for (const database of DATABASES) {
@@ -69,7 +69,7 @@ async function catchUp(leader: TestDataPlane, follower: TestDataPlane): Promise<
   await to.shard.replayRest();
 }
 
-/** Sends the ranges that the follower lacks. */
+/** Sends the ranges of the leader's snapshot that the follower lacks, and then commits or suspends the copy. */
 async function copy(leader: TestDataPlane, follower: TestDataPlane, end: "commit" | "suspend"): Promise<void> {
   const source = await leader.replica(0).openSnapshot();
   const sink = await follower.replica(0).installSnapshot(source);

@@ -1,4 +1,4 @@
-/** Expired fields on a slot: who removes them, what replicas and watchers see of it, and how long commands meet them. */
+/** Tests expired hash fields: which node removes them, how replicas and WATCH see that, and how long they remain stored. */
 
 import { describe, expect, test } from "vitest";
 import { isNoExpiry } from "../../../backup/standby/source/later-entries.ts";
@@ -27,7 +27,7 @@ const run = (node: TestDataPlane, line: string) => node.run(0, ...line.split(" "
 const recordOf = (node: TestDataPlane) =>
   (peekRecord(shardOf(node).data, KEY, 0) as Buffer | undefined)?.toString("hex");
 
-/** The field `kept` has no expiry, and `count` others expire in a second. */
+/** Starts a leader with the hash `h`. Its field `kept` has no expiry, and `count` other fields expire in a second. */
 async function leadWith(count: number): Promise<TestDataPlane> {
   const node = await lead();
   await run(node, "HSET h kept 1");
@@ -36,7 +36,7 @@ async function leadWith(count: number): Promise<TestDataPlane> {
   return node;
 }
 
-/** No timer fires, so nothing is removed. */
+/** Advances the clock without firing timers, so expired fields are not removed. */
 async function stall(node: TestDataPlane, byMs: number): Promise<void> {
   await node.endTurn();
   node.clock.stall(byMs);
@@ -50,7 +50,7 @@ async function reap(node: TestDataPlane): Promise<void> {
   await node.endTurn();
 }
 
-/** Gives a follower the entries that it lacks. A new one is made where none is given. */
+/** Sends a follower the leader's entries that it lacks. Creates a new follower unless one is `given`. */
 async function follow(leader: TestDataPlane, given?: TestDataPlane): Promise<TestDataPlane> {
   const node = given ?? new TestDataPlane(new TestDisk(), OPTIONS);
   if (given === undefined) {
@@ -189,7 +189,7 @@ describe.each([
     expect(shard.areUnchanged([{ keys: [KEY], mark }])).toBe(false);
   });
 
-  // A leader of a consistent table logs this time before the reply leaves, so a successor's slower clock revives nothing.
+  // A consistent table's leader logs this time before it replies, so a successor with a slower clock cannot revive the field.
   test.each(["HGET h f1", "HLEN h", "HGETALL h", "HSCAN h 0", "HRANDFIELD h 900", "HTTL h FIELDS 1 f1", "DUMP h"])(
     "records the time of a field expiry that a read has observed: %s",
     async (line) => {
@@ -224,7 +224,7 @@ describe("replicas", () => {
     await follower.clock.advanceAsync(300);
     expect(recordOf(follower)).toBe(stored);
     await follower.replica(0).becomeLeader(follower.replica(0).term + 1);
-    // Its own clock has not reached the expiry yet.
+    // The fields stay expired on the new leader, although its own clock has not reached their expiry yet.
     expect(await run(follower, "HLEN h")).toBe(":1\r\n");
     await follower.clock.advanceAsync(600);
     expect(follower.plane.engine.expirer.expiredFieldCount).toBe(300);

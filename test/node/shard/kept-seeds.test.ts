@@ -8,10 +8,10 @@ import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.t
 import { ONE_SLOT } from "../../support/storage/test-log.ts";
 
 const registry = new CommandRegistry<never>(dataCommands);
-/** More than any of the commands below should need; without an end they would go on for ever. */
+/** More attempts than any command in this file should need. The limit keeps a broken retry from looping forever. */
 const MAX_TRIES = 64;
 
-/** How often an EXEC of some commands on slot 0 begins until it is done, each time after its records were read. */
+/** Runs the commands as an EXEC on slot 0, retrying after each cache miss. Returns the outcome and the number of attempts. */
 async function countTries(node: TestDataPlane, ...commands: readonly (readonly (string | number)[])[]) {
   const { shard } = node.replica(0);
   const reply = new ReplyWriter(testMemory);
@@ -34,7 +34,7 @@ async function countTries(node: TestDataPlane, ...commands: readonly (readonly (
   return { outcome: "endless", count: MAX_TRIES };
 }
 
-/** A node that was started again over a slot with some thousand keys, a large set among them; its disk is slow. */
+/** Returns a restarted node with an empty cache and a slow disk. Its slot has 3,000 strings and a large set. */
 async function startUncached(): Promise<TestDataPlane> {
   const first = await new TestDataPlane(new TestDisk(), { cacheBytes: 8 * 1024 * 1024 }).lead(1);
   for (let i = 0; i < 3000; i++) await first.run(0, "SET", `key ${i}`, i);
@@ -55,7 +55,7 @@ test("a random command that is retried after a cache miss makes the same choice,
     const { outcome, count } = await countTries(node, ["RANDOMKEY"]);
     expect([outcome, count <= 3]).toEqual(["done", true]);
   }
-  // The record, and a page on each level of the tree.
+  // SRANDMEMBER may miss once for the key's record, and once for each level of the tree.
   for (let i = 0; i < 20; i++) {
     const { outcome, count } = await countTries(node, ["SRANDMEMBER", "set"]);
     expect([outcome, count <= 5]).toEqual(["done", true]);

@@ -1,4 +1,4 @@
-/** The ordered index of a replica: with real commands, in a replay, in snapshots, and when replicas are compared. */
+/** Tests a replica's ordered index with real commands, in a replay, in snapshots, and when replicas are compared. */
 
 import { expect, test } from "vitest";
 import { KeyBlock } from "../../../node/engine/ordered/key-block.ts";
@@ -46,7 +46,7 @@ async function startFilled(isIndexed: boolean): Promise<TestDataPlane> {
   return node;
 }
 
-/** A follower that has taken the leader's snapshot. */
+/** Returns a new follower that has installed the leader's snapshot. */
 async function copyOf(leader: TestDataPlane, isIndexed: boolean): Promise<TestDataPlane> {
   const follower = await new TestDataPlane(new TestDisk(), OPTIONS).lead(1);
   switchIndex(follower, isIndexed);

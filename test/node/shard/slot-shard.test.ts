@@ -161,7 +161,7 @@ test.each(["keeps running", "restarts"])(
     expect(node.execute(0, "GET", "a").reply).toBe("$-1\r\n");
     pass(5000);
     expect(node.execute(0, "GET", "b").reply).toBe("$-1\r\n");
-    // Two hours later the clock has caught up, and times are right again.
+    // The slot's time runs at half speed, so the clock catches up after two hours. Then both agree again.
     pass(3 * hourMs);
     node.execute(0, "SET", "c", "1");
     expect(node.shard(0).state.nowMs).toBe(node.clock.wallMs());
@@ -272,7 +272,7 @@ test("a command that misses the cache, blocks or throws leaves no write and no p
     write(context);
     throw MISS;
   });
-  // The engine has nothing to load for a miss that the test throws.
+  // The test throws MISS itself, so the engine has no read to start. A plain rollback replaces `rollbackMiss`.
   vi.spyOn(shard.data, "rollbackMiss").mockImplementationOnce(() => shard.data.rollback());
   expect(shard.execute(missing, Argv.of("x"), reply)).toBe("miss");
   await shard.loaded();
@@ -321,7 +321,7 @@ test("after any crash, the data reflects a prefix of the writes that includes ev
         else if (at.kind === "del") node.execute(at.slot, "DEL", at.key);
         else if (at.kind === "flush") {
           await flush(node, at.slot);
-          // A flush ends the turn if the log lacks what it writes.
+          // A flush first writes the pending log entries if it depends on them, which acknowledges those writes.
           if (!node.plane.log.writer.hasUnwritten) acknowledged = contents();
         } else if (at.kind === "turn") {
           expect(await node.endTurn()).toBeUndefined();

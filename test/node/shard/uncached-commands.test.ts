@@ -19,7 +19,7 @@ function runIn(node: TestDataPlane, database: number, ...parts: string[]): Promi
   return node.run(0, ...parts);
 }
 
-/** A node with an empty, small cache that has found its disk slow. */
+/** Starts a node with a small, empty cache, which has already detected that its disk is slow. */
 async function startCold(): Promise<TestDataPlane> {
   const options = { cacheBytes: 64 * 1024, segmentBytes: 1_000_000, level: () => 2 };
   const before = await new TestDataPlane(new TestDisk(), options).lead(1);
@@ -42,7 +42,7 @@ test("while other disk reads are pending, a command loads its record first and e
   const keys = Array.from({ length: 20 }, (_, i) => i);
   const replies = await Promise.all(keys.map((i) => node.run(0, "GET", `k${i}`)));
   expect(replies).toEqual(keys.map((i) => bulk(firstValue(0, i))));
-  // The first command has no other read beside it, so it runs twice.
+  // No read is pending when the first command starts, so only that command runs, misses and runs again.
   expect([readRecord.mock.calls.length, node.plane.engine.stats.misses - misses]).toEqual([21, 20]);
   await node.plane.stop();
 });

@@ -1,4 +1,4 @@
-/** Write buffers change no reply and no content, and every way of running a command makes the same pages. */
+/** Tests that write buffers change no reply and no content, and that every way of running a command produces the same pages. */
 
 import { createHash } from "node:crypto";
 import { expect, test, vi } from "vitest";
@@ -40,7 +40,7 @@ async function fill(node: TestDataPlane, commands: readonly string[][]): Promise
   await node.endTurn();
 }
 
-/** Redis leaves these replies open. Here they depend only on the order of the elements. */
+/** Returns a random scan or sampling command. Redis does not specify its reply, but ours depends only on the elements' order. */
 function drawOrdered(random: RandomSource): string[] {
   const cursor = random.integer(0, 2 ** 31 - 1);
   const lines = ["hscan hash", "sscan set", "zscan zset"].map((scan) => `${scan} ${cursor} count 40`);
@@ -54,11 +54,11 @@ test.each(seeds({ first: 1, count: 2 }))(
   async (seed) => {
     const random = new RandomSource(seed, "7.4");
     const commands = new LargeCollections(random);
-    // With an even seed, the collections are those of an earlier release.
+    // With an even seed, the collections are created at the feature level before write buffers.
     let level = seed % 2 === 0 ? WRITE_BUFFER_LEVEL - 1 : WRITE_BUFFER_LEVEL;
     const [stepped, whole] = [await start(() => level, MIB / 2), await start(() => level)];
     const plain = await start(() => WRITE_BUFFER_LEVEL - 1);
-    // A node draws a seed for each attempt, and these nodes need different numbers of attempts.
+    // Give all nodes the same seed for each command. They draw one per attempt, and need different numbers of attempts.
     let commandSeed = 0;
     for (const node of [stepped, whole, plain]) {
       vi.spyOn(node.seeds, "nextUint32").mockImplementation(() => commandSeed);
@@ -70,7 +70,7 @@ test.each(seeds({ first: 1, count: 2 }))(
     const last = ["dump hash", "spop set 3000", "zpopmax zset 2500", "smembers set"].map((line) => line.split(" "));
     for (const words of [...mixed.flat(), ...last].filter(([name]) => name !== "eval")) {
       commandSeed++;
-      // An EXEC derives other seeds for its commands.
+      // Run random commands outside EXEC, because an EXEC derives different seeds for its commands.
       const inOneGo = /rand|spop/.test(`${words[0]}`) ? whole.run(0, ...words) : runWhole(whole.shard(0), words);
       const replies = [await inOneGo, await stepped.run(0, ...words)];
       expect(new Set([...replies, await plain.run(0, ...words)]).size, words.join(" ").slice(0, 60)).toBe(1);

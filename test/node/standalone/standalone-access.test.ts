@@ -1,4 +1,4 @@
-/** Who may use a node on its own, seen from this machine's own network interface, which is another address than loopback. */
+/** Tests which clients may use a standalone node. Remote clients are simulated through this machine's non-loopback address. */
 
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -39,7 +39,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** Without a host, as `pika node` and the operator's pods are started. */
+/** Starts a node without the `host` option, as `pika node` and the operator's pods do by default. */
 async function start(values: Record<string, string>): Promise<RunningNode> {
   const log = { ...silentLogger, warn: (_fields: unknown, message: string) => void warnings.push(message) };
   node = createWholeNode({ host: undefined, dataDir: join(directory, "data"), ...values }, { log });

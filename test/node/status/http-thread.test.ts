@@ -47,7 +47,7 @@ test("/healthz, /readyz and /pulse are answered while the main thread is blocked
   const running = { table: 0xffffffff, command: "XGROUP DESTROY", within: "EVALSHA" };
   expect(replies).toMatchObject(["ok\n", "ok\n", { node, isWritingLog: true }]);
   expect(pulseSchema.parse(replies[2]).running).toEqual(running);
-  // The first /readyz has waited half a second of this turn.
+  // The main thread has been blocked since the first /readyz request, which waited for half a second.
   expect(pulseSchema.parse(replies[2]).busyMs).toBeGreaterThan(300);
 });
 

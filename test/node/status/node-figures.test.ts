@@ -1,4 +1,7 @@
-/** A scrape of a very large node. The work of each event-loop iteration is counted, and test/bench/in-process/scrape.ts times it. */
+/**
+ * Tests a scrape of a very large node by counting the work in each event-loop iteration.
+ * test/bench/in-process/scrape.ts measures its time.
+ */
 
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";

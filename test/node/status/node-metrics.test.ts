@@ -1,4 +1,4 @@
-/** The metrics of a whole node, through its ports. */
+/** Tests the metrics of a whole node, through its client and HTTP ports. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -44,7 +44,7 @@ test("/metrics shows table and resource metrics, and applies a change of metrics
   expect(second.get('pika_table_keys{table="(other)"}')).toBe(2);
   expect([...second.keys()].filter((series) => series.includes('"default"'))).toEqual([]);
 
-  // The node runs on this thread.
+  // The node runs on the test's thread, so blocking this thread must show up as a long event-loop delay.
   const longDelays = (samples: Map<string, number>) =>
     (samples.get("pika_node_event_loop_delay_seconds_count") ?? 0) -
     (samples.get('pika_node_event_loop_delay_seconds_bucket{le="0.1"}') ?? 0);

@@ -1,4 +1,4 @@
-/** The metrics by table of three linked nodes, as a dashboard combines them. */
+/** Tests the per-table metrics of three linked nodes, combined as a dashboard would combine them. */
 
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
@@ -28,7 +28,7 @@ async function start(isConsistent = false, table: Partial<TopologyTable> = {}) {
     observeTables(metrics, series);
     return metrics;
   });
-  /** The value at each node. */
+  /** Returns the value of a table metric on each node. */
   const read = async (name: string, labels = "", table = "default") => {
     const texts = await Promise.all(all.map((metrics) => metrics.text()));
     return texts.map((text) => parseSamples(text).get(`pika_table_${name}{table="${table}"${labels && `,${labels}`}}`));

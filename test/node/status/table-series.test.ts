@@ -16,7 +16,7 @@ function tableNamed(name: string) {
   return { name, ...counters, led: new LedSlots(), expiryLagMs: 0, clientCount: 1, threadMs: 0 };
 }
 
-/** Raises each number of `countersOf` by `count`. */
+/** Adds `count` to each of the table's counters that `countersOf` returns. */
 function use(table: ReturnType<typeof tableNamed>, count: number): void {
   const { commands, keyspace, commits } = table;
   table.threadMs += count;

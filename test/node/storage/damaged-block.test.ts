@@ -1,4 +1,4 @@
-/** One damaged block in an SST file of the only copy, with each real engine. */
+/** Tests a damaged block in an SST file of a slot's only replica, with each real engine. */
 
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ test.each(STORAGE_ENGINES)(
     await store.close();
     const [path] = filesIn(join(directory, "database"), /\.(sst|ldb)$/) as [string];
     const at = Math.floor(0.4 * statSync(path).size);
-    // LevelDB notices only what it cannot decompress.
+    // Overwrite 100 bytes, because LevelDB notices damage only if it cannot decompress the block.
     writeFileSync(path, readFileSync(path).fill(0xff, at, at + 100));
 
     const node = await startDiskNode(directory, engine);
@@ -49,7 +49,7 @@ test.each(STORAGE_ENGINES)(
       }),
     );
     expect(readable?.size).toSatisfy((size) => size > KEYS.length - 100 && size < KEYS.length);
-    // LevelDB's iterator cannot vouch for the last record before a damaged block.
+    // With LevelDB, the last record before a damaged block may be lost too, because its iterator cannot verify it.
     expect(readable?.difference(saved ?? new Set()).size).toBeLessThanOrEqual(engine === "LevelDB" ? 1 : 0);
   },
   60_000,

@@ -18,7 +18,7 @@ function newDirectory(): string {
   return directory;
 }
 
-/** A database of ten steps of 32 MiB. */
+/** Starts the periodic check of a fake database, which takes ten steps of 32 MiB each. */
 async function start(directory: string, periodMs: number, onStep: (step: number) => void = () => {}) {
   const clock = new HastyClock(200);
   const seen = { steps: [] as number[], timesMs: [] as number[], damage: [] as unknown[] };

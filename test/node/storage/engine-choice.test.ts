@@ -25,7 +25,7 @@ const unavailable = () => {
   throw new OperatingError("EngineUnavailable", "RocksDB cannot be loaded on plan9");
 };
 
-/** What a node does with its directory at a start. */
+/** Opens the data directory and chooses its engine, as a node does when it starts. */
 async function start(path: string, option: "auto" | "rocksdb" | "leveldb", deps = {}) {
   const directory = DataDirectory.open({ path, cluster: undefined });
   const all = { directory, createStore: createDiskStore, log: silentLogger, level: () => 3, ...deps };
@@ -120,7 +120,7 @@ describe.each([
       [to, (path) => rmSync(join(path, "database/CURRENT"))],
       [to, (path) => rmSync(join(path, "database"), { recursive: true })],
       [to, (path) => renameSync(join(path, "database.next"), join(path, "database"))],
-      // A forced close, as on a full disk.
+      // A forced close of the database, as on a full disk, renames its directory like this.
       [to, (path) => renameSync(join(path, "database"), join(path, "database.closing"))],
     ];
     for (const [engine, step] of steps) {

@@ -1,4 +1,4 @@
-/** Each file of a data directory is missing, empty or truncated. The node then has all its data, or reports damage. */
+/** Deletes, empties or truncates each file of a data directory. The node must then have all its data, or report damage. */
 
 import { randomBytes } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
@@ -39,7 +39,7 @@ function storeAt(engine: StorageEngine, location: string): NodeStore {
   return new NodeStore({ location, create, beforeFirstWrite: undefined, onDamage: () => {} });
 }
 
-/** 100 entries. Some are large enough for blob files. */
+/** Writes a batch of 100 entries. Some are large enough for blob files. */
 function putBatch(store: NodeStore, number: number): Promise<void> {
   const keys = numberedKeys(`key ${number} `, 100);
   return putAll(
@@ -48,7 +48,7 @@ function putBatch(store: NodeStore, number: number): Promise<void> {
   );
 }
 
-/** What a crash leaves: 400 entries, in two SST files and the write-ahead log. */
+/** Returns the path of a database as a crash leaves it, with 400 entries in two SST files and the write-ahead log. */
 async function crashedDatabase(engine: StorageEngine): Promise<string> {
   const location = join(root, `${count++}`);
   const store = storeAt(engine, location);
@@ -62,7 +62,10 @@ async function crashedDatabase(engine: StorageEngine): Promise<string> {
   return copy;
 }
 
-/** The number of entries, `damage` if the rest can be read, or `refused`. */
+/**
+ * Opens and reads the database. Returns the number of entries if it is intact.
+ * Returns `damage` if it opens but reports damage, and `refused` if it does not open.
+ */
 async function openDatabase(engine: StorageEngine, location: string): Promise<number | "damage" | "refused"> {
   const store = storeAt(engine, location);
   const read = async (): Promise<readonly StoreEntry[]> => {
@@ -165,7 +168,7 @@ test("if a file such as the binlog or identity.json is damaged, a node either ha
   const first = await startDiskNode(original, "LevelDB");
   await first.send(keys.map((key) => ["SET", key, key]));
   await first.stop();
-  // It is large, and each start makes it again.
+  // Delete the reserve file, because it is large and each start creates it again.
   rmSync(join(original, "reserve"), { force: true });
   const names = readdirSync(original, { recursive: true, encoding: "utf8" }).filter(
     (name) => statSync(join(original, name)).isFile() && (!name.startsWith("database") || name.endsWith("CURRENT")),

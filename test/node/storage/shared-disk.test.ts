@@ -30,7 +30,7 @@ test("a disk with 4 percent free accepts writes if other programs filled it, but
   });
   expect(await startAndWrite(dataDir)).toBe("OK");
 
-  // A sparse file stands for the node's data.
+  // A sparse file of 900 GB simulates the node's own data.
   fs.writeFileSync(join(dataDir, "sparse"), "");
   fs.truncateSync(join(dataDir, "sparse"), 900e9);
   expect(await startAndWrite(dataDir)).toMatch(/^OOM .* less than 46.6 GiB/);

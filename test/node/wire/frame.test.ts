@@ -26,7 +26,7 @@ function framesOf(messages: readonly Message[]): Buffer {
   return Buffer.from(out.written());
 }
 
-/** Feeds a stream in pieces of the given sizes, round and round. */
+/** Feeds a stream to a `FrameReader` in chunks whose sizes cycle through `sizes`, and returns the messages. */
 function readAll(stream: Buffer, sizes: readonly number[]): Message[] {
   const reader = new FrameReader();
   const messages: Message[] = [];
@@ -160,7 +160,7 @@ describe("frames", () => {
       expect(reader.next()).toBe(true);
       expect(reader.next()).toBe(false);
     }
-    // The chunks are 120 MB together. The collector gives memory back in a thread of its own, some time after its run.
+    // The chunks total 120 MB. Poll, because V8 frees buffers on another thread, some time after a collection.
     const what = "the chunks' memory to be given back";
     const isGivenBack = () => {
       gc();
@@ -173,7 +173,7 @@ describe("frames", () => {
   });
 });
 
-/** A part of a cut message that is not its last. */
+/** Returns a frame that is flagged as a non-final part of a multi-part message. */
 function partOf(payload: Buffer): Buffer {
   const frame = framesOf([{ type: 16, id: 1, payload }]);
   frame[9] = 1;

@@ -79,7 +79,7 @@ it.each<[string, Layout<unknown>, string]>([
   expect(() => layout.read(inputOf(hex))).toThrow(`a peer sent ${problem}`);
 });
 
-// A name's number is its place in a list, so these fail when such a list is put in another order.
+// A name's wire code is its index in a list, so these tests fail if such a list is reordered.
 describe("the wire codes of released versions are unchanged", () => {
   const zeros = (count: number) => "00".repeat(count);
   const namesOf = (numbers: number[], nameOf: (byte: string) => unknown) =>

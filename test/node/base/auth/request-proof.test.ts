@@ -23,7 +23,7 @@ function setUp(secrets: readonly string[] = ["s3cret"]) {
     const headers = checked.secret === undefined ? {} : proveReply(checked.secret, reply);
     return { asked, status, bodyHash: reply.bodyHash, headers };
   };
-  /** A caller that has the current challenge. */
+  /** Returns a caller that has already learned the server's current challenge from a refused first request. */
   const introduced = (secret = "s3cret") => {
     const proof = caller(secret);
     const asked = proof.prove(URL, undefined, content);

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
 
-/** HalfSipHash-c-d written from the paper's description, with BigInt-free 32-bit words kept in an object. */
+/** A reference implementation of HalfSipHash-c-d, written from the paper's description. It uses 32-bit words and no BigInt. */
 function referenceHash(key: Uint8Array, data: Uint8Array, rounds: { compress: number; finish: number }): number {
   const word = (bytes: Uint8Array, at: number) =>
     [0, 1, 2, 3].reduce((sum, i) => (sum | ((bytes[at + i] ?? 0) << (8 * i))) >>> 0, 0);

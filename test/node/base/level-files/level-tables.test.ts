@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(join(location, ".."), { recursive: true, force: true }));
 
-/** Writes enough for several tables, some of which replace others. */
+/** Writes enough data for several SST files, some of which replace earlier ones. */
 async function fill(): Promise<readonly LevelTable[]> {
   const store = new LevelStore({ location, memtableBytes: 64 * 1024, blockCacheBytes: 64 * 1024 });
   await store.open();
@@ -50,7 +50,7 @@ test("a truncated, missing or unreadable SST file is reported with its path and 
   unlinkSync(first.path);
   expect(findShortTable([first])?.reason).toMatch(/ENOENT/);
   expect(await readTable(first, part, pause)).toBeUndefined();
-  // Stands for a disk that gives errors: it can be opened and not be read.
+  // A directory in place of the file simulates a failing disk: it can be opened, but reading it fails.
   mkdirSync(first.path);
   expect(await readTable(first, part, pause)).toMatchObject({
     path: first.path,

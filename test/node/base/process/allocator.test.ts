@@ -4,7 +4,7 @@ import { canRun } from "../../../support/not-run.ts";
 
 const moduleOf = (name: string) => import.meta.resolve(`../../../../node/base/process/${name}.ts`);
 
-/** In a process of its own, it frees 64 MB of buffers, between which it keeps a few. */
+/** A program for a child process. It frees 64 MB of buffers, but keeps a few that are scattered among them. */
 const PROGRAM = `
   import { returnFreePages } from "${moduleOf("allocator")}";
   import { heapCollector } from "${moduleOf("heap-collector")}";
@@ -17,7 +17,7 @@ const PROGRAM = `
   console.log(before - measureAnonymousBytes(), buffers.length);
 `;
 
-/** It prints the page faults of 100 buffers of 1 MiB, each of which is garbage before the next is filled. */
+/** Returns a program that fills and frees 100 buffers of 1 MiB, one after the other, and prints the number of page faults. */
 const countingFaults = (prepare: string) => `
   import { reuseFreePages } from "${moduleOf("allocator")}";
   ${prepare}

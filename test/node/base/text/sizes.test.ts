@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { formatSize, parseSize, suggestSize, toWholeSize } from "../../../../node/base/text/sizes.ts";
 import { nanosOf } from "../../../../operator/kube/core/quantity.ts";
 
-/** What the CRDs of 0.3.0 accept. */
+/** The pattern of the sizes that the CRDs of release 0.3.0 accept. */
 const RELEASED = /^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$/;
 
 test("a fractional size is parsed as in Kubernetes, and converts to an integer size that release 0.3.0 accepts", () => {

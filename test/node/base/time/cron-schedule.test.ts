@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { parseSchedule } from "../../../../node/base/time/cron-schedule.ts";
 import { budget } from "../../../support/random-budget.ts";
 
-/** A Thursday. */
+/** The time from which the schedules are evaluated. It is a Thursday. */
 const START_MS = Date.parse("2026-01-01T00:00:00Z");
 
 function nextTwo(expression: string): string {
@@ -20,16 +20,16 @@ test.each([
   [" 1,,2,\t0 * * * ", "01-01T00:01 01-01T00:02"],
   ["0 0 1 Feb/3 ?", "02-01T00:00 05-01T00:00"],
   ["0 0 ? * wed/2", "01-02T00:00 01-07T00:00"],
-  // Sunday is 0, so a step does not reach it as 7.
+  // Sunday is day 0, not day 7, so a step of 6 from Monday does not include it.
   ["0 0 * * 1/6", "01-05T00:00 01-12T00:00"],
-  // A day must match both fields if one is a star, and either field otherwise.
+  // If the day of month or the day of week is a star, a day must match both fields. Otherwise it must match either.
   ["0 0 */1 * MON", "01-05T00:00 01-12T00:00"],
   ["0 0 */10 * MON", "01-05T00:00 01-11T00:00"],
   ["0 0 1-31 * MON", "01-02T00:00 01-03T00:00"],
   ["@midnight", "01-02T00:00 01-03T00:00"],
   ["@weekly", "01-04T00:00 01-11T00:00"],
   ["@annually", "01-01T00:00 01-01T00:00"],
-  // A CronJob refuses these, and 0.3.0 takes them.
+  // A Kubernetes CronJob rejects these expressions, but release 0.3.0 accepts them.
   ["0 0 L * *", "01-31T00:00 02-28T00:00"],
   ["0 0 * * SAT-SUN", "01-03T00:00 01-04T00:00"],
   ["0 0 * * 7", "01-04T00:00 01-11T00:00"],

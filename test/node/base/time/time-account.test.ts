@@ -1,4 +1,4 @@
-/** The account in virtual time: a step takes what the test says, and each tick is a real iteration of the event loop. */
+/** Tests `TimeAccount` in virtual time. The test sets each step's duration, and each tick is a real event-loop iteration. */
 
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -14,16 +14,16 @@ interface Worker {
   readonly kind: WorkKind;
   readonly table?: number;
   readonly stepMs: () => number;
-  /** Whether it waits for the disk after this step. */
+  /** Returns whether the worker waits for a disk read after the current step. */
   readonly reads?: () => boolean;
 }
 
-/** A thread with endless background work. */
+/** A simulated thread whose workers always have more background work. */
 class Thread {
   readonly clock = new VirtualClock();
   readonly account = new TimeAccount(this.clock);
   readonly foreground = { answeredCount: 0, schedule: () => {} };
-  /** The steps of each tick. */
+  /** For each tick, the steps that the workers ran in it. */
   readonly ticks: { readonly worker: Worker; readonly ms: number }[][] = [[]];
   #isOver = false;
 
@@ -32,7 +32,10 @@ class Thread {
     for (const worker of workers) void this.#work(worker);
   }
 
-  /** Clients' commands take `commandMs` of each tick. A tick without any work waits for the next timer. */
+  /**
+   * Runs `tickCount` ticks. In each tick, client commands take `commandMs()` ms.
+   * After a tick without background work, the clock jumps to the next timer.
+   */
   async run(tickCount: number, commandMs: () => number = () => 0): Promise<this> {
     for (let i = 0; i < tickCount; i++) {
       await nextTurn();
@@ -83,9 +86,9 @@ test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
     const thread = await new Thread(workers).run(400, () => longestCommandMs * random.nextFloat());
     const { ticks, account } = thread;
 
-    // The test's ticks are offset from the account's, so n of them overlap n + 1.
+    // The test's ticks are not aligned with those of `TimeAccount`, so n ticks here overlap n + 1 ticks there.
     const tickMs = TICK_MS + longestStepMs;
-    // The workers' tables compete, so the backlog's slices count as commands.
+    // The workers' tables compete for the thread, so the time of a "command" worker counts as command time too.
     const commandMs = longestCommandMs + (workers.some(({ kind }) => kind === "command") ? tickMs : 0);
     const allowanceMs = Math.min(REPLAY_ALLOWANCE.mostMs, REPLAY_ALLOWANCE.factor * commandMs);
     for (const count of [1, 10]) {

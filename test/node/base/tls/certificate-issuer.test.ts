@@ -1,4 +1,4 @@
-/** What is issued, as TLS itself judges it: handshakes of node:tls, and openssl's verdict where there is one. */
+/** Checks the issued certificates with real node:tls handshakes, and with openssl if it is installed. */
 
 import { execFile } from "node:child_process";
 import { X509Certificate } from "node:crypto";
@@ -29,7 +29,7 @@ beforeAll(async () => {
   [authority, other] = await Promise.all([issueCa("demo", validity), issueCa("demo", validity)]);
 });
 
-/** What a mutual handshake ends with: the name of the client as the server sees it, or why one side refuses the other. */
+/** Runs a mutual TLS handshake. Returns the client's name as the server sees it, or the reason why one side refused. */
 async function shakeHands(call: {
   readonly server: Issued;
   readonly client: Issued;

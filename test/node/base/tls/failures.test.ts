@@ -31,7 +31,7 @@ afterAll(() => {
   for (const stop of stops) stop();
 });
 
-/** An HTTPS server that answers who asked, and whether that is trusted. */
+/** Starts an HTTPS server that replies with the name in the client's certificate, and with whether it trusts that client. */
 async function serve(material: TlsMaterial): Promise<{ server: Server; url: string }> {
   const server = createServer(listenerSettings(createTlsCredentials(material)), (incoming, outgoing) => {
     const socket = incoming.socket as TLSSocket;

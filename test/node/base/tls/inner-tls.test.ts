@@ -32,7 +32,7 @@ interface Followed {
   readonly directory: CertificateDirectory;
   readonly tls: InnerTls;
   readonly clock: VirtualClock;
-  /** Log lines: the message, and the error where there is one. */
+  /** The logged lines. Each has the message, and the error if there is one. */
   readonly lines: string[];
   readonly renewedTo: string[];
   /** Triggers polls of the certificate files until the condition holds. */

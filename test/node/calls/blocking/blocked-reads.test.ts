@@ -1,4 +1,4 @@
-/** Reads of streams that wait, at the leader's own clients and through a node that forwards. */
+/** Tests blocking reads of streams, for clients of the leader and for clients of a node that forwards. */
 
 import { describe, expect, it, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -25,7 +25,7 @@ async function start(via: number) {
   const execute = vi.spyOn(executor, "execute");
   const writers = [await own.client(0), await own.client(1), await own.client(2)];
   let leader = 0;
-  // The slot's data go with its leadership, as if the new leader had all of the log.
+  // All nodes share one executor for the slot, so a new leader has all the data, as if it had the whole log.
   for (const [node, { executors }] of own.nodes.entries())
     executors.find = () => (node === leader ? executor : undefined);
   const parkedCount = () =>
@@ -42,7 +42,7 @@ async function start(via: number) {
       const writer = writers[leader] as RespClient;
       return await writer.send(commands(...lines, "PING")).takeThrough("+PONG\r\n");
     },
-    /** A new client, once its command waits at the leader. */
+    /** Sends the command from a new client, and returns that client once the command is blocked at the leader. */
     wait: async (line: string) => {
       execute.mockClear();
       const client = (await own.client(via)).send(commands(line));

@@ -66,7 +66,7 @@ describe("blocking commands at the slot's leader", () => {
     await forwarder.send(command("ZADD", "z", 1, "m") + command("RPUSH", "d", 1, 2, 3)).expect(":1\r\n:3\r\n");
     await sets.expect("*3\r\n$1\r\nz\r\n$1\r\nm\r\n$1\r\n1\r\n");
     await counted.expect("*2\r\n$1\r\nd\r\n*2\r\n$1\r\n3\r\n$1\r\n2\r\n");
-    // Without waiting, the first key that is there decides.
+    // A BLPOP that need not wait uses the first key that exists, even if that key has the wrong type.
     await forwarder.send(command("BLPOP", "a", "d", 0)).expect("-WRONGTYPE");
   });
 

@@ -1,4 +1,7 @@
-/** Blocked pops whose clients the leader cannot see. Node 0 leads the keys a and b, and timers run only when a test says so. */
+/**
+ * Tests blocked pops whose client may have left without the leader's knowledge.
+ * Node 0 leads the keys a and b. Timers fire only when a test advances the clock.
+ */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -297,7 +300,7 @@ test.each([
     await slots.settle();
     worker.socket.end();
     await slots.settle();
-    // The job is in the queue by the time that the next leader could try the pop.
+    // Push the job before the next leader can try the pop.
     slots.executeInData(0, "RPUSH", "b", "job");
     slots.serve(0, 1);
     release?.();
@@ -422,7 +425,7 @@ test("a script that waits for an offer delays only the writes that could cause a
 });
 
 describe("an element does not expire while it is on offer", () => {
-  /** Returns a function that moves the keys' time together with the timers. Otherwise that time stands still. */
+  /** Freezes `Date.now`, by which keys expire. Returns a function that advances it together with the timers. */
   function controlTime({ clock }: MovingSlots): (durationMs: number) => Promise<void> {
     const now = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 1000);
     onTestFinished(() => now.mockRestore());
@@ -479,7 +482,10 @@ describe("an element does not expire while it is on offer", () => {
 describe("while offers overlap, because each job is pushed before the previous offer is answered", () => {
   const WORKER_COUNT = 6;
 
-  /** Blocks the workers at node 1. `overlap` returns how many offers were answered before `event` happened. */
+  /**
+   * Blocks `WORKER_COUNT` clients of node 1 in each of the `pops`.
+   * The returned `overlap(event)` pushes jobs and answers offers until `event` resolves. It returns the number of answers.
+   */
   async function startWorkers(...pops: string[]) {
     const started = await start();
     const { slots, wait, producer } = started;
@@ -558,7 +564,7 @@ test.each(seeds({ first: 1, count: 3 }))(
       if (release !== undefined && random.chance(0.1)) release = void release();
       slots.clock.advance(random.integer(0, 10));
       await nextTurn();
-      // The last jobs must arrive without the help of new workers.
+      // After the last push, start no new workers: the remaining jobs must reach the existing ones.
       if (left.length === 0) continue;
       if (random.chance(0.05)) workers.shift()?.socket.end();
       if (random.chance(0.03)) release ??= harness.links.hold(random.pick(["requests", "answers"] as const));

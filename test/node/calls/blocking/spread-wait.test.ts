@@ -1,4 +1,4 @@
-/** Blocking pops and reads of streams over slots that three nodes lead. The keys b, c and d are led by the nodes 0, 1 and 2. */
+/** Tests blocking pops and stream reads on keys with different leaders. The nodes 0, 1 and 2 lead the keys b, c and d. */
 
 import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
@@ -35,7 +35,7 @@ const run = (client: Redis, line: string) => client.call(...(line.split(" ") as 
 const texts = (...words: string[]) => command(...words);
 const blockedCount = (node: number) => slots.node(node).server.clients.blockedCount;
 
-/** A client of node 0, once its command waits at all leaders. */
+/** Sends the command from a new client of `node`, and returns that client once the command is blocked at all leaders. */
 async function wait(line: string, node = 0): Promise<RespClient> {
   const before = blockedCount(node);
   const client = (await slots.harness.client(node)).send(command(...line.split(" ")));
@@ -44,7 +44,10 @@ async function wait(line: string, node = 0): Promise<RespClient> {
   return client;
 }
 
-/** Pushes to c, and stops the answers to node 0 once a pop for a waiter has taken the element. Returns how to go on. */
+/**
+ * Runs `push`, and holds back the replies between nodes from the moment when a blocked client's pop is forwarded.
+ * Returns a function that releases those replies.
+ */
 async function holdPop(writer: Redis, push: string): Promise<() => void> {
   const { links } = slots.harness;
   const held = Promise.withResolvers<() => void>();
@@ -170,7 +173,7 @@ describe("a blocked pop over several slots", () => {
     await waiters[0]?.expect(texts("c", "0"));
     await slots.settle();
     expect(slots.harness.links.arrived).toEqual(["blpop", "READY"]);
-    // The nodes take turns.
+    // The elements go alternately to the nodes that have blocked clients.
     await run(writer, "rpush c 1 2 3");
     await elsewhere.expect(texts("c", "1"));
     await waiters[1]?.expect(texts("c", "2"));

@@ -10,7 +10,7 @@ const [A, B, C] = [nodeIdOf(1), nodeIdOf(2), nodeIdOf(3)];
 const barred = { epoch: 5, isLifted: false };
 const lifted = { epoch: 7, isLifted: true };
 
-/** One slot, which A leads in term 1 unless `slot` says otherwise. */
+/** Returns a topology with one slot. Node A leads it in term 1, unless `slot` overrides that. */
 function view(slot: Partial<SlotAssignment> = {}, bars: Record<string, Bar> = {}): Topology {
   const replicas = [A, B, C].map((node, i) => ({ id: replicaId(i + 1), node }));
   return {

@@ -4,7 +4,10 @@ import { WriteThrottle } from "../../../../node/calls/core/write-throttle.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
 
-/** The delays that a lane's writes get. After a delay the lane goes on `turnsApart` turns later. */
+/**
+ * Returns the delays that the throttle gives to `count` writes of one client.
+ * After each delay, the client continues `turnsApart` event-loop iterations later.
+ */
 function delaysOf(count: number, delayMs: number, { isSmall = true, turnsApart = 1 } = {}): number[] {
   const throttle = new WriteThrottle();
   const delays: number[] = [];
@@ -56,6 +59,6 @@ test("a client's pipeline is not delayed command by command", async ({ onTestFin
   const client = await harness.client();
   client.send(command("SET", "a", 1).repeat(16));
   await client.expect("+OK\r\n".repeat(16));
-  // A slow machine may end the connection's share of a turn within the pipeline.
+  // On a slow machine, the pipeline may be spread over several event-loop iterations, and get a delay in each.
   expect(beginDelay.mock.calls.length).toBeOneOf([1, 2, 3, 4, 5, 6, 7, 8]);
 });

@@ -9,7 +9,7 @@ import { hashLayout } from "../../../../node/meta/slot.ts";
 import type { PeerLink } from "../../../../node/peers/peer-link.ts";
 import { askedCall } from "../../../support/nodes/test-calls.ts";
 
-/** What a link was given, and the end of its turn. */
+/** Creates an `AskedRuns` on a fake link. `sent` records the link's messages, and `endTurn` runs its end-of-turn callbacks. */
 function setUp() {
   const sent: { id: number; count: number }[] = [];
   const ends: (() => void)[] = [];

@@ -1,4 +1,4 @@
-/** What the client of a node that forwards sees of full, slow and broken links. */
+/** Tests how full, slow and broken peer links affect the clients of a node that forwards their commands. */
 
 import { describe, expect, it } from "vitest";
 import { command } from "../../../support/clients/resp-client.ts";
@@ -12,7 +12,7 @@ const MIB = 1024 * 1024;
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
 const EXEC_SET = command("MULTI") + command("SET", "a", "mine") + command("EXEC");
 
-/** Node 0 leads the only slot; `client` is at node 1. */
+/** Starts two nodes. Node 0 leads the only slot, and `client` is connected to node 1. */
 async function start(options: HarnessOptions = {}) {
   const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 1 }], ...options });
   const { calls, server } = own.node(1);
@@ -27,7 +27,7 @@ async function start(options: HarnessOptions = {}) {
 }
 
 describe("when the link to the leader breaks", () => {
-  /** Sends the commands, and cuts the link when the leader has executed so many. */
+  /** Sends the commands, and cuts the link once `count` of them have reached the leader, before any reply returns. */
   async function cutAfter(commands: string, count: number) {
     const started = await start();
     const { links, client, atLeader } = started;
@@ -108,7 +108,7 @@ describe("forwarded commands that the node stops waiting for", () => {
     await blocked.expect("-ERR outcome unknown");
     release();
     await kept.expect(":1\r\n");
-    // The first answer was nil, and must not be taken for the second.
+    // The abandoned GET was sent again. The late reply to its first attempt is nil, and must be ignored.
     await reader.expect(bulk("new"));
     await waitFor(() => forwarder.inFlightCount === 0);
     await atLeader.send(command("RPUSH", "l", 1) + command("EXISTS", "l")).expect(":1\r\n:1\r\n");
@@ -154,7 +154,7 @@ describe.each(TRANSPORTS)("over %s", (_name, tls) => {
       for (const [i, client] of clients.entries()) {
         client.send(command("SET", i, "v".repeat(sizeBytes)).repeat(count) + command("APPEND", i, "!"));
       }
-      // Each client has sent more than its node has taken on.
+      // Finds the clients that have sent more commands than their node has accepted so far.
       const held = () =>
         [...server.clients.all()].filter(
           ({ bufferUse, session }) => session.lane.isHeldUp || bufferUse.inputBytes > MIB,
@@ -174,7 +174,7 @@ describe.each(TRANSPORTS)("over %s", (_name, tls) => {
     const release = links.hold("answers");
     const other = await own.client(1);
     await other.send(command("PING")).expect("+PONG\r\n");
-    // Both travel in one run, and the small one is answered when the large reply is on the link already.
+    // Both commands are forwarded in one message. A cache miss delays the small reply until the large one is on the link.
     const loaded = Promise.withResolvers<void>();
     const [executor] = own.executors.leading(1 as never);
     Object.assign(executor ?? {}, { missNext: 1, loaded: () => loaded.promise });

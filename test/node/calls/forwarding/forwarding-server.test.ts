@@ -1,4 +1,4 @@
-/** What a node answers to the messages of a peer, also to those that no node of today sends. */
+/** Tests a node's replies to forwarded messages, including messages that the current release never sends. */
 
 import { afterEach, expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -18,7 +18,7 @@ const MIB = 1024 * 1024;
 let harness: Harness | undefined;
 afterEach(() => harness?.stop());
 
-/** Writes down the answers by the id of their request, one text for each command. */
+/** A fake link that records the replies by request id, with one text for each command. */
 class RecordingLink {
   readonly answers = new Map<number, string[]>();
   messageCount = 0;
@@ -56,7 +56,7 @@ class RecordingLink {
   flush(): void {}
 }
 
-/** A node that leads both slots of a table. The keys `b` and `c` lie in slot 0, `a` in slot 1. */
+/** Starts a node that leads both slots of a table. The keys `b` and `c` are in slot 0, and `a` is in slot 1. */
 async function start(options: HarnessOptions & { readonly knowsNoTables?: boolean } = {}) {
   harness = await new Harness({ tables: [{ name: "default", slots: 2 }], ...options }).start();
   const { executors, calls } = harness.node(0);
@@ -77,7 +77,7 @@ async function start(options: HarnessOptions & { readonly knowsNoTables?: boolea
     executor,
     link,
     turn,
-    /** The next command waits for records until the function that this returns is called. */
+    /** Makes the next command wait for a disk read. Returns a function that completes the read. */
     stall: () => {
       const { promise, resolve } = Promise.withResolvers<void>();
       Object.assign(executor, { missNext: 1, loaded: () => promise });

@@ -1,4 +1,4 @@
-/** How many commands of one connection go out to peers at once. */
+/** Tests the limits on how many forwarded commands one connection can have in flight. */
 
 import fc from "fast-check";
 import { expect, it } from "vitest";
@@ -72,7 +72,7 @@ it("on a long link, no command follows a large one that it could overtake", () =
   const window = new SendWindow();
   window.noteLink(4 * MIB);
   window.add(1, MIB / 2);
-  // The second is heavy because of its many arguments, but fits in one frame.
+  // The second call has a large weight because of its many arguments, but it fits in one frame.
   expect([window.admits(callOf(100)), window.admits(callOf(MIB / 2, MIB / 8))]).toEqual([false, false]);
   window.add(1, MIB / 8);
   window.add(-1, MIB / 2);

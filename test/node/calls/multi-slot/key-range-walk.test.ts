@@ -1,4 +1,4 @@
-/** SCANX, PKSCANRANGE and PKRSCANRANGE as clients see them. */
+/** Tests SCANX, PKSCANRANGE and PKRSCANRANGE through client connections. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -13,7 +13,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 
 const NAMES = { from: "scanx", forward: "PKSCANRANGE", reverse: "PKRScanRange" };
 
-/** The client is at the last node. */
+/** Starts `nodeCount` nodes, and connects a client to the last one. */
 async function start(slots: number, nodeCount: number) {
   const harness = await new Harness({ nodeCount, tables: [{ name: "default", slots }] }).start();
   const socket = await RespClient.connect((harness.nodes.at(-1) as HarnessNode).port);
@@ -28,7 +28,7 @@ async function start(slots: number, nodeCount: number) {
   return { harness, socket, call, fill };
 }
 
-/** Calls `run` after each SCAN of a walk. */
+/** Calls `run` after each of the internal SCAN commands of which a range scan consists. */
 function afterSteps(run: () => void) {
   const { addScan } = KeyPage.prototype;
   return vi.spyOn(KeyPage.prototype, "addScan").mockImplementation(function (this: KeyPage, reply) {
@@ -124,7 +124,7 @@ test("the client's node completes a range scan that a leader aborts", async () =
 test("the leader stops a range scan when the client is killed", async () => {
   const { harness, socket, call } = await start(1, 2);
   const id = await call("CLIENT", "ID");
-  // The slot seems to have no end.
+  // Each internal SCAN returns the cursor 1, so the range scan never ends by itself.
   const steps = vi.spyOn(KeyPage.prototype, "addScan").mockReturnValue("1");
   void socket.exchange([["SCANX", "string", ""]]).catch(() => {});
   await waitFor(() => steps.mock.calls.length > 2);

@@ -1,4 +1,7 @@
-/** Commands over several slots that do not fit into the client's lane. dispatch/pipelining.test.ts has those that do. */
+/**
+ * Tests multi-slot commands that do not fit into the client's lane (its ordered queue of calls).
+ * clients/dispatch/pipelining.test.ts tests the commands that fit.
+ */
 
 import { expect, test } from "vitest";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";

@@ -1,4 +1,4 @@
-/** Large values that change their slot, as clients see it on nodes that replicate. */
+/** Tests commands that move a large value to another slot, on nodes that replicate. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { firstKeysOf } from "../../../../node/meta/tables/split-keys.ts";
@@ -16,7 +16,7 @@ const MOVE = "redis.call('rename', KEYS[1], KEYS[2]) return redis.call('append',
 test.each([
   ["an asynchronous table", { isConsistent: false }, MIB],
   ["a Range table", { table: { firstKeys: firstKeysOf(["b", "c", "d"]), orderedKeys: true as const } }, MIB],
-  // More pieces than may be uncommitted, and more than a short transaction moves.
+  // The value has more pieces than may be uncommitted at once, and is too large for a short transaction.
   ["a consistent table", { isConsistent: true }, 9 * MIB],
 ])(
   "a value larger than the cache can be renamed across slots directly, in MULTI and in a script: %s",

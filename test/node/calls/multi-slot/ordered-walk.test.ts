@@ -1,4 +1,4 @@
-/** KEYS, SCAN and the range commands of a table with ordered keys, as clients see them. */
+/** Tests KEYS, SCAN and the range commands of a table with ordered keys, through client connections. */
 
 import assert from "node:assert/strict";
 import { expect, test, vi } from "vitest";
@@ -86,7 +86,7 @@ test("a prefix scan costs one request per leader, and one seek per slot that can
   expect(takeSeekCount()).toBe(2);
   const [cursor] = (await client.call("SCAN 0 MATCH *r:*")) as ScanPage;
   expect([cursor === "0", isOrdered(cursor), takeSeekCount()]).toEqual([false, false, 0]);
-  // The questions of nodes are no commands of clients.
+  // Clients cannot call the internal command KEYPIECE, and its calls between nodes are not in the statistics.
   expect(await client.call("KEYPIECE")).toMatchObject({ error: expect.stringMatching(/^ERR unknown command/) });
   expect(await client.call("INFO commandstats")).toMatch(/cmdstat_keys:calls=2,/);
   expect(await clients[1].call("INFO commandstats")).not.toMatch(/cmdstat_(key|scan)/);
@@ -190,7 +190,7 @@ test("in a consistent table, KEYS stops waiting for a leader that an election re
     .mockReturnValue({ reply, finishNow: () => resolve(STOPPED) });
   const keys = clients[index].call("KEYS k*");
   await waitFor(() => hung.mock.calls.length > 0);
-  // The routes name no leader until the question is taken back, as they would during an election.
+  // Simulate an election: the route table has no leader until the node has cancelled its request to the old one.
   const routes = vi.spyOn(RouteTable.prototype, "peerOf").mockReturnValue(undefined);
   await reply;
   routes.mockRestore();
@@ -200,7 +200,7 @@ test("in a consistent table, KEYS stops waiting for a leader that an election re
 test("the leader stops an ordered scan when the client is killed", async () => {
   const { nodes, clients } = await openOrdered({ slots: 1 });
   const id = await clients[2].call("CLIENT ID");
-  // A slot that never gets to its end.
+  // Each KEYPIECE reports that more keys follow, so the scan never ends by itself.
   vi.spyOn(keyPieceCommand, "execute").mockImplementation(({ reply }) =>
     reply.raw(Buffer.from("*3\r\n$1\r\nk\r\n:0\r\n*0\r\n")),
   );

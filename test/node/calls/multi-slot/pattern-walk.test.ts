@@ -1,4 +1,4 @@
-/** PKPATTERNMATCHDEL in a cluster, as clients see it. */
+/** Tests PKPATTERNMATCHDEL in a cluster, through client connections. */
 
 import assert from "node:assert/strict";
 import { afterEach, describe, expect, test, vi } from "vitest";
@@ -225,7 +225,10 @@ describe.each([
   ["at the leader", 0],
   ["at a node that forwards", 2],
 ])("a PKPATTERNMATCHDEL %s, whose client stops sending,", (_, at) => {
-  /** Each SCAN finds nothing and advances its cursor by one, until `end` is called. `wait` moves the nodes' clock. */
+  /**
+   * Starts nodes on which PKPATTERNMATCHDEL runs until `end` is called: each SCAN finds nothing and adds 1 to its cursor.
+   * `wait` advances the nodes' clock by `SHORTEST_TIMEOUT_MS`.
+   */
   async function startEndless() {
     const clock = new SystemClock();
     let skippedMs = 0;
@@ -289,7 +292,7 @@ describe.each([
 
   test("goes on if the client has half-closed at once, until the command is repeated", async () => {
     const { call, scanOn, wait, end } = await startEndless();
-    // The node must not seem to have waited between the command and the end of the input.
+    // Freeze the time, so that the node sees no delay between the command and the client's half-close.
     const now = vi.spyOn(performance, "now").mockReturnValue(performance.now());
     const first = await call({ isHalfClosed: true });
     wait();

@@ -1,4 +1,4 @@
-/** A Range table on three linked nodes, as its clients see it. */
+/** Tests a Range table on three linked nodes, through client connections. */
 
 import { hash } from "node:crypto";
 import { describe, expect, test } from "vitest";
@@ -12,7 +12,7 @@ import { openNodes } from "../../../support/nodes/open-nodes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLE = tableId(1);
-/** Five slots whose numbers do not ascend with their keys. Keys with a hash tag in front lie in the last. */
+/** The first keys of five slots, whose numbers are not in key order. Keys that begin with a hash tag are in the last slot. */
 const firstKeys = ["m", "g", "", "t", "zz"];
 const CROSS_SLOT = { error: ERRORS.crossSlot };
 const VALUE = "v".repeat(1000);
@@ -21,7 +21,7 @@ const LIBRARY =
 
 const errorWith = (text: string) => ({ error: expect.stringContaining(text) });
 
-/** Resolves when each node has its links to the others. */
+/** Starts three nodes, and waits until each has a link to the other two. */
 async function open(options: LinkedOptions, quota?: TableQuota): Promise<LinkedNodes> {
   const nodes = await openNodes({ quota, firstKeys, ...options });
   const all = [0, 1, 2].map((index) => nodes.node(index).calls);
@@ -35,7 +35,7 @@ function keyCounts({ leaders }: LinkedNodes): number[] {
   return leaders.toSorted((a, b) => a.slot - b.slot).map(({ recordCount }) => recordCount);
 }
 
-/** Each slot's replicas hold the same, so the followers have replayed each entry in the right slot. */
+/** Checks that all replicas of each slot have the same data, which shows that each entry was replayed in the right slot. */
 async function expectEqualReplicas(nodes: LinkedNodes): Promise<void> {
   for (const leader of nodes.leaders) {
     const holders = [0, 1, 2].map((i) => nodes.node(i).plane).filter((one) => one.executors.find(TABLE, leader.slot));
@@ -96,7 +96,7 @@ describe("a Range table with Spread leaders", () => {
     const client = nodes.client(1);
     await client.pipeline("SADD tids 1 2", "MSET w1 9 w2 3 v1 one v2 two");
     expect(await client.pipeline("SORT tids BY w* GET v* STORE u", "LRANGE u 0 -1")).toEqual([2, ["two", "one"]]);
-    // The keys that begin with z are in two ranges.
+    // All these patterns reach outside the range of `tids`. For example, the keys that match `z*` span two ranges.
     const others = ["BY z*", "GET a*", "BY *", "BY {tids}*"];
     expect(await client.pipeline(...others.map((one) => `SORT tids ${one}`))).toEqual(others.map(() => CROSS_SLOT));
     await expectEqualReplicas(nodes);
@@ -162,7 +162,7 @@ describe.each([
     expect(await client.call(["EVAL", "return redis.call('incrby', 'h', redis.call('get', 'zzz'))", "0"])).toBe(3);
     expect(await client.call(["FUNCTION", "LOAD", LIBRARY])).toBe("lib");
     expect(await client.call("FCALL bump 1 zzz")).toBe(2);
-    // Large enough to run in steps.
+    // This set is large enough to make SUNIONSTORE run in steps.
     await client.call(["SADD", "c", ...Array.from({ length: 10_000 }, (_, i) => `e${i}`)]);
     expect(await client.pipeline("SUNIONSTORE u c", "RENAME u j", "SCARD j")).toEqual([10_000, "OK", 10_000]);
     await expectEqualReplicas(nodes);
@@ -182,7 +182,7 @@ test.each([
   await client.call("MSET a v m v zz v");
   expect(["a", "m", "zz"]).toContain(await draw());
   await client.call(["MSET", ...Array.from({ length: 500 }, (_, i) => [`t${i}`, "v"]).flat()]);
-  // A fair draw gives one of the three in 170, and a draw of slots gives three in four.
+  // A uniform choice of keys returns a, m or zz once in 170 draws. Choosing a random slot first would do so 3 times in 4.
   let loneCount = 0;
   for (let i = 0; i < 60; i++) if (!String(await draw()).startsWith("t")) loneCount++;
   expect(loneCount).toBeLessThan(15);

@@ -10,7 +10,7 @@ afterEach(async () => {
   harness = undefined;
 });
 
-/** Two nodes, four slots; what each is asked, and how many followers each says to have. */
+/** Starts two nodes with four slots. Node i reports `counts[i]` followers, and `asked[i]` records its WAIT requests. */
 async function start(counts: readonly number[]) {
   const asked: WaitQuestion[][] = [[], []];
   const waitFollowers = (index: number) => (question: WaitQuestion) => {

@@ -1,4 +1,4 @@
-/** The round trips and the work of walks over slots that other nodes lead. */
+/** Tests the round trips and the work that it takes to scan slots that other nodes lead. */
 
 import { describe, expect, test } from "vitest";
 import type { CommandCall, SlotCall } from "../../../../node/calls/slot-call.ts";
@@ -27,7 +27,7 @@ async function scanAll(client: RespClient, options: string): Promise<[string, st
 
 async function openFilled(slots: number, keyCount: number) {
   const tables = [{ name: "default", slots }];
-  // The clock stands still, so that a late process does not outdate the sizes that one call leaves for the next.
+  // The clock stands still, so that the slot sizes that one call caches for the next do not expire on a slow machine.
   const clock = new VirtualClock();
   const [cluster, single] = [await openHarness({ nodeCount: 3, tables, clock }), await openHarness({ tables })];
   const [client, model] = [await cluster.client(), await single.client()];

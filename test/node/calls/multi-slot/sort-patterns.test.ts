@@ -1,4 +1,7 @@
-/** SORT's patterns name keys that are not in its arguments: where it may run, and what it may be overtaken by. */
+/**
+ * Tests SORT with BY and GET patterns, which read keys that are not among its arguments.
+ * The tests cover where such a SORT may run, and which commands may overtake it.
+ */
 
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";

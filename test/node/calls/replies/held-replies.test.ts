@@ -1,4 +1,4 @@
-/** Replies that wait for the lease or for followers. */
+/** Tests replies that are held back until the lease is valid, or until followers have acknowledged the write. */
 
 import { afterEach, describe, expect, test } from "vitest";
 import {
@@ -18,7 +18,7 @@ afterEach(async () => {
   await stopped;
 });
 
-/** A client at the node. Node 0 leads the keys `a` and `b`. */
+/** Starts the cluster, and returns a client of `node`. Node 0 leads the keys `a` and `b`. */
 async function start(node: number, minInSync = 0) {
   cluster = await new MovingSlots().start(minInSync);
   return await cluster.harness.client(node);

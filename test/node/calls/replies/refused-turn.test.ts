@@ -1,4 +1,7 @@
-/** A reply is an error exactly if the log has refused its entry, also when replication or the expirer ends turns too. */
+/**
+ * Tests that a write gets an error if and only if the log has refused its entry.
+ * This must also hold when replication or the expirer ends the turn, and thereby writes the log.
+ */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";

@@ -1,4 +1,4 @@
-/** What clients of a consistent table see while the followers' disks do not sync. */
+/** Tests the replies that clients of a consistent table get while the followers' disks cannot sync. */
 
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -48,7 +48,7 @@ function holdSyncs(): void {
   for (const { files } of followers) files.holdsSyncs = true;
 }
 
-/** Waits until the leader has executed a command, and all that it may have sent because of it has arrived. */
+/** Calls `send`, and waits until the leader has executed the command and everything that it sent as a result has arrived. */
 async function executed(send: () => unknown): Promise<void> {
   const before = executedCount();
   send();
@@ -125,7 +125,7 @@ it("an uncommitted write is neither shown to a READONLY client nor flushed to th
   expect(shardsOf(leader).filter(({ data, state }) => data.storedIndex !== state.index)).toEqual([]);
 });
 
-/** Sets a key that has expired after the slot's last entry, and that nobody has read since. */
+/** Writes a key and waits until it has expired, without reading it or logging another entry. Returns its expiry time. */
 async function expire(client: RespClient): Promise<number> {
   leader.plane.setActiveExpiry(false);
   await client.call("set k v px 50");
@@ -134,7 +134,7 @@ async function expire(client: RespClient): Promise<number> {
   return expiresMs;
 }
 
-/** Whether a majority would give the next leader a time at which the key is gone. */
+/** Whether a committed log entry has a time of at least `expiresMs`, so that any next leader sees the key as expired. */
 function hasCommittedTime(expiresMs: number): boolean {
   return shardsOf(leader).some(({ state, commitIndex }) => state.nowMs >= expiresMs && commitIndex >= state.index);
 }

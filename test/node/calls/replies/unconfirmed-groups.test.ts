@@ -1,4 +1,4 @@
-/** Transactions over slots in a table with `minInSyncReplicas`. What the follower of each slot has is an input. */
+/** Tests multi-slot transactions in a table with `minInSyncReplicas`. The tests set the index that each follower acknowledges. */
 
 import { afterEach, describe, expect, it } from "vitest";
 import { NO_REPLICAS } from "../../../../node/calls/replies/refusals.ts";
@@ -57,7 +57,7 @@ describe("with minInSyncReplicas: 1", () => {
   const untilWritten = (slot: number, index: number) =>
     waitFor(() => harness.executors.find(TABLE, slot)?.state.index === index);
 
-  /** Resolves when replies that were due have arrived. */
+  /** Waits for a PING round trip, so that any reply that was ready before has arrived. */
   async function settle() {
     await (await harness.client()).send("PING\r\n").expect("+PONG\r\n");
   }

@@ -1,4 +1,4 @@
-/** Who has to wait for whom. Time here is what the test says that a command takes, so no machine's speed is asserted. */
+/** Tests which commands wait for which. The tests set each command's cost in virtual time, so machine speed does not matter. */
 
 import { expect, test } from "vitest";
 import { command } from "../../../support/clients/resp-client.ts";
@@ -6,7 +6,7 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-/** Two nodes. At node 0, which leads the slot, each command but GET takes `costMs`. */
+/** Starts two nodes. On node 0, which leads the only slot, each command except GET takes `costMs`. */
 async function start(costMs: number) {
   const clock = new VirtualClock();
   const own = await openHarness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 1 }] });

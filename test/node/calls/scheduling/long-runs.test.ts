@@ -1,4 +1,4 @@
-/** Commands that run in steps, as their clients see them. */
+/** Tests commands that run in steps, through client connections. */
 
 import { afterEach, expect, test } from "vitest";
 import { command } from "../../../support/clients/resp-client.ts";
@@ -17,7 +17,7 @@ afterEach(async () => {
   await harness?.stop();
 });
 
-/** Two nodes, of which node 0 leads the slot of `b`, a long string. `runs` are those that have begun and not ended. */
+/** Starts two nodes. Node 0 leads the key `b`, which holds a long string. `runs` counts the long commands in progress. */
 async function start() {
   const clock = new VirtualClock();
   const own = await new Harness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 2 }] }).start();

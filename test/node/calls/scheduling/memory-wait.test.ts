@@ -1,4 +1,4 @@
-/** Commands that find no memory in the middle of their work, as their clients see them. */
+/** Tests the replies to commands that run out of memory in the middle of their work. */
 
 import { afterEach, expect, test } from "vitest";
 import { command } from "../../../support/clients/resp-client.ts";
@@ -9,7 +9,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 
 const LIMIT = { ...testMemory };
 const MIB = 1024 * 1024;
-/** It needs twice its result of 5 MB. */
+/** This command needs 10 MB of memory, twice the size of its result. */
 const BITOP = command("BITOP", "NOT", "{b}not", "b");
 const SCRIPT = command("EVAL", "redis.call('INCR', KEYS[1]) return #string.rep('x', 2e7)", 1, "{b}n");
 const EXEC = command("MULTI") + command("INCR", "{b}n") + BITOP + command("EXEC");
@@ -22,7 +22,7 @@ afterEach(async () => {
   await harness?.stop();
 });
 
-/** Two nodes, of which node 0 leads the slot of `b`. They refuse all requests above 9 MiB, and count them. */
+/** Starts two nodes, of which node 0 leads the key `b`. The nodes refuse and count all memory requests above 9 MiB. */
 async function start(node = 0) {
   const clock = new VirtualClock();
   harness = await new Harness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 2 }] }).start();

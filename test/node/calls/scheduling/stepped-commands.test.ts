@@ -1,4 +1,4 @@
-/** Commands that lock their keys, and replies that pass the output limit, as clients see them. */
+/** Tests commands that lock their keys, and replies that exceed the output limit, through client connections. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
@@ -18,7 +18,7 @@ function start(): Promise<Harness> {
   return openHarness({ nodeCount: 3, tables: [{ name: "default", slots: 4 }] });
 }
 
-/** Each command in steps at node 0 stands still before this step, until the gate opens. */
+/** Pauses each long command on node 0 before step number `stepNumber`, until the returned `gate` is resolved. */
 function holdRuns(own: Harness, stepNumber: number) {
   const [executor] = own.executors.leading(1 as never);
   if (executor === undefined) throw new Error("node 0 leads a slot");
@@ -45,7 +45,7 @@ test("a command that queues for a key lock is not checked for conflicts against 
   await client.send(command("SADD", "b", ...elements(COUNT, (i) => [i]).map(String))).expect(`:${COUNT}\r\n`);
   const comparisons = vi.spyOn(KeyLock.prototype, "conflictsWith");
   onTestFinished(() => comparisons.mockRestore());
-  // Only commands that have begun before the first one takes its lock queue behind it.
+  // Pause the commands before their first step, because only those that start before the lock is taken queue for it.
   const held = holdRuns(own, 1);
   for (const writer of writers) writer.send(command("SDIFFSTORE", "{b}copy", "b", "b"));
   await waitFor(() => held.waitingCount > 1);
@@ -89,7 +89,7 @@ describe.each([0, 1])("for a client of node %i", (node) => {
     const { step } = SteppedRun.prototype;
     const runs = new Set<SteppedRun>();
     let isOpen = false;
-    // The first run stands still after its first step.
+    // Pause the first long command after its first step, until `isOpen` is set.
     const spy = vi.spyOn(SteppedRun.prototype, "step").mockImplementation(function (this: SteppedRun, reply) {
       const [first] = runs;
       runs.add(this);

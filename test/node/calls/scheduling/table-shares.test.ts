@@ -1,4 +1,4 @@
-/** Tables that compete for a node's thread. A command takes the virtual time that the test says, so no machine's speed is asserted. */
+/** Tests tables that compete for a node's thread. Commands cost virtual time, so the machine's speed does not matter. */
 
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -11,7 +11,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 
 type Name = "default" | "other";
 const NAMES: readonly Name[] = ["default", "other"];
-/** What an iteration of the event loop takes. */
+/** The virtual duration of one event-loop iteration. */
 const TICK_MS = 0.005;
 const INCR = command("INCR", "n");
 /** A command whose cost the node does not know beforehand. */
@@ -20,7 +20,7 @@ const SINTER = command("SINTER", "none");
 let world: World | undefined;
 afterEach(() => world?.stop());
 
-/** Node 0 leads both tables. */
+/** A test cluster with a virtual clock and two tables, both led by node 0. */
 class World {
   readonly clock = new VirtualClock();
   readonly harness: Harness;
@@ -74,7 +74,10 @@ class World {
     return client;
   }
 
-  /** Connections that each keep `depth` commands on their way. Every reply must be one line. */
+  /**
+   * Opens `count` connections, and returns a function that makes each keep `depth` commands in flight.
+   * Every reply must be a single line.
+   */
   async load(name: Name, shape: { count: number; depth: number; text?: string; node?: number }): Promise<() => void> {
     const { count, depth, text = INCR, node = 0 } = shape;
     const clients = await Promise.all(Array.from({ length: count }, () => this.connect(name, node)));
@@ -101,7 +104,7 @@ class World {
     await this.runUntil(() => this.clock.monotonicMs() >= endMs);
   }
 
-  /** The part of the commands' time that `other` gets, once the start is over. */
+  /** After a warm-up, returns the fraction of all command time that the table `other` gets during `durationMs`. */
   async shareOfOther(durationMs: number): Promise<number> {
     await this.run(durationMs / 2);
     const before = { ...this.usedMs };
@@ -110,7 +113,7 @@ class World {
     return otherMs / (otherMs + this.usedMs.default - before.default);
   }
 
-  /** How long the client waits for the reply to one command. */
+  /** Sends one command, and returns the virtual time until its reply arrives. */
   async latencyMs(client: Awaited<ReturnType<World["connect"]>>, text: string): Promise<number> {
     const fromMs = this.clock.monotonicMs();
     client.received = "";
@@ -172,7 +175,7 @@ test("tables get the same shares of the command thread's time with I/O threads",
   const own = await World.start({ server: { ioThreads: 1 } });
   const many = await Promise.all(Array.from({ length: 20 }, () => own.connect("default")));
   const one = await own.connect("other");
-  // The threads run in real time, so the measurement begins when both tables have all their commands at the node.
+  // I/O threads run in real time, so start measuring only when the commands of both tables have reached the node.
   Object.assign(own.costMs, { default: 0.2, other: 0.2 });
   await own.latencyMs(one, INCR);
   const { backlog, account } = own.leader.calls;

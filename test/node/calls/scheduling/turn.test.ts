@@ -91,7 +91,7 @@ it("place reuses the bytes that copyAhead has copied into the reply buffer, and 
     expect([placed(run, 6), placed(other, 2), placed(run, 2)]).toEqual([":2\r\n", ":3\r\n", ":1\r\n"]);
   });
   expect(turn.reply.length).toBe(5 + 8 + 4);
-  // The link's buffer has other bytes by now.
+  // The link reuses its buffer after `copyAhead` has returned, so `place` must not return the earlier copy.
   run.write(":9", 2);
   expect(placed(run, 2)).toBe(":9\r\n");
   turn.isWriting = true;

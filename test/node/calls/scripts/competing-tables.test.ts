@@ -1,4 +1,7 @@
-/** Scripts, transactions and libraries beside another table. Each reading of the clock takes a fixed time, so their cost is counted. */
+/**
+ * Tests scripts, transactions and function libraries while another table competes for the thread.
+ * Each read of the clock advances it by a fixed time, so the measured costs do not depend on the machine.
+ */
 
 import { afterEach, expect, test, vi } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
@@ -7,7 +10,7 @@ import { RespClient } from "../../../support/clients/resp-client.ts";
 import { LiveNode } from "../../../support/nodes/live-node.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-/** It reads the clock about 75 times. */
+/** With `SLOW_ROUNDS` as its argument, this script makes the node read the clock about 75 times. */
 const SLOW_SCRIPT = "redis.call('incr', 'n') for i = 1, ARGV[1] do end return redis.call('get', 'n')";
 const SLOW_ROUNDS = "3750000";
 
@@ -68,7 +71,7 @@ test("a pipeline of time-sliced scripts lets the other clients of its table run 
   const other = await RespClient.connect(node.port);
   cleanups.push(() => other.close());
   await ask("set", "n", "0");
-  // At a low priority, a script's commit alone puts the table above its share.
+  // With this low weight, committing one script is enough to put the table above its share of the thread.
   node.calls.account.shares.of(1).weight = 1 / 4;
   compete();
   const scriptCount = 12;

@@ -16,9 +16,9 @@ const TABLES = [
   { name: "default", slots: 8, leaders: "Together" },
   { name: "spread", slots: 8 },
 ] as const;
-/** In the spread table, each is led by the node of its index. */
+/** In the table `spread`, node i leads `KEYS[i]`. */
 const KEYS = ["{06S}", "{b}", "{k3}"];
-/** It takes longer than one turn may, on any machine. */
+/** Lua code that spins for 50 ms, which exceeds the time limit of one event-loop iteration on any machine. */
 const DAWDLE = `local function ms() local t = redis.call('time') return t[1] * 1000 + t[2] / 1000 end
   local from = ms() while ms() < from + 50 do end `;
 const failure = (text: string) => ({ error: expect.stringContaining(text) });
@@ -158,7 +158,7 @@ describe("scripts in a cluster", () => {
 });
 
 describe("while one node is unresponsive", () => {
-  /** The node takes no message about scripts. Nothing notices that in this harness, so whoever waits for it waits for ever. */
+  /** Drops the peer messages to `node`. This harness detects no failures, so any command that waits for that node hangs. */
   function silence(node: number): void {
     const { self } = nodeAt(node).calls.routes;
     const { send } = OutboundPeer.prototype;

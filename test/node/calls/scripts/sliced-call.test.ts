@@ -9,7 +9,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 
 type Words = readonly string[];
 
-/** More than the engine keeps of scanned records. */
+/** More keys than fit into the engine's memory for scanned records. */
 const MANY_KEYS = 70_000;
 const DELETE_BY_SCAN = `local cursor, count = '0', 0
   repeat
@@ -93,10 +93,10 @@ it("a long EXEC stays atomic without blocking the node or causing BUSY errors", 
   const { node, ask, exec } = await start(4);
   const other = await connect(node);
   await ask("config", "set", "busy-reply-threshold", "1", "script-time-limit", "1");
-  // About twenty times the work that an EXEC may do in one go.
+  // This transaction is about twenty times the work that an EXEC may do without yielding.
   await ask("mset", "a", "ab".repeat(1500), "b", "ba".repeat(1500));
   const heavy = Array.from({ length: 300 }, () => ["lcs", "a", "b", "len"]);
-  // The EXEC gets no slice until the other client waits for it, so the test cannot miss it.
+  // Pause the EXEC until the other client is waiting for it, so that the EXEC cannot finish too early for the test.
   const { holds } = node.calls.scripting;
   const take = holds.take.bind(holds);
   const gate = Promise.withResolvers<void>();
@@ -190,7 +190,7 @@ describe("the time limit of a script", () => {
 describe("on a slow machine", () => {
   const DECODE = "return #cjson.encode(cjson.decode('[' .. string.rep('1,', 200000) .. '1]'))";
 
-  /** Each reading of one of the clocks takes so long. */
+  /** Makes each read of the system clock's `name` method advance that clock by `readingMs`. */
   function slowDown(name: "cpuMs" | "monotonicMs", readingMs: number): void {
     let nowMs = performance.now();
     const spy = vi.spyOn(SystemClock.prototype, name).mockImplementation(() => (nowMs += readingMs));

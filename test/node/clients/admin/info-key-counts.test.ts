@@ -1,4 +1,4 @@
-/** `key_counts_exact` of INFO, on three nodes that lead a table's slots in turn. */
+/** Tests the INFO field `key_counts_exact` on three nodes, among which a table's slots are spread round-robin. */
 
 import { afterEach, expect, test } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
@@ -14,7 +14,7 @@ async function start(table: LinkedOptions["table"] = {}): Promise<void> {
   await nodes.start();
 }
 
-/** Writes more than a cache holds to slot 1, which node 1 leads. */
+/** Writes more data than the cache holds to slot 1, which node 1 leads. */
 async function overwrite(): Promise<void> {
   const tag = nodes.tagOf(1);
   await nodes.client(0).askAll(Array.from({ length: KEY_COUNT }, (_, i) => ["SET", `${tag}${i}`, "x".repeat(1000)]));

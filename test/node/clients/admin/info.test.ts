@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { hasRedis, startBesideRedis } from "../../../support/redis/side-by-side.ts";
 
-/** What a section's lines say, by name; sections in their order. */
+/** Parses an INFO reply into a map from each section's title to its fields. The sections keep their order. */
 function parse(text: string): Map<string, Map<string, string>> {
   const sections = new Map<string, Map<string, string>>();
   for (const part of text.split("# ").slice(1)) {
@@ -12,7 +12,7 @@ function parse(text: string): Map<string, Map<string, string>> {
   return sections;
 }
 
-/** What a tool expects of a value: a whole number, one with a point, a size in words, a part, or a word. */
+/** Classifies an INFO value as an integer, a decimal, a size with a unit, a percentage or a word. */
 function kindOf(value: string): string {
   if (/^-?(0|[1-9]\d*)$/.test(value)) return "whole";
   if (/^-?\d+\.\d+$/.test(value)) return "point";
@@ -45,7 +45,7 @@ describe.runIf(hasRedis)("INFO, compared with redis-server", () => {
     expect(differences).toEqual([]);
     const memory = own.get("Memory");
     const megabytes = Number(memory?.get("used_memory")) / 1024 / 1024;
-    // It is the memory of this worker, which has run other files before.
+    // `used_memory` is that of the vitest worker, which has run other test files, so it may exceed 1 GiB.
     const human = megabytes < 1024 ? `${megabytes.toFixed(2)}M` : `${(megabytes / 1024).toFixed(2)}G`;
     expect(memory?.get("used_memory_human")).toBe(human);
     const stats = own.get("Stats");

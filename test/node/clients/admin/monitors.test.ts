@@ -13,7 +13,7 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-/** The next lines, without the clients' addresses. */
+/** Returns the monitor's next `count` lines, with each client address replaced by `@`. */
 async function linesOf(monitor: RespClient, count: number): Promise<string[]> {
   return (await monitor.takePushes(count)).map((line) => String(line).replace(/127\.0\.0\.1:\d+/, "@"));
 }
@@ -46,7 +46,7 @@ it.each(["b", "c"])("MONITOR shows a script's commands once even if the script i
   cluster = await startThreeNodes({ clock: new SteppingClock() });
   const monitor = await cluster.client(0, "MONITOR");
   const client = await cluster.client(0);
-  // The loop takes longer than a turn, so the script is taken back and run in slices.
+  // The loop exceeds the time limit of one event-loop iteration, so the script is rolled back and rerun in slices.
   await client.call(["EVAL", "redis.call('incr', KEYS[1]) for i = 1, 3e6 do end redis.call('ping')", "1", key]);
   expect(cluster.node(key === "b" ? 0 : 1).calls.scripting.runner.longCount).toBe(1);
   const [script, ...called] = await linesOf(monitor, 3);

@@ -8,7 +8,7 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
 import type { Harness } from "../../../support/nodes/server-harness.ts";
 
-/** The arguments of all entries, the newest first. */
+/** Returns the command arguments of all SLOWLOG entries, newest first. */
 async function listSlow(own: Harness, node: number, user?: string): Promise<unknown> {
   const client = await own.client(node);
   if (user !== undefined) await client.send(command("AUTH", user, "pw")).expect("+OK\r\n");

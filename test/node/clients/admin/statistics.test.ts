@@ -4,7 +4,7 @@ import { openHarness } from "../../../support/nodes/open-nodes.ts";
 import type { Harness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-/** What INFO says of a section, by name. */
+/** Returns the fields of one INFO section, by name. */
 async function info(own: Harness, node: number, section: string): Promise<Record<string, string>> {
   const client = await own.client(node);
   client.send(command("INFO", section));

@@ -116,7 +116,7 @@ it("SELECT 0 returns to the table of the login, which for the administrator is `
   await sessions
     .send(command("AUTH", "sessions", "any") + command("SELECT", 0) + command("SET", "a", "of sessions"))
     .expect("+OK\r\n+OK\r\n+OK\r\n");
-  // By name every table without a password is entered, and 0 leads back.
+  // SELECT with a name enters any table that has no password, and SELECT 0 returns to the table of the login.
   await orders
     .send(command("SELECT", "sessions") + command("GET", "a") + command("SELECT", 0) + command("GET", "a"))
     .expect("+OK\r\n$11\r\nof sessions\r\n+OK\r\n$9\r\nof orders\r\n");
@@ -124,11 +124,11 @@ it("SELECT 0 returns to the table of the login, which for the administrator is `
     .send(command("AUTH", "admin", "root") + command("SELECT", "orders") + command("GET", "a"))
     .expect("+OK\r\n+OK\r\n$9\r\nof orders\r\n");
   await admin.send(command("SELECT", 0) + command("GET", "a")).expect("+OK\r\n$-1\r\n");
-  // What the administrator entered is closed to who the connection is next.
+  // After an AUTH as another user, the connection loses access to the table that it entered as the administrator.
   await admin
     .send(command("AUTH", "sessions", "any") + command("SELECT", "orders"))
     .expect("+OK\r\n-NOPERM this connection may not enter table 'orders'");
-  // In a transaction it is taken where it enters no other table.
+  // Inside MULTI, SELECT is allowed only if it stays in the current table.
   const refused = "-ERR Command not allowed inside a transaction\r\n";
   await orders
     .send(command("MULTI") + command("SELECT", 0) + command("EXEC") + command("SELECT", "default"))
@@ -158,7 +158,7 @@ it("AUTH without a user name fails with Redis's usual errors, even with another 
   }
 });
 
-/** Gives tables other passwords; undefined: none. */
+/** Changes the passwords of the named tables. The value `undefined` removes a table's password. */
 function setPasswords(own: Harness, passwords: Readonly<Record<string, string | undefined>>): void {
   const changed = [...own.topology.value.tables.values()].map((table) => {
     if (!Object.hasOwn(passwords, table.name)) return table;
@@ -203,7 +203,7 @@ it("existing connections, even unused ones, keep working when passwords are set,
   setPasswords(own, { default: undefined, orders: undefined, sessions: undefined });
   own.topology.replace({ adminPasswordHashes: [] });
   await goOn();
-  // And that they were open in between makes no difference.
+  // The connections also keep working when the tables get passwords again after having none.
   setPasswords(own, { default: "newer", orders: "third", sessions: "newer" });
   await goOn();
 });
@@ -233,7 +233,7 @@ it("a connection without a login gets NOAUTH while there is no table `default`",
   const later = await own.client();
   const unknown = "-NOAUTH Authentication required.\r\n";
   await later.send(command("GET", "a") + command("PING")).expect(unknown.repeat(2));
-  // Nor may it see or hold up those who are about to say who they are.
+  // Without a login, a client must not list or pause the other connections that have not logged in yet.
   await later
     .send(command("CLIENT", "LIST") + command("CLIENT", "PAUSE", 100_000) + command("SLOWLOG", "GET"))
     .expect(unknown.repeat(3));
@@ -286,7 +286,7 @@ it("CLIENT PAUSE in the table `default` delays neither logins to other tables no
   const late = await own.client();
   await late.send(command("HELLO", 3, "AUTH", "admin", "root") + command("PING")).expect("%");
   await waitFor(() => late.received.endsWith("+PONG\r\n"));
-  // Those it does not even see.
+  // CLIENT KILL in the table `default` does not affect the administrator's connection either.
   await pauser.send(command("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"));
   await admin.send(command("PING") + command("CLIENT", "UNPAUSE")).expect("+PONG\r\n+OK\r\n");
 });
@@ -316,7 +316,7 @@ it("CLIENT PAUSE pauses only the caller's table, or all tables if the caller is 
   await other.send(command("SET", "a", 1)).expect("+OK\r\n");
   colleague.send(command("SET", "a", 2));
   await waitFor(() => own.nodes[0]?.server.clients.blockedCount === 1);
-  // Another table's connection cannot end it. An UNPAUSE wakes every client, and those that it does not free wait again.
+  // A client of another table cannot end the pause. Its UNPAUSE wakes all clients, but those still paused block again.
   await other.send(command("CLIENT", "UNPAUSE") + command("GET", "a")).expect("+OK\r\n$1\r\n1\r\n");
   await waitFor(() => own.nodes[0]?.server.clients.blockedCount === 1);
   await admin.send(command("CLIENT", "PAUSE", 100_000, "WRITE")).expect("+OK\r\n");

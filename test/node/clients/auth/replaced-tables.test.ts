@@ -1,4 +1,4 @@
-/** Connections of a table that is deleted and created again under its name. */
+/** Tests the connections of a table that is deleted and then created again with the same name. */
 
 import { createHash } from "node:crypto";
 import { afterEach, describe, expect, it } from "vitest";
@@ -26,7 +26,7 @@ async function start(table: Omit<HarnessTable, "slots">): Promise<void> {
   harness.topology.replace({ tables: new Map(harness.topology.value.tables).set(OLD, withUser) });
 }
 
-/** A connection whose commands have all been answered without an error. */
+/** Opens a connection, sends the commands, and checks that none of them fails. */
 async function connect(...lines: string[]): Promise<RespClient> {
   const client = await harness.client();
   for (const line of lines) expect(await client.send(`${line}\r\n`).takeThrough("\r\n"), line).not.toMatch(/^-/);

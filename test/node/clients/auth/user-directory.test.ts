@@ -50,7 +50,7 @@ it("only the administrator and clients that gave the table's password can change
     "OK",
     "OK",
   ]);
-  // Of another table it learns nothing.
+  // The client can neither see nor delete the users of another table.
   expect(
     await early.pipeline("ACL DELUSER orders_app", "ACL GETUSER orders_app", "ACL DRYRUN orders_app GET a"),
   ).toEqual([0, null, error(/not found/)]);

@@ -214,7 +214,7 @@ describe("scripts", () => {
       ]);
     }
     expect(await owner.call(`EXISTS {${tag}}ok {${tag}}no`)).toBe(1);
-    // The entries are at the client's node.
+    // The ACL LOG entries are recorded on the node that the client is connected to.
     await expect
       .poll(() => logOf(owner))
       .toEqual(["2 channel lua other orders_app", "2 command lua del orders_app", `2 key lua {${tag}}no orders_app`]);

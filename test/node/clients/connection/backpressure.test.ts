@@ -15,7 +15,7 @@ const SMALL_NODE = { memory: { clientBytes: 4 * MIB, limitBytes: 100 * MIB } };
 const VALUE = "x".repeat(10_000);
 const PAIR = command("SET", "a", VALUE) + command("GET", "a");
 const PAIR_REPLY = `+OK\r\n$${VALUE.length}\r\n${VALUE}\r\n`;
-/** Far more than the kernel buffers. */
+/** Enough commands to exceed the kernel's socket buffers by far. */
 const PAIR_COUNT = 3000;
 
 const { tryMakeRoom } = testMemory;
@@ -31,7 +31,7 @@ async function start(options: HarnessOptions = {}): Promise<Harness["nodes"][num
   return (harness.nodes.at(-1) as Harness["nodes"][number]).server;
 }
 
-/** Resolves when the kernel has taken all of it. `meanwhile` runs until then. */
+/** Sends `bytes` without reading replies, and waits until the kernel has accepted them. Calls `meanwhile` at each poll. */
 async function sendUnread(client: RespClient, bytes: string, meanwhile?: () => Promise<void>): Promise<void> {
   client.socket.pause();
   client.send(bytes);
@@ -66,7 +66,7 @@ it("for a client that does not read, the node buffers small commands instead of 
   const client = await harness.client();
   const key = "k".repeat(1000);
   await client.send(command("SET", key, "x".repeat(100_000))).expect("+OK\r\n");
-  // 12 MB of commands ask for 1.2 GB.
+  // These 12 MB of commands would produce 1.2 GB of replies.
   await sendUnread(client, command("GET", key).repeat(12_000));
   expect(server.clients.count).toBe(1);
   expect(server.memory.usedBytes).toBeLessThan(32 * MIB);

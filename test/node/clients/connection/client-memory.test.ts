@@ -108,7 +108,7 @@ describe("the memory for client buffers", () => {
 });
 
 describe("when tables share the memory for client buffers", () => {
-  /** Each row is a table, with what its connections hold. */
+  /** Creates fake connections. Each row is one table, and each number in it is the bytes that one connection holds. */
   const setUp = (rows: readonly (readonly number[])[], memory = createMemory()) => {
     const holders = rows.flatMap((row, table) =>
       row.map((heldBytes) => {
@@ -236,7 +236,7 @@ describe("client memory with real connections", () => {
     `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(String(word))}\r\n${word}\r\n`).join("")}`;
   let harness: Harness | undefined;
   afterEach(async () => {
-    // A node does not notice that a client has left while it does not read it, and would wait for it.
+    // Close the clients first. A node does not notice a disconnect while it has paused reading, so `stop` would wait.
     for (const { server } of harness?.nodes ?? []) for (const client of [...server.clients.all()]) client.close();
     await harness?.stop();
   });
@@ -270,7 +270,7 @@ describe("client memory with real connections", () => {
         client.send(command("GET", "big").repeat(16));
       },
     };
-    /** With two nodes, the clients use the one that forwards. */
+    /** Fills the client memory from the table `noisy`. With two nodes, the clients connect to the node that forwards. */
     const fill = async (kind: string, nodeCount: number) => {
       const tables = ["noisy", "quiet"].map((name) => ({ name, slots: 1, password: name }));
       const memory = { clientBytes: 2 * MIB, limitBytes: 100 * MIB };
@@ -329,7 +329,7 @@ describe("client memory with real connections", () => {
       testMemory.tryMakeRoom = () => false;
       for (let i = 0; i < 10; i++) server.memory.tick();
       expect([server.memory.isFull, server.memory.evictedCount]).toEqual([true, 0]);
-      // The leader is in this process, and asks for room too.
+      // Restore the memory check, because the leader runs in this process too and needs memory for the write.
       testMemory.tryMakeRoom = tryMakeRoom;
       release();
       await client.expect("+OK\r\n");
@@ -391,9 +391,9 @@ describe("client memory with real connections", () => {
       const client = await (await start({})).client();
       const value = "x".repeat(2 * MIB);
       await client.send(command("SET", "a", value)).expect("+OK\r\n");
-      // Before it is read, before it is dispatched, and where it is executed.
+      // Memory is checked three times: before the command is read, before it is dispatched, and where it is executed.
       expect(checkCount).toBe(3);
-      // Within a transaction the reply is made at once. By itself it would look for room step by step.
+      // Inside MULTI, GET builds its reply at once. On its own, it would run in steps and check memory in each.
       client.send(command("MULTI") + command("GET", "a") + command("EXEC") + command("EXISTS", "a"));
       await client.expect(`+OK\r\n+QUEUED\r\n*1\r\n$${2 * MIB}\r\n${value}\r\n:1\r\n`);
       expect(checkCount).toBe(4);
@@ -418,7 +418,7 @@ describe("client memory with real connections", () => {
   it("large commands that fit in memory only one at a time wait instead of being refused", async () => {
     const own = await start({});
     const { memory } = (own.nodes[0] as Harness["nodes"][number]).server;
-    // Room for one command with its three copies, but not beside another one.
+    // There is memory for one command with its three copies, but not while another command is buffered.
     testMemory.tryMakeRoom = (sizeBytes) => memory.usedBytes + sizeBytes <= 20 * MIB;
     const clients = await Promise.all(Array.from({ length: 5 }, () => own.client()));
     for (const client of clients) client.send(command("LPUSHX", "none", "x".repeat(4 * MIB)));

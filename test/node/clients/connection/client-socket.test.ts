@@ -1,4 +1,4 @@
-/** The contract of the port to clients' sockets, for both implementations, with and without TLS. */
+/** Tests the `ClientSocket` contract for both implementations, with and without TLS. */
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -16,7 +16,7 @@ import { TestCa } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
-/** More than the kernel's buffers take. */
+/** More data than the kernel's socket buffers hold. */
 const MUCH = randomBytes(24 * MIB);
 
 let ca: string;
@@ -33,7 +33,7 @@ function createHost(threadCount: number, fatal: (error: unknown) => void = expec
   return new ThreadSockets({ threadCount, maxSockets: 100 }, { tls, onHandshakeFailed, fatal });
 }
 
-/** Collects what one end of a connection receives. */
+/** Collects the data and the events that one end of a connection receives. */
 function observe(socket: ClientSocket) {
   const chunks: Buffer[] = [];
   const seen = { sizeBytes: 0, events: [] as string[], bytes: () => Buffer.concat(chunks) };
@@ -93,7 +93,7 @@ describe.each([
   afterAll(() => host.stop());
   const open = () => connectTo(host, isEncrypted);
 
-  /** A round trip on another connection, which also shows that the threads are not stuck. */
+  /** Makes a round trip on a new connection, which also shows that the I/O threads are not stuck. */
   async function echo(): Promise<void> {
     const { client, atClient, socket } = await open();
     socket.on("data", (chunk) => socket.write(chunk));
@@ -232,7 +232,7 @@ describe("I/O threads", () => {
     socket.on("data", () => held.push(socket.heldInputBytes));
     socket.resume();
     await waitFor(() => atServer.sizeBytes === 200_000);
-    // A client that seemed to hold memory would keep its turn to be read, while others wait for room.
+    // If the client still seemed to hold memory, it would keep its permission to be read while other clients wait.
     expect(held.at(-1)).toBe(0);
   });
 

@@ -1,4 +1,4 @@
-/** TLS at the client port, over real sockets: the modes, renewals, and connections that never get through the gate. */
+/** Tests TLS on the client port over real sockets: the modes, certificate renewal, and handshakes that never complete. */
 
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 
 const REQUIRED = "-ERR this port requires TLS: connect with rediss://, or with redis-cli --tls\r\n";
 const FULL = "-ERR max number of clients reached\r\n";
-/** The beginning of a handshake, and no more. */
+/** The first bytes of a TLS ClientHello. */
 const HALF_HELLO = Buffer.from([22, 3, 1, 2, 0, 1]);
 
 let authority: TestCa;
@@ -219,7 +219,7 @@ test("client CAs are reloaded if their file is valid, and TLS session resumption
   directory.write("ca", next.ca);
   clock.advance(REREAD_MS);
   await (await secure({ ...ofOld, session })).expect(UNTRUSTED);
-  // A renewal of the node's own certificate keeps the requirement.
+  // Client certificates are still required after the node's own certificate is renewed.
   directory.swap({ ca: next.ca, ...(await authority.issue("second")) });
   clock.advance(REREAD_MS);
   const refused = await secure();

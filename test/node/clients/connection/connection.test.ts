@@ -81,7 +81,7 @@ it.each([0, 1])(
     const other = await own.client();
     for (const [i, missNext] of [0, 1].entries()) {
       await other.send(command("RPUSH", "list", "v")).expect(":1\r\n");
-      // After a miss, the leader is still reading the list when it hears that the client has ended.
+      // With a cache miss, the leader learns of the client's half-close while it is still loading the list.
       const disk = Promise.withResolvers<void>();
       Object.assign(own.executors.find(1 as never, 0) ?? {}, { missNext, loaded: () => disk.promise });
       const client = await own.client(n);

@@ -10,7 +10,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 
 const REFUSED = "-ERR max number of clients reached\r\n";
 
-/** A node that one team has filled. */
+/** Starts a node whose `maxclients` is used up by the clients of one table. */
 async function startFull(adminPassword?: string): Promise<{ own: Harness; first: RespClient; lines: LogFields[] }> {
   const lines: LogFields[] = [];
   const harness = await openHarness({
@@ -33,7 +33,7 @@ it.each([
   const admin = await own.client();
   for (const piece of pieces.slice(0, -1)) {
     admin.send(piece);
-    // Another client's answer shows that the piece was read.
+    // A round trip on another connection ensures that the node has read this piece before the next one is sent.
     await first.send(command("PING")).expect("+PONG\r\n");
   }
   admin.send(pieces.at(-1) + command("CLIENT", "KILL", "TYPE", "normal") + command("PING"));

@@ -1,4 +1,4 @@
-/** `quota.maxConnections`, and who gets a connection on a node that has reached `maxclients`. */
+/** Tests `quota.maxConnections`, and which clients are admitted by a node that has reached `maxclients`. */
 
 import { createHash } from "node:crypto";
 import { Redis } from "ioredis";
@@ -227,7 +227,7 @@ describe("on a node that has reached maxclients", () => {
       for (let i = 0; i < MAX_CLIENTS; i++) silent.push(await harness.client());
       await waitFor(() => server.statistics.connectionCount === MAX_CLIENTS);
       for (let i = 0; i < 8; i++) await logIn(OK);
-      // Beyond the guarantee, the others first get their time to log in.
+      // The table has its guaranteed minimum. Beyond that, a silent connection is closed only after `LOGIN_MS`.
       await logIn(FULL);
       clock.advance(LOGIN_MS + 1);
       for (let i = 8; i < MAX_CLIENTS; i++) await logIn(OK);

@@ -175,7 +175,7 @@ describe("forwarding", () => {
     const own = await openHarness({ nodeCount: 2, tables: [{ name: "default", slots: 2 }] });
     const release = own.links.hold("requests");
     const client = await own.client();
-    // "b" lies in slot 0, which this node leads, "a" in slot 1.
+    // The key "b" is in slot 0, which this node leads. The key "a" is in slot 1, which the other node leads.
     const value = "v".repeat(100_000);
     await client.send(command("SET", "b", value)).expect("+OK\r\n");
     client.send(command("GET", "a") + command("GET", "b").repeat(200));
@@ -224,7 +224,7 @@ it("EXEC completes however many disk reads it needs", async () => {
   const client = await own.client();
   const executor = own.executors.find(1 as never, 0);
   if (executor === undefined) throw new Error("there is one slot");
-  // Were each round to wait as for another leader, they would take longer than that is waited for.
+  // If each of these cache misses were retried with the pause for a leader change, the EXEC would time out.
   executor.missNext = 1000;
   await client.send(command("MULTI") + command("GET", "a") + command("EXEC")).expect("+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n");
 });
@@ -244,6 +244,6 @@ it("INFO does not wait for slots that nobody serves yet", async () => {
   client.send(command("DBSIZE"));
   const other = await own.client();
   await other.send(command("INFO", "keyspace")).expect("$");
-  // Which waits for longer.
+  // DBSIZE, unlike INFO, is still waiting for the slots.
   expect(client.received).toBe("");
 });

@@ -1,4 +1,4 @@
-/** Pipelines through a node that does not lead: their round trips, their order, and the limits on their calls in flight. */
+/** Tests pipelines through a node that forwards: their round trips, their order, and the limits on their calls in flight. */
 
 import fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -23,10 +23,10 @@ const keysOf = (i: number, count: number) => range(count).map((at) => `k${(7 * i
 const pairsOf = (i: number, count: number) => keysOf(i, count).flatMap((key) => [key, i]);
 const script = "return redis.call('INCR', KEYS[1])";
 
-/** The nodes 0, 1, 2 and 0 lead the keys `b`, `c`, `d` and `a`, unless node 0 leads all. */
+/** Starts three nodes. The nodes 0, 1, 2 and 0 lead the keys `b`, `c`, `d` and `a`. With "Together", node 0 leads all. */
 async function openFourSlots(leaders?: "Together") {
   const own = await openHarness({ nodeCount: 3, tables: [{ name: "default", slots: 4, ...(leaders && { leaders }) }] });
-  /** The slot's next command waits for records until `load` is called. */
+  /** Makes the slot's next command wait for a disk read, until the returned `load` is called. */
   const stall = (slot: number) => {
     const { promise, resolve } = Promise.withResolvers<void>();
     const executor = executorOf(own, leaders ? 0 : slot % 3, slot);
@@ -69,7 +69,7 @@ describe("50 pipelined items take at most 10 round trips", () => {
 
   test.each(Object.entries(items))("%s", async (_name, itemOf) => {
     const tables = [{ name: "default", slots: 64 }];
-    // The clock stands still, so that a late process does not cut the pipeline into slices of time.
+    // The clock stands still, so that a slow machine does not cause the pipeline to be split into time slices.
     const clock = new VirtualClock();
     const [cluster, single] = [await openHarness({ nodeCount: 3, tables, clock }), await openHarness({ tables })];
     for (const own of [cluster, single]) await (await own.client()).ask("MSET", ...pairsOf(0, 200));

@@ -1,4 +1,4 @@
-/** The gate of a table that is being restored, and PKRESTORE, over real sockets and with a scripted manager. */
+/** Tests which commands a table accepts while it is being restored, and PKRESTORE, with real sockets and a scripted manager. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";

@@ -1,4 +1,4 @@
-/** What the clients of a standby see, on three linked nodes. Node 0 leads, node 1 follows, and node 2 only forwards. */
+/** Tests the replies to clients of a standby, on three linked nodes. Node 0 leads, node 1 follows, and node 2 only forwards. */
 
 import { expect, test, vi } from "vitest";
 import { ENTRY_HEADER_BYTES } from "../../../../node/binlog/entry.ts";
@@ -148,7 +148,7 @@ test.each([
       const run = beginLong(...parts);
       const step = run.step.bind(run);
       vi.spyOn(run, "step").mockImplementationOnce((reply) => {
-        // The first step takes the snapshot or the lock. The second one waits for the replay.
+        // The command's first step takes its snapshot or lock. Its second step waits until the source's entries are applied.
         expect(step(reply)).not.toBe("done");
         const applied = nodes.slot.apply(CLAIM, cut).then(() => undefined);
         vi.spyOn(run, "loaded").mockReturnValueOnce(applied);

@@ -16,14 +16,14 @@ const step = fc.oneof(
   fc.constant("publish" as const),
   fc.constant("read" as const),
 );
-/** Positions shortly before the sign of a 32-bit number changes, and before it wraps around. */
+/** The ring starts at 0, shortly before a 32-bit position becomes negative, or shortly before it wraps around to 0. */
 const startPosition = fc.constantFrom(0, 2 ** 31 - 512, -512);
 
 test("a ring buffer delivers exactly the published records, in order, and wakes a writer that found it full", () => {
   fc.assert(
     fc.property(startPosition, fc.array(step, { maxLength: 200, size: "max" }), (position, steps) => {
       const memory = createRingMemory(CAPACITY_BYTES);
-      // The written and the read position.
+      // The words 0 and 16 of the ring's memory hold its write position and its read position.
       for (const word of [0, 16]) new Int32Array(memory)[word] = position;
       const [writer, reader] = [new RingWriter(memory), new RingReader(memory)];
       const [added, published]: [unknown[], unknown[]] = [[], []];

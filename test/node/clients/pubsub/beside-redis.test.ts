@@ -7,7 +7,7 @@ import { RedisServer } from "../../../support/redis/redis-server.ts";
 import { hasRedis } from "../../../support/redis/side-by-side.ts";
 
 const CHANNELS = ["", "a", "ab", "b\xff"];
-/** No channel matches two of them, since Redis gives such messages in no fixed order. */
+/** No channel matches two of these patterns, because Redis would send the two messages in an unspecified order. */
 const PATTERNS = ["a*", "[^a]\xff", "", "\\*"];
 const END = "the end";
 
@@ -23,7 +23,7 @@ function generate(random: RandomSource): string[] {
   ]);
 }
 
-/** Sends commands; gives what came up to their last reply. */
+/** Sends the commands, and returns everything that the client receives up to their last reply. */
 async function exchange(client: RespClient, commands: readonly (readonly string[])[]): Promise<string> {
   client.send([...commands, ["ping", END]].map((parts) => command(...parts)).join(""));
   return await client.takeThrough(`${END}\r\n`);

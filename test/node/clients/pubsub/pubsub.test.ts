@@ -32,7 +32,7 @@ async function ask(client: RespClient, ...parts: string[]): Promise<string> {
   return (await client.takeThrough(end)).slice(0, -end.length);
 }
 
-/** What a subscriber has got so far is all that it gets. */
+/** Checks that the subscriber has no further messages: the next thing that it receives is the reply to a PING. */
 const expectNoMore = (client: RespClient) => client.send(command("ping")).expect(command("pong", ""));
 
 describe("in a cluster", () => {
@@ -267,7 +267,7 @@ describe("pub/sub limits", () => {
 
   it("the subscriptions of all nodes and tables share a memory budget, which one table cannot use up", async () => {
     const tables = ["default", "second", "third"].map((name) => ({ name, slots: 2 }));
-    // Room for 1,000 subscriptions with names of 8 bytes.
+    // This memory limit allows 1,000 subscriptions with names of 8 bytes.
     await start({ nodeCount: 2, tables, server: { memory: { clientBytes: 2 * 408_000, limitBytes: 2 ** 30 } } });
     const subscribe = async (node: number, table: string, count: number) => {
       const client = await harness.client(node);

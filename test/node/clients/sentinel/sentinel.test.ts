@@ -21,7 +21,7 @@ const NO_MASTER = { error: "ERR No such master with that name" };
 const addressOf = (node: number) => ["127.0.0.1", `${7000 + node}`];
 const switchOf = (name: string, from: number, to: number) => [name, ...addressOf(from), ...addressOf(to)].join(" ");
 
-/** `orders` leads together on node 0, and node 1 follows. `open` is spread. */
+/** Starts three nodes. Node 0 leads all slots of the table `orders`, and node 1 follows. The table `open` is Spread. */
 async function start(standalone = ["orders", "open"]) {
   const tables = [
     { name: "default", slots: 4 },
@@ -31,7 +31,7 @@ async function start(standalone = ["orders", "open"]) {
   const cluster = await startThreeNodes({ tables });
   onTestFinished(() => cluster.stop());
   const { topology } = cluster;
-  /** Gives all slots of a table these nodes, the leader first. */
+  /** Assigns all slots of a table to `nodes`, of which the first is the leader. */
   const place = (table: typeof ORDERS, ...nodes: readonly number[]) => {
     const slots = (topology.value.assignments.get(table) ?? []).map(({ term }, slot) => ({
       term: term + 1,
@@ -45,7 +45,7 @@ async function start(standalone = ["orders", "open"]) {
   return { cluster, place };
 }
 
-/** A reply comes behind every message that was due, so all of these are there then. */
+/** Returns the messages that the client has received. A PING goes first, because its reply follows all pending messages. */
 async function heardBy(client: RespClient): Promise<Decoded[]> {
   await client.call("PING");
   return client.pushes.splice(0);
@@ -159,7 +159,7 @@ test("SENTINEL flags an unreachable master as s_down, or names another node at o
 test("clients cannot redirect Sentinel clients by publishing to reserved channels such as +switch-master", async () => {
   const { cluster } = await start();
   const reserved = { error: expect.stringContaining("reserved for Sentinel") };
-  // Sentinel connections without a login, and those of the administrator, listen in `default`.
+  // Sentinel connections without a login, and those of the administrator, subscribe in the table `default`.
   for (const client of [await cluster.owner(1), await cluster.client(1)]) {
     for (const channel of ["+switch-master", "+reboot", "+sentinel"]) {
       expect(await client.call(["PUBLISH", channel, "x"])).toEqual(reserved);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ReplyQueue } from "../../../../node/clients/state/reply-queue.ts";
 
-/** An owner that writes down what it is given, in order. */
+/** Creates a `ReplyQueue` whose fake owner records the replies in `sent`, in order. */
 function makeQueue(options: { readonly isBusy?: boolean } = {}) {
   const sent: string[] = [];
   const owner = { isBusy: options.isBusy ?? false };

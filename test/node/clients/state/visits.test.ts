@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.stop());
 
-/** Changes the table `open`, or deletes it. Returns what puts it back. */
+/** Changes the table `open`, or deletes it if `change` is undefined. Returns a function that restores the table. */
 function changeOpen(change: { passwordHashes: string[] } | undefined): () => void {
   const { topology } = cluster;
   const before = topology.value.tables;
@@ -31,7 +31,7 @@ function changeOpen(change: { passwordHashes: string[] } | undefined): () => voi
 describe("keyspace notifications of other tables", () => {
   const listen = (...lines: string[]) => cluster.client(0, "HELLO 3", ...lines);
 
-  /** Deletes `k` in each table at another node. Returns the channels on which the client has heard of it. */
+  /** Publishes a `del` event on node 1 in each table. Returns the channels on which `client` has received the event. */
   async function heard(client: RespClient): Promise<unknown[]> {
     const admin = await cluster.client(1, ADMIN);
     const witness = await cluster.client(0, "HELLO 3", "SUBSCRIBE end");
@@ -42,7 +42,7 @@ describe("keyspace notifications of other tables", () => {
       const table = tableId(i + 1);
       if (pubsub.heardClassesOf(table) !== 0) pubsub.announce(table, { event: "del", database: 2, key: "k" });
     }
-    // The messages of one node arrive in their order.
+    // One node's messages arrive in order, so all events have arrived once `witness` gets this last message.
     await admin.call("SELECT default");
     await admin.call("PUBLISH end now");
     await witness.takePushes(1);
@@ -100,7 +100,7 @@ describe("keyspace notifications of other tables", () => {
     const client = await listen();
     const fitting = Math.floor(MAX_VISIT_BYTES / (NAME_BYTES + 400));
     expect(await client.call(["PSUBSCRIBE", ...patterns(fitting + 1)])).toEqual({ error: TOO_MANY_VISITS });
-    // Decoding so many confirmations would take the test's client seconds.
+    // Discard the replies, because the test's client would take seconds to decode so many subscription confirmations.
     client.socket.removeAllListeners("data").resume();
     void client.call(["PSUBSCRIBE", ...patterns(fitting)]);
     await waitFor(() => cluster.node(0).server.pubsub.describe().pubsub_patterns === fitting, { timeoutMs: 30_000 });

@@ -12,7 +12,7 @@ const KEYS = ["a", "ab", "b", "c", "d"];
 
 function anyOptions(random: RandomSource): string {
   const options = [...random.picks(OPTIONS, 0, 3), ...random.picks(["", "", "", "", "prefix", "redirect x"], 1, 1)];
-  // Redis 7.0 sends an error and OK where the second of three prefixes overlaps the third.
+  // Avoid three prefixes: Redis 7.0 sends both an error and OK if the second prefix overlaps the third.
   const isSafe = options.filter((one) => one.startsWith("prefix ")).length < 3;
   return random.pick([
     `client tracking ${random.pick(["on", "on", "ON", "off", "maybe"])} ${isSafe ? options.join(" ") : ""}`.trim(),
@@ -29,7 +29,7 @@ describe.skipIf(!hasRedis)("CLIENT TRACKING, compared with redis-server", () => 
   });
   afterAll(() => Promise.all([redis.stop(), cluster.stop()]));
 
-  /** What a connection gets for the lines. Those that begin with `!` are sent by another one. */
+  /** Runs the lines, and returns each one's reply and push messages. Lines that begin with `!` use a second connection. */
   async function transcribe(at: number | string, lines: readonly string[]): Promise<unknown[]> {
     const [reader, writer] = [new RespClient(at), new RespClient(at)];
     await writer.call("flushall");
@@ -37,7 +37,7 @@ describe.skipIf(!hasRedis)("CLIENT TRACKING, compared with redis-server", () => 
     const transcript: unknown[] = [];
     for (const line of lines) {
       const reply = await (line.startsWith("!") ? writer.call(line.slice(1)) : reader.call(line));
-      // This leaves a CLIENT CACHING in force.
+      // This round trip collects pending push messages. CLIENT GETNAME does not reset a preceding CLIENT CACHING.
       await reader.call("client getname");
       transcript.push([line, reply, (await reader.takePushes(0)).map((push) => JSON.stringify(push)).sort()]);
     }

@@ -36,7 +36,7 @@ class Cacher {
     };
   }
 
-  /** @param last gives the values of the keys, in its reply's last element where it is an EXEC. */
+  /** Sends the commands `before` and then `last`, whose reply holds the values of `keys`, and caches those values. */
   read(keys: readonly string[], before: readonly string[], last: string): Promise<unknown> {
     if (this.mode === " OPTIN") void this.client.call("CLIENT CACHING yes");
     for (const line of before) void this.client.call(line);
@@ -47,7 +47,7 @@ class Cacher {
     });
   }
 
-  /** With NOLOOP it forgets what it writes itself. */
+  /** Sends a write. With NOLOOP, the client gets no invalidation for its own write, so it drops the key itself. */
   write(key: string, line: string): Promise<unknown> {
     return this.client.call(line, () => this.mode.includes("NOLOOP") && this.cache.delete(key));
   }

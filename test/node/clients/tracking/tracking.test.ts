@@ -14,14 +14,14 @@ let cluster: Harness;
 let writer: RespClient;
 afterEach(() => cluster.stop());
 
-/** A client of node 0 that tracks with these options. The writer is a client of the same node. */
+/** Starts the cluster, and returns a client of node 0 that tracks with these options. `writer` uses node 0 too. */
 async function start(options = "", harness: HarnessOptions = {}): Promise<RespClient> {
   cluster = await startThreeNodes(harness);
   writer = await cluster.client(0, "AUTH admin root");
   return await cluster.client(0, "HELLO 3", `CLIENT TRACKING on ${options}`.trim());
 }
 
-/** All that the writer's commands so far have pushed to a client of its node. */
+/** Returns the push messages that the writer's commands have caused so far. `client` must be on the writer's node. */
 async function pushed(client: RespClient): Promise<unknown> {
   await client.call("PING");
   return client.takePushes(0);

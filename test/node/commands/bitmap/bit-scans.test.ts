@@ -1,4 +1,4 @@
-/** BITCOUNT and BITPOS in the steps of a long read, on the real engine. */
+/** Tests BITCOUNT and BITPOS when they run in steps, on the real engine. */
 
 import { expect, test } from "vitest";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
@@ -11,7 +11,10 @@ function start(disk = new TestDisk()) {
   return new TestDataPlane(disk, { cacheBytes: MIB / 4, segmentBytes: 4 * MIB }).lead(1);
 }
 
-/** `ones` is set bits and then a hole. `zeros` is stored zeros and then a set bit. Neither fits the cache. */
+/**
+ * Starts a node with two bitmaps that exceed its cache.
+ * `ones` has set bits followed by a sparse hole, and `zeros` has stored zeros followed by one set bit.
+ */
 async function startFilled(): Promise<TestDataPlane> {
   const node = await start();
   await node.run(0, "SET", "zeros", "\0".repeat(ONES));
@@ -46,7 +49,7 @@ test("BITCOUNT and BITPOS on a large bitmap ignore writes that arrive after they
   await node.endTurn();
   while (runs.some(({ isOver }) => !isOver)) for (const run of runs) if (!run.isOver) await run.step();
   expect(runs.map(({ parts }) => parts.join(""))).toEqual(SCANS.map(([, answer]) => `:${answer}\r\n`));
-  // Pages that are missed are read together, and the hole takes no steps.
+  // The commands need few steps, because uncached pages are read in batches and the sparse hole is skipped.
   for (const { parts } of runs) expect(parts.length).toSatisfy((steps: number) => steps >= 6 && steps <= 24);
   expect(node.fatals).toEqual([]);
   await node.plane.stop();

@@ -61,7 +61,7 @@ test("bitmap commands read only the pages that affect their result", () => {
   const { runner, tx, call } = start();
   runner.call("SET", "k", Buffer.alloc(200_000, 0x55));
   call("SETBIT sparse 1599999 1");
-  // The record, the root and one chunk.
+  // Each of these commands reads only the key's record, the tree's root and one chunk.
   for (const line of [
     "GETBIT k 900000",
     "SETBIT k 900000 1",

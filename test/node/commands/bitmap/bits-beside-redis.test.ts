@@ -1,4 +1,4 @@
-/** Bitmaps, HyperLogLogs and LCS on a live node with a small cache, byte by byte beside redis-server. */
+/** Compares bitmaps, HyperLogLogs and LCS byte by byte with redis-server, on a live node with a small cache. */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { RespClient } from "../../../support/clients/resp-client.ts";
@@ -35,7 +35,7 @@ describe.runIf(hasRedis)("compared with redis-server", () => {
 
   const askBoth = (lines: readonly Line[]) => Promise.all([client.exchange(lines), redis.exchange(lines)]);
 
-  /** Answers the replies, which are the same on both sides. */
+  /** Sends the commands to both servers, checks that their replies are equal, and returns the replies. */
   async function expectSame(lines: readonly Line[]): Promise<string[]> {
     const replies: string[] = [];
     for (let at = 0; at < lines.length; at += BATCH_COMMANDS) {
@@ -126,7 +126,7 @@ describe.runIf(hasRedis)("compared with redis-server", () => {
       const kinds = new Set<string | undefined>();
       for (let round = 0; round < 150; round++) {
         const value = damage(random, random.pick(values));
-        // Redis reads the byte behind such a value.
+        // Skip a value that ends in the middle of a run, because Redis would read one byte past its end.
         if (endsInHalfRun(value)) continue;
         await expectSame([
           ["set", "k", value],

@@ -144,6 +144,6 @@ test("a large filter stores only the pages that its items touch, and loads them 
   onTestFinished(() => cold.close());
   const before = cold.missCount;
   expect(await run(cold, "bf.madd", ...items(201))).toBe(`*201\r\n${":0\r\n".repeat(200)}:1\r\n`);
-  // The record, three levels for the header, and two more for the items.
+  // One miss for the key's record, three for the tree levels down to the filter's header, and two more for the items.
   expect(cold.missCount - before).toBeLessThanOrEqual(6);
 });

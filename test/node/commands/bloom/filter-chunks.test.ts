@@ -1,4 +1,4 @@
-/** Filters keep their items through scaling and every kind of copy, and damaged chunks do no harm. */
+/** Tests that Bloom filters keep their items through scaling and every kind of copy, and that damaged chunks do no harm. */
 
 import { expect, test } from "vitest";
 import { crc32 } from "../../../../node/base/bytes/crc32.ts";

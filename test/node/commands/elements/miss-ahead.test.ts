@@ -1,4 +1,4 @@
-/** How often commands on uncached collections wait for the disk, and that they give what they give with a warm cache. */
+/** Tests how often commands on uncached collections wait for the disk, and that their results match those with a warm cache. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -26,7 +26,10 @@ function run(harness: EngineHarness, command: Command): Promise<string> {
   );
 }
 
-/** Runs `command` with a warm and with a cold cache, compares the replies and then `check`'s, and returns the cold run's costs. */
+/**
+ * Runs `command` and then `check`, once with a warm cache and once with a cold one, and compares the replies.
+ * Returns the costs of the cold run.
+ */
 async function runCold(fill: readonly Command[], command: Command, check: Command) {
   const [warm, stored] = [await EngineHarness.open(), await EngineHarness.open()];
   for (const harness of [warm, stored]) for (const one of fill) await run(harness, one);
@@ -62,7 +65,7 @@ test.each([
   async (type, command) => {
     const { fill, check } = LARGE[type];
     const { waits } = await runCold([fill], command, check);
-    // The record, three levels of up to two trees, and neighbours that are merged.
+    // The limit allows for the key's record, three levels in each of two trees, and sibling pages that are merged.
     expect(waits).toBeLessThanOrEqual(10);
   },
 );

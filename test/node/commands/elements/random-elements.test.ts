@@ -35,7 +35,7 @@ test.each([
     next.mockRestore();
     expect(steps).toBeLessThanOrEqual(DRAWS + MEMBERS.length);
     expect(drawn).toHaveLength(DRAWS);
-    // A member is missed by a thousand draws with a chance of 1 in 20,000; the seed is always the same.
+    // The chance that 1,000 draws miss a given member is 1 in 20,000. The seed is fixed, so the test is not flaky.
     expect(new Set(drawn as string[])).toEqual(new Set(MEMBERS));
     expect(runner.call(name, "k", -(2 ** 20) - 1)).toEqual({ error: "ERR value is out of range" });
   },

@@ -35,13 +35,16 @@ const FAMILIES: Readonly<Record<string, CommandFamily>> = {
   geo: geoFamily,
   sort: sortFamily,
 };
-/** Redis 7.0 creates no consumer in an empty read, and lacks the later commands. */
+/**
+ * The command families that are compared with Redis 8.
+ * Redis 7.0 lacks their newer commands, and creates no consumer in a read that returns nothing.
+ */
 const REDIS_8_FAMILIES: typeof FAMILIES = { strings: stringFamily, streams: streamFamily };
 const ROUND_COMMANDS = 150;
 const MARK = "__keyevent@mark";
 const END = command("pmessage", "*", MARK, "end");
 
-/** One server with a subscriber of all events. */
+/** A client of one server, and a subscriber to all keyspace events of that server. */
 class Observed {
   readonly client: Pick<RespClient, "exchange">;
   readonly subscriber: RespClient;
@@ -57,7 +60,7 @@ class Observed {
     return this;
   }
 
-  /** Runs groups of commands; gives the events of each, as `database:event key`. */
+  /** Runs groups of commands, and returns the events of each group as `database:event key`. */
   async run(groups: readonly (readonly Line[])[]): Promise<string[][]> {
     const commands = groups.flatMap((group) => [...group, ["publish", MARK, "next"]]);
     const replies = await this.client.exchange([["select", "0"], ["flushall"], ...commands, ["publish", MARK, "end"]]);
@@ -77,15 +80,19 @@ class Observed {
 }
 
 /**
- * Redis looks some keys up several times in one command, and those of SORT's patterns in the order of its own sets.
- * A command that fails may have come further there.
+ * Sorts and deduplicates the `keymiss` events, and drops them if the command has failed.
+ * Redis looks up some keys several times in one command, and the keys of SORT's patterns in the order of its own sets.
+ * Redis may also look up more keys before a command fails.
  */
 function withMissesOnce(events: readonly string[], hasFailed: boolean): string[] {
   const isMiss = (event: string) => /^\d+:keymiss /.test(event);
   return [...new Set(hasFailed ? [] : events.filter(isMiss).sort()), ...events.filter((event) => !isMiss(event))];
 }
 
-/** Whether the two servers may differ in what is left after it: it draws, sets a time that comes during the test, or differs on purpose. */
+/**
+ * Whether the command may leave different data on the two servers.
+ * That is so if it chooses at random, sets an expiry that passes during the test, or differs from Redis on purpose.
+ */
 function isUnsteady([name = "", ...rest]: Line): boolean {
   if (/^(spop|pk.*|delvx|scanx|hscanx)$/i.test(name) || rest.some((word) => /^(vx|~|fail)$/i.test(word))) return true;
   if (/^(p?setex|p?expire|restore)$/i.test(name)) return isSoon(rest[1], /^(p|r)/i.test(name) ? 1 : 1000);

@@ -106,7 +106,7 @@ test("a large GEOADD and a wide search give the same result in steps as in one g
 });
 
 describe.runIf(hasRedis)("compared with redis-server", () => {
-  /** C's sine is not always the nearest double, so a stored distance may differ in its last digits. */
+  /** Rounds stored distances to 10 digits. C's `sin` is not always correctly rounded, so Redis's last digits may differ. */
   const normalize = (reply: string, [, key]: readonly string[]) =>
     key === "{g}distances"
       ? reply.replace(/(?:\$\d+\r\n|,)([\d.e-]+)\r\n/g, (_, text) => `${Number(text).toPrecision(10)} `)

@@ -1,4 +1,4 @@
-/** The commands about field expiries beside Redis 7.4, Redis 8 and Valkey 9: replies, events and payloads. */
+/** Compares the commands for hash field expiry with Redis 7.4, Redis 8 and Valkey 9: replies, events and DUMP payloads. */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
@@ -16,7 +16,10 @@ const SEED = seedOr(1);
 const WORDS = { keys: ["a", "b", "text"], fields: ["f", "g", "h", "", "7"], values: ["1", "", "v".repeat(5600)] };
 const MARK = "next";
 
-/** Relative times count from different moments, so they are compared in steps of 1,000 s, and never with each other. */
+/**
+ * Whether the command's result is independent of the exact time at which each server runs it.
+ * GT and LT with a relative TTL are not, because they compare expiries that were set at different moments.
+ */
 function isSteady([name = "", , ...words]: readonly string[]): boolean {
   return !(/^hp?expire$/.test(name) && words.some((word) => /^(gt|lt)$/i.test(word)));
 }
@@ -24,12 +27,12 @@ function isSteady([name = "", , ...words]: readonly string[]): boolean {
 function roughly([name = ""]: readonly string[], reply: Decoded | undefined): Decoded | undefined {
   if (!Array.isArray(reply) || !/ttl$|time$/.test(name)) return reply;
   const step = name.startsWith("hp") ? 1_000_000 : 1000;
-  // Absolute times are exact. They lie beyond the year 2090.
+  // Absolute expiries, which all lie after the year 2090 in this test, are compared exactly.
   const isExact = (time: number) => time < 0 || (name.endsWith("time") && time > 3_900_000 * step);
   return reply.map((time) => (isExact(Number(time)) ? time : Math.round(Math.log10(Number(time) / step))));
 }
 
-/** Each command's reply and events. */
+/** Runs the commands, and returns each one's reply and keyspace events. */
 async function observe(end: TestEnd, commands: readonly string[][]): Promise<unknown[]> {
   const listener = new RespClient(end.port, { keepsHistory: true });
   onTestFinished(() => void listener.socket.destroy());
@@ -84,7 +87,7 @@ describe.runIf(hasNewerServers)("hash field expiry, compared with servers that s
         const wanted = await read(theirs, "h");
         expect(wanted[0]).toEqual([FAR_MS, -1, FAR_MS + 70_000, -2]);
         await ours.ask("RESTORE", "h", "0", String(await theirs.ask("DUMP", "h")), "REPLACE");
-        // These two keys lie in different slots, so the value is logged as a payload.
+        // These two keys are in different slots, so RENAME logs the value as a DUMP payload.
         await ours.ask("RENAME", "h", "other");
         expect(await read(ours, "other")).toEqual(wanted);
         const restored = await theirs.ask("RESTORE", "back", "0", String(await ours.ask("DUMP", "other")), "REPLACE");

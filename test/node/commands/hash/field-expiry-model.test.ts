@@ -1,4 +1,6 @@
-/** Hashes with expiring fields against a model: on the real engine, with a virtual clock, flushes, crashes and the expirer. */
+/**
+ * Compares hashes with expiring fields with a model, on the real engine, with a virtual clock, flushes, crashes and the expirer.
+ */
 
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -14,9 +16,9 @@ import { type Parts, runWhole } from "../../../support/storage/test-run.ts";
 const KEYS = ["a", "b", "c"];
 const STEP_COUNT = 700;
 const RETRY_PAUSE_MS = 500;
-/** A small cache, so that commands miss. */
+/** The cache is small, so that commands have cache misses. */
 const OPTIONS = { cacheBytes: 96 * 1024, segmentBytes: 1024 * 1024, level: () => MAX_FEATURE_LEVEL };
-/** The kind of a page's key in the database, behind the generation (docs/formats/keys.md). */
+/** The offset (`at`) and the values of the kind byte, which follows the generation in a database key (docs/formats/keys.md). */
 const KIND = { at: 8, record: 1, page: 2, expiry: 3 } as const;
 
 class World {
@@ -55,7 +57,7 @@ class World {
     return this.names().map((name) => [name, String(this.random.integer(1, 9)).repeat(this.random.pick(sizes))]);
   }
 
-  /** A few times, so that fields expire together, and exactly when the clock stops. */
+  /** Picks an expiry from a few fixed offsets, so that fields often expire together, and exactly at the clock's next value. */
   time(): number {
     return this.model.nowMs + this.random.pick([0, 1, 50, 100, 100, 400, 3000]);
   }
@@ -91,7 +93,11 @@ async function setWithExpiry(world: World): Promise<void> {
   await world.expectReply(["HSETEX", key, ...options, "FIELDS", pairs.length, ...pairs.flat()], Number(isAllowed));
 }
 
-/** A command over some fields that gives each an expiry, 1 for one that has passed, and answers `replyOf` its old state. */
+/**
+ * Returns a test step that runs a command on random fields, and compares its reply with the model.
+ * `make` returns the command, the fields' new expiry (1 if it is in the past), a function from a field's old state to its reply,
+ * and the reply for a missing field.
+ */
 function overFields(
   make: (world: World) => [Parts, atMs: number | undefined, (field: ModelField) => Decoded, Decoded],
 ) {
@@ -151,7 +157,7 @@ async function passTime(world: World): Promise<void> {
   const { node, random, model } = world;
   await node.endTurn();
   const byMs = random.pick([1, 49, 50, 100, 500]);
-  // A stall fires no timer, so expired fields stay stored.
+  // `stall` advances the clock without firing timers, so expired fields stay stored.
   if (random.chance(0.6)) node.clock.stall(byMs);
   else await node.clock.advanceAsync(byMs);
   await node.endTurn();
@@ -196,11 +202,11 @@ const ACTIONS: readonly ((world: World) => Promise<void>)[] = [
   },
 ];
 
-/** Lets the expirer and the collector do all that is due. Returns how many entries of each kind the database has then. */
+/** Runs the expirer and the garbage collector until both are done. Returns the number of database entries of each kind. */
 async function collect({ node, model }: World): Promise<Record<string, number>> {
   const { engine } = node.plane;
   const { shard } = node.replica(0);
-  // While writes wait for a flush, the expirer leaves fields alone, and comes back after a pause.
+  // While writes wait for a flush, the expirer skips fields and retries after a pause, so several rounds may be needed.
   for (let mustRetry = true; mustRetry; ) {
     shard.advanceTime();
     await node.endTurn();

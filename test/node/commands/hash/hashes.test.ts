@@ -9,7 +9,7 @@ import { budget } from "../../../support/random-budget.ts";
 
 const WRONG_TYPE = "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
-/** Lines of commands, each with its exact reply. */
+/** Runs each command, and checks its exact reply. */
 function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply: string][]): void {
   const runner = new CommandRunner([...hashCommands, ...stringCommands]);
   runner.protocol = protocol;
@@ -131,7 +131,7 @@ it("HSET on an expired key creates a hash without the old expiry", () => {
 });
 
 describe("compared with a reference model", () => {
-  // Names that make large elements and many small ones, so that some hashes pass the inline limit.
+  // Some field names are long, so that some hashes exceed the inline limit.
   const field = fc.oneof(
     { weight: 3, arbitrary: fc.integer({ min: 0, max: 40 }).map((n) => `field:${n}`) },
     { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000), "z".repeat(17_000)) },

@@ -1,4 +1,4 @@
-/** JSON.SET, MSET, GET, MGET and RESP. */
+/** Tests JSON.SET, JSON.MSET, JSON.GET, JSON.MGET and JSON.RESP. */
 
 import { describe, expect, test, vi } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";

@@ -1,4 +1,4 @@
-/** A short JSON write may need far more memory than its arguments. A node without that memory refuses it. */
+/** Tests that a node refuses a JSON write if it lacks the memory for it. A short write may need far more than its arguments. */
 
 import { afterEach, expect, test } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";

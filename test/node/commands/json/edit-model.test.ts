@@ -1,4 +1,4 @@
-/** Random edits of random documents give the replies and the text of a model that works on parsed values. */
+/** Compares random edits of random JSON documents with a model that works on parsed values. Replies and texts must match. */
 
 import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
@@ -13,7 +13,7 @@ interface Cell {
   value: Scalar | Cell[] | Map<string, Cell>;
 }
 
-/** What a command does with one match: its reply, and the change that follows once all replies are known. */
+/** Models a command on one match. Returns the reply, and the change to apply once the replies of all matches are known. */
 type Visit = (cell: Cell) => readonly [reply: unknown, change?: () => unknown] | undefined;
 
 const NAMES = ["a", "b", "ab", "", '"', "},"];
@@ -59,7 +59,7 @@ function merge(target: Cell, patch: Cell): void {
   }
 }
 
-/** Removes the matches, and counts those that do not lie inside another. */
+/** Removes the matches, and returns the number of those that are not nested in another match. */
 function remove(cell: Cell, matches: ReadonlySet<Cell>): number {
   const { value } = cell;
   const children = childrenOf(cell);

@@ -18,10 +18,10 @@ const NOT_FINITE = error("ERR result is not a number");
 const MAX = "9223372036854775807";
 const nested = (depth: number, inner = "") => `${"[".repeat(depth)}${inner}${"]".repeat(depth)}`;
 
-/** The document before and after is null for a missing key. Without `after`, the command must write nothing. */
+/** One test case. `before` and `after` are the document, or null for a missing key. Without `after`, nothing may be written. */
 type Case = readonly [before: string | null, args: string, reply: unknown, after?: string | null];
 
-/** A reply that differs in RESP3. */
+/** An expected reply that differs between RESP2 and RESP3. */
 class ByProtocol {
   readonly replies: readonly unknown[];
 

@@ -1,4 +1,4 @@
-/** What feature level 5 corrects in JSON writes. An entry of level 4 keeps the effect that it had in 0.4.0. */
+/** Tests the fixes to JSON writes in feature level 5. A log entry of level 4 must have the same effect as in release 0.4.0. */
 
 import { describe, expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -20,7 +20,7 @@ const TOO_DEEP = error("at most 128 levels");
 const TASKS = '[{"done":true},{"done":false},{}]';
 const TWO_DEPTHS = '{"x":0,"in":{"x":0}}';
 
-/** The reply, and the document afterwards if it changes. */
+/** A command's expected reply, and the resulting document if the command changes it. */
 type Outcome = readonly [reply: unknown, after?: string];
 type Case = readonly [before: string, command: readonly string[], atLevel4: Outcome, atLevel5: Outcome];
 

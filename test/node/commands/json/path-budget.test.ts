@@ -7,7 +7,7 @@ import { leadSlots, TestDataPlane, TestDisk } from "../../../support/storage/tes
 import { elements } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
-/** A path to a member other than `long` scans 256 KiB, so 2,048 of them use up the budget. */
+/** A path to `n` must scan the 256 KiB of `long`, so 2,048 such paths use up a command's work budget. */
 const DOCUMENT = `{"long":"${"x".repeat(MIB / 4)}","n":0}`;
 const COUNT = 2100;
 const MSET = ["JSON.MSET", ...elements(COUNT, (i) => ["k", "$.n", i + 1])];

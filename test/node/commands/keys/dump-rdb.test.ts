@@ -1,4 +1,4 @@
-/** DUMP and RESTORE in Redis's format, on the real engine beside a redis-server that checks payloads closely. */
+/** Tests DUMP and RESTORE in Redis's format, on the real engine, against a redis-server that validates payloads strictly. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
@@ -165,7 +165,10 @@ function mutate(random: Prng, body: Buffer): Buffer {
   return changed;
 }
 
-/** XINFO corrects a read counter that is too low, and Redis does not. The stored counter is compared through DUMP. */
+/**
+ * Blanks the `entries-read` values of an XINFO reply, because we correct a value that is too low and Redis does not.
+ * The stored value is compared through DUMP instead.
+ */
 function withoutReadCounters(value: unknown): unknown {
   if (!Array.isArray(value)) return value;
   return value.map((one, i) => (value[i - 1] === "entries-read" ? null : withoutReadCounters(one)));
@@ -199,12 +202,13 @@ test.each(seeds({ first: 1, count: 1 }))(
       }
       takenCount++;
       if (HASHES_WITH_EXPIRIES.includes(body[0] as number)) {
-        // All fields may have expired. Redis 7.0 takes the others only without their expiries.
+        // Skip the hash if all its fields have expired. Otherwise remove their expiries, which Redis 7.0 cannot restore.
         const fields = (await ours("HKEYS", "k")) as string[];
         if (fields.length === 0) continue;
         await ours("HPERSIST", "k", "FIELDS", String(fields.length), ...fields);
       }
-      // What we hold goes to Redis in any case. It keeps a pack's scores unsorted, and takes no later version.
+      // Redis gets our DUMP instead of the mutated payload in two cases.
+      // It rejects RDB versions above 10, and it does not sort a packed sorted set (RDB types 12 and 17).
       const isComparable = version <= 10 && body[0] !== 12 && body[0] !== 17;
       const sent = isComparable ? seal(body, version) : ((await ours("DUMP", "k")) as string);
       expect(await theirs("RESTORE", "k", "0", sent, "REPLACE"), shown).toBe("OK");

@@ -1,4 +1,4 @@
-/** What RESTORE decides by the feature level and by memory, and that a replay comes to the same. */
+/** Tests how RESTORE depends on the feature level and on free memory, and that a replay reaches the same result. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LARGE_ENTRY_BYTES } from "../../../../node/binlog/entry.ts";

@@ -21,7 +21,7 @@ beforeEach(() => {
   ]);
 });
 
-/** A payload with a right checksum, whatever the value. */
+/** Builds a DUMP payload with a valid checksum, even if the value is malformed. */
 function pack(type: number, ...value: number[]): string {
   return encodeDump(type, (writer) => writer.raw(Buffer.from(value), 0, value.length)).toString("latin1");
 }

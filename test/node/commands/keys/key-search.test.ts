@@ -19,7 +19,7 @@ import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { budget } from "../../../support/random-budget.ts";
 
 const HASHED: TableReach = { ...hashLayout(64), hasOrderedKeys: true, isTogether: false };
-/** Slot numbers do not ascend with the keys. */
+/** A Range table whose slot numbers are not in key order. */
 const RANGED: TableReach = { ...HASHED, slots: 4, ranges: new KeyRanges(["b", "", "{", "ab"].map(bytesOf)) };
 
 const argvOf = (words: readonly string[]) => Argv.join(words.map(bytesOf));
@@ -37,7 +37,7 @@ function finds({ low, high, pattern }: KeySearch, key: string): boolean {
   return key >= low && key < high && (pattern === undefined || matches(pattern.toString("latin1"), key));
 }
 
-/** The search has exactly the wanted keys, and meets the slot of each. */
+/** Checks that the search finds `key` if and only if `isWanted`, and that it then also visits the key's slot. */
 function check(search: KeySearch, key: string, isWanted: boolean): void {
   assert.equal(finds(search, key), isWanted, JSON.stringify(key));
   if (!isWanted) return;
@@ -49,7 +49,7 @@ const textOf = (parts: readonly string[], maxLength: number) =>
 const LETTERS = ["a", "b", "\xff", "\0", "{a}", "{", "}", "~"];
 const patterns = textOf([...LETTERS, "*", "*", "?", "\\", "\\*", "[", "]", "[a-b]"], 4);
 const names = textOf([...LETTERS, "*", "\\", "["], 3);
-/** Random keys hardly ever match, so these are made of the texts themselves. */
+/** Derives keys from the patterns and bounds in `texts`, because random keys would hardly ever match them. */
 const keysNear = (texts: readonly string[], ends: readonly string[]) =>
   texts
     .flatMap((text) => [text, text.replace(/[*?\\]/g, ""), text.replace(/\\(.)/gs, "$1"), text.slice(0, -1), ""])

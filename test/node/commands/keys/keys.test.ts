@@ -44,7 +44,7 @@ test("RANDOMKEY picks uniformly among the keys of a small slot, however their ha
     counts.set(key, (counts.get(key) ?? 0) + 1);
   }
   expect(counts.size).toBe(3);
-  // 1,000 each are expected; a deviation of 150 is more than five standard deviations.
+  // Each key is expected 1,000 times. A deviation of 150 is more than five standard deviations.
   for (const count of counts.values()) expect(Math.abs(count - drawCount / 3)).toBeLessThan(150);
 });
 

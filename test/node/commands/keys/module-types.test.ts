@@ -1,4 +1,4 @@
-/** JSON documents and Bloom filters as keys like any other. */
+/** Tests that the generic key commands work on JSON documents and Bloom filters. */
 
 import { describe, expect, test } from "vitest";
 import { commandNamed, dataCommands } from "../../../../node/commands/registry.ts";
@@ -16,7 +16,7 @@ const LARGE = JSON.stringify(Array.from({ length: 5000 }, (_, i) => `element${i}
 const WRONG_TYPE = { error: expect.stringMatching(/^WRONGTYPE/) };
 const TOO_EARLY = { error: expect.stringContaining("feature level 4") };
 
-/** `KEY` stands for the key. */
+/** The sample values. In their commands, `KEY` is a placeholder for the key. */
 const VALUES = [
   { what: "a small JSON document", type: "ReJSON-RL", create: `JSON.SET KEY $ ${SMALL}`, read: "JSON.GET KEY" },
   { what: "a large JSON document", type: "ReJSON-RL", create: `JSON.SET KEY $ ${LARGE}`, read: "JSON.GET KEY" },
@@ -71,7 +71,7 @@ describe.each(VALUES)("$what", ({ type, create, read }) => {
     const script = "redis.call('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1])) return redis.call(unpack(ARGV))";
     expect(await client.call(["EVAL", script, "2", c, d, ...on(read, d).split(" ")])).toEqual(value);
     expect(await scanAll(client, type.toLowerCase())).toEqual([b, `${b}2`, c, d].sort());
-    // Five copies of the filter would take 10 MiB if their holes were filled.
+    // Five copies of the filter would take 10 MiB if its unwritten pages were stored.
     expect(nodes.usedBytes).toBeLessThan(MIB);
     expect(await client.pipeline(`MOVE ${b}2 1`, `PEXPIREAT ${c} 1`, `SET ${d} v`, `TYPE ${c}`, `TYPE ${d}`)).toEqual([
       ...[1, 1, "OK", "none", "string"],
@@ -121,7 +121,7 @@ test("JSON and Bloom filter commands support keyspace events, tracking, SCAN TYP
   const events = (await subscriber.takePushes(2)) as string[][];
   expect(events.map((event) => event.at(-1))).toEqual(["json.set", "bf.add"]);
   expect((await tracker.takePushes(2)).flat(2).sort()).toEqual(["bf", "doc", "invalidate", "invalidate"]);
-  // A Range table scans its ordered index.
+  // In a Range table, SCAN uses the ordered index.
   expect([await scanAll(client, "ReJSON-RL"), await scanAll(client, "MBbloom--")]).toEqual([["doc"], ["bf"]]);
 
   const own = dataCommands.filter(({ name }) => /^(json|bf)\./.test(name));

@@ -6,7 +6,7 @@ const LONG = "abcdefgh".repeat(4000);
 const OTHER = "z".repeat(30_000);
 let run: CommandRunner;
 
-/** How many trees have pages. */
+/** Returns the number of trees that have stored pages. */
 function treeCount(): number {
   return new Set([...run.tx.pages.keys()].map((name) => name.split(":")[0])).size;
 }

@@ -17,7 +17,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const SCOPE = { table: 1, database: 2, prefix: "user:" };
 const at = (position: string): ScanStart => ({ position, restartCount: 0 });
-/** So long that a few hundred places fill the room. */
+/** A key so long that a few hundred saved cursor positions fill the memory for open cursors. */
 const LONG = `user:${"k".repeat(60_000)}`;
 const LONG_PLACES = Math.floor(ROOM_BYTES.open / (PLACE_BYTES + LONG.length));
 

@@ -11,7 +11,7 @@ beforeEach(() => {
   run = new CommandRunner([...stringCommands, ...keyCommands]);
 });
 
-/** All keys that SCAN gives from the start to its end. */
+/** Runs SCAN from cursor 0 to the end, and returns all the keys. */
 function scanAll(...options: (string | number)[]): string[] {
   const seen: string[] = [];
   let cursor = "0";

@@ -6,7 +6,7 @@ import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plan
 const KEY = Buffer.from("k");
 const NO_PAGES = { hashKey: { k0: 1, k1: 2 }, readPage: () => undefined };
 
-/** The record that the database has after one command. */
+/** Runs one command on an empty node, and returns the record that it stores in the database. */
 async function recordAfter(...command: (string | number)[]) {
   const node = await new TestDataPlane(new TestDisk()).lead(1);
   await node.run(0, ...command);

@@ -1,4 +1,4 @@
-/** Random runs of the list family against ListModel, on warm and missing reads, with the stored form checked. */
+/** Compares random list commands with `ListModel`, with and without cache misses, and checks the stored form. */
 
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -20,7 +20,7 @@ interface Step {
   readonly expected: (model: ListModel) => Decoded;
 }
 
-/** All lists in tree form keep the tree's invariants, and no page belongs to none of them. */
+/** Checks the invariants of each list that is stored as a tree, and that every page belongs to one of those lists. */
 function checkStored(tx: MapTransaction): void {
   let pages = 0;
   for (const value of tx.records.values()) {
@@ -49,7 +49,7 @@ const count = fc.oneof(fc.integer({ min: 0, max: 4 }), fc.integer({ min: 0, max:
 const end = fc.constantFrom("LEFT" as const, "RIGHT" as const);
 const rank = fc.integer({ min: -4, max: 4 }).filter((n) => n !== 0);
 
-/** The first letter of a command that names an end by it. */
+/** Prefixes a command's name with L or R, so `at("LEFT", "PUSH")` is LPUSH. */
 function at(which: "LEFT" | "RIGHT", name: string): string {
   return `${which.charAt(0)}${name}`;
 }

@@ -41,7 +41,7 @@ describe("joinParts", () => {
       fc.property(fc.array(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 20 }), (keys) => {
         const argv = Argv.of("MGET", ...keys);
         const parts = split(argv, 16);
-        // Each slot answers the keys themselves as values.
+        // Each fake slot replies with each key's name as its value.
         const answered = parts.map(({ argv: part, places }) => {
           const reply = new ReplyWriter(testMemory);
           reply.array(part.count - 1);

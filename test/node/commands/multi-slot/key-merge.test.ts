@@ -24,12 +24,12 @@ const rangesOf = (firstKeys: readonly string[]) => ({
 });
 const numbered = (count: number) => Array.from({ length: count }, (_, i) => `k${100_000 + i}`);
 
-/** Sorted lists in place of slots, led by three nodes. A key that ends with `x` is not wanted. */
+/** A fake table whose slots are sorted lists of keys, led by three nodes. Scans filter out the keys that end with `x`. */
 class Table {
   readonly rounds: (readonly PieceQuestion[])[] = [];
   leaderQuestionCount = 0;
   seenCount = 0;
-  /** A slot looks at no more keys, whatever it is asked. */
+  /** The most keys that a slot examines for one request, whatever count the request asks for. */
   mostSeen = ENDLESS;
   readonly #layout: SlotLayout;
   readonly #slots: Map<number, string[]>;
@@ -127,7 +127,7 @@ test("a paged merge over slots or leaders returns each matching key once, in ord
 test.each([false, true])(
   "a key that equals another slot's resume position appears on only one page (reverse: %s)",
   (isReverse) => {
-    // Each key is the lowest one above the key before it.
+    // Each key is the immediate successor of the previous one in byte order.
     const keys = Array.from({ length: 40 }, (_, i) => `a${"\0".repeat(i)}`);
     const table = Object.assign(new Table(hashLayout(256), keys), { mostSeen: 1 });
     const found: string[] = [];

@@ -12,7 +12,7 @@ function makeSlots(count: number): CommandRunner[] {
   return Array.from({ length: count }, () => new CommandRunner([...stringCommands, ...keyCommands]));
 }
 
-/** One SCAN of a client over all slots. */
+/** Runs one client SCAN over all the slots, and returns its reply. */
 function scan(slots: readonly CommandRunner[], ...args: string[]): Decoded {
   const join = new ScanJoin(Argv.of("SCAN", ...args), slots.length);
   while (!join.isDone) {

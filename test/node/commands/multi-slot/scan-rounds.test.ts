@@ -27,7 +27,7 @@ function scanSlot({ sizes, matchEvery }: Table, slot: number, question: Argv): {
   return { reply, readCount: to - from };
 }
 
-/** A whole scan. Without `hints`, the slots are asked one by one. */
+/** Runs a scan to its end. `hints` has the estimated size of each slot. Without it, the slots are read one at a time. */
 function scanAll(table: Table, count: number, hints?: readonly number[]) {
   const pages: [string, string[]][] = [];
   let readCount = 0;

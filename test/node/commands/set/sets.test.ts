@@ -9,7 +9,7 @@ import { budget } from "../../../support/random-budget.ts";
 
 const WRONG_TYPE = "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
-/** Lines of commands, each with its exact reply. */
+/** Runs each command, and checks its exact reply. */
 function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply: string][]): void {
   const runner = new CommandRunner([...setCommands, ...stringCommands]);
   runner.protocol = protocol;
@@ -143,14 +143,14 @@ it("SPOP picks each member with the same probability", () => {
     const [picked = ""] = runner.call("SPOP", "s", "1") as string[];
     counts.set(picked, (counts.get(picked) ?? 0) + 1);
   }
-  // 2,000 draws of 8: 250 each, with a standard deviation of 15.
+  // With 2,000 draws from 8 members, each is expected 250 times, with a standard deviation of 15.
   for (const count of counts.values()) expect(Math.abs(count - 250)).toBeLessThan(75);
 });
 
 describe("compared with a reference model", () => {
   const KEYS = ["a", "b", "c"] as const;
   const key = fc.constantFrom(...KEYS);
-  // Long members, so that some sets pass the inline limit and some do not.
+  // The members are long enough that some sets exceed the inline limit, while others do not.
   const member = fc.oneof(
     { weight: 4, arbitrary: fc.integer({ min: 0, max: 40 }).map((n) => `member:${n}:${"#".repeat(16 * n)}`) },
     { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000), "z".repeat(17_000)) },

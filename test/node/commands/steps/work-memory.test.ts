@@ -52,7 +52,7 @@ test("a binlog replay and a BITCOUNT that runs in steps both succeed without fre
   await node.plane.stop();
 });
 
-/** Of a set or a sorted set. All scores are 0. */
+/** Builds the DUMP payload of a set or a sorted set with `count` members. All scores are 0. */
 function payloadOf(type: number, count: number, nameBytes: number): Buffer {
   const writer = new RdbWriter(type);
   writer.length(count);

@@ -1,4 +1,4 @@
-/** Empty polls of consumers in a table of Redis 7.4. Node 0 leads, and node 1 follows. */
+/** Tests XREADGROUP calls that return nothing, in a table with `redisVersion: "7.4"`. Node 0 leads, and node 1 follows. */
 
 import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
@@ -32,7 +32,7 @@ describe("a consumer's poll that finds no stream entries", () => {
     return Number(words[words.indexOf(name) + 1]);
   };
 
-  /** The consumer `c` of the group `g` has polled the streams `a` and `b`, which are in different slots. */
+  /** Starts nodes on which the consumer `c` of the group `g` has polled the streams `a` and `b`, which are in different slots. */
   async function start(): Promise<[leader: Redis, follower: Redis]> {
     nowMs = 0;
     nodes = await new LinkedNodes({ slots: 4, cacheBytes: 1 << 20, clock, table: { redisVersion: "7.4" } }).start();
@@ -44,7 +44,7 @@ describe("a consumer's poll that finds no stream entries", () => {
     return [leader, follower];
   }
 
-  /** DUMP has the stored times of the consumers. */
+  /** Compares both streams on the leader and the follower. DUMP is used, because it includes the consumers' stored times. */
   async function expectEqualReplicas(leader: Redis, follower: Redis): Promise<void> {
     await nodes.caughtUp();
     for (const key of ["a", "b"]) expect(await run(follower, `DUMP ${key}`)).toEqual(await run(leader, `DUMP ${key}`));
@@ -74,7 +74,7 @@ describe("a consumer's poll that finds no stream entries", () => {
     await expectEqualReplicas(leader, follower);
   });
 
-  // Large streams are moved in steps.
+  // With 6,000 entries, the second stream is large enough to be moved in steps.
   describe.each([0, 6000])("with a second stream of %i entries", (length) => {
     it.each([
       "RENAME b a",

@@ -18,7 +18,7 @@ test.each([
   await first.endTurn();
   await first.plane.save();
   const node = await new TestDataPlane(await first.die(), { cacheBytes: 32 * MIB }).lead(1);
-  // Only the stream's entries are left on the disk.
+  // XPENDING loads the pending entries into the cache, so only the stream's own entries remain uncached.
   await node.run(0, "XPENDING", "events", "billing", "-", "+", COUNT, "worker");
   const miss = vi.spyOn(ReadPath.prototype, "shouldMiss").mockImplementation((isForcedSync) => !isForcedSync);
   const put = vi.spyOn(StreamGroup.prototype, "putPending");

@@ -10,7 +10,7 @@ import { hasRedis } from "../../../support/redis/side-by-side.ts";
 const ROUND_COMMANDS = 800;
 const CHECKED_EVERY = 50;
 
-/** Times are compared to a quarter of an hour, and the insides of Redis's radix tree not at all. */
+/** Rounds the times in an XINFO or XPENDING reply to 1,000 s, and removes the details of Redis's radix tree. */
 function withoutNoise(parts: readonly string[], reply: string, nowMs: number): string {
   if (parts[0] !== "xinfo" && parts[0] !== "xpending") return reply;
   const roughly = (text: string) => Math.round((text.length === 13 ? nowMs - Number(text) : Number(text)) / 1e6) + 0;
@@ -20,7 +20,7 @@ function withoutNoise(parts: readonly string[], reply: string, nowMs: number): s
     .replaceAll(/(?<=\nidle\r\n:)\d+|(?<=\n:)\d{13}(?=\r)/g, (time) => `${roughly(time)}`);
 }
 
-/** Every other round begins with trees of several pages. */
+/** Returns the random commands for a seed. For half of the seeds, they first build streams of several pages. */
 function commandsOf(seed: number): (readonly string[])[] {
   const random = new RandomSource(seed);
   const commands: (readonly string[])[] = [];
@@ -47,7 +47,7 @@ describe.runIf(hasRedis)("compared with redis-server", () => {
       const commands = commandsOf(seed);
       runner.protocol = seed % 2 === 0 ? 3 : 2;
       runner.nowMs = Date.now();
-      // Entries of this level keep the effects of Redis 7.0. test/differential compares those of later levels.
+      // At feature level 2, the commands behave as in Redis 7.0. test/differential compares the later levels.
       runner.level = 2;
       await redis.exchange([["flushall"], ["hello", `${runner.protocol}`]]);
       const replies = await redis.exchange(commands);

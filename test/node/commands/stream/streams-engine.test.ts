@@ -21,7 +21,7 @@ async function contentsOf(node: TestDataPlane): Promise<string[]> {
   return contents;
 }
 
-/** Another node that has taken in a snapshot of this one. */
+/** Starts another node, and installs a snapshot of `node` on it. */
 async function copyOf(node: TestDataPlane): Promise<TestDataPlane> {
   const copy = await start(MIB);
   const replica = copy.replica(0);
@@ -43,7 +43,7 @@ it.each(seeds({ first: 1, count: 1 }))(
     let node = await start(32 * 1024);
     for (let i = 1; i <= 1000; i++) {
       const drawn = i % 10 === 0 ? ["xadd", "timed", "maxlen", "~", "20", "*", "f", longText(500)] : undefined;
-      // The data plane's helper takes texts as UTF-8, and commands whose arity is right.
+      // `TestDataPlane.run` encodes texts as UTF-8 and requires the right arity, so avoid \xff and skip arity errors.
       const parts = (drawn ?? streamFamily.generate(random)).map((part) => part.replaceAll("\xff", "y"));
       model.nowMs = node.replica(0).shard.nowMs();
       const wanted = model.runRaw(parts);

@@ -8,7 +8,7 @@ import { checkStreams, StreamRunner } from "../../../support/commands/stream-run
 const MAX = "18446744073709551615";
 const hex = (bytes: Buffer | undefined) => bytes?.toString("hex");
 
-/** The stream `s` with the ids 1-0 to `count`-0. Nothing is checked or missed, so that it can be large. */
+/** Builds the stream `s` with the ids 1-0 to `count`-0. The runner simulates no cache misses, so large streams stay fast. */
 function filled(count: number, value = "v"): StreamRunner {
   const runner = new StreamRunner({ compareMisses: false });
   for (let i = 1; i <= count; i++) runner.call("XADD", "s", i, "f", value);

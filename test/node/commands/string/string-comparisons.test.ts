@@ -1,4 +1,7 @@
-/** What test/differential cannot compare with Redis 8: Valkey's DELIFEQ, strings in trees, and older feature levels. */
+/**
+ * Tests the cases that test/differential cannot compare with Redis 8:
+ * Valkey's DELIFEQ, strings in trees, and older feature levels.
+ */
 
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -19,7 +22,7 @@ it("DELIFEQ deletes a string only if it equals the given value", () => {
 it("DIGEST and IFDEQ treat the unwritten parts of a sparse string as zeros", () => {
   const runner = new CommandRunner(dataCommands);
   runner.call("setrange", "sparse", 1_000_000, "x");
-  // What Redis 8.8 answers for this value.
+  // Redis 8.8 returns this digest for the same value.
   const digest = "48d693424973663c";
   expect(runner.call("digest", "sparse")).toBe(digest);
   expect(runner.call("delex", "sparse", "ifdne", digest)).toBe(0);

@@ -11,7 +11,7 @@ const NOT_INTEGER = { error: "ERR value is not an integer or out of range" };
 const LONG = "0123456789".repeat(5000);
 let run: CommandRunner;
 
-/** Makes a hash without fields: enough of another type for the commands of strings. */
+/** A test command that creates an empty hash, so that string commands can be tested on a key of the wrong type. */
 const makeHash = testCommand({
   name: "makehash",
   arity: 2,

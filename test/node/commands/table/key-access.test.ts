@@ -1,4 +1,7 @@
-/** ACL rules trust the keys of a row. So no command may touch a key that its row does not name, or do more to one than it says. */
+/**
+ * Tests that each command accesses only the keys that its key specs declare, and writes only where they allow it.
+ * ACL rules depend on that.
+ */
 
 import assert from "node:assert";
 import { expect, test } from "vitest";
@@ -46,7 +49,7 @@ const FAMILIES = {
 
 const registry = new CommandRegistry<never>(dataCommands);
 
-/** Runs the command, and checks each key that it looked up. Returns their number. */
+/** Runs the command, and checks each key that it accessed against its key specs. Returns the number of those keys. */
 function runChecked(tx: MapTransaction, command: DataCommand, argv: Argv): number {
   const stories = tx.runToEnd(() => {
     const journal = new KeyJournal(tx);
@@ -74,7 +77,7 @@ test.each(Object.entries(FAMILIES))(
     let checkedCount = 0;
     for (let i = 0; i < budget(1000); i++) {
       const words = [...family.generate(random)];
-      // A word in another place may be taken for a key by the command, and for an option by the search for keys.
+      // Sometimes misplace a word, because the command might treat it as a key while its key spec treats it as an option.
       if (words.length > 2 && random.chance(0.2)) words[random.integer(1, words.length - 1)] = random.pick(words);
       const argv = Argv.of(...words.map((word) => Buffer.from(word, "latin1")));
       const command = registry.resolve(argv);

@@ -51,7 +51,7 @@ it("no ACL rule grants a command that is reserved for the administrator", () => 
 });
 
 const TARGETS = [
-  // Redis 7.0 has no modules' categories.
+  // Redis 7.0 does not have the ACL categories of modules.
   ...CATEGORIES.filter((name) => name !== "json" && name !== "bloom").map((name) => `@${name}`),
   ..."@all @all @all get SET del eval select publish client client|id client|list xinfo xinfo|stream object".split(" "),
 ];
@@ -79,13 +79,16 @@ function anyRules(random: RandomSource): string[] {
   }).flat();
 }
 
-/** Without patterns, which only DRYRUN here checks, and without wrong options, with which it touches no key. */
+/**
+ * Whether a SORT has valid options and no patterns. Only such a SORT can be compared with Redis.
+ * Redis's ACL DRYRUN does not check patterns, and a SORT with invalid options accesses no key.
+ */
 function isPlainSort(argv: Argv): boolean {
   const options = readSortOptions(argv, true);
   return typeof options !== "string" && options.by.kind !== "key" && options.gets.length === 0;
 }
 
-/** A command that Redis has too, and whose verdict is not meant to differ (docs/operations/users.md). */
+/** Returns a random command that Redis has too, and whose ACL result must match Redis's (docs/operations/users.md). */
 function anyCommand(random: RandomSource): readonly string[] {
   for (;;) {
     const words = random.chance(0.1) ? random.pick(OTHER_COMMANDS).split(" ") : hostileCommand(random);
@@ -94,7 +97,7 @@ function anyCommand(random: RandomSource): readonly string[] {
     if (typeof command === "string" || command.isAdmin || words.some((word) => /[^ -~]/.test(word))) continue;
     const isOwnWay = /^(acl\||select$|wait$)/.test(command.name) && !OTHER_COMMANDS.includes(words.join(" "));
     if (command.name.startsWith("sort") && !isPlainSort(argv)) continue;
-    // These conditions read the value, and Redis 7 does not have them.
+    // Skip the SET conditions that read the value, because Redis 7 does not have them.
     if (command.name === "set" && words.slice(3).some((word) => /^(vx|ifd?(eq|ne))$/i.test(word))) continue;
     // Redis checks no key of a PFMERGE without sources.
     if (command.name === "pfmerge" && words.length === 2) continue;
@@ -135,7 +138,7 @@ describe.each([
           const [mine, theirs] = await Promise.all([ours.exchange(commands), redis.exchange(commands)]);
           for (const [i, words] of commands.entries()) {
             const [got, wanted] = [mine, theirs].map((replies) => comparable(words, replies[i] as Buffer, version));
-            // The command, or this form of it, is younger than that Redis.
+            // Skip a command, or a form of it, that this version of Redis does not have yet.
             if (/^{"error":"ERR (Command .* not found|wrong number)/.test(wanted as string)) continue;
             if (got !== wanted) differences.push(JSON.stringify({ words, got, wanted, changes }));
             if (words[1] === "dryrun") verdicts.add(/\w+(?="$)/.exec(got as string)?.[0] ?? "");
@@ -151,10 +154,13 @@ describe.each([
   );
 });
 
-/** Redis 7.0 describes the commands of a user by a search of its own, where 7.4 and this program repeat the rules. */
+/**
+ * Removes the parts of an ACL reply that may differ from Redis's.
+ * Redis 7.0 recomputes a user's command rules when it prints them, while Redis 7.4 and this server print them as given.
+ */
 function comparable([, subcommand]: readonly string[], bytes: Buffer, version: string): string {
   const [reply] = decodeReplies(bytes);
-  // A password that is not there is named by its hash here.
+  // When SETUSER removes a password that does not exist, our error shows the password's hash.
   if (subcommand === "setuser") return JSON.stringify(reply).replace(/'[<!]\w+'/, "");
   const text = JSON.stringify(subcommand === "list" ? (reply as string[]).find((line) => line.includes(LOGIN)) : reply);
   return version === "7.4" ? text : text?.replace(/[+-]@all[^")(]*| sanitize-payload|,"sanitize-payload"/g, "");

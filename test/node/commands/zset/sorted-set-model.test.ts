@@ -11,7 +11,7 @@ type Step = (runner: CommandRunner, model: Model) => void;
 type Entry = readonly [member: string, score: number];
 
 const key = fc.constantFrom("a", "b", "c");
-// Long members, so that some sets pass the inline limit and some do not.
+// The members are long enough that some sets exceed the inline limit, while others do not.
 const member = fc.oneof(
   { weight: 4, arbitrary: fc.integer({ min: 0, max: 50 }).map((n) => `m${n}:${"#".repeat(16 * n)}`) },
   { weight: 1, arbitrary: fc.constantFrom("", "\xff\x00", "x".repeat(200), "y".repeat(3000), "z".repeat(17_000)) },
@@ -35,7 +35,7 @@ function numberText(value: number): string {
   return Number.isFinite(value) ? String(value) : value > 0 ? "inf" : "-inf";
 }
 
-/** Pairs of a flat reply with scores. */
+/** Converts a flat WITHSCORES reply into pairs of member and score. */
 function paired(reply: unknown): Entry[] {
   const flat = reply as string[];
   return Array.from({ length: flat.length / 2 }, (_, i) => {
@@ -44,7 +44,7 @@ function paired(reply: unknown): Entry[] {
   });
 }
 
-/** What LRANGE-like indexes cut out. */
+/** Returns the elements from `first` to `last` inclusive. Negative indexes count from the end, as in LRANGE. */
 function slice<T>(all: readonly T[], first: number, last: number): T[] {
   const from = first < 0 ? Math.max(0, all.length + first) : first;
   const to = last < 0 ? all.length + last : last;
@@ -187,7 +187,7 @@ const reads: fc.Arbitrary<Step>[] = [
   }),
 ];
 
-/** 17 digits and the shortest text mean the same number. */
+/** Converts a score to its shortest text, so that it can be compared with a score that was printed with 17 digits. */
 function asShortest(text: string | null): string | null {
   return text === null || text.endsWith("inf") ? text : String(Number(text));
 }

@@ -6,7 +6,7 @@ import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 const WRONG_TYPE = "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
-/** Lines of commands, each with its exact reply. */
+/** Runs each command, and checks its exact reply. */
 function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply: string][]): void {
   const runner = new CommandRunner([...sortedSetCommands, ...setCommands, ...stringCommands]);
   runner.protocol = protocol;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Chain, PAGE_BYTES, type SubFilter } from "../../../../node/datatypes/bloom/chain.ts";
 
-/** The error rate of a full sub-filter whose blocks get their items by a Poisson distribution. */
+/** Returns the false-positive rate of a full sub-filter, assuming a Poisson distribution of items over its blocks. */
 function expectedRate({ capacity, blockCount, blockBytes, hashCount }: SubFilter): number {
   const rateWith = (count: number) => (1 - (1 - 1 / (8 * blockBytes)) ** (hashCount * count)) ** hashCount;
   if (blockCount === 1) return rateWith(capacity);

@@ -41,7 +41,7 @@ it("editing an inline hash never modifies the buffer that it was read from", () 
 
 it("an inline hash can fill its size limit exactly, and refuses one more byte without changing", () => {
   const hash = new InlineHash();
-  // 1 byte of count, 1 + 1 of the field, 2 of the value's length.
+  // The overhead is 5 bytes: 1 for the count, 1 for the field's length, 1 for the field, and 2 for the value's length.
   expect(append(hash, "f", "x".repeat(SHORT_INLINE_BYTES - 4))).toBe(false);
   expect(append(hash, "f", "x".repeat(SHORT_INLINE_BYTES - 5))).toBe(true);
   expect(hash.sizeBytes()).toBe(SHORT_INLINE_BYTES);

@@ -35,7 +35,7 @@ test.each(seeds({ first: 1, count: 3 }))(
     for (let turn = 0; turn < 100; turn++) {
       const { hash, model } = both[random.nextBelow(2)] as Modelled;
       hash.level = 6;
-      // The buffers are never given back, so the later copies lie in scratch blocks.
+      // The test never returns these buffers to the pool, so later copies of the hash are placed in scratch blocks.
       hash.lender = { borrowBuffer: (sizeBytes) => buffers.take(sizeBytes) };
       for (let left = random.nextBelow(30); left >= 0; left--) change({ hash, model }, random);
       assert.equal(hash.count, model.size);

@@ -1,4 +1,7 @@
-/** Collections cross the inline limits in both directions, at both levels. Level 5, which keeps them in trees, is the model. */
+/**
+ * Tests collections that cross the inline limits in both directions, at feature levels 5 and 6.
+ * A node at level 5, which stores these collections as trees, serves as the model.
+ */
 
 import assert from "node:assert/strict";
 import { describe, expect, test } from "vitest";
@@ -23,7 +26,7 @@ interface Kind {
   readonly add: (names: readonly string[], version?: number) => Command;
   readonly remove: (names: readonly string[]) => Command;
   readonly read: Command;
-  /** Commands that make the key `copy` from `k`. */
+  /** Commands that create the key `copy` from the key `k`. */
   readonly copies: readonly Command[];
   readonly foldCount: number;
   readonly scan?: string;
@@ -88,7 +91,7 @@ async function startNode(level: () => number, disk = new TestDisk()) {
   return { node, record, isTree, stored };
 }
 
-/** The order of a hash's fields depends on its form. */
+/** Sorts the fields in a hash's reply, because their order differs between the inline form and the tree form. */
 function comparable(kind: Kind, reply: string): string {
   if (kind !== HASH) return reply;
   const words = decodeReplies(Buffer.from(reply, "latin1"))[0] as string[];
@@ -154,7 +157,7 @@ describe.each([HASH, SET, ZSET, LIST])("a $type", (kind) => {
       const random = new Prng(seed);
       let level = 6;
       const [leader, model] = [await startNode(() => level), await startNode(() => 5)];
-      // Short names reach the limit of the count first, and long ones that of the size.
+      // With short names, a collection reaches the inline limit on its count first. With long names, it reaches the size limit.
       const names = seed % 2 === 0 ? namesOf(0, 330) : [...namesOf(0, 90, 127), ...namesOf(0, 90, 128), ""];
       const draw = () =>
         Array.from({ length: 1 + random.nextBelow(40) }, () => names[random.nextBelow(names.length)] as string);

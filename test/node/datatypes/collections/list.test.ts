@@ -34,7 +34,7 @@ function backward(list: List, from: number): string[] {
   return seen;
 }
 
-// Short ones stay inline for long; one of 700 bytes makes a tree of three elements.
+// Lists of the short elements stay inline for a long time. Three elements of 700 bytes turn a list into a tree.
 const element = fc.oneof(
   fc.constantFrom("", "a", "b", "c"),
   fc.integer({ min: 100, max: 700 }).map((n) => "x".repeat(n)),

@@ -26,7 +26,7 @@ function membersFrom(set: RedisSet, index: number): string[] {
   return members;
 }
 
-/** The order of the format: by keyed hash, then by bytes. */
+/** Sorts members into their stored order: by keyed hash, then by bytes. */
 function inOrder(tx: MapTransaction, members: Iterable<string>): string[] {
   const hashOf = (member: string) => hash32(tx.hashKey, Buffer.from(member), 0, member.length);
   return [...members].sort((a, b) => hashOf(a) - hashOf(b) || (a < b ? -1 : 1));

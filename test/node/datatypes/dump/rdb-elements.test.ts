@@ -7,7 +7,7 @@ import { readRdbType } from "../../../../node/datatypes/dump/rdb-versions.ts";
 import { EXAMPLES } from "../../../support/commands/rdb-examples.ts";
 import { budget } from "../../../support/random-budget.ts";
 
-/** All that a walk of `body` gives, or its refusal, with `filler` in the bytes around it. */
+/** Parses the RDB value `body`, placed between `filler` bytes. Returns its elements, or the error that rejected it. */
 function walkWithin(body: Buffer, version: number, filler: number): string[] {
   const around = Buffer.alloc(16, filler);
   const range = { buf: Buffer.concat([around, body, around]), start: 16, end: 16 + body.length };

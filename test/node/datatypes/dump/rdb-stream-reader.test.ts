@@ -10,7 +10,7 @@ const pair = [Buffer.from("field"), Buffer.from("value")];
 const entry = (id: bigint, fields = pair) => ({ id, fields });
 
 const STREAM: StreamContents = {
-  // The last entry has more parts than the count of a listpack holds.
+  // The last entry has more elements than a listpack's 16-bit count can hold.
   entries: [entry(1n), entry(2n ** 64n - 1n), entry(2n ** 64n), entry(MAX_ID, new Array(66_000).fill(Buffer.of()))],
   length: 4,
   lastId: MAX_ID,

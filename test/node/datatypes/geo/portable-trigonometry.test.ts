@@ -5,7 +5,7 @@ import { Prng } from "../../../../node/base/prng.ts";
 import { arcsine, cosine, sine } from "../../../../node/datatypes/geo/portable-trigonometry.ts";
 import { budget, seedOr } from "../../../support/random-budget.ts";
 
-/** From 0 to 1: anywhere, close to either end, and close to the middle. */
+/** Returns random numbers from 0 to 1. Some are uniform, and the others are close to 0, 0.5 or 1. */
 function fractions(seed: number, count: number): number[] {
   const random = new Prng(seed);
   const draw = () => random.nextFloat() * (1 - random.nextFloat() / 1e9);

@@ -9,7 +9,7 @@ import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 const FACTOR = 0xc6a4a7935bd1e995n;
 const SEED = 0xadc83b19n;
 const times = (a: bigint, b = FACTOR) => BigInt.asUintN(64, a * b);
-/** It is its own inverse. */
+/** The hash's xor-shift step. Applying it twice gives the original value. */
 const fold = (a: bigint) => a ^ (a >> 47n);
 
 function hashOf(bytes: Buffer): bigint {
@@ -21,7 +21,7 @@ function hashOf(bytes: Buffer): bigint {
   return fold(times(fold(hash)));
 }
 
-/** The eight bytes that have this hash. */
+/** Inverts the hash function: returns the 8-byte element that has this hash. */
 function elementWith(hash: bigint): Buffer {
   let inverse = FACTOR;
   for (let i = 0; i < 5; i++) inverse = times(inverse, 2n - FACTOR * inverse);

@@ -26,7 +26,7 @@ test("power() returns the correctly rounded double", () => {
   for (let n = 1; n <= 200; n++) {
     const x = n * n * 0.0137;
     expect([power(x, 0.5), power(x, 2), power(x, -1)]).toEqual([Math.sqrt(x), x * x, 1 / x]);
-    // 3^34 lies exactly between two doubles.
+    // The powers include 3^34, which lies exactly halfway between two doubles.
     expect(power(3, n)).toBe(Number(3n ** BigInt(n)));
   }
 });

@@ -1,4 +1,4 @@
-/** The operations on compact text that the commands combine. */
+/** Tests the operations on compact JSON text from which the JSON commands are built. */
 
 import { expect, test } from "vitest";
 import { finishSteps } from "../../../../node/base/steps.ts";

@@ -25,7 +25,7 @@ const CREATE = ["XGROUP CREATE s g 0 MKSTREAM", "XGROUP CREATECONSUMER s g c"];
 const INFO = "XINFO GROUPS s";
 const READ_ALL = "XREADGROUP GROUP g c STREAMS s >";
 const add = (id: number) => `XADD s MAXLEN 3 ${id}-0 f v`;
-/** Seven entries are trimmed before the group reads them. */
+/** Commands after which seven entries were trimmed before the group could read them. */
 const TRIMMED_PAST = [...CREATE, add(1), READ_ALL, ...Array.from({ length: 10 }, (_, i) => add(i + 2)), READ_ALL];
 
 /** `entries-read` and `lag` of the first group in a reply of XINFO GROUPS. */

@@ -1,4 +1,6 @@
-/** The deletion policies in streams of many pages, against a model. test/differential compares small streams with Redis 8. */
+/**
+ * Compares the deletion policies with a model, on streams of many pages. test/differential compares small streams with Redis 8.
+ */
 
 import { expect, it } from "vitest";
 import { checkStreams, StreamRunner } from "../../../support/commands/stream-runner.ts";
@@ -12,7 +14,7 @@ function idsOf(rows: unknown): number[] {
   return (rows as [string][]).map(([id]) => Number.parseInt(id, 10));
 }
 
-/** Two groups that have read and acknowledged at random, and some pending entries that were deleted. */
+/** Builds a stream whose two groups have read and acknowledged random entries. Some pending entries are deleted. */
 function randomStream(random: RandomSource) {
   const runner = new StreamRunner({ compareMisses: false });
   for (let id = 1; id <= LENGTH; id++) runner.run(`XADD s ${id} field ${"v".repeat(40)}`);

@@ -9,14 +9,14 @@ function withGroup(): StreamRunner {
   return runner;
 }
 
-/** Each consumer as its name, `idle` and, where that is shown, `inactive`. */
+/** Returns one line for each consumer, with its name, its `idle` time and, if XINFO shows it, its `inactive` time. */
 function ages(runner: StreamRunner, key = "s"): string[] {
   return (runner.run(`XINFO CONSUMERS ${key} g`) as unknown[][]).map((row) =>
     [row[1], row[5], row[7]].join(" ").trim(),
   );
 }
 
-/** `a` got an entry 30 ms ago and tried again 20 ms ago. `b` never got one. */
+/** Builds a group with two consumers. `a` received an entry 30 ms ago, and polled again 20 ms ago. `b` never received one. */
 function withTwoConsumers(): StreamRunner {
   const runner = withGroup();
   runner.isRedis74 = true;

@@ -4,7 +4,7 @@ import { countSetBits, findBit } from "../../../../node/datatypes/string/bit-sea
 test.each([0x00, 0xff])(
   "countSetBits and findBit are correct for any bit range of a buffer that is mostly the byte %i",
   (fill) => {
-    // The buffer begins at an odd address, and its runs are long enough to be read by words.
+    // The buffer begins at an odd address, and its runs of equal bytes are long enough to be read a word at a time.
     const buf = Buffer.alloc(49, fill).subarray(1);
     buf.set([0x5a], 1);
     buf.set([0x81, 0x10], 43);

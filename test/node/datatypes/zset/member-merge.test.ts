@@ -15,14 +15,14 @@ import { Zset } from "../../../../node/datatypes/zset/zset.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { MapTransaction } from "../../../support/storage/map-transaction.ts";
 
-/** A source: members and their scores; those of a set all score 1. */
+/** An input of the merge: its members with their scores. All members of a plain set have the score 1. */
 interface Source {
   readonly isSet: boolean;
   readonly members: ReadonlyMap<string, number>;
 }
 
 const KEYS = Argv.of("a", "b", "c", "d");
-// Long names make trees of some sources, so that both forms meet in one merge.
+// Long names turn some inputs into trees, so that one merge has both inline and tree inputs.
 const name = fc.integer({ min: 0, max: 25 }).map((n) => `m${n}${"-".repeat(6 * n)}`);
 const source: fc.Arbitrary<Source> = fc
   .tuple(fc.boolean(), fc.array(fc.tuple(name, fc.integer({ min: -9, max: 9 })), { maxLength: 25, size: "max" }))

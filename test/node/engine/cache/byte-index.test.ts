@@ -34,7 +34,7 @@ function makeEntry(slab: Slab, entry: Entry): Ref {
   return ref;
 }
 
-/** Records are found by both ways, alike. */
+/** Looks up an entry. For a record, also checks that `find` and `findLoaded` agree. */
 const find = (index: ByteIndex, entry: Entry) => {
   const { generation, pageFlag, hash, key } = entry;
   const found = index.findLoaded(entry);
@@ -48,7 +48,7 @@ test("the index finds exactly its current entries after 150,000 inserts and many
   const random = new Prng(7);
   const known: { entry: Entry; ref: Ref }[] = [];
   for (let i = 0; i < 150_000; i++) {
-    // A hash of few values in some: long runs of places.
+    // Every 50th entry has the same hash, which creates long probe sequences in the index.
     const hash = i % 50 === 0 ? 0xffff0000 : random.nextUint32();
     const entry = { generation: 1 + (i & 3), pageFlag: 0, hash, key: Buffer.from(`key${i}`) };
     const ref = makeEntry(slab, entry);
@@ -114,7 +114,7 @@ test("a look-up by page number stays correct through random inserts, moves and r
       const refs = new Map<string, Ref>();
       for (const { page, what, accessBeforeEnd } of steps) {
         const { generation, tree, number } = page;
-        // Trees that are a power of two apart share places.
+        // Tree ids that differ by a large power of two collide in the index.
         const id = 1 + tree * 2 ** 30;
         const key = new PageKey();
         key.set(id, number);

@@ -1,4 +1,6 @@
-/** Small writes to long records store only a head, and that head always fits the stored body. */
+/**
+ * Long records are stored as a head and a body. Tests that a small write stores only a new head, which matches the stored body.
+ */
 
 import { createHash } from "node:crypto";
 import fc from "fast-check";
@@ -10,12 +12,12 @@ import { budget } from "../../../support/random-budget.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 import { type Event, event, Scenario } from "../../../support/storage/engine-scenario.ts";
 
-/** Elements of 100 bytes that begin alike, as JSON objects do. */
+/** Returns an element of 100 bytes. All elements share a prefix, as JSON objects often do. */
 const element = (id: number) =>
   `{"kind":"profile-picture","value":"${createHash("sha256").update(`${id}`).digest("hex")}"`;
 const ELEMENTS = Array.from({ length: 60 }, (_, id) => element(id));
 
-/** The bytes that the next flush writes after the key gets these elements. */
+/** Sets the key to these elements, flushes, and returns the number of bytes that the flush wrote. */
 async function flushedBy(harness: EngineHarness, elements: readonly string[]): Promise<number> {
   const before = harness.engine.stats.flushedBytes;
   await harness.run((tx) => writeText(tx, "k", elements.join("")));
@@ -60,7 +62,7 @@ test("an edit of a large record is stored intact even if an earlier, failed dele
   const harness = await EngineHarness.open();
   const { store, engine, space } = harness;
   await flushedBy(harness, ELEMENTS);
-  // The expirer deletes without a log entry, so no replay repeats this deletion.
+  // Delete the key without a log entry, as the expirer does, so that no replay repeats the deletion.
   const tx = engine.begin(space, harness.nowMs, 0);
   deleteText(tx, "k");
   tx.commit();

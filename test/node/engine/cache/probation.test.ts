@@ -3,7 +3,7 @@ import { Prng } from "../../../../node/base/prng.ts";
 import { readText, writeText } from "../../../contract/transaction.contract.ts";
 import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
-/** It holds about 900 of the records. */
+/** This cache holds about 900 of the test's records. */
 const ENGINE = { cacheBytes: 512 * 1024 };
 const KEY_COUNT = 6000;
 
@@ -13,7 +13,7 @@ describe.each([
   ["on the main thread", 0],
   ["on the thread pool", 1000],
 ])("with reads %s", (_, latencyUs) => {
-  /** A cold cache. `read` checks the values, and returns how many of them came from the database. */
+  /** Opens an engine with a cold cache. The returned `read` checks the values, and counts those that came from the database. */
   async function open() {
     const before = await EngineHarness.open();
     await before.run((tx) => {

@@ -12,7 +12,7 @@ test("the cache stays within its limit under a much larger data set with changin
   const random = new Prng(3);
   const sizes = new Map<string, number>();
   for (let round = 0; round < 120; round++) {
-    // Each round has its own favourite size, so that memory must move between size classes.
+    // Each round uses a different value size, so that memory must move between the cache's size classes.
     const favourite = 50 << (round % 8);
     await harness.run((tx) => {
       for (let i = 0; i < 60; i++) {

@@ -8,7 +8,7 @@ import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 const KEYS = Array.from({ length: 2000 }, (_, i) => `key ${i}`);
 const textOf = (key: string) => key.padEnd(500);
 
-/** Writes four times the cache, and counts the reads of the database. */
+/** Writes four times as much data as the cache holds, and counts the reads of the database. */
 async function load() {
   const harness = await EngineHarness.open({ engine: { cacheBytes: 256 * 1024 } });
   let readCount = 0;
@@ -40,7 +40,7 @@ test.each(["as it is", "after a restart", "after a rollback to the last flush"])
     let { harness } = await load();
     if (when === "after a restart") harness = await harness.crash();
     else if (when !== "as it is") {
-      // These leave the cache without being evicted.
+      // The rollback removes these records from the cache without evicting them.
       for (const key of KEYS.slice(-50)) await harness.run((tx) => writeText(tx, key, "undone"));
       await harness.engine.revert(harness.space);
     }

@@ -29,7 +29,7 @@ function writeExpiring(tx: Transaction, key: string, { expireAtMs, type = RECORD
   tx.writeRecord({ buf, start: 0, end: buf.length }, head.subarray(0, end), body, 0, body.length);
 }
 
-/** All keys of the database but the slot record and the counters, as hex of kind and rest. */
+/** Returns the number of the slot's database keys of one kind: 1 for records, or 3 for entries of the expiry index. */
 async function stored(harness: EngineHarness, kind: number): Promise<number> {
   const gte = Buffer.alloc(9);
   gte[7] = harness.space.generation;
@@ -75,7 +75,7 @@ for (const cacheBytes of [TINY_CACHE_BYTES, 1 << 26]) {
 test("the expiry index has one entry per expiring key, however often the key's TTL changes", async () => {
   const step = fc.record({
     key: fc.constantFrom("a", "b", "c"),
-    /** 0: no expiry; undefined: deleted. */
+    /** 0 means no expiry, and `undefined` deletes the key. */
     expireAtMs: fc.constantFrom(0, 7000, 8000, 9000, undefined),
     after: fc.constantFrom("go on", "go on", "flush", "freeze", "crash"),
   });
@@ -92,7 +92,7 @@ test("the expiry index has one entry per expiring key, however often the key's T
           if (expireAtMs !== undefined) writeExpiring(tx, key, { expireAtMs });
           else tx.deleteRecord(Buffer.from(key), 0, key.length);
         });
-        // Frozen, it is written by a later flush, whatever has changed by then.
+        // With a ceiling of 0, the flush freezes the dirty records but cannot write them. A later flush writes that state.
         ceiling = after === "freeze" ? 0 : Number.POSITIVE_INFINITY;
         if (after === "freeze") await harness.clock.advanceAsync(5000);
         else if (after !== "go on") await harness.engine.flusher.flushAll();
@@ -131,7 +131,7 @@ test("the expirer removes keys that are not flushed yet, including keys in a pen
   ceiling = Number.POSITIVE_INFINITY;
   harness.space.advanceTime(5000);
   await expireAll(harness);
-  // What was frozen went first, alone.
+  // Flush again, because the previous flush wrote only the records that were frozen earlier.
   await harness.engine.flusher.flushAll();
   expect(
     await harness.run((tx) =>
@@ -223,7 +223,7 @@ for (const when of ["while the index is read", "between two rounds"]) {
     const harness = await EngineHarness.open();
     const { engine, store, space } = harness;
     const isBetween = when === "between two rounds";
-    // More than one turn finds, or fewer.
+    // 600 keys take the expirer more than one turn, and 50 keys take it only one.
     const keyCount = isBetween ? 600 : 50;
     await harness.run((tx) => {
       for (let i = 0; i < keyCount; i++) writeExpiring(tx, `k${i}`, { expireAtMs: 2000 });
@@ -244,7 +244,7 @@ for (const when of ["while the index is read", "between two rounds"]) {
   });
 }
 
-/** Opens a slot with stored keys, of which one expires in each millisecond from 1000 on. */
+/** Opens a slot with stored keys, where key i expires at 1000 + i ms. */
 async function openWithKeys(keyCount: number): Promise<EngineHarness> {
   const harness = await EngineHarness.open();
   await harness.run((tx) => {
@@ -380,7 +380,7 @@ test("a postponed removal of expired hash fields is retried even while other key
   };
   const removeSome = vi.fn().mockResolvedValueOnce(undefined).mockResolvedValue(0);
   engine.expirer.fields = { removeSome, noteEmptied: () => {}, countStored: () => 0 };
-  // Further keys fall due during each search.
+  // Advance the time as keys are removed, so that more keys expire during each search.
   engine.expirer.listeners.push(() => pass(engine.expirer.expiredCount % 5 === 0 ? 1 : 0));
   for (let i = 0; i < 20; i++) {
     pass(100);

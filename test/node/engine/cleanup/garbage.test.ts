@@ -32,7 +32,7 @@ test("the incremental deletion of a discarded tree resumes after a crash", async
   const next = await harness.crash();
   expect(next.space.keyCount).toBe(0);
   while (!(await next.engine.garbage.runRound()));
-  // The slot record and the counters.
+  // Only the slot record and the counters remain in the database.
   expect(await storedCount(next)).toBe(2);
   await next.close();
 });
@@ -42,7 +42,7 @@ test("pages of a tree that is discarded before its flush never reach the databas
   const tree = await harness.run((tx) => writeTree(tx, 6000));
   await harness.run((tx) => tx.discardTree(tree));
   await harness.engine.flusher.flushAll();
-  // The mark, the slot record and the counters.
+  // The database has only the tree's deletion mark, the slot record and the counters.
   expect(await storedCount(harness)).toBe(3);
   expect([harness.engine.stats.dirtyBytes, harness.engine.stats.cacheEntries]).toEqual([0, 0]);
   await harness.close();
@@ -72,7 +72,7 @@ test("records of a FLUSHDB are deleted even if the garbage collector ran before 
   await harness.engine.garbage.runRound();
   await harness.engine.flusher.flushAll();
   while (!(await harness.engine.garbage.runRound()));
-  // The slot record and the counters.
+  // Only the slot record and the counters remain in the database.
   expect(await storedCount(harness)).toBe(2);
   await harness.close();
 });
@@ -94,7 +94,7 @@ test("a replayed FLUSHDB leaks no records if its first batch was stored despite 
   await write();
   await engine.flusher.flushAll();
   while (!(await engine.garbage.runRound()));
-  // The record, the slot record and the counters.
+  // The database has only the key's record, the slot record and the counters.
   expect(await storedCount(harness)).toBe(3);
   await harness.close();
 });
@@ -186,7 +186,7 @@ test("a crash during the deletion of a tree keeps the slot's size correct and le
   await harness.engine.flusher.flushAll();
   write.mockClear();
   expect(await harness.engine.garbage.runRound(2)).toBe(false);
-  // A later batch may be there after a loss of power, and an earlier one not, unless that was synced.
+  // Every batch must be synced. Otherwise a power cut could keep a later batch and lose an earlier one.
   expect(write.mock.calls.map(([, { sync }]) => sync)).not.toContain(false);
   const left = harness.space.sizeBytes;
   const next = await harness.crash();

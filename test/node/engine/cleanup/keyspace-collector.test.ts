@@ -1,4 +1,4 @@
-/** What FLUSHDB leaves beside other databases goes in the background, and nothing else does. */
+/** Tests that the data of a database emptied by FLUSHDB is deleted in the background, and that other databases keep theirs. */
 
 import { expect, test, vi } from "vitest";
 import { dataCommands } from "../../../../node/commands/registry.ts";
@@ -9,7 +9,7 @@ import { readText, scanAll, writeText } from "../../../contract/transaction.cont
 import { EngineCommands } from "../../../support/commands/engine-commands.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
-/** Strings with and without an expiry, and trees. */
+/** Fills a database with strings, half of which have an expiry, and with values that are stored as trees. */
 async function fill(harness: EngineHarness, database: number, count = 100): Promise<void> {
   const commands = new EngineCommands(harness, dataCommands);
   commands.database = database;

@@ -1,4 +1,4 @@
-/** A slot's size against a count of what the database has, through random writes, flushes and crashes. */
+/** Compares a slot's tracked size with a recount of the database, through random writes, flushes and crashes. */
 
 import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
@@ -30,7 +30,7 @@ function drawCommand(random: Prng): [string, ...(string | number)[]] {
   return commands[random.nextBelow(commands.length)] as [string];
 }
 
-/** By how much a count corrects the size. */
+/** Recounts the slot's size, and returns the error of the tracked size, in bytes. */
 async function countError({ engine, space }: EngineHarness): Promise<number> {
   const before = space.sizeBytes;
   space.isSizeVerified = false;
@@ -104,7 +104,7 @@ test.each([
     await commands.call("SET", "kept", "v".repeat(300_000));
     const keptBytes = commands.harness.space.sizeBytes;
     await commands.call(name, "big", ...elements(2000, width));
-    // After the restart the deletion finds the record in the database.
+    // Restart, so that the deletion reads the record from the database instead of the cache.
     await commands.harness.engine.flusher.flushAll();
     commands.harness = await commands.harness.crash({ engine });
     const { space } = commands.harness;

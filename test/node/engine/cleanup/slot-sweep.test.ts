@@ -18,7 +18,7 @@ type Model = Map<string, Value>[];
 class Story {
   readonly slot: SweptSlot;
   readonly #random: Prng;
-  /** The databases after each log entry. */
+  /** The model's contents of all databases after each log entry. */
   readonly #history: Model[] = [Array.from({ length: DATABASES }, () => new Map())];
   #jobs = new Map<string, Promise<unknown>>();
   sweptCount = 0;
@@ -55,7 +55,7 @@ class Story {
     this.sweptCount = Math.max(this.sweptCount, slot.engine.sweeper.readCount);
   }
 
-  /** Makes reads and batches take some turns, so that they overlap with commands. */
+  /** Makes database reads and writes take a few event-loop iterations, so that they overlap with commands. */
   slowDown(): void {
     const wait = async () => {
       for (let turns = this.#random.nextBelow(4); turns > 0; turns--) await nextTurn();

@@ -4,7 +4,7 @@ import { replace, SIZES, SweptSlot, sizeOf } from "../../../support/storage/swep
 
 const LIVE_COUNT = 1000;
 
-/** An exact slot without cached keys. Its keys `due#` have just expired. */
+/** Opens a slot with exact key counts and an empty cache. Its `dueCount` keys with the prefix `due` have just expired. */
 async function openBehind(dueCount: number, sizeBytes: number = SIZES.short): Promise<SweptSlot> {
   const slot = await SweptSlot.open();
   await slot.fill("live", LIVE_COUNT);
@@ -84,7 +84,7 @@ test.each([
     await slot.sweep(13_000);
     await expirer.runRound();
     expect(expirer.expiredCount).toBe(300 + removedCount);
-    // The next check finds too few due keys for a sweep, and gives them back to the expirer.
+    // The sweeper's next check finds too few expired keys for a sweep, so it leaves them to the expirer.
     await slot.sweep(11_000);
     await expirer.runRound();
     expect([expirer.expiredCount, slot.engine.sweeper.readCount]).toEqual([305, LIVE_COUNT + 305]);

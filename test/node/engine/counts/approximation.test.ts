@@ -5,7 +5,7 @@ import { lookUp, replace, SIZES, SweptSlot, sizeOf } from "../../../support/stor
 
 const COUNT = 50;
 
-/** An approximate slot with stored keys `k#`, of which none is cached. */
+/** Opens a slot with approximate key counts. It has `COUNT` stored keys with the prefix `k`, and none is cached. */
 async function openCold(sizeBytes: number = SIZES.short, deps = {}): Promise<SweptSlot> {
   const slot = await SweptSlot.open({ isApproximate: true, deps });
   await slot.fill("k", COUNT, { sizeBytes });

@@ -21,7 +21,7 @@ afterEach(async () => {
   await harness.engine.abandon();
 });
 
-/** Lets ticks pass and what they start come to its end. */
+/** Advances the clock by `count` flusher ticks, and lets the work that each tick starts finish. */
 async function tick(count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
     harness.clock.advance(TICK_MS);
@@ -310,7 +310,7 @@ test("a slot's rollback waits until the database can be reopened, and then uses 
   let isBack = false;
   const replay = engine.revert(space).then(async () => {
     isBack = true;
-    // As a replay of the log does.
+    // Write the key again, as a replay of the log would.
     if (space.appliedIndex === 0) await write("a");
   });
   await tick(2 * AGE_TICKS);
@@ -369,7 +369,7 @@ test("a record that changes while its flush waits for followers counts twice tow
   expect([flushed(), once > 9_000]).toEqual([0, true]);
   await write("a", 9_000);
   expect(engine.stats.dirtyBytes).toBeGreaterThan(once + 8_900);
-  // The copy and what is new are more than the slot may have: the followers are not waited for any more.
+  // The frozen copy plus the new writes exceed `slotDirtyBytes`, so the flush stops waiting for the followers.
   await write("b", 13_000);
   expect(flushed()).toBe(0);
   await write("c", 9_000);

@@ -1,4 +1,4 @@
-/** What a large write has put on the disk ahead of its end does not stay there where that end never comes. */
+/** Tests that the pages that a large flush writes in advance are deleted again if the flush never completes. */
 
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";

@@ -4,7 +4,7 @@ import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plan
 
 const MIB = 1024 * 1024;
 const TEXT = Array.from({ length: 7000 }, (_, i) => `${i}`.padEnd(1024, "t")).join("");
-/** What the database has of the slot before the large value comes. */
+/** For each case, the key that the database already has before the large value is written. */
 const BEFORE = {
   "the slot was never flushed": undefined,
   "another key is already stored": "other",
@@ -35,7 +35,7 @@ async function countStored({ disk }: TestDataPlane): Promise<number> {
   return (await disk.store.iterate({ gte: Buffer.alloc(1), lt: Buffer.from([255]) }).next(10_000)).length;
 }
 
-/** After a crash the value is whole, and its deletion leaves none of its pages. */
+/** Crashes the node. Checks that the value is complete after the restart, and that deleting it leaves none of its pages. */
 async function expectRecovery(dying: TestDataPlane): Promise<void> {
   const node = await start(await dying.die());
   await collect(node);

@@ -27,7 +27,7 @@ test("the last-save time is the time up to which all writes are in the database"
   await pass(harness, 3);
   const secondMs = clock.wallMs();
   await harness.runOn(other, (tx) => writeText(tx, "b", "1"));
-  // The first slot is flushed by its age; the second one's change still waits.
+  // The first slot's change is old enough to be flushed, but the second slot's change is not.
   await pass(harness, 3);
   expect([engine.durableIndex(space), engine.durableIndex(other)]).toEqual([1, 0]);
   expect(saveTime.lastMs).toBe(secondMs);

@@ -38,7 +38,7 @@ async function readPages(lastKey: number, limit: number): Promise<number> {
 test("closed iterators do not retain the memory of their last batch", async () => {
   const collectYoung = heapCollector("young");
   const before = measureAnonymousBytes();
-  // The slices are 240 MiB together.
+  // In total, these iterators read 240 MiB.
   for (let count = 0; count < 1024; count++) {
     expect(await readPages(99, 60)).toBe(60);
     if (count % 16 === 0) collectYoung();

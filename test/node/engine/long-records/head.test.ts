@@ -9,7 +9,7 @@ import { budget } from "../../../support/random-budget.ts";
 const payloadOf = (buf: Buffer) => ({ buf, start: 1, end: buf.length, headerBytes: 1 });
 const BODY = Buffer.concat([Buffer.of(1), Buffer.alloc(8000, "x")]);
 
-/** The head of the last version of a record, whose body is the first version. */
+/** Stores `body` as a long record's body, applies the later `versions` as edits, and returns the resulting head. */
 function headAfter(body: Buffer, ...versions: Buffer[]): Buffer {
   let [map, last] = [new BodyMap(), body];
   map.setWhole(body.length);

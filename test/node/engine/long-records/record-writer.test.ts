@@ -1,4 +1,4 @@
-/** Long records in an engine: when they are split, and that a body never outlives its record. */
+/** Tests when the engine splits a long record into a head and a body, and that a body never outlives its record. */
 
 import { expect, test, vi } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";

@@ -1,4 +1,4 @@
-/** The contract of long records over each store: the whole, head and raw views of what RecordWriter has stored. */
+/** Tests, on each store, the three ways to read the long records that `RecordWriter` has stored: whole, head only, and raw. */
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";

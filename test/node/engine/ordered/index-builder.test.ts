@@ -16,7 +16,7 @@ async function openWith(count: number, options: EngineHarnessOptions = {}): Prom
   return harness;
 }
 
-/** Stores the index's state, and does all the work that follows from it. */
+/** Flushes the index's state, and then runs the index builder until it has no more work. */
 async function settle({ engine }: EngineHarness): Promise<void> {
   await engine.flusher.flushAll();
   while (!(await engine.indexBuilder.runRound()));
@@ -225,7 +225,8 @@ test("a flush writes one index entry per new key, and none for a key that was on
     await engine.flusher.flushAll();
     return writes.mock.lastCall?.[0].operationCount;
   };
-  // Beside the records and a block: the slot record, the counters and the index's state.
+  // Each flush writes 3 fixed entries: the slot record, the counters and the index's state.
+  // It also writes the changed records, and one index block if there are new keys.
   expect(await countFlushed("k0", "k0")).toBe(3 + 1);
   expect(await countFlushed("new", "other", "new")).toBe(3 + 2 + 1);
   expect(space.index?.runs.list.map(({ entryCount }) => entryCount)).toEqual([2, 2]);

@@ -36,7 +36,7 @@ async function mergeAll({ engine }: EngineHarness): Promise<void> {
   while (!(await engine.indexMerger.runRound()));
 }
 
-/** Also lets go of the pieces that scans have read. */
+/** Runs one turn of the index merger, and frees the parts of the index that scans have loaded. */
 async function takeOneTurn({ engine, space }: EngineHarness): Promise<void> {
   await engine.indexMerger.runRound(1);
   space.index?.close();
@@ -123,7 +123,7 @@ test("a merge empties the index after all its keys are deleted", async () => {
   expect([runSizes(harness), (await checkStoredIndex(harness.store, SLOT)).phase]).toEqual([[], "complete"]);
 });
 
-/** Returns the number of scans after which the runs have changed. */
+/** Scans until the index's runs are merged, and returns the number of scans that this took. */
 async function scanUntilMerge(harness: EngineHarness): Promise<number> {
   const before = harness.space.index?.runs;
   let scanCount = 0;

@@ -1,6 +1,7 @@
 /**
- * The ordered index against a model, while it is switched on and off, built, merged and removed in steps of two entries, between
- * transactions, flushes, full disks, reverts and crashes. After each event the database's entries must agree with its records.
+ * Compares the ordered index with a model while it is enabled, disabled, built, merged and removed, two entries at a time.
+ * Transactions, flushes, full disks, rollbacks and crashes happen in between.
+ * After each event, the stored index entries must match the stored records.
  */
 
 import fc from "fast-check";
@@ -24,7 +25,7 @@ const INDEX_EVENTS = [
 ];
 type IndexEvent = (typeof INDEX_EVENTS)[number];
 
-/** A slow disk, which gives a range two entries at a time. */
+/** A store that simulates a slow disk: each range read returns at most two entries. */
 class ShortReads extends MemoryStore {
   override readRanges(reads: readonly RangeRead[]): ReturnType<MemoryStore["readRanges"]> {
     return super.readRanges(reads.map((read) => ({ ...read, limit: 2 })));
@@ -62,7 +63,7 @@ class IndexScenario {
     const isMerge = /merge/i.test(each);
     if (isMerge && space.index) {
       if (each !== "doubtMerge") await engine.flusher.flushAll();
-      // As if many scans had paid for it.
+      // Force a merge, as if scans had already skipped many stale entries.
       space.index.waste.staleCount = Number.POSITIVE_INFINITY;
     }
     if (each.startsWith("doubt")) {
@@ -104,7 +105,7 @@ class IndexScenario {
 
   async #finish(): Promise<void> {
     const { engine, space } = this.scenario.harness;
-    // A removal, and then a build. After a full disk, the first flush opens the database again.
+    // Two rounds: the index may have to be removed before it is built. After a full disk, the first flush reopens the database.
     for (let i = 0; i < 2; i++) {
       engine.noteApplied(space);
       await engine.flusher.flushAll();

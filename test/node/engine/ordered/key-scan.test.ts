@@ -5,7 +5,7 @@ import {
 } from "../../../contract/transaction.contract.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
 
-/** An indexed slot that is flushed after every `period` transactions. */
+/** Opens a slot with an ordered index, and flushes it after every `period` transactions. */
 async function flushing(period: number): Promise<TransactionHarness> {
   const harness = await EngineHarness.open({ engine: { cacheBytes: TINY_CACHE_BYTES } });
   harness.engine.indexes.set(harness.space, true);

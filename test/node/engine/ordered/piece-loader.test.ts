@@ -1,4 +1,4 @@
-/** What an ordered scan costs: reads of the database, memory, and the work of one call. */
+/** Tests the costs of an ordered scan: database reads, memory, and the work of one call. */
 
 import { expect, test, vi } from "vitest";
 import { MAX_USER_KEY_BYTES } from "../../../../node/engine/format/key-codec.ts";
@@ -20,7 +20,7 @@ async function openFlushed(keys: readonly string[]): Promise<EngineHarness> {
   return harness;
 }
 
-/** One attempt. Returns the load that it needs, if it missed. */
+/** Tries an ordered scan once. If the scan has a cache miss, returns the promise of the load that it needs. */
 function attempt({ engine }: EngineHarness, space: SlotSpace): Promise<void> | undefined {
   const tx = engine.begin(space, 1, 1);
   try {

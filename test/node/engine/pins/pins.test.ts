@@ -13,7 +13,7 @@ const HEAD = Buffer.from([RECORD_STRING]);
 
 const rangeOf = (key: string) => ({ buf: Buffer.from(key), start: 0, end: key.length });
 
-/** An engine whose keys are stored, and are four times as large as its cache. */
+/** Opens an engine whose stored keys are four times as large as its cache. */
 async function start(maxReplyBytes = 1024 * 1024) {
   const memory = { ...UNMEASURED_MEMORY, maxReplyBytes };
   const harness = await EngineHarness.open({ engine: { cacheBytes: TINY_CACHE_BYTES }, deps: { memory } });
@@ -34,7 +34,7 @@ async function start(maxReplyBytes = 1024 * 1024) {
       ),
     };
   };
-  /** Evicts all other clean records. */
+  /** Writes many other keys, which evicts every unpinned clean record from the cache. */
   const churn = async () => {
     for (const key of [...KEYS, ...KEYS]) {
       await write(`other ${key}`, FIRST_VALUE);

@@ -5,7 +5,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 const COUNT = 20;
 
 describe.each(["fast", "slow"])("on a %s disk", (disk) => {
-  /** A slot with uncached long records `k#`. `countBodyReads` counts the lookups of bodies since then. */
+  /** Opens a slot with `COUNT` uncached long records. `countBodyReads` returns how often a record's body was read since. */
   async function openCold() {
     const slot = await SweptSlot.open();
     const expireAtMs = slot.harness.nowMs + 1000;

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type PendingRead, PendingReads } from "../../../../node/engine/reads/pending-reads.ts";
 
-/** All keys fall into two buckets, and some share a whole hash. */
+/** Returns an entry with a colliding hash: all keys fall into two buckets, and some have exactly the same hash. */
 const entryOf = (key: number) => ({ hash: (key % 2) + 2 ** 20 * (key % 3), databaseKey: Buffer.from(`k${key}`) });
 
 test("PendingReads finds exactly the reads that were added and not removed", () => {

@@ -43,7 +43,7 @@ test("a scan completes if the database is reopened after a disk-full error durin
   store.faults.delayRead = () => gate.promise;
   const scan = harness.run((tx) => scanAll(tx).length);
   await harness.run((tx) => writeText(tx, "b", "2"));
-  // Only the scan's read stays held, because the reopening reads too.
+  // Stop delaying new reads, because reopening the database reads too. The scan's read stays blocked.
   delete store.faults.delayRead;
   store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
   await expect(engine.flusher.flushAll()).rejects.toMatchObject({ code: "StoreFull" });

@@ -1,4 +1,4 @@
-/** The read path over a disk with a cloud volume's limits, in virtual time. */
+/** Tests the read path in virtual time, on a simulated disk with the limits of a cloud volume. */
 
 import { expect, test } from "vitest";
 import { delay, nextTurn } from "../../../../node/base/clock.ts";
@@ -89,7 +89,7 @@ async function openDisk(limits = SMALL, system?: { readonly deviceMs: number; re
       clock.step();
     }
   };
-  /** Repeats each piece of work for `durationMs`, and returns how often each was done. */
+  /** Runs each function in a loop for `durationMs`, all concurrently, and returns how often each one completed. */
   const race = async (durationMs: number, works: (() => Promise<unknown>)[]) => {
     const endMs = clock.monotonicMs() + durationMs;
     const counts = works.map(async (work) => {

@@ -1,4 +1,4 @@
-/** Samples of keys with an expiry against a model, while most entries of the expiry index are of no use to them. */
+/** Compares samples of keys with a TTL with a model, while most entries of the expiry index do not lead to such a key. */
 
 import { expect, test, vi } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
@@ -44,7 +44,7 @@ test("the sampler finds every key with a TTL, including keys written into ranges
       return kind === 2 ? hash : [["DEL", key]];
     });
     await send(commands.flat());
-    // This sample runs beside the flush, so it may miss keys. It must not hide them from later ones.
+    // This sample runs during the flush, so it may miss keys. Later samples must still find those keys.
     await Promise.all([random.nextBelow(3) > 0 && flush(), sample(round % 2 === 0 ? "soonest" : "volatile", 20)]);
     expect(await sample("soonest")).toEqual([...expected].sort());
     expect(await sample("volatile")).toEqual([...expected].sort());

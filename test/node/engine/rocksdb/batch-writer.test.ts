@@ -84,7 +84,7 @@ test.each([
   const written = new BatchWriter(database, SMALL_TUNING.memtableBytes).write(batch.take(), true).then(() => {
     isWritten = true;
   });
-  // Another thread's answer cannot arrive between microtasks.
+  // Run only microtasks. A write on another thread cannot complete during them, but a synchronous write can.
   for (let i = 0; i < 10; i++) await Promise.resolve();
   expect(isWritten).toBe(!leavesThread);
   await written;

@@ -13,7 +13,7 @@ const SCANNED = 16;
 test.runIf(canRun("the test of read-ahead", process.platform === "linux" ? "" : "it needs Linux"))(
   "a scan reads ahead in a blob file without a warning, and works without node:ffi too",
   async () => {
-    // /tmp may be in memory.
+    // Use /var/tmp, because /tmp may be a tmpfs and the test measures disk reads.
     using folder = mkdtempDisposableSync("/var/tmp/pika-blobs-");
     const [location, link] = [join(folder.path, "database"), join(folder.path, "link")];
     await writeBlobs(location, 1, 500);
@@ -26,7 +26,7 @@ test.runIf(canRun("the test of read-ahead", process.platform === "linux" ? "" : 
       expect(output.stderr).toBe("");
       return Number(output.stdout) / VALUE_BYTES;
     };
-    // The first run may read parts of the program from the disk too.
+    // Ignore the first run, because it may also read the program's own files from the disk.
     await valuesReadWith("");
     expect(await valuesReadWith("--no-experimental-ffi")).toBeLessThan(1.5 * SCANNED);
     expect(await valuesReadWith("")).toBeGreaterThan(1.5 * SCANNED);

@@ -135,7 +135,7 @@ test.each([
   ["blob", /\.blob$/, 2500],
 ])("a full compaction converts %s files from lz4 to zstd and back", async (_, pattern, size) => {
   const location = newLocation();
-  // LZ4 finds no repeats in hex digits, and zstd halves them.
+  // LZ4 cannot compress random hex digits, while zstd halves their size.
   const written = entries(0, 200, size).map(([key, value]) => [key, Buffer.from(value.toString("hex"))] as const);
   const shares: number[] = [];
   for (const compression of ["lz4", "zstd", "lz4"] as const) {

@@ -9,10 +9,10 @@ import {
 
 const MIB = 1024 * 1024;
 const tuning = { memtableBytes: MIB, blockCacheBytes: MIB, indexBytes: 200 * MIB, descriptors: 1000 };
-/** What RocksDB makes of the option: ten less, in 64 shards that round up. */
+/** Returns how many files RocksDB keeps open for this option: it subtracts 10, and rounds up to a multiple of 64 shards. */
 const filesOf = (option: number) => 64 * Math.ceil((option - 10) / 64);
 
-/** Each file has an index of 0.75 MiB, and a filter of 1.25 MiB with ten bits for each key. */
+/** Returns the totals of `fileCount` SST files. Each has an index of 0.75 MiB, and a filter of 1.25 MiB at 10 bits per key. */
 const totalsOf = (fileCount: number, filterBits: number) => ({
   fileBytes: fileCount * 64 * MIB,
   indexBytes: fileCount * 0.75 * MIB,

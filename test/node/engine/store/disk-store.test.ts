@@ -1,4 +1,4 @@
-/** Flipped bits in the files of both engines, and what crashes leave, which must not count as damage. */
+/** Tests both engines with flipped bits in their files, and with the leftovers of crashes, which must not count as damage. */
 
 import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +17,7 @@ let count = 0;
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const random = new Prng(inject("seed"));
-/** Some are large enough for blob files, and some are zeros, as an incomplete write is. */
+/** The test entries. Some values are large enough for blob files, and some are all zeros, like an incomplete write. */
 const ENTRIES = Array.from({ length: 2000 }, (_, i) => {
   const value = Buffer.from(Array.from({ length: i % 20 === 0 ? 5000 : 400 }, () => random.nextBelow(256)));
   return [
@@ -54,7 +54,7 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
     for (const path of [log, ...filesIn(location, /^MANIFEST/)]) {
       const { size } = statSync(path);
       const offsets = [0, 4, 5, 6, size - 1, ...Array.from({ length: budget(100) }, () => random.nextBelow(size))];
-      // The last bytes of a block may be padding.
+      // Skip the last bytes of each 32 KiB log block, because they may be padding.
       for (const offset of offsets.filter((offset) => offset % 32_768 < 32_762)) {
         const bit = random.nextBelow(8);
         flipBit(path, offset, bit);
@@ -98,13 +98,13 @@ describe.each(STORAGE_ENGINES)("%s", (engine) => {
   test("a flipped bit in an SST or blob file is either detected or changes no value", async () => {
     const outcomes = { found: 0, harmless: 0 };
     for (let run = 0; run < budget(16); run++) {
-      // RocksDB's block cache outlives a database, so a file that was read before would not be read again.
+      // Use a new database for each run: RocksDB's block cache outlives a database, and would hide the flipped bit.
       const location = await compacted(engine);
       const store = createDiskStore(engine, location);
       const paths = filesIn(location, /\.(sst|ldb|blob)$/);
       const path = paths[run % paths.length] as string;
       const { size } = statSync(path);
-      // The index, the filter and the footer are at the end.
+      // Every fourth run flips a bit near the end of the file, where the index, the filter and the footer are.
       const offset = run % 4 === 0 ? size - 1 - random.nextBelow(8000) : random.nextBelow(size);
       flipBit(path, offset, run % 8);
       try {

@@ -6,7 +6,7 @@ import { MISS } from "../../../../node/engine/transaction.ts";
 import { Misses } from "../../../../node/engine/transactions/misses.ts";
 import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
-/** Reads that are only written down. */
+/** Creates a `Misses` whose reads are only recorded in `loads`, and never executed. */
 function record(): { misses: Misses; loads: unknown[]; ranges: LoadedRanges } {
   const loads: unknown[] = [];
   const reads = {
@@ -62,7 +62,7 @@ test("a scan loads a larger batch of records when its previous batch was not eno
   await misses.load();
   missed(() => misses.missRange({ space, keyspace: 0, fromHash: 9 }));
   await misses.load();
-  // A flush makes a long piece stale: the scan goes on with as long a one.
+  // When a flush makes a large batch stale, the scan loads a batch of the same size again.
   ranges.add({ ...short, limit: 8192 });
   space.settleCount++;
   missed(() => misses.rangeFrom({ space, keyspace: 0, fromHash: 5 }));

@@ -6,7 +6,7 @@ import {
   type OverlayEntry,
 } from "../../../../node/engine/transactions/overlay-entry.ts";
 
-/** Counts the entries that are looked at by number. */
+/** An overlay that counts how often an entry is accessed by its index. */
 class CountingOverlay extends Overlay {
   visitCount = 0;
 

@@ -61,7 +61,7 @@ test("a rollback undoes in-place page edits, both in the cache and in what is re
         }
         await harness.run((tx) => compareWithModel(tx, model));
       }
-      // What was frozen, and then what has changed since.
+      // The first flush writes the frozen records, and the second one writes the later changes.
       await harness.engine.flusher.flushAll();
       await harness.engine.flusher.flushAll();
       expect(harness.engine.stats.dirtyBytes).toBe(0);
@@ -102,7 +102,7 @@ test("a rollback restores a whole page after any number of partial edits", async
   await harness.close();
 });
 
-/** A keyed tree and a list in one slot, with what they should hold. */
+/** A keyed tree and a list in one slot, together with a model of their contents. */
 class TwoTrees {
   readonly keyed = new KeyedTree();
   readonly list = new ListTree();
@@ -117,7 +117,7 @@ class TwoTrees {
     this.list.writeDescriptor(this.descriptors[1], 0);
   }
 
-  /** Changes both by random numbers; what they should hold then is answered. */
+  /** Edits both trees according to the random `numbers`, and returns their expected contents afterwards. */
   change(tx: Transaction, numbers: readonly number[]): Pick<TwoTrees, "keys" | "elements"> {
     this.keyed.open(tx, this.descriptors[0], 0);
     this.list.open(tx, this.descriptors[1], 0);

@@ -1,4 +1,7 @@
-/** Probes change nothing that a client can see. test/cold-data/overlap.test.ts checks that they make reads overlap. */
+/**
+ * Tests that probes (lookups that a command makes ahead of time) change nothing that a client can see.
+ * test/cold-data/overlap.test.ts checks that they make disk reads overlap.
+ */
 
 import { expect, test, vi } from "vitest";
 import { steppingOf } from "../../../../node/commands/steps/in-steps.ts";
@@ -12,7 +15,7 @@ import { callOf, runWhole, TestRun } from "../../../support/storage/test-run.ts"
 const MIB = 1024 * 1024;
 const OPTIONS = { cacheBytes: 64 * MIB, segmentBytes: 8 * MIB, level: () => MAX_FEATURE_LEVEL };
 const COUNT = 800;
-/** The commands that create the data for each word that a test's command may contain. */
+/** The commands that create the test data. An entry's commands run if the tested command contains the entry's name. */
 const FILL: Record<string, string[][]> = {
   list: [expand("RPUSH list [ @# @1 ]", COUNT)],
   members: [expand("SADD members [ @# ]", COUNT)],

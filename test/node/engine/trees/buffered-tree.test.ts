@@ -15,7 +15,7 @@ import { checkTree } from "../../../support/storage/tree-invariants.ts";
 const textOf = (view: View) => view.buf.toString("latin1", view.start, view.end);
 const bytesOf = (text: string) => Buffer.from(text, "latin1");
 
-/** A tree beside a map. With few `hashBits`, many keys share a hash. */
+/** A `BufferedTree` with a map as its model. With few `hashBits`, many keys share a hash. */
 class Scene {
   readonly stored: StoredTree<BufferedTree>;
   readonly model = new Map<string, string>();
@@ -188,7 +188,7 @@ test("most inserts of new keys read no leaf page", () => {
     scene.put([n], 100);
     return scene.stored.tx.readCount;
   });
-  // The root, the buffer and its filter.
+  // Most inserts read only three pages: the root, the write buffer and the buffer's filter.
   expect(readCounts.filter((count) => count === 3).length).toBeGreaterThan(450);
 });
 

@@ -37,7 +37,7 @@ function readAll(tree: ByteTree, from: number, to: number): Buffer {
   return out;
 }
 
-/** Applies the step to both and returns the new model. */
+/** Applies the step to the tree and to the model, and returns the new model. */
 function runStep(stored: StoredTree<ByteTree>, model: Buffer, next: Step): Buffer {
   switch (next.kind) {
     case "append":
@@ -135,7 +135,7 @@ test("an uncached 3 MB string is read with one cache miss per tree level", async
     return readAll(tree, 0, length);
   });
   expect(bytes.equals(Buffer.alloc(length, "x"))).toBe(true);
-  // The root, the inner pages below it, the chunks.
+  // One miss each for the root, the inner pages and the chunks.
   expect(harness.engine.stats.misses - misses).toBe(3);
   await harness.close();
 });

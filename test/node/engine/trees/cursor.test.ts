@@ -5,10 +5,10 @@ import { DESCRIPTOR_BYTES } from "../../../../node/engine/trees/tree-pages.ts";
 import { EngineHarness } from "../../../support/storage/engine-harness.ts";
 
 test.each([
-  // Of more than 250 pages.
+  // This list has more than 250 pages.
   { direction: "forwards", count: 1000, maxMisses: 20 },
   { direction: "backwards", count: 1000, maxMisses: 20 },
-  // Of some 10,000 pages: beyond the page above. Each that were read on the main thread would count.
+  // This list has about 10,000 pages, so the read-ahead must continue across parent pages.
   { direction: "forwards", count: 40_000, maxMisses: 40 },
 ])("a cursor reads ahead when it walks $direction through $count uncached elements", async (walk) => {
   const { direction, count, maxMisses } = walk;

@@ -35,7 +35,7 @@ function textOf(view: View): string {
   return view.buf.toString("latin1", view.start, view.end);
 }
 
-/** A model: a map, and its keys in the order of their bytes. */
+/** Returns the model's entries in the byte order of their keys. */
 function sortedEntries(model: ReadonlyMap<string, string>): [string, string][] {
   return [...model].sort(([a], [b]) => Buffer.compare(Buffer.from(a, "latin1"), Buffer.from(b, "latin1")));
 }
@@ -47,7 +47,7 @@ type Step =
   | { readonly kind: "removeRange"; readonly from: number; readonly length: number }
   | { readonly kind: "fill"; readonly first: number; readonly count: number; readonly step: number };
 
-/** Keys that collide often and differ in length, some very long; values from nothing to several pages. */
+/** Generates keys that often repeat and that differ in length. Some are very long. */
 const key = fc.oneof(
   { weight: 8, arbitrary: fc.nat(300).map((n) => Buffer.from(`key:${n}`)) },
   { weight: 2, arbitrary: fc.uint8Array({ maxLength: 3 }).map((bytes) => Buffer.from(bytes)) },
@@ -260,7 +260,7 @@ test("batched inserts produce the same results and identical pages as single ins
       const [inRuns, single] = [new StoredTree(new KeyedTree(), false), new StoredTree(new KeyedTree(), false)];
       for (const { seed, count, order, valueSizes, deletedShare } of batches) {
         const random = new Prng(seed);
-        // Some keys come twice, and many share their prefix with a separator.
+        // Some keys occur twice, and many share their prefix with a separator key of an inner page.
         const keys = Array.from({ length: count }, () => {
           const key = Buffer.alloc(keyBytes);
           key.writeUInt16BE(random.nextBelow(700));

@@ -22,7 +22,7 @@ const text = fc.oneof(
   { weight: 3, arbitrary: fc.nat(900).map((size) => "d".repeat(size)) },
   { weight: 1, arbitrary: fc.nat(12_000).map((size) => "e".repeat(size)) },
 );
-/** Where in the list, as a share of its length in thousandths: both ends are hit often. */
+/** A position in the list, in thousandths of its length. Both ends are chosen often. */
 const place = fc.oneof(fc.constantFrom(0, 1000), fc.nat(1000));
 const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 5, arbitrary: fc.record({ kind: fc.constantFrom("insert" as const, "set" as const), place, text }) },
@@ -56,7 +56,7 @@ function textOf(view: View): string {
   return view.buf.toString("latin1", view.start, view.end);
 }
 
-/** Removes from the model what LREM would, and returns how many. */
+/** Removes from the model the elements that LREM would remove, and returns their number. */
 function removeMatching(model: string[], what: string, how: { limit: number; isFromEnd: boolean }): number {
   const { limit, isFromEnd } = how;
   let removed = 0;
@@ -129,7 +129,7 @@ test("small leaves that become siblings when their parents merge are merged too"
   const model: string[] = [];
   const pushMany = (text: string, count: number, isAtStart: boolean) =>
     runStep(stored, model, { kind: "pushMany", text, count, isAtStart });
-  // A parent of one small leaf, and beside it a full one whose first leaf is full.
+  // Build two sibling inner pages: one has a single small leaf, and the other is full and has a full first leaf.
   pushMany("e".repeat(2039), 127, false);
   pushMany("cc", 409, true);
   runStep(stored, model, { kind: "insert", place: 4, text: "" });

@@ -157,7 +157,10 @@ test("findChild picks a child by its separator, and the first child for any lowe
   expect(["", "e", "f", "m"].map(find)).toEqual([11, 11, 11, 12]);
 });
 
-/** Keys as hashes are, as scores that share their upper bytes, as short ones, and as what somebody chose to mislead a guess. */
+/**
+ * Generates keys of several kinds: hashes, scores that share their upper bytes, short keys, and keys that are skewed to mislead
+ * the search's guess of a position.
+ */
 const anyKey = fc.oneof(
   fc.uint8Array({ minLength: 8, maxLength: 12 }),
   fc.nat(400).map((n) => Uint8Array.of(0xc1, 0x2e, n >> 8, n & 0xff, 0, 0, 0, n & 1)),
@@ -166,7 +169,7 @@ const anyKey = fc.oneof(
   fc.nat(31).map((n) => Uint8Array.of(...new Uint8Array(n).fill(0xff), n)),
   fc.nat(31).map((n) => new Uint8Array(4).map((_, i) => (n < 8 * i ? 0 : 1 << (n % 8)))),
 );
-/** All of one of these kinds, or of several. */
+/** Generates a sorted array of distinct keys of the kinds in `anyKey`. */
 const keySet = fc
   .uniqueArray(anyKey, { maxLength: 160, size: "max", selector: (key) => Buffer.from(key).toString("hex") })
   .map((keys) => keys.map((key) => Buffer.from(key)).sort(Buffer.compare));

@@ -7,7 +7,7 @@ import { WarmPair } from "../../../support/replication/warm-pair.ts";
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`;
 const NIL = "$-1\r\n";
 
-/** Returns a pair whose follower has the commands' effects on its disk only. */
+/** Returns a leader and a follower that have run the commands. The follower has the data on disk, but not in its cache. */
 async function startCold(...commands: (string | number)[][]): Promise<WarmPair> {
   const pair = await WarmPair.start();
   await pair.write(commands);
@@ -15,7 +15,7 @@ async function startCold(...commands: (string | number)[][]): Promise<WarmPair> 
   return pair;
 }
 
-/** Replaces the records of the slot with one of `key`, as a faulty leader would. */
+/** Replaces the records in a warming message with one forged record for `key`, as a faulty leader might. */
 function forge([slot]: readonly CountedSlot[], key: string, record: Buffer): CountedSlot[] {
   const out = new ByteWriter();
   const rangeOf = (buf: Buffer) => ({ buf, start: 0, end: buf.length });

@@ -13,7 +13,10 @@ const range = (count: number) => Array.from({ length: count }, (_, at) => at);
 const sets = (count: number) => range(count).map((at) => ["SET", `key:${at}`, "x".repeat(300 + ((at * 37) % 1200))]);
 const gets = (count: number) => range(count).map((at) => ["GET", `key:${at}`]);
 
-/** The follower's cache is full: clients use 300 records of SERVED, and its replay has filled the rest with IDLE. */
+/**
+ * Starts a leader and a follower whose cache is full.
+ * Clients of the follower read 300 records of the slot SERVED, and replayed writes to the slot IDLE fill the rest.
+ */
 async function startFull(warmedCount: number, serve: (pair: WarmPair) => Promise<unknown>): Promise<WarmPair> {
   const pair = await WarmPair.start({ cacheBytes: CACHE_BYTES });
   for (const commands of Map.groupBy(sets(warmedCount), (_, at) => at >> 7).values()) {

@@ -1,4 +1,4 @@
-/** The sample for split keys, on linked nodes of which node 0 leads. */
+/** Tests the sample of keys from which split keys are chosen, on linked nodes of which node 0 leads. */
 
 import { expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
@@ -24,7 +24,7 @@ async function draw(nodes: LinkedNodes, { node = 0, share = 1, stepMs = 0 } = {}
   const size = { tableKeys: keys / share, tableBytes: nodes.usedBytes / share };
   const world = { clock, shards, engine, random: () => random.nextFloat() };
   let answer: AnswerOf<"sample"> = { kind: "sample", led: [], slots: [] };
-  // A flush between two reads would hide some records from the draw.
+  // Block flushes while sampling, because a flush between two reads would hide some records.
   await engine.flusher.runAlone(async () => {
     answer = await drawKeys(world, { kind: "sample", table: tableId(1), ...size }, new AbortController().signal);
   });

@@ -1,4 +1,4 @@
-/** Hot and large keys, and OBJECT FREQ, on three linked nodes. Node 0 leads, so the clients of node 2 are forwarded. */
+/** Tests the survey of hot and large keys, and OBJECT FREQ, on three linked nodes. Node 0 leads, and node 2 forwards. */
 
 import { expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
@@ -13,7 +13,7 @@ const NOT_TRACKED = "An LFU maxmemory policy is not selected";
 
 function survey(nodes: LinkedNodes, node = 0, random = new Prng(1)) {
   const { executors: shards, engine } = nodes.node(node).plane;
-  // A slow machine must not end the draw early.
+  // Freeze the clock, so that the survey does not hit its time limit on a slow machine.
   const clock = new SystemClock();
   const nowMs = clock.monotonicMs();
   clock.monotonicMs = () => nowMs;
@@ -27,7 +27,7 @@ function survey(nodes: LinkedNodes, node = 0, random = new Prng(1)) {
 test("the hot-key survey counts forwarded commands, commands in scripts and reads on followers", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
-  // The lighter load comes first. After the heavier one, the gaps between samples would be too wide to see it.
+  // Send the lighter load first. After the heavier one, the sampling rate would be too low to notice it.
   await sendMany(client, 2000, (i) => (i % 2 ? "INCR k" : "TTL asked"));
   await client.call("SELECT 3");
   await client.call(["EVAL", "for i = 1, 20000 do redis.call('GET', KEYS[1]) end", "1", "k"]);

@@ -26,7 +26,7 @@ test("the reported end of a log is its last write, ignoring later no-op entries 
     expect(listLogEnds(replicas.all(), [log.table]).slots[0]?.[3]).toBe(written + 2);
     expect(readEnd()).toBe(written);
   }
-  // A write can take a no-op's index in a later term, or after a turn that could not be logged.
+  // A write may reuse a no-op's log index, either in a later term or after a failed write of the log.
   expect(housekeeping.skipBack(log.term + 1, log.index)).toBe(log.index);
   housekeeping.undoTurn();
   expect(readEnd()).toBe(log.index);

@@ -1,4 +1,4 @@
-/** A node's agent with a manager's relay, without HTTP between them. */
+/** Tests a node's verify agent together with a manager's relay, connected directly instead of over HTTP. */
 
 import { expect, test } from "vitest";
 import type { ManagerAgent } from "../../../../node/member/manager-agent.ts";

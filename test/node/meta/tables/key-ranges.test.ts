@@ -1,4 +1,4 @@
-/** The layout of a Range table against a search through all first keys. */
+/** Compares the key lookup of a Range table with a linear search through the first keys of all its ranges. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -7,7 +7,7 @@ import { endOfPrefix, KeyRanges } from "../../../../node/meta/tables/key-ranges.
 import { firstKeysOf, MAX_SPLIT_KEYS } from "../../../../node/meta/tables/split-keys.ts";
 import { budget } from "../../../support/random-budget.ts";
 
-/** Few bytes, so that keys share prefixes. They include both ends, and both sides of the sign bit. */
+/** Generates keys from only six byte values, so that they share prefixes. The values include both sides of the sign bit. */
 const keys = fc
   .array(fc.constantFrom(0, 1, 0x7f, 0x80, 0xfe, 0xff), { maxLength: 4 })
   .map((bytes): Buffer => Buffer.from(bytes));
@@ -26,7 +26,7 @@ function searchSlot(firstKeys: readonly Buffer[], key: Buffer): number {
   return firstKeys.indexOf(notAbove.sort(Buffer.compare).at(-1) as Buffer);
 }
 
-/** An interval meets the range of its first key, and each range that begins in it. */
+/** Returns the slots that a key interval overlaps: the slot of `from`, and each slot whose first key is in the interval. */
 function searchSlots(firstKeys: readonly Buffer[], from: Buffer, isWithin: (key: Buffer) => boolean): number[] {
   const met = [from, ...firstKeys].filter(isWithin).sort(Buffer.compare);
   return [...new Set(met.map((key) => searchSlot(firstKeys, key)))];

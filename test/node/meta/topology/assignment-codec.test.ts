@@ -37,7 +37,7 @@ describe("an encoded slot assignment", () => {
         })),
       );
     expect(make((slot, i) => 1 + 3 * slot + i).length).toBeLessThan(160 * 1024);
-    // A stride that is coprime to the range visits it in no order: every difference is large.
+    // The worst case: a stride that is coprime to 2^20 scatters the replica ids, so every encoded difference is large.
     expect(make((slot, i) => 1 + (((3 * slot + i) * 387_433) % 2 ** 20)).length).toBeLessThan(256 * 1024);
   });
 

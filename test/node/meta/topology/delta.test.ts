@@ -11,7 +11,7 @@ describe("a topology delta", () => {
   test("transforms the old topology into the new one", () => {
     fc.assert(
       fc.property(topologyArbitrary(), topologyArbitrary(), (from, other) => {
-        // A table's id is never reused, so its slot count never changes: tables of both must agree in it.
+        // A table in both topologies must have the same slot count, because ids are never reused and slot counts never change.
         fc.pre([...other.tables.values()].every(({ id, slots }) => (from.tables.get(id)?.slots ?? slots) === slots));
         fc.pre([...from.assignments.keys()].every((id) => !other.tables.has(id) || other.assignments.has(id)));
         const to = later(from, other);

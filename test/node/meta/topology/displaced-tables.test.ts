@@ -12,7 +12,7 @@ import { CLUSTER, nodeIdOf, topologyNode } from "../../../support/topology-arbit
 
 const [HOLDER, OTHER] = [nodeIdOf(1), nodeIdOf(2)];
 
-/** One table with id 5, of one slot with a replica on both nodes. */
+/** Returns a topology with one table, whose id is 5. Its only slot has a replica on each of the two nodes. */
 function topologyWith(name: string, hashSeed: string, epoch: number): Topology {
   const id = tableId(5);
   const table = { id, name, slots: 1, replicas: 2, hashSeed, passwordHashes: [] };

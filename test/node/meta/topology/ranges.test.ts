@@ -1,4 +1,4 @@
-/** A Range table in the topology document and in deltas. */
+/** Tests how a Range table is encoded in the topology document and in topology deltas. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

@@ -3,7 +3,7 @@ import { isTogether } from "../../../../node/meta/topology/together.ts";
 import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
 
-/** Each slot is the letters of its nodes. A capital one is a learner. */
+/** Builds a topology. Each string in `slots` has one letter for each node of that slot, and a capital letter is a learner. */
 function topologyOf(slots: string[], leaders: string | undefined, featureLevel: number) {
   const replicasOf = (nodes: string) =>
     [...nodes].map((node) => ({ node: node.toLowerCase(), isLearner: node !== node.toLowerCase() }));

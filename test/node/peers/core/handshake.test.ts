@@ -49,7 +49,7 @@ interface Sent {
 const sentOf = (steps: readonly HandshakeStep[]): Sent[] => steps.filter((step) => step.kind === "send");
 const endOf = (steps: readonly HandshakeStep[]) => steps.find((step) => step.kind !== "send");
 
-/** Lets two sides talk until nobody says anything; `tamper` may change or drop each frame. */
+/** Passes frames between two handshakes until neither has more to send. `tamper` may change or drop each frame. */
 function talk(a: Handshake, b: Handshake, tamper: (frame: Sent) => Sent | undefined = (frame) => frame) {
   const ends: { a: HandshakeStep | undefined; b: HandshakeStep | undefined } = { a: undefined, b: undefined };
   const said: Sent[] = [];

@@ -11,11 +11,13 @@ const MB = 1_000_000;
 const NARROW = 1250;
 const FAST = 125_000;
 
-/** Links that always have data, and share one FIFO queue of unlimited length in the network. Rates are bytes per ms. */
+/**
+ * Simulates links that always have data to send, and share one unbounded FIFO queue in the network. Rates are in bytes per ms.
+ */
 class Path {
   nowMs = 0;
   deliveredBytes = 0;
-  /** The longest that a Mark has waited for its answer. */
+  /** The longest time that a Mark message has waited for its answer. */
   longestMs = 0;
   bytesPerMs: number;
   tripMs: number;

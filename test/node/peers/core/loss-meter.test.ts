@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { LOSS_SAMPLE_MS, LossMeter } from "../../../../node/peers/core/loss-meter.ts";
 
-/** The segments in one interval: of an idle link in a large cluster, of one in a small cluster, and of a busy link. */
+/** The TCP segments per sample of an idle link in a large cluster, of an idle link in a small cluster, and of a busy link. */
 const RATES = [11, 33, 2000];
 const HOUR_S = 3600;
 
@@ -11,7 +11,7 @@ class Path {
   readonly meter = new LossMeter();
   readonly changes: boolean[] = [];
   counters = { sentCount: 0, lostCount: 0 };
-  /** The shortest recent round trip, and that of a new connection. */
+  /** The round-trip time that the meter gets, both as TCP's recent minimum and when it measures a new connection. */
   roundTripMs = 2;
   readonly #random = new Prng(1);
 

@@ -1,4 +1,6 @@
-/** The sketches against exact models: they may overrate a key that shares its cells, and must never underrate one. */
+/**
+ * Compares the sketches with exact models. A sketch may overestimate a key's use after collisions, but never underestimate it.
+ */
 
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";

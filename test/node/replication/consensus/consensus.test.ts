@@ -1,4 +1,4 @@
-/** Elections between whole nodes that have no manager. The simulation (test/sim) has the faults. */
+/** Tests elections between whole nodes that have no manager. The simulation (test/sim) covers elections under faults. */
 
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { present } from "../../../../node/base/assert.ts";

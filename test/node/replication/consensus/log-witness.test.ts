@@ -12,7 +12,10 @@ const mark = (start: number, recovered: number, durable: number) => ({
   isAware: false,
 });
 
-/** Each process has its own link. Says what became of that of the last mark. */
+/**
+ * Passes a peer's log reports to a `LogWitness`, with one link for each process of that peer.
+ * Returns whether the link of the last report is trusted, and the messages that were sent on it.
+ */
 function witnessOf(...marks: LogMark[]) {
   const witness = new LogWitness({ recovered: place(0), durable: place(0) }, 1);
   const links = [0, 1, 2, 3].map(() => {

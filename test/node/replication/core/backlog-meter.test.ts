@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { BacklogMeter } from "../../../../node/replication/core/backlog-meter.ts";
 
-/** Samples twice a second. Each phase is `[seconds, entries appended a second, entries applied a second]`. */
+/** Samples the meter twice a second. Each phase is `[seconds, entries appended per second, entries applied per second]`. */
 function measure(...phases: readonly (readonly [number, number, number])[]) {
   const meter = new BacklogMeter();
   const sample = { endIndex: 0, appliedIndex: 0, atMs: 0 };

@@ -18,7 +18,7 @@ function other(said: Standing | undefined, more: Partial<OtherReplica> = {}): Ot
   return { node: A, standing: said, isAwaited: said === undefined, isGivenUp: false, isLearner: false, ...more };
 }
 
-/** A candidate for term 5 whose log ends at {4, 10}. */
+/** Returns the decision of a candidate for term 5, whose log ends at term 4, index 10. */
 function decide(others: readonly OtherReplica[], view: Partial<CandidateView> = {}) {
   return decideCandidacy({ term: 5, needsAll: false, seenTerm: 4, last: at(4, 10), others, minInSync: 0, ...view });
 }

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { CopyBackoff } from "../../../../node/replication/core/copy-backoff.ts";
 
-/** A node that keeps 100 bytes of log for a copy, and logs 100 a second. */
+/** A simulated leader that retains 100 bytes of log during a snapshot copy, and writes 100 bytes of log per second. */
 class Leader {
   readonly backoff = new CopyBackoff();
   readonly now = { atMs: 0, writtenBytes: 0, lastIndex: 0, copyLogBytes: 100, bandwidthMiBps: 50 };
   readonly perSecond = { bytes: 100, entries: 1 };
 
-  /** Returns the seconds of the pause after the failure. */
+  /** Simulates a copy that fails after `seconds`. Returns the pause before the next attempt, in seconds. */
   failCopy(seconds: number, afterwards: (leader: Leader) => unknown = () => {}): number {
     this.backoff.noteStarted({ ...this.now });
     this.#pass(seconds);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { LeaderEnd, NO_ANSWER } from "../../../../node/replication/core/leader-end.ts";
 
-/** A stream that was opened at the time 0, when its leader's log ended at index 5. */
+/** Creates the `LeaderEnd` of a stream that was opened at time 0, when the leader's log ended at index 5. */
 function open() {
   const answer = { ...NO_ANSWER };
   const end = new LeaderEnd(answer, 0);

@@ -11,7 +11,7 @@ import {
 } from "../../../../node/replication/core/log-comparison.ts";
 import type { LogPosition } from "../../../../node/wire/replication/binlog-sync.ts";
 
-/** A log of which each entry is named by the branch it was written in; entries below `firstIndex` are gone. */
+/** Builds a log in which `branches[i]` identifies the history that wrote entry i + 1. Entries below `firstIndex` are trimmed. */
 function logOf(branches: readonly number[], firstIndex = 1): LogView {
   const positions: LogPosition[] = [];
   let chain = 0;
@@ -30,7 +30,7 @@ function logOf(branches: readonly number[], firstIndex = 1): LogView {
 
 const repeat = (branch: number, count: number): number[] => new Array(count).fill(branch);
 
-/** Plays leader and follower until the follower knows what to do; counts the rounds. */
+/** Runs the probe exchange between the two logs until it has a result. Returns the result and the number of rounds. */
 function probe(leader: LogView, follower: LogView) {
   const comparison = compareLogs(leader, follower.last);
   if (comparison.kind !== "probe") return { result: comparison, rounds: 0 };

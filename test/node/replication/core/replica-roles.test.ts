@@ -156,11 +156,11 @@ describe("the role planner", () => {
     expect(planAll([wanted(3, "self")], [present(4, "leader")], { isConfirmed: false }).raise).toEqual([]);
     const raised = planAll([wanted(3, "self")], [present(4, "recovering")], { isConfirmed: false, raised: 4 });
     expect(raised).toMatchObject({ raise: [], lead: [], leadRaised: [wanted(4, "self")] });
-    // A confirmed term that is no higher than what all have promised is led in as promised.
+    // If the manager confirms a term that is no higher than the voted one, the replica leads in the voted term.
     expect(
       planAll([wanted(4, "self")], [present(4, "recovering")], { isConfirmed: true, raised: 4 }).leadRaised,
     ).toEqual([wanted(4, "self")]);
-    // Whatever it has seen since, or a topology gives, goes before.
+    // The voted term is not used if the replica has seen a higher term since, or if the topology assigns a higher one.
     expect(
       planAll([wanted(3, "self")], [present(5, "recovering")], { isConfirmed: false, raised: 4 }).leadRaised,
     ).toEqual([]);

@@ -12,7 +12,7 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 const START_MS = 1_700_000_000_000;
 const AHEAD_MS = 600_000;
 
-/** Nodes whose wall clocks are off by `offsets`, and that exchange heartbeats while time passes. */
+/** Creates nodes whose wall clocks are off by `offsets` ms, and that exchange heartbeats as virtual time passes. */
 function setUp(offsets: readonly number[], machines: readonly string[] = []) {
   const world = new VirtualClock();
   const trueMs = () => START_MS + world.monotonicMs();

@@ -25,7 +25,7 @@ function sourceOf(count: number) {
   return { leases, nodes, current: () => topology, isConfirmed: true, onChange: () => () => {} };
 }
 
-/** Node 0 asks, and the others answer after their `delayMs`. */
+/** Creates `count` nodes. Node 0 requests lease votes, and each other node replies after its `delayMs`. */
 function setUp(count: number) {
   const clock = new VirtualClock();
   const world = { sleptMs: 0, managerGrantMs: 0, managerCalls: 0, earlyHeartbeats: 0, missed: [] as NodeId[] };
@@ -209,7 +209,7 @@ test("a peer that answers just before the detection time is not reported as miss
   expect(world.missed).toEqual([]);
 });
 
-/** All peers are linked, and the full rate after the start is over. */
+/** Links all peers, and advances the clock past the initial period in which heartbeats are sent at the full rate. */
 async function setUpIdle(count: number, version?: number) {
   const all = setUp(count);
   const peers = Array.from({ length: count - 1 }, (_, i) => all.link(i + 1, version));

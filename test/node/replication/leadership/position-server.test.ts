@@ -158,7 +158,7 @@ it("a vote is sent only once it is durable, and goes to only one replica per ter
   expect(await answer).toEqual({ slots: [] });
   expect(replica.promised).toEqual({ term: 5, vote: CANDIDATE });
   expect(promisedCount).toBe(1);
-  // The same again, as after a broken link.
+  // A repeated request, as after a broken link, gets the same vote.
   expect(await ask(asked(5), true)).toEqual({ slots: [] });
   topology = ledBy(OTHER, 9);
   expect(await ask(asked(5, { replica: OTHER }), true)).toMatchObject({ slots: [{ kind: "refusing", term: 5 }] });

@@ -11,13 +11,13 @@ interface Table {
   readonly consistency?: "Consistent";
 }
 
-/** The followers 1 and 2 of one table, without a link to their leader. */
+/** A node whose two replicas of one table are followers, and that has no link to their leader. */
 class Followers {
   readonly clock = new VirtualClock();
   readonly stream = { state: "disconnected", isFetch: false, isInSync: false, keepsUp: false };
   readonly machine: ReplicaMachine;
   readonly intact: IntactReplicas;
-  /** The leader's epoch. By default it knows every change. */
+  /** The topology epoch that the leader has. By default, the leader knows every topology change. */
   leaderEpoch = Number.POSITIVE_INFINITY;
   #epoch = 1;
   #table: Table;

@@ -12,13 +12,13 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const OTHER = { id: replicaId(2), node: nodeIdOf(2) };
 const NEW_HERE = { id: replicaId(3), node: nodeIdOf(1) };
-/** The leader has three of the five entries of term 1. */
+/** The term history of a new leader that has only three of the five entries of term 1. */
 const SHORTER = [
   { term: 1, index: 3 },
   { term: 2, index: 9 },
 ];
 
-/** A former leader with five entries, whose slot is now as `slot` says. */
+/** Creates a former leader with five entries, whose replica was removed. `slot` overrides the slot's new assignment. */
 async function removedLeader(slot: Partial<SlotAssignment> = {}) {
   const machine = await ReplicaMachine.withReplicas(1);
   const log = machine.replica(0);

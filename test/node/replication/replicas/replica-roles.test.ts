@@ -1,4 +1,4 @@
-/** What a node does with later topologies while it carries one out, or still removes the data of a dropped replica. */
+/** Tests how a node handles newer topologies while it is still applying one, or still deleting the data of a dropped replica. */
 
 import { expect, test } from "vitest";
 import { replicaId } from "../../../../node/meta/ids.ts";

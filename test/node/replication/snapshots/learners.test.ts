@@ -1,4 +1,4 @@
-/** Copies to learners in virtual time: their limits, and what they report. */
+/** Tests copies to learners in virtual time: their limits, and the progress that they report. */
 
 import { randomBytes } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
@@ -18,7 +18,10 @@ import {
 } from "../../../support/replication/learner-steps.ts";
 import type { ScriptedReplicas } from "../../../support/replication/scripted-replicas.ts";
 
-/** The learner has the slot's first entry, so it goes on by the log, which is kept while it is down. */
+/**
+ * Adds a learner, and waits until it has the slot's first entry.
+ * After a downtime, such a learner catches up from the leader's log, which is retained for it.
+ */
 async function addBegunLearner(cluster: ScriptedReplicas, slot: number): Promise<void> {
   addReplica(cluster, slot);
   await cluster.run(slot, "SET", "first", "entry");
@@ -41,9 +44,9 @@ describe.each(["snapshot", "log"])("copying a slot to a learner by %s", (way) =>
   }
 
   test("shares the bandwidth limit with other copies, and speeds up when the limit is raised", async () => {
-    // The sizes differ, because learners that catch up at the same moment share one report.
+    // The two slots have different sizes, because learners that catch up at the same moment would share one heartbeat.
     const cluster = await startFilled(3, 6);
-    // The report of the new roles is over by then.
+    // Wait until the heartbeats that report the new roles have been sent, so that they are not counted below.
     await cluster.pass(500);
     const heartbeatNow = vi.spyOn(cluster.manager, "heartbeatNow");
     await cluster.pass(1500);
@@ -57,7 +60,7 @@ describe.each(["snapshot", "log"])("copying a slot to a learner by %s", (way) =>
     cluster.copyLimits = { bandwidthMiBps: 100, maxConcurrentMoves: 1 };
     cluster.publish();
     await cluster.pass(1500);
-    // Each node reports the new epoch, and the target each learner that has caught up.
+    // Each of the 3 nodes reports the new epoch, and the target node also reports each of its 2 learners when it catches up.
     expect(heartbeatNow).toHaveBeenCalledTimes(3 + 2);
     expect(await agrees(cluster, 0)).toBe(true);
     expect(cluster.machine(TARGET).watch.copiedSlots).toHaveLength(way === "log" ? 0 : 2);
@@ -99,7 +102,7 @@ test.each([
   await cluster.startNode(TARGET);
   const { disk, plane } = cluster.machine(TARGET);
   disk.files.freeBytes = 0;
-  // The least free space at which a copy may write 3 MiB, which is half of this one.
+  // Find the least free space at which a copy may write 3 MiB, which is half of this slot.
   while (plane.room.refuseCopy(3 * MIB) !== undefined) disk.files.freeBytes += MIB / 4;
   cluster.connect();
   await cluster.passUntil(() => copiedBytes(cluster) > 0 || target(cluster).copies()[0]?.failure !== undefined);

@@ -1,4 +1,4 @@
-/** Copies that the leader's log outruns, in virtual time. */
+/** Tests, in virtual time, copies that fail because the leader trims its log before they finish. */
 
 import { expect, test } from "vitest";
 import {
@@ -23,7 +23,7 @@ async function start(sizeBytes: number, isLearner = false): Promise<ScriptedRepl
   return cluster;
 }
 
-/** Waits for the next copy, and drops the leader's log while the target's disk stands still. */
+/** Waits for the next copy, and makes it fail by trimming the leader's log while the target's disk is blocked. */
 async function outrunCopy(cluster: ScriptedReplicas): Promise<void> {
   const { totals } = target(cluster);
   const { failureCount } = totals;

@@ -1,4 +1,4 @@
-/** Copies that are interrupted, in virtual time. */
+/** Tests, in virtual time, how snapshot copies resume after an interruption. */
 
 import { expect, test } from "vitest";
 import { generationRange, incomingGenerationRange } from "../../../../node/engine/format/key-codec.ts";
@@ -46,7 +46,7 @@ async function change(cluster: ScriptedReplicas, count: number): Promise<void> {
   }
 }
 
-/** Two of a slot's three MiB have reached the learner. */
+/** Starts the copy of a 3 MiB slot to a learner, and returns once 2 MiB have arrived. */
 async function startCopy(): Promise<ScriptedReplicas> {
   const cluster = await startPair();
   await fill(cluster, 0, 3 * MIB);

@@ -1,4 +1,4 @@
-/** The leader of a standby's slot switches to a copy, and ordinary replication must bring all replicas to one state. */
+/** Tests that replication brings all replicas to the same state after the leader of a standby's slot switches to a copy. */
 
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
@@ -18,14 +18,14 @@ async function start(seed = 1): Promise<ScriptedReplicas> {
   return cluster;
 }
 
-/** A client's writes stand for the source's entries. */
+/** Simulates `count` entries from the standby's source, by briefly allowing ordinary writes. */
 function applyEntries(cluster: ScriptedReplicas, count: number): void {
   for (const { plane } of cluster.running) plane.executors.setStandby(TABLE, undefined);
   cluster.write(SLOT, count);
   for (const { plane } of cluster.running) plane.executors.setStandby(TABLE, "following");
 }
 
-/** Resolves with the leader's digest. */
+/** Makes the leader switch to a copy of the source's slot, and returns the leader's digest afterwards. */
 async function switchToCopy(cluster: ScriptedReplicas): Promise<string> {
   const leader = present(cluster.leaderReplica(SLOT), "a leader");
   await cluster.finish(fillCopy(leader, source).then((copy) => copy.apply(STRINGS)));

@@ -1,4 +1,4 @@
-/** A restore's copy at the leader of a closed table: when it replaces the slot, and when it must not. */
+/** Tests when a copy that a restore sends to a slot's leader replaces the slot's data, and when it must not. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
@@ -13,9 +13,9 @@ import { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const TABLE = tableId(1);
-/** `SET k hi` in database 2. */
+/** A chunk of a copy, with the record that `SET k hi` stores in database 2. */
 const CHUNK = Buffer.from("02016b03016869", "hex");
-/** `SET e hi PXAT 1` in database 0. */
+/** A chunk of a copy, with the record that `SET e hi PXAT 1` stores in database 0. */
 const EXPIRING = Buffer.from("0001650b1100000000000000016869", "hex");
 
 async function openCopy(settings: Partial<TopologyTable> = {}) {

@@ -1,4 +1,4 @@
-/** One stream of a follower against a leader that the test plays, on a replica whose disk the test holds up. */
+/** Tests one replication stream of a follower. The test acts as the leader, and can block the follower's disk. */
 
 import { beforeEach, expect, it, vi } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
@@ -86,7 +86,7 @@ function sync(entries: readonly Buffer[], term = TERM): void {
   stream.onBinlogSync({ term, lastIndex: entries.length, entries });
 }
 
-/** The follower has five entries that the leader has not, and is setting them aside; its disk takes its time. */
+/** Gives the follower five entries that the leader lacks. Returns while it is still saving them as lost writes. */
 async function cutting(): Promise<void> {
   sync(await makeEntries(1, 5));
   machine.plane.executors.endTurn();
@@ -183,7 +183,7 @@ it("a stream ignores entries, probes and snapshots from another term", async () 
 it("after reconnecting, a follower acknowledges only the entries that the new stream has sent", async () => {
   const entries = await makeEntries(1, 3);
   sync(entries);
-  // They are still on their way to the file when the link breaks; the new stream begins before them.
+  // The link breaks before the entries are written to the log file, so the new stream starts at a position before them.
   stream.disconnected();
   stream.connected(channel);
   stream.onBinlogSync({ term: TERM, lastIndex: 3, entries: [] });
@@ -192,14 +192,14 @@ it("after reconnecting, a follower acknowledges only the entries that the new st
   expect(stream.acknowledged).toMatchObject({ appendedIndex: 0, durableIndex: 0 });
   acknowledged = [];
   sync(entries);
-  // Nothing of it is new, so no turn ends with it.
+  // The follower already has these entries, so it acknowledges them at once, without waiting for the end of a turn.
   expect(acknowledged).toEqual([3]);
   expect(stream.acknowledged).toMatchObject({ appendedIndex: 3, durableIndex: 0 });
   machine.plane.log.syncer.syncNow();
   expect(stream.acknowledged).toMatchObject({ appendedIndex: 3, durableIndex: 3 });
 });
 
-/** A large entry and a small one behind it, and the CRC of the first. */
+/** Returns a large log entry followed by a small one, and the CRC of the large one. */
 function largeAndSmall() {
   const log = new TestLog().open();
   const { crc } = appendSet(log, 0, Buffer.alloc(3_000_000));

@@ -5,7 +5,7 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 const TABLE = tableId(1);
 
-/** Acknowledged indexes of the followers of each slot that is led. */
+/** A fake source of follower progress. For each slot that the node leads, it has the index that each follower acknowledged. */
 class Followers implements FollowerProgressSource {
   readonly slots = new Map<number, number[]>();
   readonly listeners = new Set<() => void>();

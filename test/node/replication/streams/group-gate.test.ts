@@ -1,4 +1,4 @@
-/** The slots of a follower, against a leader that the test plays with the entries of a real one. */
+/** Tests how a follower handles multi-slot transactions. The test acts as the leader, and sends the entries of a real one. */
 
 import { beforeEach, expect, it, vi } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -67,7 +67,7 @@ async function follow(slots: number[], isFetch = false) {
   }
 }
 
-/** Sends all that the slot's stream lacks, or only where the log ends. */
+/** Sends the entries that the slot's stream lacks. Without `withEntries`, sends only the leader's last index. */
 async function send(slot: number, withEntries = true) {
   const log = leader.replica(slot);
   const entries = withEntries ? (log.entriesFrom(streamOf(slot).takenIndex + 1, 1e6) ?? []) : [];

@@ -1,4 +1,4 @@
-/** Streams whose entries have left the leader's memory. */
+/** Tests replication streams that need entries which the leader has only on disk. */
 
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -15,7 +15,10 @@ import { ScriptedReplicas } from "../../../support/replication/scripted-replicas
 const { slotCount, segmentBytes } = OLD_LOG;
 const SLOTS = Array.from({ length: slotCount }, (_, slot) => slot);
 
-/** Node 0 leads all slots, and node 1 has a few entries of each and is cut off. Reads of old log take 2 ms. */
+/**
+ * Starts two nodes and cuts their link. Node 0 leads all slots, and node 1 has a few entries of each.
+ * Each read of the log from disk takes 2 ms.
+ */
 async function startApart(): Promise<ScriptedReplicas> {
   const cluster = await ScriptedReplicas.start({ isPair: true, isPrompt: true, slotCount, segmentBytes });
   for (const slot of SLOTS) cluster.write(slot, 3);
@@ -25,7 +28,10 @@ async function startApart(): Promise<ScriptedReplicas> {
   return cluster;
 }
 
-/** Returns the virtual time until both logs agree. It does not use `pass`, whose checks read the leader's log. */
+/**
+ * Reconnects the nodes, and returns the virtual time until both logs agree.
+ * It avoids `cluster.pass`, whose checks would read the leader's log.
+ */
 async function reconnect(cluster: ScriptedReplicas): Promise<number> {
   const startMs = cluster.clock.monotonicMs();
   const agrees = (slot: number) => cluster.replica(slot, 0).last.crc === cluster.replica(slot, 1).last.crc;
@@ -71,7 +77,7 @@ test("a probe of old log blocks neither the leader nor the follower", async () =
   await cluster.passUntil(() => cluster.replica(0, 1).isServing);
   cluster.write(0, 200);
   await cluster.pass(10);
-  // A restart empties the in-memory tail.
+  // Restart the node, so that none of its log is in memory.
   await cluster.crashNode(1, "kill");
   for (const node of [0, 1]) await cluster.startNode(node);
   const counts = cluster.running.map(countReads);

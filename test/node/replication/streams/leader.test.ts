@@ -1,4 +1,4 @@
-/** What a peer gets, and may hold, of the leading side. */
+/** Tests the leader's side of replication: the messages that a peer gets, and the streams that it can keep open. */
 
 import { expect, it, vi } from "vitest";
 import { silentLogger } from "../../../../node/base/log.ts";
@@ -37,7 +37,7 @@ async function asked(slotCount: number) {
       windowBytes: 1024,
       last,
     });
-  /** Whether the stream is there: an acknowledgement of what it was not sent is a fault then, and nothing else. */
+  /** Whether the leader has the stream. Acknowledging unsent entries throws for an open stream, and is ignored otherwise. */
   const isServed = (id: number) => {
     const streams = [{ stream: id, appendedIndex: 99, durableIndex: 99 }];
     try {
@@ -67,7 +67,7 @@ it("a peer can fetch 16,384 slots at once, and closing its link ends all those s
   expect([1, 8000, 16_384].some(isServed)).toBe(false);
 });
 
-// A newer one would need a flush. In a consistent table that waits for a commit, which may need this very follower.
+// A newer snapshot would need a flush. In a consistent table, a flush waits for a commit, which may need this follower.
 it("a diverged follower is offered a snapshot that need not be newer than its own last index", async () => {
   const { host } = await ReplicaMachine.withReplicas(1);
   const [log] = host.all();

@@ -5,7 +5,7 @@ import { present } from "../../../../node/base/assert.ts";
 import { waitForSyncs } from "../../../../node/replication/streams/sync-waits.ts";
 import { ScriptedReplicas, TABLE } from "../../../support/replication/scripted-replicas.ts";
 
-/** Node 0 leads slot 0, and both followers have its five entries. Nobody has synced them. */
+/** Starts a cluster in which node 0 leads slot 0. All three replicas have its five entries, and none has synced them. */
 async function start() {
   const cluster = await ScriptedReplicas.start();
   cluster.write(0, 5);

@@ -32,7 +32,7 @@ class End<Message> implements Channel {
   sendUrgent(): void {}
 }
 
-/** A leader with 300 kB in each of two slots, and a cold follower. */
+/** Starts a leader with 300 kB in each of two slots, and a follower with an empty cache. */
 async function start() {
   const pair = await WarmPair.start();
   const sets = Array.from({ length: KEY_COUNT }, (_, at) => ["SET", `key:${at}`, "x".repeat(1000)]);

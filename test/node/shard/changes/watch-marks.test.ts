@@ -13,7 +13,7 @@ async function lead(...lines: readonly string[]): Promise<TestDataPlane> {
   return node;
 }
 
-/** Commands that are joined by "; " are one EXEC. */
+/** Runs a line as one EXEC. The line may have several commands, separated by "; ". */
 function write(node: TestDataPlane, line: string): void {
   const commands = line.split("; ").map((one) => one.split(" "));
   expect(node.executeAll(0, ...commands).outcome).toBe("done");
@@ -24,7 +24,7 @@ function watch(node: TestDataPlane, ...names: readonly string[]): MarkedKeys {
   return { keys, mark: node.shard(0).markWatch(keys) as WatchMark };
 }
 
-/** Another node, which has taken the leader's log up to `lastIndex` and leads now. */
+/** Returns a new node that has replicated the leader's log up to `lastIndex`, and has then become the leader. */
 async function successorOf(leader: TestDataPlane, lastIndex?: number): Promise<TestDataPlane> {
   await leader.endTurn();
   const next = await openSlots();
@@ -68,7 +68,7 @@ test.each([
     const leader = await lead("MSET k 1 other 1");
     const keys = [{ database: 3, key: Buffer.from("k") }];
     const mark = leader.shard(0).markWatch(keys) as WatchMark;
-    // With this every line makes an entry, whatever the feature level lets it do.
+    // The extra SET ensures that a log entry is written, even if the feature level refuses the command in `line`.
     write(leader, `SET more 1; ${line}`);
     expect((await successorOf(leader)).shard(0).areUnchanged([{ keys, mark }])).toBe(isUnchanged);
   },

@@ -134,7 +134,7 @@ test("a failed background write fails the copy, and no further batch is written"
   expect([await copy.close(), writeCount]).toEqual([false, 1]);
 });
 
-/** A copy whose batches end when the test says so. */
+/** Starts an incoming copy whose database writes complete only when the test resolves them. */
 async function copyWithHeldWrites(left: readonly SnapshotEntry[]) {
   const { store } = await resume(left);
   const writes: PromiseWithResolvers<void>[] = [];

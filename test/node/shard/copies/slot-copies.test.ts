@@ -36,7 +36,7 @@ async function copyLog(from: SlotReplica, to: SlotReplica, node: TestDataPlane):
   await to.shard.replayRest();
 }
 
-/** One that has much, and one that has something of its own and is to take that in. */
+/** Returns a leader with much data, and a second node with one key of its own, which will receive the leader's snapshot. */
 async function makePair(): Promise<{ readonly leader: TestDataPlane; readonly follower: TestDataPlane }> {
   const leader = await new TestDataPlane(new TestDisk()).lead(1);
   await fill(leader);
@@ -58,7 +58,7 @@ async function install(from: SlotReplica, to: SlotReplica, options: { stopAfter?
   return { sink, position: source.position };
 }
 
-/** Keys with an expiry, as a snapshot of the replica would say. */
+/** Returns the number of keys with an expiry, as a snapshot of the replica reports it. */
 async function expiringCount(node: TestDataPlane): Promise<number> {
   const source = await node.replica(0).openSnapshot();
   await source.close();
@@ -147,7 +147,7 @@ test("a crash between a snapshot's log record and its database write leaves the 
   const { sink } = await install(leader.replica(0), follower.replica(0));
   follower.disk.store.faults.beforeWrite = () => Promise.reject(new Error("power"));
   await expect(sink.commit()).rejects.toThrow("power");
-  // Nothing may go on with a log that is ahead of its data.
+  // The failure is fatal, because a node must not continue with a log that is ahead of its data.
   expect(follower.fatals[0]).toMatchObject({ message: "power" });
   follower.disk.store.faults.beforeWrite = () => Promise.resolve();
   follower = await follow(await follower.die(2));

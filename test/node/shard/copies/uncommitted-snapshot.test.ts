@@ -1,4 +1,4 @@
-/** The snapshot of a consistent slot whose last entry only the receiver can commit. */
+/** Tests the snapshot of a consistent table's slot whose last entry cannot commit without the snapshot's receiver. */
 
 import { expect, test } from "vitest";
 import { ReplicaMachine } from "../../../support/replication/replica-machine.ts";

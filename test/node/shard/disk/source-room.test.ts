@@ -1,4 +1,4 @@
-/** A copy never takes the disk of its source below the watermark. */
+/** Tests that a snapshot copy never takes the free disk space of its source node below the watermark. */
 
 import { expect, test, vi } from "vitest";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
@@ -10,7 +10,7 @@ const stopped = {
   message: expect.stringMatching(/copy was stopped.*enlarge the source's disk/),
 };
 
-/** A leader whose slot takes several reads, with so much room above its watermark. */
+/** Starts a leader with `roomMib` of free space above its watermark. Copying its slot takes several reads. */
 async function startSource(roomMib: number) {
   const disk = new TestDisk();
   const node = await new TestDataPlane(disk, { watermarkBytes: WATERMARK_MIB * MIB, segmentBytes: MIB }).lead(1);

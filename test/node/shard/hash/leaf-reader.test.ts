@@ -15,8 +15,8 @@ const element = (at: number) => `${at}`.padEnd(ELEMENT_BYTES, "e");
 const scatter = (at: number) => (at * 3709) % ELEMENT_COUNT;
 
 /**
- * Writes one key, and counts how its pages are read from the store. The model of the disk has a page cache, and reads ahead
- * when a page follows closely on the one that was read before it.
+ * Writes one key, and counts the reads of its pages from the store.
+ * The simulated disk has a page cache, and reads ahead when a page is close behind the previously read one.
  */
 async function watchReads(write: (at: number) => Words) {
   const node = await new TestDataPlane(new TestDisk(), { level: () => 3, segmentBytes: 1 << 24 }).lead(1);

@@ -29,7 +29,10 @@ async function hashOf(commands: readonly Words[]): Promise<string> {
     .finally(() => node.plane.stop());
 }
 
-/** Two histories that end in the same data: a direct one, and one with other orders, forms, numbers and generations. */
+/**
+ * Returns two random command sequences that produce the same data. `direct` writes it in the simplest way.
+ * `winding` differs in the order of writes, the stored forms, the tree ids and the generations.
+ */
 function drawHistories(random: Prng): { direct: Words[]; winding: Words[] } {
   const draw = (): string[] =>
     Array.from(

@@ -1,4 +1,4 @@
-/** A command in steps on a leader that does not serve for a moment. */
+/** Tests a command that runs in steps while its leader briefly stops serving. */
 
 import { describe, expect, test } from "vitest";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
@@ -6,7 +6,7 @@ import { elements, longText, type Parts, runWhole, TestRun } from "../../../supp
 
 const MIB = 1024 * 1024;
 
-/** The command has made one step when the lease expires. */
+/** Starts the command, and lets the leader's lease expire after the command's first step. */
 async function expireLeaseDuring(parts: Parts) {
   const node = await new TestDataPlane(new TestDisk(), { cacheBytes: 32 * MIB, segmentBytes: 8 * MIB }).lead(1);
   const { shard } = node.replica(0);

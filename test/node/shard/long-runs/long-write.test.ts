@@ -18,7 +18,7 @@ async function start(cacheBytes = 32 * MIB, disk = new TestDisk()) {
   return { node, shard: node.replica(0).shard, engine: node.plane.engine };
 }
 
-/** What must not depend on whether a write ran in steps. */
+/** Returns the slot's digest and counters, which must be the same whether or not a write ran in steps. */
 async function stateOf({ node, shard, engine }: Awaited<ReturnType<typeof start>>) {
   await node.endTurn();
   const digest = await node.replica(0).digest();
@@ -188,7 +188,7 @@ test("on a slow disk, a long write waits for uncached pages and then completes",
   let missCount = 0;
   while (!run.isOver) if ((await run.step()) === "miss") missCount++;
   expect([await run.finish(), await node.run(0, "SCARD", "k")]).toEqual([":700\r\n", ":2800\r\n"]);
-  // The record, the root and the leaves.
+  // There is at least one miss each for the key's record, the tree's root and the leaves.
   expect(missCount).toBeGreaterThanOrEqual(3);
 });
 

@@ -1,4 +1,4 @@
-/** A large value goes to another slot in pieces, and whatever happens between two of them, it is in exactly one place. */
+/** Tests moving a large value to another slot in pieces. Whatever happens between two pieces, exactly one key has the value. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -49,7 +49,7 @@ function create(options: { isStandby?: boolean; level?: number } = {}): Promise<
   return Site.create({ slots: 2, level: STAGED_PAGES_LEVEL, ...options });
 }
 
-/** A leader with a large hash in A, and a string in B. */
+/** Starts a leader with a large hash in the key `A`, and a string in the key `B`. */
 async function start(level = STAGED_PAGES_LEVEL): Promise<{ site: Site; dump: string }> {
   const site = await (await create({ level })).lead(1);
   await site.exec(HASH, ["SET", B, "old"]);
@@ -70,7 +70,7 @@ function begin(site: Site, parts: Parts | Argv): TestRun {
   return new TestRun(Object.create(shard, { beginLong: { value: beginLong } }), argv);
 }
 
-/** Begins the command, and stops after its first pieces. */
+/** Starts the command, and pauses it after it has logged the first pieces of the value. */
 async function beginPieces(site: Site, parts: Parts | Argv = ["RENAME", A, B]): Promise<TestRun> {
   const { log } = site.replica(1).shard;
   const run = begin(site, parts);
@@ -100,7 +100,7 @@ async function expectValues(site: Site, a: string, b: string): Promise<void> {
   expect([(await read(A, a)) === a, (await read(B, b)) === b]).toEqual([true, true]);
 }
 
-/** The size of slot 1 once its garbage is collected. */
+/** Collects garbage, and returns the size of slot 1. */
 async function storedBytesOf({ machine: { plane } }: Site): Promise<number> {
   await plane.save();
   while (!(await plane.engine.garbage.runRound()));
@@ -313,7 +313,7 @@ describe("while a cross-slot RENAME is logging a large value in pieces", () => {
     }
     const run = begin(site, argv);
     expect(await finish(site, run)).toBe(OK);
-    // It may first wait until the second run has left the stage.
+    // One extra step is allowed, in which the command waits for the second attempt to release the slot's staging record.
     expect(run.parts.length).toBeLessThanOrEqual(2);
     expect(await site.exec(["HLEN", B])).toBe(":1502\r\n");
     await expectSame(await followerOf(site), site);

@@ -1,4 +1,7 @@
-/** Commands in steps do what they do in one go, on the leader and in a replay, whatever runs between their steps. */
+/**
+ * Tests that a command has the same effect whether it runs in steps or all at once.
+ * That must hold on the leader and in a replay, whatever runs between the steps.
+ */
 
 import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
@@ -22,7 +25,7 @@ const REACH = { ...hashLayout(2), hasOrderedKeys: false, isTogether: true };
 const slotOfKey = (key: string) => slotOf(Buffer.from(key), 0, key.length, REACH);
 /** `A:` and `B:` in a command stand for hash tags of the slots 0 and 1. */
 const TAGS = SLOTS.map((slot) => [..."abcdefgh"].map((tag) => `{${tag}}`).find((tag) => slotOfKey(tag) === slot));
-/** `MANY` stands for this many items. */
+/** `MANY` in a command stands for these 2,500 items. */
 const MANY = Array.from({ length: 2500 }, (_, i) => `m${i}`).join(" ");
 /** `DOCUMENT` stands for this JSON text of more than 1 MiB, which has white space and a duplicate name. */
 const DOCUMENT = `{"n":0,"long":[${Array(1200).fill(`"${"x".repeat(1000)}"`)}],\t"n":1}`;
@@ -52,7 +55,7 @@ async function start(cacheBytes = 32 * MIB, level = MAX_FEATURE_LEVEL): Promise<
   return await new TestDataPlane(new TestDisk(), { cacheBytes, segmentBytes: 8 * MIB, level: () => level }).lead(2);
 }
 
-/** Makes the keys of FILL that the line names. */
+/** Creates those keys from `FILL` that occur in the command line. */
 async function fill(node: TestDataPlane, line: string): Promise<void> {
   for (const [, tag, name = ""] of new Map(
     [...line.matchAll(/([AB]):(\w+)/g)].map((match) => [match[0], match]),
@@ -63,7 +66,7 @@ async function fill(node: TestDataPlane, line: string): Promise<void> {
   await node.endTurn();
 }
 
-/** The reply within an EXEC, where nothing runs in steps. */
+/** Runs the command inside an EXEC, where nothing runs in steps, and returns its reply. */
 async function runWhole(node: TestDataPlane, parts: Parts | Argv): Promise<string> {
   const { shard } = node.replica(0);
   const reply = new ReplyWriter(testMemory);
@@ -71,7 +74,7 @@ async function runWhole(node: TestDataPlane, parts: Parts | Argv): Promise<strin
   return reply.buf.toString("latin1", 0, reply.length);
 }
 
-/** Begins the command as a node does, and checks that it is long. */
+/** Starts the command as a node does, and checks that it runs in steps. */
 async function beginLong(node: TestDataPlane, parts: Parts | Argv): Promise<TestRun> {
   const { shard } = node.replica(0);
   const call = callOf(parts);
@@ -114,7 +117,10 @@ async function stateOf(node: TestDataPlane) {
   };
 }
 
-/** The same families of commands over other keys, so that a collection which a paused command shares would be disturbed. */
+/**
+ * Commands to run between the steps of a long command. They use the same command families on other keys, so they would corrupt
+ * any collection object that the paused command shares with them.
+ */
 const BETWEEN = [
   "ZADD A:z 1 a 2 b 3 c",
   "SADD A:s a b c",
@@ -229,7 +235,7 @@ describe("the replay of a long command", () => {
     "BF.MADD A:bloom MANY",
     "JSON.SET A:new $ DOCUMENT",
   ])("runs in steps and reaches the leader's state: %s", async (line) => {
-    // From that level on a large value changes its slot in small entries (stages.test.ts).
+    // From `STAGED_PAGES_LEVEL` on, RENAME moves a large value in many small entries, which stages.test.ts covers.
     const level = line.startsWith("RENAME") ? STAGED_PAGES_LEVEL - 1 : MAX_FEATURE_LEVEL;
     const leader = await start(256 * MIB, level);
     await fill(leader, line);

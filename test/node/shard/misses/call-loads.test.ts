@@ -1,4 +1,4 @@
-/** Commands over many cold keys whose values exceed the cache, on a disk that is slow in virtual time. */
+/** Tests commands on many uncached keys whose values exceed the cache, on a disk that is slow in virtual time. */
 
 import { expect, onTestFinished, test } from "vitest";
 import { MAX_BLOCKED_MS, SlowDisk } from "../../../cold-data/slow-disk.ts";
@@ -10,7 +10,7 @@ const KEYS = Array.from({ length: COUNT }, (_, i) => `key:${i}`);
 const PAIRS = KEYS.flatMap((key) => [key, "new"]);
 const VALUES = KEYS.map((key) => key.padEnd(1500));
 const READ_MS = 10;
-/** Outlasts its first attempt by missing often, and then calls its arguments. */
+/** A script whose many cache misses make it too slow for its first, unsliced attempt. It then runs the command in ARGV. */
 const LONG_SCRIPT = "for i = 1, 50 do redis.call('get', 'none:' .. i) end return redis.call(unpack(ARGV))";
 
 async function startOn(disk: SlowDisk, options: { slots: number; cacheBytes: number }) {

@@ -1,4 +1,4 @@
-/** Recovery of a Range table, which knows nothing of its ranges. */
+/** Tests the recovery of a Range table. Recovery must work without knowing the table's ranges. */
 
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";

@@ -1,4 +1,4 @@
-/** A replay on a disk whose reads each take one event-loop iteration, however many of them are made together. */
+/** Tests a replay on a disk where each batch of reads takes one event-loop iteration, whatever its size. */
 
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -17,7 +17,9 @@ const WRITES: Record<string, Write> = {
   "the fields of a large hash": (n, value) => ["HSET", "h", `f${n}`, value],
 };
 
-/** A disk whose database has the first values, and whose log has the second ones. */
+/**
+ * Writes each key twice, and crashes the node. The returned disk has the old values in its database, and the new ones in its log.
+ */
 async function crash(write: Write, hasPeers: boolean): Promise<TestDisk> {
   const node = await new TestDataPlane(new TestDisk(), { ...OPTIONS, hasPeers: () => hasPeers }).lead(1);
   for (let n = 0; n < COUNT; n++) await node.run(0, ...write(n, VALUE));

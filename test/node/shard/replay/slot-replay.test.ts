@@ -34,7 +34,7 @@ test("a follower replays a long backlog with about one pass over its log, and wi
 test("a slot that becomes the leader stops waiting for the replay of a slot that follows", async () => {
   const { replicas } = await appendBacklog(16_000_000);
   const [stuck, chosen] = [present(replicas[0], "a slot"), present(replicas[1], "a slot")];
-  // The clock stands still, so the time limit for a blocked slot never ends the wait.
+  // Block the replay of one slot. The clock stands still, so the other slot's wait for it never times out.
   stuck.shard.data.relief = () => new Promise(() => {});
   for (const replica of [stuck, chosen]) void replica.applyAll();
   for (let turn = 0; turn < 100; turn++) await nextTurn();

@@ -3,7 +3,7 @@ import { settle } from "../../../support/clocks/virtual-clock.ts";
 import { leadSlots, TestDataPlane } from "../../../support/storage/test-data-plane.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-/** A process with 1,000 entries in the log of each of its three slots, none of them in the database. */
+/** Returns a node with three slots, each of which has 1,000 log entries that are not in the database yet. */
 async function filled(): Promise<TestDataPlane> {
   const node = await leadSlots();
   for (let n = 0; n < 1000; n++) for (const slot of [0, 1, 2]) node.execute(slot, "SET", `k${n % 7}`, `${slot}:${n}`);

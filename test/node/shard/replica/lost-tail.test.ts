@@ -48,7 +48,7 @@ function readSaved({ disk: { files } }: TestDataPlane, kind: "commands" | "key")
   return lines.filter((line) => line.kind === kind).map(({ commands }) => commands);
 }
 
-/** A voter that has restarted, so that its commit index is before the two writes that it acknowledged last. */
+/** Returns a voter that has restarted. Its commit index is therefore below the last two writes that it acknowledged. */
 async function restartedVoter(): Promise<TestDataPlane> {
   const before = await start(undefined, replicaId(1));
   await lead(before, 1, ["SET shared 1"]);
@@ -99,7 +99,7 @@ const EVERY_TYPE = [
   ...["SELECT 3", "SET other v", `SET pad ${LARGE.repeat(4)}`],
 ];
 
-/** The first node has writes that the second lacks, and only its database still has them. */
+/** Returns two nodes. The first has writes that the second lacks, and has trimmed them from its log after flushing them. */
 async function trimmedTail(): Promise<[TestDataPlane, TestDataPlane]> {
   const [old, next] = [await start(undefined, replicaId(1)), await start(undefined, replicaId(2))];
   await lead(old, 1, ["SET shared 1"]);

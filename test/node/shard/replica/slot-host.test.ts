@@ -70,7 +70,7 @@ test("a drop that failed on a full database succeeds when it is retried, and lea
   const pass = async () => {
     for (let ms = 0; ms < 5000; ms += 250) await node.clock.advanceAsync(250);
   };
-  /** As the roles do it: whatever is not wanted. */
+  /** Drops whatever replica of slot 0 the host still lists, as `ReplicaRoles` does with unwanted replicas. */
   const drop = () => replicas.drop([...replicas.all()].filter(({ slot }) => slot === 0));
   faults.beforeWrite = faults.beforeOpen = noRoom;
   await expect(drop()).rejects.toMatchObject({ code: "StoreFull" });

@@ -111,7 +111,7 @@ test("a former leader saves its diverged entries as lost writes, and then follow
   leader.plane.executors.endTurn();
   await from.shard.replayRest();
   expect(from.applied).toEqual(to.last);
-  // A digest would flush, and leave nothing to replay after the restart.
+  // Read the keys directly, because a digest would flush and leave nothing to replay after the restart.
   const peek = ({ shard: { data } }: SlotReplica) => {
     data.begin({ nowMs: 0, seed: 0, level: 1, mayMiss: false });
     const values = ["key1", "key2", "keylost", "keylost2", "new"].map((key) => readText(data.tx, key));

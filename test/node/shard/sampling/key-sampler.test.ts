@@ -5,7 +5,7 @@ import { tableId } from "../../../../node/meta/ids.ts";
 import { KeySampler, parseKeyName } from "../../../../node/shard/sampling/key-sampler.ts";
 import type { SlotData } from "../../../../node/shard/slot-data.ts";
 
-/** Runs the commands in turn at a steady rate, and counts the samples. */
+/** Gives the commands to a `KeySampler` at a steady rate, and counts the samples that it takes. */
 function play(what: { perSecond: number; seconds: number; commandOf: (i: number) => Argv; tables?: number }) {
   const sampler = new KeySampler(() => undefined);
   let sampleCount = 0;

@@ -20,7 +20,7 @@ async function startLeader(options = {}): Promise<TestDataPlane> {
   return node;
 }
 
-/** A key of the old data, a key of the copy, and the standby's record. */
+/** Reads one key of the old data, one key of the copy, and the standby's internal position record. */
 async function readState(node: TestDataPlane): Promise<string[]> {
   const replies = await node.read(0, ["before", "copied"]);
   node.database = INTERNAL_DATABASE;
@@ -57,7 +57,7 @@ describe("a base copy installed on a leader", () => {
     expect(replica.shard.recordCount).toBe(source.state.keyCount);
     expect(replica.shard.interruptionCount).toBeGreaterThan(interruptionCount);
     expect(touchCount).toBeGreaterThan(0);
-    // A new tree must not get the id of one that was copied.
+    // Create another large list. Its tree must not get the id of a tree that came with the copy.
     await node.run(0, "RPUSH", "other", ...Array.from({ length: 100 }, () => "o".repeat(100)));
     expect(await node.run(0, "LINDEX", "list", 50)).toContain("l".repeat(100));
     expect(node.fatals).toEqual([]);
@@ -123,7 +123,7 @@ describe("a base copy installed on a leader", () => {
         expect(state).toEqual(writeCount < 2 ? OLD : NEW);
         expect(await countIncoming(restarted)).toBe(0);
         seen.add(state.join());
-        // The next entry may take the index of a switch that did not happen.
+        // If the switch to the copy was lost, the next entry may reuse its log index. That must survive a restart.
         await restarted.run(0, "SET", "later", "1");
         await restarted.endTurn();
         await restarted.plane.save();

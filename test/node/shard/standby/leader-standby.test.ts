@@ -9,7 +9,7 @@ import { seeds } from "../../../support/random-budget.ts";
 import { cutOf, type Line, positionOf, Site, streamOf } from "../../../support/standby/standby-machines.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
 
-/** The record and the source position. */
+/** The number of internal keys in a standby's slot: the standby record, and the position in the source's log. */
 const OWN_KEY_COUNT = 2;
 
 interface Part {
@@ -45,7 +45,7 @@ function nextWrite(site: Site, slot = 0): Promise<void> {
   return promise.finally(site.replica(slot).onWritten(resolve));
 }
 
-/** A filled standby of one slot, and the part that it lacks after the source has run `lines`. */
+/** Creates a source and a standby with one slot, and then runs `lines` on the source. `part` has the entries that result. */
 async function setUp(lines: readonly Line[] = [["SET", "a", 1]], sourceLevel = 4) {
   const source = await (await Site.create({ level: sourceLevel })).lead(7);
   await source.exec(["SET", "first", 1]);
@@ -57,7 +57,7 @@ async function setUp(lines: readonly Line[] = [["SET", "a", 1]], sourceLevel = 4
   return { source, site, standby: site.replica().standby, part, bodies };
 }
 
-/** Its entries are applied in several batches. */
+/** Commands whose log entries are too large for the standby to apply in one batch. */
 const TWO_BATCHES: readonly Line[] = [
   ["INCR", "n"],
   ["SET", "large", Buffer.alloc(300_000, 1)],
@@ -95,7 +95,10 @@ function drawTransaction(random: Prng): Line[] {
   return present(from[below(from.length)], "a choice")();
 }
 
-/** Transactions that a replay takes in a draft, in a batch of slices, from memory of their own, and in steps. */
+/**
+ * Returns four large transactions, one for each special path of the replay: a value that is built in a draft, a time-sliced batch
+ * of commands, an entry with its own buffer, and a command that runs in steps.
+ */
 function largeTransactions(round: number): Line[][] {
   return [
     [["SADD", "{big}set", ...Array.from({ length: 5000 }, (_, i) => `${round}-${i}`)]],

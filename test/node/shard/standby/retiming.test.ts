@@ -7,9 +7,9 @@ import { cutOf, type Line, Site } from "../../../support/standby/standby-machine
 import { TABLE } from "../../../support/storage/test-log.ts";
 
 const MOMENT = cutOf(1000);
-/** The standby's clock is an hour after the source's. */
+/** The time from `MOMENT` to the promotion. The standby's clock is an hour ahead of the source's. */
 const SHIFT_MS = 3_600_000 - 1000;
-/** Before the moment, between it and the promotion, after both, and never. */
+/** Expiry times: before `MOMENT`, between `MOMENT` and the promotion, after the promotion, and none (-1). */
 const EXPIRIES = [MOMENT.timeMs - 500, MOMENT.timeMs + 60_000, MOMENT.timeMs + 7_200_000, -1];
 const NUMBERS = Array.from({ length: 1600 }, (_, number) => number);
 const expiryOf = (number: number) => EXPIRIES[number % EXPIRIES.length] as number;
@@ -31,7 +31,7 @@ async function setUp(level = 5, isApproximate = false): Promise<Site> {
     await source.machine.plane.engine.flusher.flushAll();
     await source.restart();
     await source.lead(8);
-    // The slot has trees, so it writes blindly only after a sweep has found them.
+    // The slot has trees, so it overwrites keys without reading them only after a sweep has found the trees.
     await source.machine.plane.engine.sweeper.runRound();
     const lasting = NUMBERS.filter((number) => expiryOf(number) < 0);
     for (const number of lasting) await source.exec([number % 3, "SET", number, "w"]);
@@ -49,7 +49,7 @@ async function finish(site: Site, mode: ExpiryMode) {
   }
 }
 
-/** Opens the table, and reads the expiry of each key and then of each field. -2 stands for one that is gone. */
+/** Opens the table for clients, and reads the expiry of each key and then of each field. -2 means that it no longer exists. */
 async function readExpiries(site: Site): Promise<unknown[]> {
   site.machine.plane.executors.setStandby(TABLE, undefined);
   const text = await site.exec(

@@ -7,7 +7,7 @@ import { TABLE } from "../../../support/storage/test-log.ts";
 async function withDue(...dueInMs: readonly number[]) {
   const node = await leadSlots();
   const { clock } = node;
-  // The plane's own clock and its expirer stay out of it.
+  // Disable the data plane's own expiry clock and expirer, so that they do not interfere with the test.
   node.plane.setActiveExpiry(false);
   for (const [slot, inMs] of dueInMs.entries()) {
     const space = node.plane.engine.slot(TABLE, slot);

@@ -30,7 +30,7 @@ test("after the clock is set back, a slot is reported as ahead until the clock c
   executors.endTurn();
   await machine.replica(1).becomeLeader(1);
   expect(findAfter(0)).toEqual([{ table: TABLE, slot: 0, aheadMs: 60_000 }]);
-  // The clock has passed the slot's last entry by now.
+  // After 80 s, the clock has passed the time of the slot's last entry, but the slot's own time is still ahead.
   expect(findAfter(80_000)).toEqual([{ table: TABLE, slot: 0, aheadMs: 20_000 }]);
   expect(findAfter(31_000)).toEqual([]);
 });

@@ -14,7 +14,7 @@ import {
   setKeys,
 } from "../../../support/nodes/ordered-nodes.ts";
 
-/** Its cursor goes through a number and its 14 digits. */
+/** A script that deletes all keys that match a pattern. Its cursor must survive Lua's `tostring`, which keeps 14 digits. */
 const DELETE_PREFIX = `
   local cursor, deleted = 0, {}
   repeat
@@ -80,7 +80,7 @@ test("a script that scans and deletes a prefix visits each key only a few times"
     });
   });
   assert.deepEqual(await clients[2].call(["EVAL", DELETE_PREFIX, "0", "k*"]), keys);
-  // Each slot has 250 keys. The script may have run twice in its transaction, if it ran out of time at first.
+  // Each slot has 250 keys. The bound allows for a second run of the script, in case the first one ran out of time.
   expect(Math.max(...visits.values())).toBeLessThan(8 * 250);
   await nodes.caughtUp();
   const counts = [0, 1, 2, 3].map((slot) => nodes.node(1).calls.countRecords(tableId(1), slot) ?? 0);

@@ -28,7 +28,7 @@ function batchOf(commands: Parts[]) {
     .map((argv) => ({ argv, command: registry.resolve(argv) as DataCommand }));
 }
 
-/** As `exec`, in a lasting run. `between` runs before each command and before the commit. */
+/** Like `exec`, but in a transaction that stays open between commands. `between` runs before each one and before the commit. */
 async function execLasting(node: TestDataPlane, commands: Parts[], { slots = SLOTS, between = async () => {} }) {
   const batch = batchOf(commands);
   const { shard } = node.replica(0);
@@ -72,7 +72,7 @@ async function exec(node: TestDataPlane, slots: number, commands: Parts[]): Prom
 
 const KEYS = [..."lszxt"].flatMap((type) => [0, 1, 2, 3].map((number) => `${type}${number}`));
 
-/** Mostly over keys of the fitting type, with values in both forms. */
+/** Returns a random command. Its keys mostly have the right type, and its values may be inline or trees. */
 function randomCommand(random: Prng): Parts {
   const pick = <T>(...among: T[]) => among[random.nextBelow(among.length)] as T;
   const key = (type: string) => (random.nextBelow(12) === 0 ? pick(...KEYS) : `${type}${random.nextBelow(4)}`);
@@ -255,7 +255,7 @@ test("a multi-slot MSET or DEL is logged as one command per slot, not one per ke
     const sizeBytes = sum() - before;
     return { reply, bytesPerKey: Math.floor(sizeBytes / keys.length) };
   };
-  // An argument takes 4 bytes beside its own, and the eight entries add 1 byte for each key.
+  // Each argument takes its own bytes plus 4. The overhead of the eight log entries adds about 1 byte per key.
   expect(await logged(["MSET", ...keys.flatMap((key) => [key, "v"])])).toEqual({ reply: "+OK\r\n", bytesPerKey: 15 });
   expect(await logged(["DEL", ...keys, "k1000"])).toEqual({ reply: ":400\r\n", bytesPerKey: 10 });
 });

@@ -6,7 +6,7 @@ const ROUND_MS = 15_000;
 
 function setUp(count: number, limit: number) {
   const tables = Array.from({ length: count }, () => ({ measures: [0, 0], score: 0, isChosen: false }));
-  /** Returns the chosen tables. */
+  /** Ranks the tables by `measuresOf`, and returns the indexes of the chosen ones. */
   return (measuresOf: (table: number) => number[], elapsedMs = ROUND_MS) => {
     for (const [i, table] of tables.entries()) table.measures = measuresOf(i);
     rankTables(tables, { limit, elapsedMs, leastTotals: [1500, 1_000_000] });

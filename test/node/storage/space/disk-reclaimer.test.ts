@@ -1,4 +1,4 @@
-/** When the reclaimer compacts, on a model of a database. real-files.test.ts has the real engines. */
+/** Tests when the disk reclaimer compacts, using a model of a database. real-files.test.ts uses the real engines. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { ManualClock } from "./manual-clock.ts";
 
 const MIB = 1024 * 1024;
 
-/** Three slots of 1,000 records of 1 MiB. A compaction drops the deleted records in its range from the files. */
+/** Models a node with three slots of 1,000 records of 1 MiB each. A compaction frees the deleted records in its range. */
 async function startNode() {
   let records = [1, 2, 3].flatMap((generation) =>
     Array.from({ length: 1000 }, (_, i) => {
@@ -83,7 +83,7 @@ async function startNode() {
     deleteEvery: (nth: number, generation: number): void => {
       for (const [i, record] of live(generation).entries()) record.isDeleted = i % nth === 0;
     },
-    /** Runs some checks, and returns the MiB on disk. */
+    /** Runs `count` periodic checks of the reclaimer, and returns the MiB on disk afterwards. */
     check: async (count = 1): Promise<number> => {
       for (let i = 0; i < count; i++) {
         await clock.fire(CHECK_EVERY_MS);

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "../../../../node/base/clock.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-/** A clock for one repeating timer whose runs wait for real files. */
+/** A clock with one repeating timer that the test fires by hand. The timer's callback may wait for real file I/O. */
 export class ManualClock implements Clock {
   nowMs = 0;
   #run: (() => void) | undefined;

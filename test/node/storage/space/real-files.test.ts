@@ -1,4 +1,4 @@
-/** The space of deleted data returns, with the real engines. */
+/** Tests, with the real engines, that the disk space of deleted data is freed. */
 
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
@@ -23,7 +23,7 @@ const sizeOf = (location: string) =>
     0,
   );
 
-/** Blob files with 12 MiB in all, in each of which every second value is dead. */
+/** Opens a store with 12 MiB of values in `fileCount` blob files. In each file, every second value is garbage. */
 async function halfDeadStore(fileCount: number) {
   const store = new RocksStore({ location: makeFolder(), tuning: { ...SMALL_TUNING, memtableBytes: 64 * MIB } });
   await store.open();
@@ -57,7 +57,7 @@ test("blob collection needs some free space, but less than the size of the live 
   const before = await deadBytes();
   await new BlobCollector(store, () => false).collect(0);
   expect(await deadBytes()).toBe(before);
-  // 8 MiB are slack, and 6 MiB are live.
+  // 12 MiB are less than the 6 MiB of live values plus the 8 MiB of slack that a compaction reserves.
   await new BlobCollector(store, (sizeBytes) => sizeBytes < 12 * MIB).collect(MIB);
   expect(await deadBytes()).toBeLessThanOrEqual(MIB);
 });

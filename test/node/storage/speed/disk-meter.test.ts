@@ -22,7 +22,7 @@ test("the meter skips a wrap of the kernel's counters, and knows no load without
 
 const GP3 = { latencyMs: 0.7, best: { operationsPerSecond: 3000, bytesPerSecond: 100e6 } };
 
-/** Starts a meter over a device that constantly does `reads`. Without them, its counters are unknown. */
+/** Starts a meter on a device with the constant load `reads`. Without `reads`, the device's counters are unavailable. */
 async function startMeter(reads?: Reads) {
   const clock = new VirtualClock();
   const sample = reads && sampleOf(reads);

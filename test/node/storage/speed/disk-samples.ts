@@ -4,11 +4,11 @@ export interface Reads {
   readonly iops: number;
   readonly latencyMs: number;
   readonly sizeBytes?: number;
-  /** The share of the time in which the reads run. */
+  /** The fraction of the sampled time during which the reads run. Defaults to 1. */
   readonly share?: number;
 }
 
-/** Five seconds of evenly spaced reads. */
+/** Returns the disk counters for five seconds of evenly spaced reads. */
 export function sampleOf({ iops, latencyMs, sizeBytes = 4096, share = 1 }: Reads): DiskSample {
   const readCount = 5 * iops * share;
   const readMs = readCount * latencyMs;

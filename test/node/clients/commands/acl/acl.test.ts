@@ -61,7 +61,7 @@ describe.runIf(hasRedis)("replies match redis-server 7.0", () => {
   });
 
   it("ACL LOG, except for an entry's age and client info", async () => {
-    // Redis shows the command as it was typed.
+    // These commands are in lower case, because Redis's ACL LOG shows a command's name as it was typed.
     await ask("auth", "somebody", "wrong");
     await ask("hello", "2", "AUTH", "somebody", "wrong");
     const fieldsOf = (reply: string) => {
@@ -100,7 +100,7 @@ describe("tables as ACL users", () => {
     harness = undefined;
   });
 
-  /** The decoded reply to the last of some commands. */
+  /** Sends the commands, and returns the decoded reply to the last one. */
   async function ask(client: RespClient, ...commands: readonly string[]): Promise<unknown> {
     return (await client.pipeline(...commands)).at(-1);
   }
@@ -111,7 +111,7 @@ describe("tables as ACL users", () => {
     expect(await ask(plain, "ACL USERS")).toEqual(["default"]);
     expect(await ask(plain, "ACL GETUSER orders")).toBeNull();
     expect(await ask(orders, "AUTH orders secret", "ACL USERS")).toEqual(["orders"]);
-    // Who is in a table since before it had this password must not get its hash.
+    // ACL LIST must hide the password's hash, because a client may have entered the table before that password was set.
     const [line] = (await ask(orders, "ACL LIST")) as [string];
     expect(line).toMatch(/^user orders on ~\* &\* \+@all -.* -config\|set .* -shutdown/);
     expect(await ask(admin, "AUTH admin root", "ACL USERS")).toEqual(["admin", "default", "orders", "sessions"]);
@@ -140,7 +140,7 @@ describe("tables as ACL users", () => {
     expect(await usersIn(orders, "AUTH orders secret")).toEqual(["orders"]);
     expect(await usersIn(plain, "PING")).toEqual([]);
     expect(await ask(orders, "ACL LOG RESET")).toBe("OK");
-    // A password that was given in place of the name is not shown.
+    // If a client sends a password as its user name, ACL LOG must not show that password.
     expect(await usersIn(admin, "AUTH admin root")).toEqual(["(the password in place of the name)", "nobody", "admin"]);
     expect(harness.nodes[0]?.server.clients.refusedLoginCount).toBe(4);
   });

@@ -7,7 +7,7 @@ import { nodeIdOf, topologyNode } from "../../../../support/topology-arbitrary.t
 const nodeOf = (number: number) => topologyNode(number, { announceHost: "pod", announcePort: number });
 const lb = (number: number) => ({ host: `lb-${number}`, port: 6379 });
 
-/** A connection to node 1 of three, of which these have an address. */
+/** Returns a fake connection to node 1 of three. The nodes listed in `announced` have an external address. */
 function connection(isExternal: boolean, announced: readonly number[]) {
   const addresses = Object.fromEntries(announced.map((number) => [`demo-nodes-${number}`, lb(number)]));
   const external: ExternalAccess = { port: 9224, addresses };

@@ -7,7 +7,7 @@ import type { SlotAssignment, TopologyNode } from "../../../../../node/meta/topo
 import { Harness } from "../../../../support/nodes/server-harness.ts";
 import { hasRedis } from "../../../../support/redis/side-by-side.ts";
 
-/** Leader, then followers, of each of eight slots: node 2 follows only, node 3 is a learner. */
+/** The nodes of each of eight slots, with the leader first. Node 2 is only a follower, and node 3 is a learner. */
 const HOLDERS = [
   [0, 1, 2],
   [0, 2, 1],

@@ -1,4 +1,4 @@
-/** What CLUSTER and PKCLUSTER say of a Range table, and that a cluster client works by it. */
+/** Tests the replies of CLUSTER and PKCLUSTER for a Range table, and that a cluster client can route by them. */
 
 import { Cluster } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";

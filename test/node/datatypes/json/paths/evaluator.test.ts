@@ -18,14 +18,14 @@ import {
 } from "../../../../../node/datatypes/json/paths/scanner.ts";
 import { seeds } from "../../../../support/random-budget.ts";
 
-/** A parsed value with the place that it has in the text. */
+/** A parsed JSON value, with its position in the document's text. */
 interface Node extends Match {
   readonly value: unknown;
   readonly name: string | undefined;
   readonly children: readonly Node[];
 }
 
-/** A part of a path, and what it means. */
+/** A part of a JSONPath: its source text, and a function that evaluates it on parsed values. */
 interface Part<Result> {
   readonly source: string;
   readonly run: (node: Node, root: Node) => Result;
@@ -69,7 +69,7 @@ const RELATIONS: [string, (one: unknown, other: unknown) => boolean][] = [
   [" in ", (one, other) => Array.isArray(other) && other.some((element) => isDeepStrictEqual(one, element))],
 ];
 
-/** The algorithm of RFC 9535. */
+/** Evaluates an array slice with the algorithm of RFC 9535. */
 function slice(elements: readonly Node[], [from, to, step = 1]: (number | undefined)[]): Node[] {
   const { length } = elements;
   const clamp = (index: number): number =>
@@ -201,7 +201,7 @@ test.each(seeds({ first: 1, count: 2 }))(
   },
 );
 
-/** Pauses after every few bytes, so that pauses fall inside strings, escapes and names. */
+/** A `Meter` that pauses the scan after every few bytes, so that pauses fall inside strings, escapes and names. */
 class ShortMeter extends Meter {
   readonly #random: Prng;
 

@@ -16,7 +16,7 @@ function parse(source: string): JsonPath {
   return path;
 }
 
-/** The reply of JSON.GET, or the error. */
+/** Returns the reply that JSON.GET would give for the path, or the error message. */
 function get(document: string, path: string): string {
   const found = finishSteps(findValues(Buffer.from(document), parse(path)));
   if (found instanceof PathFault) return found.message;
