@@ -14,6 +14,8 @@ export interface CommandWalk {
   readonly given: readonly (readonly [flag: string, value: string])[];
   /** The option that still needs its value, if the command line ends with such an option. */
   readonly pending: Option | undefined;
+  /** The option that can take further values, if the command line ends with its values, as in `-f a.yaml`. */
+  readonly variadic: Option | undefined;
   /** Whether the command line contains `--`. All words after it are operands. */
   readonly isLiteral: boolean;
 }
@@ -26,6 +28,7 @@ export function listOptions(command: Command): Option[] {
 export function walkCommands(program: Command, words: readonly string[]): CommandWalk {
   let command = program;
   let pending: Option | undefined;
+  let variadic: Option | undefined;
   let isLiteral = false;
   const path: string[] = [];
   const operands: string[] = [];
@@ -34,17 +37,20 @@ export function walkCommands(program: Command, words: readonly string[]): Comman
     const verb: Command | undefined = command.commands.find((one) => one.name() === word);
     if (pending) {
       given.push([pending.long ?? "", word]);
+      variadic = pending.variadic ? pending : undefined;
       pending = undefined;
     } else if (!isLiteral && word === "--") isLiteral = true;
     else if (!isLiteral && /^-./.test(word)) {
       const [, flag, value] = /^(--[^=]+)=(.*)$/s.exec(word) ?? /^(-[^-])=?(.+)$/s.exec(word) ?? [word, word];
       const option = listOptions(command).find(({ long, short }) => long === flag || short === flag);
+      variadic = undefined;
       if (option?.required && value === undefined) pending = option;
       else if (option) given.push([option.long ?? "", value ?? ""]);
-    } else if (verb && operands.length === 0) {
+    } else if (variadic && !isLiteral) given.push([variadic.long ?? "", word]);
+    else if (verb && operands.length === 0) {
       command = verb;
       path.push(word);
     } else operands.push(word);
   }
-  return { command, path, operands, values: new Map(given), given, pending, isLiteral };
+  return { command, path, operands, values: new Map(given), given, pending, variadic, isLiteral };
 }

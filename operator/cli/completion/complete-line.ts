@@ -31,24 +31,30 @@ export async function completeLine(program: Command, words: readonly string[], l
   return [...lines, found.isFile ? ":0" : ":4"].join("\n");
 }
 
+/** Returns the kind of an option's value, which is usually its placeholder, such as `node` for `--to <node>`. */
+function kindOf(option: Option): string {
+  // The options of processes have the placeholder `<text>` even if they take a path, as in `pika node --data-dir <text>`.
+  if (/-(file|dir)$|^kubeconfig$/.test(option.name())) return "file";
+  const placeholder = /<([a-z]+)/.exec(option.flags)?.[1] ?? "";
+  return placeholder === "name" ? option.name() : placeholder;
+}
+
 async function findCandidates(walk: CommandWalk, typed: string, lookUp: NameLookup | undefined): Promise<Candidates> {
-  const { command, pending, operands, isLiteral } = walk;
+  const { command, pending, variadic, operands, isLiteral } = walk;
   const valuesOf = async (kind: string, { argChoices }: Option | Argument): Promise<Candidates> => {
     if (/^(file|dir|source)$/.test(kind)) return { words: [], isFile: true };
     // Ignore lookup errors, so that an unreachable cluster does not disturb the shell's prompt during completion.
     const names = argChoices ?? (await lookUp?.(kind, walk).catch(() => [])) ?? [];
     return { words: names.map((name) => [name]) };
   };
-  if (pending) {
-    const placeholder = /<([a-z]+)/.exec(pending.flags)?.[1] ?? "";
-    return await valuesOf(placeholder === "name" ? pending.name() : placeholder, pending);
-  }
+  if (pending) return await valuesOf(kindOf(pending), pending);
   if (isLiteral) return { words: [] };
   if (typed.startsWith("-")) {
     const options = listOptions(command).filter(({ hidden }) => !hidden);
     const words = options.map(({ long = "", description }) => [long, description] as const);
     return { words: [...words, ["--help", "display help for command"]] };
   }
+  if (variadic) return await valuesOf(kindOf(variadic), variadic);
   if (command.commands.length > 0) return { words: command.commands.map((verb) => [verb.name(), verb.description()]) };
   // The first argument of `pika import` can be a file name or the word `finish`.
   // Offering the word turns off the shell's file completion, so offer it only once the user has typed at least `fi`.

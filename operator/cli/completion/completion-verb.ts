@@ -12,13 +12,20 @@ export const COMPLETE = "__complete";
 
 type Script = (program: string, name: string) => string;
 
-/** The completion script for bash. bash splits `--role=node` into `--role`, `=` and `node`, so the script drops the `=`. */
+/**
+ * bash splits COMP_WORDS at `=` and `:` too, as in `--role=node` and `redis://host:9221`.
+ * The script joins the pieces that have no space between them in COMP_LINE, and removes quotes and backslashes.
+ */
 const bash: Script = (program, name) => `${name}() {
-  local line word words=()
-  for word in "\${COMP_WORDS[@]:1:COMP_CWORD}"; do
-    [[ $word == = ]] || words+=("$word")
+  local line piece last=0 words=() rest=\${COMP_LINE:0:COMP_POINT}
+  for piece in "\${COMP_WORDS[@]:0:COMP_CWORD+1}"; do
+    [[ $rest == [[:space:]]* && \${#words[@]} != 0 ]] && last=$((last + 1))
+    rest=\${rest#"\${rest%%[![:space:]]*}"}
+    piece=\${rest:0:\${#piece}}
+    rest=\${rest:\${#piece}}
+    words[last]+=\${piece//[\\"\\'\\\\]/}
   done
-  [[ \${COMP_WORDS[COMP_CWORD]} == = ]] && words+=("")
+  [[ \${words[0]} == "~/"* ]] && words[0]=$HOME\${words[0]:1}
   COMPREPLY=()
   while IFS= read -r line; do
     case $line in
@@ -26,17 +33,18 @@ const bash: Script = (program, name) => `${name}() {
       :*) compopt +o default 2>/dev/null ;;
       *) COMPREPLY+=("\${line%%$'\\t'*}") ;;
     esac
-  done < <("\${COMP_WORDS[0]}" ${COMPLETE} "\${words[@]}" 2>/dev/null)
+  done < <("\${words[0]}" ${COMPLETE} "\${words[@]:1}" 2>/dev/null)
   return 0
 }
 complete -o default -F ${name} ${program}`;
 
+/** `compdef` exists only after `compinit`, so the script runs `compinit` if the user's .zshrc has not. */
 const zsh: Script = (program, name) => `#compdef ${program}
 ${name}() {
   local line
   local -a lines found
-  lines=("\${(@f)$("\${words[1]}" ${COMPLETE} "\${(@)words[2,CURRENT]}" 2>/dev/null)}")
-  compset -P '--*='
+  lines=("\${(@f)$("\${\${(Q)words[1]}/#\\~\\//$HOME/}" ${COMPLETE} "\${(@Q)words[2,CURRENT]}" 2>/dev/null)}")
+  compset -P 1 '--*='
   if [[ \${lines[-1]} == :0 ]]; then
     _files
     return
@@ -46,22 +54,23 @@ ${name}() {
   done
   _describe ${program} found
 }
+(( $+functions[compdef] )) || { autoload -Uz compinit && compinit -i }
 compdef ${name} ${program}`;
 
+/**
+ * The function is the condition of the completion, and leaves its candidates in a variable. It fails where a path is expected.
+ * fish then completes the path itself, which also works after `--file=` and with quotes, escapes and `~`.
+ */
 const fish: Script = (program, name) => `function ${name}
   set -l words (commandline -opc)
   set -l typed (commandline -ct)
   set -l flag (string match -r -- '^--[^=]+=' "$typed")
-  set -l lines ($words[1] ${COMPLETE} $words[2..] "$typed" 2>/dev/null)
-  if test "$lines[-1]" = :0
-    __fish_complete_path "$typed"
-  else
-    for line in (string match -v -- ':*' $lines)
-      printf '%s%s\\n' "$flag" $line
-    end
-  end
+  set -l program (string replace -r -- '^~/' "$HOME/" $words[1])
+  set -l lines ($program ${COMPLETE} $words[2..] "$typed" 2>/dev/null)
+  set -g ${name}_candidates "$flag"(string match -v -- ':*' $lines)
+  test "$lines[-1]" != :0
 end
-complete -c ${program} -f -a '(${name})'`;
+complete -c ${program} -n ${name} -f -a '$${name}_candidates'`;
 
 const kubectl: Script = (program) => `#!/bin/sh\nexec ${program} ${COMPLETE} "$@"`;
 
