@@ -50,6 +50,11 @@ function project(name: ProjectName, options: TestProjectInlineConfiguration["tes
 export default defineConfig({
   test: {
     reporters: ["default", new ClosingLine(seed), new CommandCoverage(files.get("quick")?.length ?? 0)],
+    // Only the nightly part `coverage` switches this on.
+    coverage: {
+      include: ["{node,operator,backup,migrate,console,bin}/**/*.ts"],
+      reporter: ["json-summary", "html"],
+    },
     sequence: { sequencer: SlowFirst },
     projects: [
       project("quick", UNIT),

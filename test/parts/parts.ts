@@ -29,6 +29,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
     about: "the unit tests with other random cases: TEST_SEED=1234 TEST_BUDGET=20",
     args: [VITEST, "run", "--project=quick", "--project=slow", "--maxWorkers=2"],
   },
+  coverage: script("nightly/coverage.ts", "the share of each folder's code that the unit tests execute"),
   differential: script(
     "differential/run.ts",
     "random commands beside redis-server: COMMANDS=1000000 FIRST=1 REDIS=7.0|7.4|8 KEY_COUNT=Approximate",
