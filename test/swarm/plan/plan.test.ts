@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { CONNECTION_KINDS, listLogins } from "../clients/connection-kinds.ts";
 import { ERRANDS } from "../clients/errands.ts";
 import { WORKLOADS } from "../clients/workloads.ts";
+import { CLOUD_FAULTS } from "../faults/cloud-faults.ts";
 import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
 import { forVersion } from "./fields.ts";
@@ -52,6 +53,13 @@ test("some seeds hand slots over after a restart, which warms a cache, and other
   });
   expect(modes).toContain("warm");
   expect(PLANS.map(({ setup }) => valueAt(setup.cluster, "nodes.config.handOverCache"))).toContain("cold");
+});
+
+test("any twelve consecutive seeds have each of a cloud's limits", () => {
+  for (let first = 0; first + 12 <= PLANS.length; first++) {
+    const faults = PLANS.slice(first, first + 12).flatMap(({ steps }) => steps.map(({ fault }) => fault));
+    expect(faults, `from seed ${first}`).toEqual(expect.arrayContaining(Object.keys(CLOUD_FAULTS)));
+  }
 });
 
 test("every seed interrupts a reconfiguration, and any five consecutive seeds have the hardest faults", () => {
