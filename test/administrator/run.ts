@@ -6,6 +6,15 @@
  * --commit HASH    tests that commit's program. --program path/bin/pika tests another checkout or an installed release
  * --patience 120   the seconds after which a command counts as stuck
  * --verbose        also prints the steps of the seeds that pass
+ *
+ * A seed repeats its steps as long as its commands end in the same way. Every third seed has approximate tables, and makes their
+ * counts too high before most steps. The test injects no faults into servers, and builds no chains of running imports.
+ * To add an action, write a row in a file of steps/. Settings and rights are in setup.ts.
+ *
+ * Exceptions to the rules of invariants.ts
+ * - Exit code 0: another client's write to the target may remain, if neither the counts nor the sample showed it.
+ * - Consent to deletions, which is `--delete-extra` for an idle target and `--overwrite` for one in use: a resumed import cannot
+ *   always notice earlier use, and some users cannot watch the target. A writer that was paused for 450 ms counts as idle.
  */
 
 import { randomInt } from "node:crypto";

@@ -9,7 +9,7 @@
  *   DELAY_MS=2       the round trip between two nodes; by default that of loopback
  *   LEAKS=memory     plants leaks of patches.ts, separated by commas
  *
- * The samples, the table of verdicts and the processes' logs are kept in out/soak/.
+ * A day of the backup's retention lasts 30 s. The samples, the table of verdicts and the processes' logs are kept in out/soak/.
  */
 
 import assert from "node:assert/strict";

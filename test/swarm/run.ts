@@ -11,6 +11,17 @@
  * PATIENCE  the seconds after which a cluster counts as stuck; by default 60
  * MUTANT    `all`, or names from mutants.ts: plants these bugs, and reports which of them the seeds find
  * JOURNAL   with MUTANT, a file that records each run. The same command then resumes.
+ *
+ * A node with a narrow or lossy link, a slow or stalled disk, or little CPU may lose its slots, or keep them and fail commands.
+ * Some clients time out and repeat their writes, and a queue worker that stops must lose no job.
+ * A seed ends with restores if it has a backup, and otherwise with heavy writes that must succeed.
+ *
+ * Where to add a row
+ * - for a field of a resource: plan/fields.ts
+ * - for a command or a data type: clients/workloads.ts
+ * - for a heavy write that a fault interrupts: clients/errands.ts
+ * - for a fault: a file in faults/
+ * - for a check: checks/checks.ts. Its test needs a history that fails the check.
  */
 
 import { randomInt } from "node:crypto";

@@ -5,6 +5,12 @@
  *
  * The cluster needs root, Linux, containerd, runc, the CNI plugins, nftables and br_netfilter. Its processes die with the process
  * that started it. `stop` removes its cgroups and files, and `removeLeftClusters` does so after a crash.
+ * Under cgroup v2 in a container, the tests move the container's processes to the child group `init`.
+ *
+ * Differences from a real cluster
+ * - The pods of all nodes share one bridge and one kube-proxy.
+ * - A NetworkPolicy takes up to half a second to apply to a new pod. Named ports and `except` are refused.
+ * - The StorageClass `disk` is a directory. The class `sized` is a tmpfs, whose files count against the writing pod's memory limit.
  */
 
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

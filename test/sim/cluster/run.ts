@@ -1,6 +1,13 @@
 /**
  * The entry point of `make sim`, of its parts `named` and `ladder`, and of `make sim-mutants` (docs/TESTING.md#simulation).
- * STORY=consistent/kill selects one story.
+ *
+ *   STORY=consistent    consistent tables under power cuts, clock jumps, stalled syncs and lost volumes
+ *   STORY=ordered       compares KEYS, SCAN and the range commands with a model, under faults
+ *   STORY=warming       warms caches before hand-overs, under faults
+ *   STORY=approximate   the warming story with `keyCount: Approximate`, whose counts must become exact
+ *   STORY=cuts          checks the replies that clients get behind a lasting network cut
+ *
+ * STORY=consistent/kill selects one story of a family.
  * FULL_RATE_NODES=1 makes the nodes of every seed skip requests on idle links, as those of a large cluster do.
  */
 
