@@ -72,9 +72,11 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     await ground.kill("m-0");
     await waitFor(async () => (await store.get("/kept"))?.value.toString() === "x");
     // Now that the member has data again, a restart must not replace it.
+    ground.start("m-0");
+    await ground.allHealthy();
     await ground.kill("m-1");
     await ground.prepare("m-1");
-    expect(ids(await members.list().catch(() => exchanged), true)).toEqual(ids(exchanged, true));
+    expect(ids(await waitFor(() => members.list()), true)).toEqual(ids(exchanged, true));
   }, 90_000);
 
   test("a request to replace a member is refused if the member is running, or has already rejoined with the given volume", async () => {
