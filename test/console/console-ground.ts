@@ -12,6 +12,8 @@ const PASSWORD = "for-tests-only";
 
 export interface Layout {
   readonly nodes: number;
+  /** The nodes' options, as in `spec.nodes.config`. */
+  readonly nodeConfig?: object;
   /** More fields of the PikaCluster's spec. */
   readonly spec?: object;
   /** The tables to archive. */
@@ -22,14 +24,17 @@ export interface Layout {
   readonly tables: Readonly<Record<string, object>>;
 }
 
-function manifestOf({ nodes, spec, archived, open, tables }: Layout, cluster: LocalClusterProcess): string {
+function manifestOf({ nodes, nodeConfig, spec, archived, open, tables }: Layout, cluster: LocalClusterProcess): string {
   const backup = archived ? { backup: { url: cluster.archiveUrl, tables: archived } } : {};
   const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "shop" }, stringData: { password: PASSWORD } };
   const passwordOf = (table: string) =>
     !open?.includes(table) && { passwordSecretRef: { name: "shop", key: "password" } };
   const zones = ["a", "b", "c"].map((name) => ({ name }));
   const specs = Object.entries(tables).map(([name, table]) => [name, { ...passwordOf(name), ...table }]);
-  const own = cluster.manifestOf({ nodes: { replicas: nodes, zones }, ...backup, ...spec }, Object.fromEntries(specs));
+  const own = cluster.manifestOf(
+    { nodes: { replicas: nodes, zones, config: nodeConfig }, ...backup, ...spec },
+    Object.fromEntries(specs),
+  );
   return `${JSON.stringify(secret)}\n---\n${own}`;
 }
 

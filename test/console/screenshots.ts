@@ -8,10 +8,10 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import type { Overview } from "../../console/api/views.ts";
 import { ROOT } from "../support/processes/program.ts";
 import { launchBrowser } from "./browser.ts";
 import { ConsoleGround, cardOf, type Layout, nodeRowOf } from "./console-ground.ts";
+import { settle, visit, waitForCharts } from "./pictures.ts";
 import { fillOrders, sendTraffic } from "./shop-load.ts";
 
 const OUT = process.env.OUT ?? join(ROOT, "dist/screenshots");
@@ -35,15 +35,6 @@ const TENANTS = Array.from({ length: 200 - Object.keys(NAMED).length }, (_, inde
   { slots: 1 },
 ]);
 
-async function settle(page: Page, variant: { colorScheme: "light" | "dark"; width: number }): Promise<void> {
-  await page.setViewportSize({ width: variant.width, height: 800 });
-  await page.emulateMedia({ colorScheme: variant.colorScheme });
-  await page.mouse.move(0, 0);
-  await page.evaluate("scrollTo(0, 0)");
-  // The canvases follow within a few frames.
-  for (let frame = 0; frame < 4; frame++) await page.evaluate("new Promise(requestAnimationFrame)");
-}
-
 /** Takes the page in each variant. A picture of a view is as tall as the view. */
 async function shoot(page: Page, name: string, fullPage = true): Promise<void> {
   for (const variant of VARIANTS.toReversed()) {
@@ -51,30 +42,6 @@ async function shoot(page: Page, name: string, fullPage = true): Promise<void> {
     await page.screenshot({ path: join(OUT, `${name}-${variant.suffix}.png`), fullPage, animations: "disabled" });
   }
   process.stdout.write(`${join(OUT, name)}-*.png\n`);
-}
-
-/** A picture for docs/images, from the top of the view to the end of a card. */
-async function shootForManual(
-  page: Page,
-  name: string,
-  { card, isDark = false }: { card: string; isDark?: boolean },
-): Promise<void> {
-  await settle(page, VARIANTS[isDark ? 1 : 0]);
-  const { y = 0, height = 0 } = (await cardOf(page, card).boundingBox()) ?? {};
-  const clip = { x: 0, y: 0, width: 1280, height: y + height + 15 };
-  await page.screenshot({ path: join(OUT, `console-${name}.png`), fullPage: true, clip });
-}
-
-async function visit(page: Page, fragment: string, card: string): Promise<void> {
-  await page.goto(new URL(fragment, page.url()).href);
-  await cardOf(page, card).waitFor();
-}
-
-async function waitForCharts(page: Page): Promise<void> {
-  await page.waitForResponse(async (response) => {
-    const { history } = (await response.json()) as Partial<Overview>;
-    return (history?.opsPerSecond.filter(Boolean).length ?? 0) >= CHART_SAMPLES;
-  });
 }
 
 async function shootDialog(page: Page, button: string, name: string): Promise<void> {
@@ -86,7 +53,7 @@ async function shootDialog(page: Page, button: string, name: string): Promise<vo
 
 async function tourOne(page: Page, ground: ConsoleGround): Promise<void> {
   await visit(page, "#/tables/orders?slot=21", "Slots");
-  await waitForCharts(page);
+  await waitForCharts(page, CHART_SAMPLES);
   await shoot(page, "one-table");
   await shootDialog(page, "Set quota", "one-quota");
   await visit(page, "#/events", "Time line");
@@ -109,9 +76,8 @@ async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
   await ground.connect("orders").call("ACL", "SETUSER", "orders_reports", "on", ">example", "+@read", "~order:*");
   await ground.connect("media").set("video", randomBytes(24 * 2 ** 20));
   await visit(page, "#/tables/orders", "Slots");
-  await waitForCharts(page);
+  await waitForCharts(page, CHART_SAMPLES);
   await shoot(page, "many-table");
-  await shootForManual(page, "table", { card: "Largest keys", isDark: true });
   await cardOf(page, "Hottest keys")
     .getByRole("button", { name: /Show slot/ })
     .first()
@@ -120,14 +86,12 @@ async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
   await shoot(page, "many-table-zoomed");
   await visit(page, "#/nodes/shop-nodes-1", "Resources");
   await shoot(page, "many-node");
-  await shootForManual(page, "node", { card: "Slots" });
   await visit(page, "#/tables/carts", "Slots");
   await shoot(page, "many-table-archived");
   await visit(page, "#/tables?sort=ops", "Tables");
   await shoot(page, "many-tables");
   await visit(page, "#/?sort=ops", "Nodes");
   await shoot(page, "many-overview");
-  await shootForManual(page, "overview", { card: "Tables" });
   await shootDialog(page, "Back up", "many-back-up");
   for (const node of [0, 1, 2])
     if ((await ground.cluster.pika("move", "media/0", "--to", `shop-nodes-${node}`)).code === 0) break;
@@ -144,7 +108,6 @@ async function tourMany(page: Page, ground: ConsoleGround): Promise<void> {
   await visit(page, "#/events", "Time line");
   await page.getByText("Failover", { exact: true }).first().waitFor();
   await shoot(page, "many-events");
-  await shootForManual(page, "events", { card: "Time line" });
 }
 
 const TOURS: Readonly<Record<string, { layout: Layout; tour: typeof tourOne }>> = {
