@@ -116,6 +116,7 @@ const BENCH: Readonly<Record<string, Part>> = {
   "many-nodes": script("bench/cluster/many-nodes.ts", 'the idle CPU and a failover of real nodes: ARGS="--nodes 24"'),
   operator: script("bench/operator/run.ts", "the operator with 200 and 1,000 clusters"),
   console: script("console/kill-latency.ts", "how soon a killed node appears in the console"),
+  screenshots: script("console/manual-pictures.ts", "the pictures of the console in docs/images: OUT=DIR SCALE=0.1"),
 };
 
 export const PARTS_BY_TARGET = { "test-long": TEST_LONG, sim: SIM, bench: BENCH };
