@@ -1,11 +1,11 @@
-/** The Chromium of this machine, driven by Playwright. */
+/** Finds the Chromium that is installed on this machine, and starts it under Playwright. */
 
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 
 const NAMES = ["chromium", "chromium-browser", "google-chrome"];
-/** Without these, Chromium itself calls out to the internet. */
+/** Most of these flags keep Chromium from contacting the internet on its own. */
 const FLAGS = [
   "--disable-gpu",
   "--disable-quic",
@@ -19,7 +19,7 @@ const executablePath = NAMES.flatMap((name) =>
   (process.env.PATH ?? "").split(delimiter).map((folder) => join(folder, name)),
 ).find((path) => existsSync(path));
 
-/** For `canRun`. */
+/** The second argument of `canRun`: a message if Chromium is missing, and otherwise "". */
 export const LACKS_BROWSER =
   executablePath === undefined ? "no chromium on the PATH: run make test-tools, or install it" : "";
 

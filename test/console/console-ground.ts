@@ -1,4 +1,4 @@
-/** A real local cluster with its console, for the browser tests, the screenshots and the benchmark. */
+/** Runs a real local cluster and its console, for the browser tests, the screenshots and the benchmark. */
 
 import assert from "node:assert/strict";
 import type { Redis } from "ioredis";
@@ -20,7 +20,7 @@ export interface Layout {
   readonly archived?: readonly string[];
   /** The tables without a password. */
   readonly open?: readonly string[];
-  /** The specs by name. */
+  /** The spec of each PikaTable, by the table's name. */
   readonly tables: Readonly<Record<string, object>>;
 }
 
@@ -50,7 +50,7 @@ export class ConsoleGround {
     process.once("exit", this.#abandon);
   }
 
-  /** After Ctrl-C, the detached cluster must not stay behind. */
+  /** Stops the console and the detached cluster if this process exits without `stop`, for example after Ctrl-C. */
   readonly #abandon = (): void => {
     this.revive();
     this.console.signal("SIGTERM");
@@ -65,7 +65,7 @@ export class ConsoleGround {
     return new ConsoleGround(cluster);
   }
 
-  /** A link that was not given out yet. Without a terminal, the console prints the next one when one is used. */
+  /** Returns an unused login link. A console without a terminal prints a new link whenever the previous one is used. */
   async nextLink(): Promise<string> {
     const find = () => {
       const link = this.console.output.match(LINKS)?.find((one) => !this.#taken.has(one));
@@ -97,12 +97,12 @@ export class ConsoleGround {
   }
 }
 
-/** The card with that heading. */
+/** Locates the console's card that has this heading. */
 export function cardOf(page: Page, name: string): Locator {
   return page.getByRole("region", { name, exact: true });
 }
 
-/** A node's row in the overview, while its state matches. */
+/** Locates a node's row in the overview. The locator matches only while the row's text matches `state`. */
 export function nodeRowOf(page: Page, node: string, state: RegExp): Locator {
   return cardOf(page, "Nodes").getByRole("row").filter({ hasText: node }).filter({ hasText: state });
 }

@@ -1,4 +1,4 @@
-/** `make bench PART=console`: the time from a node's SIGKILL until the page shows it. ROUNDS=9 sets the number of kills. */
+/** `make bench PART=console` measures how long the console takes to show a killed node. ROUNDS=9 sets the number of kills. */
 
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { launchBrowser } from "./browser.ts";
@@ -6,11 +6,11 @@ import { ConsoleGround, cardOf, nodeRowOf } from "./console-ground.ts";
 
 const ROUNDS = Number(process.env.ROUNDS ?? 9);
 const NODES = 3;
-/** Each kill comes at another point of the page's polling interval. */
+/** The interval at which the page polls. The kills are spread evenly over this interval. */
 const POLL_INTERVAL_MS = 1000;
 const clock = new SystemClock();
 
-// The failover settings are the defaults.
+// The cluster has the default failover settings, except for the long `detectionSeconds` that `writeManifest` adds.
 const ground = await ConsoleGround.start({ nodes: NODES, spec: { failover: {} }, tables: { default: {} } });
 try {
   await using browser = await launchBrowser();
@@ -26,7 +26,7 @@ try {
     const row = nodeRowOf(page, `shop-nodes-${node}`, /Down/);
     const startMs = clock.monotonicMs();
     ground.kill(`node-${node}`);
-    // Playwright's own waits poll only twice a second.
+    // Poll the row here, because Playwright's own waits check only twice a second.
     while ((await row.count()) === 0 && clock.monotonicMs() - startMs < 30_000) await delay(clock, 40);
     timesMs.push(Math.round(clock.monotonicMs() - startMs));
     await row.waitFor({ timeout: 1000 });

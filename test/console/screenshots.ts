@@ -1,7 +1,9 @@
 /**
- * `node test/console/screenshots.ts`: every view of the console, light and dark, wide and narrow, from two real clusters under load.
- * One has a single table. The other has 200, one of them with 16,384 slots, and goes through a backup, a move and a failover.
- * The pictures go to dist/screenshots, or to OUT. Arguments choose the clusters: `one`, `many`.
+ * `node test/console/screenshots.ts` takes pictures of every view of the console, for a review of its design.
+ * Each view is taken in light, dark and narrow variants, and is written to dist/screenshots, or to OUT.
+ * The arguments choose among two real clusters under load. The cluster `one` has a single table.
+ * The cluster `many` has 200 tables, one of them with 16,384 slots, and goes through a backup, a move and a failover.
+ * The pictures in the manual come from manual-pictures.ts instead.
  */
 
 import { randomBytes } from "node:crypto";
@@ -35,7 +37,7 @@ const TENANTS = Array.from({ length: 200 - Object.keys(NAMED).length }, (_, inde
   { slots: 1 },
 ]);
 
-/** Takes the page in each variant. A picture of a view is as tall as the view. */
+/** Takes a picture of the page in each variant. With `fullPage`, the picture includes the part below the window. */
 async function shoot(page: Page, name: string, fullPage = true): Promise<void> {
   for (const variant of VARIANTS.toReversed()) {
     await settle(page, variant);
@@ -118,7 +120,7 @@ const TOURS: Readonly<Record<string, { layout: Layout; tour: typeof tourOne }>> 
       open: ["sessions"],
       archived: ["carts", "inventory", "sessions"],
       spec: { placement: { bandwidthMiBps: 1, rebalance: "Manual" } },
-      // The largest comes last, because each table is created in a topology that has all earlier ones.
+      // Create the table with 16,384 slots last, because creating a table processes the slots of all earlier tables.
       tables: { ...Object.fromEntries(TENANTS), ...Object.fromEntries(Object.entries(NAMED).toReversed()) },
     },
     tour: tourMany,

@@ -1,4 +1,4 @@
-/** Data and traffic that give each part of the console something to show. The traffic is bounded, and ends with the signal. */
+/** Generates data and traffic, so that each part of the console has something to show. */
 
 import type { Redis } from "ioredis";
 import { delay, SystemClock } from "../../node/base/clock.ts";
@@ -32,7 +32,10 @@ export async function fillOrders(redis: Redis): Promise<void> {
     await redis.eval("for i = 1, ARGV[1] do end return redis.call('zcard', KEYS[1])", 1, "ranking:customers", turns);
 }
 
-/** The first table gets most commands, with a few hot keys, through each of three nodes. */
+/**
+ * Sends commands to the tables until the signal aborts, or for at most MAX_ROUNDS rounds. A few keys are hot.
+ * The first table gets most of the commands, through all three nodes. Each other table has a single client.
+ */
 export async function sendTraffic(
   ground: ConsoleGround,
   tables: readonly string[],

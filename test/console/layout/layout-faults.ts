@@ -1,8 +1,8 @@
-/** Finds what is wrong with a page's layout. The scripts run in the browser, whose types the tests do not have. */
+/** Finds faults in a page's layout. The scripts that run in the browser are strings, because the tests have no DOM types. */
 
 import type { Page } from "playwright-core";
 
-/** An init script. It gives each canvas the boxes of the texts that were drawn since it was last cleared. */
+/** A script for `addInitScript`. It records in `canvas.texts` the bounding box of each text drawn since the last `clearRect`. */
 export const RECORD_CANVAS_TEXT = `{
   const context = CanvasRenderingContext2D.prototype;
   const { fillText, clearRect } = context;
@@ -80,9 +80,12 @@ const FIND_FAULTS = `(() => {
   return [...faults];
 })()`;
 
-/** Sideways scrolling, text that is cut off, and texts that overlap, those on charts included. Needs RECORD_CANVAS_TEXT. */
+/**
+ * Returns the page's layout faults: horizontal scrolling, collapsed lists, and text that is cut off or overlaps other text.
+ * Text on charts is checked only if the page was loaded with RECORD_CANVAS_TEXT.
+ */
 export async function findLayoutFaults(page: Page): Promise<string[]> {
-  // The canvases follow a new width within a few frames.
+  // After a change of width, the page redraws its canvases within a few frames.
   await page.evaluate("(async () => { for (let i = 0; i < 5; i++) await new Promise(requestAnimationFrame); })()");
   return await page.evaluate<string[]>(FIND_FAULTS);
 }

@@ -1,4 +1,4 @@
-/** Views that are hard on the layout: the longest names that are allowed, large figures, and every optional part. */
+/** Sample API replies that strain the layout: the longest allowed names, large figures, and every optional part. */
 
 import type {
   EventsView,
@@ -20,7 +20,7 @@ import type {
 const NOW_MS = Date.UTC(2027, 8, 20, 10, 0, 7);
 const [MIB, GIB, DAY_MS] = [2 ** 20, 2 ** 30, 86_400_000];
 
-/** It has no place at which a browser would break a line by itself. */
+/** A table name of the maximum length. It has no space or hyphen, so a browser does not wrap it by default. */
 export const LONG_TABLE = "customer_orders_".padEnd(63, "w");
 export const LONG_NODE = "production_cluster_".padEnd(120, "m");
 export const RULES = `on ~<img/src=x>:* ~${"app:".repeat(40)}* -@all +@read +@connection`;
@@ -267,7 +267,7 @@ const table: TableView = {
 
 const nothing = historyOf(5).timesMs.map(() => null);
 
-/** A cache at its limit, whose nodes are too old to report their traffic. */
+/** A table that evicts keys and has reached its size quota. Its nodes run a version that does not report the table's traffic. */
 const cache: TableView = {
   ...table,
   health: { level: "ok", sentence: "Table cache is healthy." },

@@ -1,4 +1,4 @@
-/** Filtering events, and merging those that are close in time. */
+/** Tests how the time line filters events, and how it groups events that are close in time into one marker. */
 
 import { expect, test } from "vitest";
 import type { EventView } from "../../../console/api/views.ts";

@@ -1,4 +1,4 @@
-/** Figures at the edges of their units. */
+/** Tests how the console formats numbers, especially near the boundary between two units. */
 
 import { expect, test } from "vitest";
 import {

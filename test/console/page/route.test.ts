@@ -1,4 +1,4 @@
-/** The page's addresses. */
+/** Tests the conversion between the console's views and their URL fragments. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** The slot map's grid against a slot-by-slot model. */
+/** Compares the grid of the slot map with a simple model that handles one slot at a time. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

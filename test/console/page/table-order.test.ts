@@ -1,4 +1,4 @@
-/** Sorting and filtering the list of tables. */
+/** Tests how the console sorts and filters its list of tables. */
 
 import { expect, test } from "vitest";
 import type { TableRow } from "../../../console/api/views.ts";

@@ -1,4 +1,4 @@
-/** The labels of time axes. */
+/** Tests the labels on the time axis of a chart. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** The console's views and actions, with a real manager and nodes that only send heartbeats. */
+/** Tests the console's views and actions, with a real manager and fake nodes that only send heartbeats. */
 
 import { afterEach, expect, test, vi } from "vitest";
 import type { EventsView, Manifest, NodePageView, Overview, TableView } from "../../../console/api/views.ts";
@@ -120,7 +120,7 @@ test("all browser tabs share one poll of the managers, which starts only when a 
   const asked = [vi.spyOn(managers, "tables"), vi.spyOn(managers, "live")];
   await client.call("/");
   for (const spy of asked) expect(spy).not.toHaveBeenCalled();
-  // The answers are held until all tabs have asked.
+  // Delay the managers' reply until all ten tabs have sent their requests.
   const { promise: gate, resolve: open } = Promise.withResolvers<void>();
   const tables = await playground.client([{ url: (await managers.status()).leader.url }]).tables();
   vi.spyOn(managers, "tables").mockImplementation(() => gate.then(() => tables));
@@ -211,7 +211,7 @@ test("a drain starts only when the session that previewed it confirms it, and th
   expect(moving.problems).toContainEqual(expect.objectContaining({ action: { kind: "undoDrain", node: "n0" } }));
   await client.until<TableView>(({ slots }) => slots?.state.includes("moving"), "/api/tables/orders");
 
-  // Two replicas need two nodes.
+  // Draining a second node would leave too few nodes for a table with two replicas.
   const hopeless = await client.preview({ kind: "drain", node: "n1" });
   expect([...hopeless.blockers, ...hopeless.warnings].join()).toContain("add nodes");
   await client.confirm(await client.preview({ kind: "undoDrain", node: "n0" }));

@@ -1,4 +1,4 @@
-/** Who gets an answer from the console: links, sessions, origins and bad input, over HTTP and with a real manager. */
+/** Tests the console's access control over HTTP, with a real manager: login links, sessions, origins and bad input. */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { MAX_BODY_BYTES } from "../../../console/server/console-app.ts";

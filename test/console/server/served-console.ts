@@ -1,4 +1,4 @@
-/** A console in the test's process, and a client of its API that can send any header. */
+/** Runs the console's server in the test's process, and provides an API client that can send any HTTP header. */
 
 import { once } from "node:events";
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
@@ -25,7 +25,7 @@ export const ON_KUBERNETES: ConsoleTarget = {
 interface Call {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A string is sent as it is. */
+  /** The request body. A string is sent unchanged, and any other value as JSON. */
   readonly body?: unknown;
 }
 
@@ -33,7 +33,7 @@ interface Reply {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly text: string;
-  /** Parsed, if it is JSON. */
+  /** The parsed body of a JSON reply, or a falsy value for any other reply. */
   readonly body: unknown;
 }
 
@@ -48,7 +48,7 @@ export class ConsoleClient {
   async call(path: string, { body, method = body === undefined ? "GET" : "POST", headers }: Call = {}): Promise<Reply> {
     const usual = { authorization: `Bearer ${this.session}`, "content-type": "application/json" };
     const sent = request({ host: "127.0.0.1", port: this.port, path, method, headers: { ...usual, ...headers } });
-    // A refused body may be cut off after the reply has come.
+    // Ignore write errors, because the server may refuse a request and close the connection before the whole body is sent.
     sent.on("error", () => {}).end(typeof body === "string" ? body : JSON.stringify(body));
     const [reply] = (await once(sent, "response")) as [IncomingMessage];
     const said = await text(reply);
@@ -56,7 +56,7 @@ export class ConsoleClient {
     return { status: reply.statusCode ?? 0, headers: reply.headers, text: said, body: isJson && JSON.parse(said) };
   }
 
-  /** @throws Error with the refusal. */
+  /** Returns the reply's parsed body. @throws Error with the status and the body, unless the status is 200. */
   async ask<T>(path: string, body?: unknown): Promise<T> {
     const reply = await this.call(path, { body });
     if (reply.status !== 200) throw new Error(`${reply.status} ${reply.text}`);
@@ -67,7 +67,7 @@ export class ConsoleClient {
     this.session = (await this.ask<SessionReply>("/api/session", { token })).session;
   }
 
-  /** The first view that is wanted. */
+  /** Polls `path` until `isWanted` accepts the view, and returns that view. */
   until<T = Overview>(isWanted: (view: T) => unknown, path = "/api/overview"): Promise<T & {}> {
     const poll = async () => {
       const view = await this.ask<T>(path);
@@ -93,7 +93,7 @@ export function findLinks(output: string): { readonly port: number; readonly tok
   }));
 }
 
-/** Its first link is used for `client`. */
+/** Starts a console, and logs the returned `client` in with the console's first login link. */
 export async function serveConsole(managers: ManagerClient, options: Partial<ConsoleOptions> = {}) {
   const stopping = new AbortController();
   const input = new PassThrough();
@@ -125,7 +125,7 @@ export async function serveConsole(managers: ManagerClient, options: Partial<Con
     client,
     input,
     printed: () => printed,
-    /** Presses Enter. */
+    /** Presses Enter in the console's terminal, and returns the token of the new login link. */
     newToken: async (): Promise<string> => {
       const count = findLinks(printed).length;
       input.write("\n");

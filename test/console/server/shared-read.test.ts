@@ -1,4 +1,4 @@
-/** One question for all tabs, in virtual time. */
+/** Tests, in virtual time, that all browser tabs share one query to the managers. */
 
 import { expect, test } from "vitest";
 import { presentValueOf, SharedRead } from "../../../console/server/shared-read.ts";

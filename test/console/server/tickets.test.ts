@@ -1,4 +1,4 @@
-/** The life of links, sessions and confirmations. */
+/** Tests the expiry and eviction of tickets, which are the tokens of login links, sessions and confirmations. */
 
 import { expect, test } from "vitest";
 import { PREVIEW_LIFE_MS } from "../../../console/server/actions.ts";

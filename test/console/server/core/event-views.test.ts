@@ -1,4 +1,4 @@
-/** The lanes of the time line. */
+/** Tests how events are assigned to the lanes of the time line. */
 
 import { expect, test } from "vitest";
 import { describeEvents } from "../../../../console/server/core/event-views.ts";

@@ -1,4 +1,4 @@
-/** The figures behind the charts. */
+/** Tests the time series that the console records for its charts. */
 
 import fc from "fast-check";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-/** The YAML to copy. */
+/** Tests the YAML that the console generates for users to copy into their manifests. */
 
 import { expect, test } from "vitest";
 import { parse } from "yaml";

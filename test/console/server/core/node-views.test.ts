@@ -1,4 +1,4 @@
-/** A node's state and figures as the console shows them. */
+/** Tests how the console shows a node's state and figures. */
 
 import { expect, test } from "vitest";
 import { listNodeViews } from "../../../../console/server/core/node-views.ts";

@@ -1,4 +1,4 @@
-/** Problems, their remedies, and the sentence about health. */
+/** Tests the problems and remedies that the console lists, and its one-sentence summary of the cluster's health. */
 
 import { expect, test } from "vitest";
 import { diagnoseCluster, diagnoseNode, diagnoseTable } from "../../../../console/server/core/problems.ts";

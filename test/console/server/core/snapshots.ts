@@ -1,4 +1,4 @@
-/** Replies of managers, for states that are hard to bring about. */
+/** Builds fake replies of the managers, for cluster states that are hard to produce with real processes. */
 
 import type { Snapshot } from "../../../../console/server/core/snapshot.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";

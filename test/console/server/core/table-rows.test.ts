@@ -1,4 +1,4 @@
-/** What the console says about a table's password, users, quota and traffic. */
+/** Tests how the console shows a table's password, users, quota and traffic. */
 
 import { expect, test } from "vitest";
 import { describeTableRow, indexRates } from "../../../../console/server/core/table-rows.ts";
