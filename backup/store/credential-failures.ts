@@ -30,6 +30,11 @@ const STS_REMEDIES: readonly (readonly [code: RegExp, remedy: string])[] = [
     "check the role's ARN, and that its trust policy allows sts:AssumeRoleWithWebIdentity for this ServiceAccount, or sts:AssumeRole for the source credentials",
   ],
   [/^(InvalidClientTokenId|SignatureDoesNotMatch)/, "check the source credentials that assume the role"],
+  // MinIO's STS answers an expired or malformed token with this general code.
+  [
+    /^InvalidParameterValue/,
+    "check that the token in AWS_WEB_IDENTITY_TOKEN_FILE is valid and has not expired, and check the role's ARN",
+  ],
   [/^RegionDisabled/, "activate STS in the bucket's region"],
 ];
 

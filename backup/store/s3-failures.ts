@@ -27,13 +27,14 @@ export interface FailedRequest {
   readonly proxy?: string | undefined;
 }
 
-const WRONG_CREDENTIALS = /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken|InvalidSecurity)$/;
+const WRONG_CREDENTIALS = /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken(Id)?|InvalidSecurity)$/;
 const WRONG_REGION =
   /^(PermanentRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException|InvalidRegion(Name)?)$/;
 /** The error codes with which Alibaba OSS and Tencent COS refuse path-style URLs. */
 const PATH_STYLE_REFUSED = /^(SecondLevelDomainForbidden|PathStyleDomainForbidden)$/;
 /** The codes of GCS, R2 and OSS for a put or delete that a lock or a retention policy forbids. */
 const LOCKED = /^(RetentionPolicyNotMet|ObjectUnderActiveHold|ObjectLocked(ByBucketPolicy)?|FileImmutable)$/i;
+const RENEW = "renew AWS_SESSION_TOKEN and its keys; with an IAM role, look in the log for why STS did not renew them";
 const STYLE = "addressingStyle (--addressing-style)";
 const ENCRYPTION = "serverSideEncryption (--sse-algorithm)";
 
@@ -97,13 +98,22 @@ function explainSettings(error: Error, status: number, request: FailedRequest): 
   return undefined;
 }
 
+function adviseOnCredentials(errorName: string): string {
+  if (errorName.startsWith("InvalidToken")) return `check that AWS_SESSION_TOKEN is set and belongs to ${KEYS}`;
+  // MinIO forgets temporary credentials when they expire, and then answers as it does for an unknown key.
+  if (errorName === "InvalidAccessKeyId") return `check ${KEYS}; if they are temporary and have expired, ${RENEW}`;
+  return `check ${KEYS}`;
+}
+
 function explainReply(error: Error, status: number, request: FailedRequest): S3Failure {
   const name = nameOf(error);
   const cause = `the server answers ${status} ${name}`.trim();
   if (name === "ExpiredToken" || name === "TokenRefreshRequired") {
-    const remedy =
-      "renew AWS_SESSION_TOKEN and its keys; with an IAM role, look in the log for why STS did not renew them";
-    return { code: "StoreCredentialsRefused", cause: `the temporary credentials have expired (${cause})`, remedy };
+    return {
+      code: "StoreCredentialsRefused",
+      cause: `the temporary credentials have expired (${cause})`,
+      remedy: RENEW,
+    };
   }
   if (name === "NoSuchBucket") {
     // Mention the addressing style: a server that is not set up for virtual hosts mistakes the key's first part for the bucket.
@@ -115,7 +125,7 @@ function explainReply(error: Error, status: number, request: FailedRequest): S3F
     return {
       code: "StoreCredentialsRefused",
       cause: `the credentials are refused (${cause})`,
-      remedy: `check ${KEYS}`,
+      remedy: adviseOnCredentials(name),
     };
   }
   if (name === "RequestTimeTooSkewed") return { code: "ClockSkewed", cause, remedy: "correct this machine's clock" };

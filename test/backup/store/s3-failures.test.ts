@@ -1,6 +1,7 @@
 /** The replies that the tests' S3 server cannot be made to give. s3-store.test.ts has the others. */
 
 import { expect, test } from "vitest";
+import { explainCredentialFailure } from "../../../backup/store/credential-failures.ts";
 import { explainS3Failure } from "../../../backup/store/s3-failures.ts";
 
 test.each([
@@ -24,3 +25,20 @@ test.each([
     expect(failure.cause).not.toContain("SECRET");
   },
 );
+
+function replyOf(name: string, httpStatusCode: number): Error {
+  return Object.assign(new Error("about SECRET"), { name, $metadata: { httpStatusCode } });
+}
+
+test.each([
+  ["a missing or wrong session token", "InvalidTokenId", /AWS_SESSION_TOKEN/],
+  ["expired temporary credentials", "InvalidAccessKeyId", /expired.*AWS_SESSION_TOKEN.*IAM role/],
+])("the remedy names the session token when MinIO answers %s with 403 %s", (_, name, remedy) => {
+  const failure = explainS3Failure(replyOf(name, 403));
+  expect(failure).toMatchObject({ code: "StoreCredentialsRefused", remedy: expect.stringMatching(remedy) });
+});
+
+test("the remedy names the token's file when MinIO's STS answers an expired token with 400 InvalidParameterValue", () => {
+  const { remedy } = explainCredentialFailure(replyOf("InvalidParameterValue", 400), undefined);
+  expect(remedy).toMatch(/AWS_WEB_IDENTITY_TOKEN_FILE.*expired/);
+});
