@@ -24,6 +24,7 @@ type Seen = Pick<ClusterObservation, "sets" | "pods" | "claims">;
 /** A pod that is missing, or that is pending without a claim. All times are monotonic. */
 interface Gap {
   readonly set: StatefulSet;
+  readonly hasPod: boolean;
   readonly sinceMs: number;
   /** The last diagnosis, for a generation of the StatefulSet. */
   diagnosis?: { readonly blocker: string | undefined; readonly generation: number | undefined; readonly atMs: number };
@@ -49,7 +50,12 @@ export class MissingPods {
     const nowMs = this.#clock.monotonicMs();
     const before = this.#gaps;
     this.#gaps = new Map(
-      seen.sets.flatMap((set) => listGaps(set, seen).map((pod) => [pod, { sinceMs: nowMs, ...before.get(pod), set }])),
+      seen.sets.flatMap((set) =>
+        listGaps(set, seen).map((pod) => {
+          const hasPod = seen.pods.some(({ metadata }) => metadata.name === pod);
+          return [pod, { sinceMs: nowMs, ...before.get(pod), set, hasPod }];
+        }),
+      ),
     );
     const blockers = new Map<string, string>();
     for (const [pod, gap] of this.#listOverdue()) {
@@ -59,7 +65,7 @@ export class MissingPods {
         !(nowMs - (gap.diagnosis?.atMs ?? Number.NaN) < BLOCKED_RETRY_MS)
       ) {
         // If a request fails, keep the last diagnosis.
-        const blocker = await findBlocker(gap.set, pod, call).catch(() => gap.diagnosis?.blocker);
+        const blocker = await findBlocker(gap, pod, call).catch(() => gap.diagnosis?.blocker);
         gap.diagnosis = { blocker, generation, atMs: nowMs };
       }
       if (gap.diagnosis?.blocker !== undefined) blockers.set(name, gap.diagnosis.blocker);
@@ -98,7 +104,7 @@ function listGaps({ metadata, spec }: StatefulSet, { pods, claims }: Seen): stri
 }
 
 /** Makes the StatefulSet controller's checks in its order: first the claim, and then the pod. */
-async function findBlocker(set: StatefulSet, name: string, call: ClientCall): Promise<string | undefined> {
+async function findBlocker({ set, hasPod }: Gap, name: string, call: ClientCall): Promise<string | undefined> {
   if (set.spec?.volumeClaimTemplates?.[0] !== undefined) {
     const scope = { namespace: set.metadata.namespace ?? "", name: claimNameOf(name) };
     const claim = await call.client.get<Claim>(CLAIMS, scope, { signal: call.signal });
@@ -109,5 +115,6 @@ async function findBlocker(set: StatefulSet, name: string, call: ClientCall): Pr
     const refusal = claim ? undefined : await findClaimRefusal({ set, pod: name }, call);
     if (refusal && !refusal.isRightMissing) return refusal.message;
   }
-  return await findRefusal({ set, name }, call);
+  // A pending pod is not created again. Its dry run would count it twice against a ResourceQuota.
+  return hasPod ? undefined : await findRefusal({ set, name }, call);
 }

@@ -72,3 +72,10 @@ test("a StatefulSet with all its pods causes no request and no retry", async () 
   world.pods.push(pod(1));
   expect([await after(60_000), await after(60_000), world.requestCount]).toEqual([[undefined, 0], [undefined, 0], 0]);
 });
+
+test("a pending pod without a claim is not reported as refused, although its quota has no room for another pod", async () => {
+  const { world, after } = start();
+  Object.assign(world, { refused: "pods", pods: [pod(0), { ...pod(1), status: { phase: "Pending" } }, pod(2)] });
+  await after(0);
+  expect(await after(10_000)).toEqual([undefined, 1]);
+});
