@@ -67,10 +67,13 @@ export const QUOTA_SIZE = "pika.io/quota-size";
 export const RETIRING_NODE = "pika.io/retiring-node";
 /**
  * Marks a StatefulSet of nodes whose memory limit is derived from their cache size.
- * Clusters that earlier operators created lack this annotation.
+ * Clusters that earlier operators created lack this annotation, and their managers' ConfigMap has it with the value `false`.
  */
 export const MEMORY_LIMITED = "pika.io/memory-limited";
-/** Marks the StatefulSets of a cluster whose pods have default requests. Clusters that were created before 0.7.0 lack it. */
+/**
+ * Marks the StatefulSets of a cluster whose pods have default requests. Clusters that were created before 0.7.0 lack it.
+ * The managers' ConfigMap has it too, in case all StatefulSets are deleted.
+ */
 export const DEFAULT_REQUESTS = "pika.io/default-requests";
 /** Annotation on a StatefulSet: when the operator last made Kubernetes retry the creation of a missing pod. */
 export const RETRIED_AT = "pika.io/retried-at";

@@ -38,6 +38,8 @@ export interface ClusterBlueprint {
   readonly etcdQuotaSize?: string | undefined;
   /** The memory limit of a node's container, unless the spec sets its memory. Undefined means no limit, as in older clusters. */
   readonly nodeMemoryBytes?: number | undefined;
+  /** Whether the cluster was created before nodes had a default memory limit. */
+  readonly predatesMemoryLimit?: boolean;
   /** Whether a pod without `resources` in its template gets the requests of default-requests.ts. */
   readonly hasDefaultRequests?: boolean | undefined;
   /** Whether pod specs omit the user and group ids, so that the platform can assign them. OpenShift requires this. */

@@ -4,7 +4,7 @@ import { splitSecrets } from "../../node/base/auth/cluster-secret.ts";
 import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
 import { decodeText } from "../../node/base/text/encoding.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
-import { labelsOf, nameOf, secretNames } from "./child-names.ts";
+import { DEFAULT_REQUESTS, labelsOf, MEMORY_LIMITED, nameOf, secretNames } from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
 import { CONFIG_MAPS } from "./kinds.ts";
 
@@ -73,14 +73,20 @@ export function readOnlyTokenSecret(
  * - `PIKA_REBUILD_CLUSTER_ID`, at the user's request: rebuild an empty etcd from the nodes.
  *
  * The variable is not in the pod template, because a pod of an old revision would then start with an outdated one.
+ * The annotations record the pods' default resources, so that deleted StatefulSets are recreated with the same ones.
  */
 export function managerConfig(blueprint: ClusterBlueprint): PlannedChild {
   const { name, clusterId, isBootstrapped, isRebuilding } = blueprint;
   const existing = isRebuilding ? "PIKA_REBUILD_CLUSTER_ID" : "PIKA_CLUSTER_ID";
+  const metadata = childMetadata(blueprint, nameOf(name, "manager"), labelsOf(name, "manager"));
+  const annotations = {
+    ...(blueprint.hasDefaultRequests && { [DEFAULT_REQUESTS]: "true" }),
+    ...(blueprint.predatesMemoryLimit && { [MEMORY_LIMITED]: "false" }),
+  };
   return {
     resource: CONFIG_MAPS,
     object: {
-      metadata: childMetadata(blueprint, nameOf(name, "manager"), labelsOf(name, "manager")),
+      metadata: { ...metadata, ...(Object.keys(annotations).length > 0 && { annotations }) },
       data: { [isBootstrapped ? existing : "PIKA_NEW_CLUSTER_ID"]: clusterId },
     },
   };

@@ -122,26 +122,38 @@ export function disruptionBudgets(
   replicasOf: (role: Role) => number,
   { mayLoseNode, mayBeOrphaned = [] }: { readonly mayLoseNode: boolean; readonly mayBeOrphaned?: readonly Role[] },
 ): PlannedChild[] {
-  const { name, spec } = blueprint;
-  const hasBatches = (spec.update.maxUnavailable ?? 1) > 1;
-  const outsideBatch = hasBatches && { matchExpressions: [{ key: RESTARTING_LABEL, operator: "DoesNotExist" }] };
-  const limitOf = (role: Role) => {
-    const maxUnavailable = role === "node" && !mayLoseNode ? 0 : 1;
-    return mayBeOrphaned.includes(role) ? { minAvailable: replicasOf(role) - maxUnavailable } : { maxUnavailable };
-  };
   return rolesOf(blueprint)
     .filter((role) => replicasOf(role) > 1)
-    .map((role) => ({
-      resource: DISRUPTION_BUDGETS,
-      object: {
-        metadata: childMetadata(blueprint, nameOf(name, role), labelsOf(name, role)),
-        spec: {
-          ...limitOf(role),
-          unhealthyPodEvictionPolicy: "AlwaysAllow",
-          selector: { matchLabels: selectorOf(name, role), ...(role === "node" && outsideBatch) },
-        },
+    .map((role) =>
+      disruptionBudget(blueprint, role, {
+        replicas: replicasOf(role),
+        isOpen: role !== "node" || mayLoseNode,
+        mayBeOrphaned: mayBeOrphaned.includes(role),
+      }),
+    );
+}
+
+/** Builds one role's PodDisruptionBudget. An open budget allows one eviction, and a closed one allows none. */
+export function disruptionBudget(
+  blueprint: ClusterBlueprint,
+  role: Role,
+  choice: { readonly replicas: number; readonly isOpen: boolean; readonly mayBeOrphaned: boolean },
+): PlannedChild {
+  const { name, spec } = blueprint;
+  const hasBatches = role === "node" && (spec.update.maxUnavailable ?? 1) > 1;
+  const outsideBatch = hasBatches && { matchExpressions: [{ key: RESTARTING_LABEL, operator: "DoesNotExist" }] };
+  const maxUnavailable = choice.isOpen ? 1 : 0;
+  return {
+    resource: DISRUPTION_BUDGETS,
+    object: {
+      metadata: childMetadata(blueprint, nameOf(name, role), labelsOf(name, role)),
+      spec: {
+        ...(choice.mayBeOrphaned ? { minAvailable: choice.replicas - maxUnavailable } : { maxUnavailable }),
+        unhealthyPodEvictionPolicy: "AlwaysAllow",
+        selector: { matchLabels: selectorOf(name, role), ...outsideBatch },
       },
-    }));
+    },
+  };
 }
 
 /** The ingress NetworkPolicies of the cluster's pods. Egress is not restricted. */

@@ -161,6 +161,7 @@ export class ClusterObserver {
       isNodeBudgetOpen: isOpen(budget, live),
       claims: caches.claims.byIndex(BY_CLUSTER, key),
       managerConfig: (config as { data?: Record<string, string> } | undefined)?.data,
+      managerAnnotations: config?.metadata.annotations,
       clusterSecret: cluster?.data?.[CLUSTER_SECRET_KEY],
       adminSecret: admin?.data?.[ADMIN_KEY],
       previousAdminSecret: admin?.data?.[previousKeyOf(ADMIN_KEY)],

@@ -26,6 +26,7 @@ import { applyArchiver, applyMonitoring } from "./steps/add-ons.ts";
 import { applyChildren } from "./steps/apply-children.ts";
 import { applyReadOnlyToken } from "./steps/apply-read-only-token.ts";
 import { applyVolumeTrial } from "./steps/apply-volume-trial.ts";
+import { removeOldBudgetLimits } from "./steps/budgets.ts";
 import {
   deleteRetiredClaims,
   deleteUnboundClaims,
@@ -56,7 +57,7 @@ const STEPS: Step<ClusterContext>[] = [
     reportErrors([
       // Check that the next pod may restart before `applyChildren` switches its StatefulSet to the new revision.
       checkRestart,
-      when(isLeading, [handOverSlots]),
+      when(isLeading, [handOverSlots, removeOldBudgetLimits]),
       applyChildren,
       when(isGone, [stop]),
       when(hasBlueprint, [pruneChildren]),

@@ -142,6 +142,8 @@ export interface ClusterObservation {
   readonly volumeTrial?: { readonly job: Typed<V1Job>; readonly pods: readonly Pod[] } | undefined;
   /** The `data` of the ConfigMap `<cluster>-manager`. */
   readonly managerConfig: Readonly<Record<string, string>> | undefined;
+  /** The annotations of that ConfigMap, which record the pods' default resources in case the StatefulSets are deleted. */
+  readonly managerAnnotations?: Readonly<Record<string, string>> | undefined;
   /** The base64 values of the Secrets that the operator generates. Each is undefined until it has been generated. */
   readonly clusterSecret: string | undefined;
   readonly adminSecret: string | undefined;

@@ -13,8 +13,8 @@ import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts"
 import { listSome } from "../../../node/base/text/list-some.ts";
 import type { RestartBatchReply } from "../../../node/meta/api/restarts-api.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
-import { nameOf, RESTARTING_LABEL, selectorOf } from "../../resources/child-names.ts";
-import { DISRUPTION_BUDGETS, PODS } from "../../resources/kinds.ts";
+import { RESTARTING_LABEL, selectorOf } from "../../resources/child-names.ts";
+import { PODS } from "../../resources/kinds.ts";
 import { recordEvent } from "../cluster/cluster-events.ts";
 import type { Pod } from "../core/cluster-observation.ts";
 import { type BatchPlan, findChangedPod } from "./core/plan-batch.ts";
@@ -31,7 +31,9 @@ export async function restartBatch(first: Pod, plan: BatchPlan, call: RestartCal
   const chosen = plan.candidates.filter((pod) => reply.nodes.includes(podName(pod)));
   if (chosen.length === 0) return alone(`no other node may go: ${reply.limit ?? "the managers know none of them"}`);
   if (!call.runtime.isLeading) return;
-  await closeBudget(call);
+  // If the labelled pods make up a whole StatefulSet, Kubernetes leaves that StatefulSet out of the budget altogether.
+  // An open budget would then see no pod missing, and allow another eviction.
+  if (!(await call.closeBudget?.())) return alone("the nodes' PodDisruptionBudget cannot be closed");
   await Promise.all(chosen.map((pod) => setRestartingLabel(pod, "true", call)));
   const change = findChangedPod(first, plan, await listNodePods(call));
   if (change !== undefined) return alone(change);
@@ -62,17 +64,6 @@ async function reserve(
     if (!(error instanceof OperatingError)) throw error;
     return codeOf(error) === "NotFound" ? "update.maxUnavailable needs managers of version 0.4.0" : messageOf(error);
   }
-}
-
-/**
- * Sets the nodes' disruption budget to 0 for a batch restart. A later reconcile raises it again (node-budget.ts).
- * The batch's pods are labelled so that the budget does not select them. If they make up a whole StatefulSet, Kubernetes leaves
- * that StatefulSet out of the budget altogether. It would then see no pod missing, and allow another eviction.
- */
-async function closeBudget({ runtime, cluster, signal }: RestartCall): Promise<void> {
-  const { namespace = "", name = "" } = cluster.metadata;
-  const scope = { namespace, name: nameOf(name, "node") };
-  await runtime.client.merge(DISRUPTION_BUDGETS, { scope, body: { spec: { maxUnavailable: 0 } }, signal });
 }
 
 export async function setRestartingLabel(

@@ -13,6 +13,8 @@ export interface RestartCall {
   readonly cluster: KubeObject;
   readonly spec: ClusterSpec;
   readonly signal: AbortSignal;
+  /** Closes the nodes' disruption budget for a batch, and returns whether it is closed. If absent, pods restart alone. */
+  readonly closeBudget?: () => Promise<boolean>;
   /** Returns why the restart waits for its successors' replay, or undefined if it may go on. If absent, no restart waits. */
   readonly holdForReplay?: (restart: DueRestart) => string | undefined;
   /** Returns the nodes that have handed over together with the pod of this UID, or undefined if no manager has prepared its restart. */

@@ -20,6 +20,7 @@ import { clusterChildren } from "../../../resources/children.ts";
 import { type ClusterBlueprint, etcdIsManaged, type PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import { DEFAULT_REQUESTS_SINCE } from "../../../resources/default-requests.ts";
 import { DISRUPTION_BUDGETS, STATEFUL_SETS } from "../../../resources/kinds.ts";
+import { disruptionBudget } from "../../../resources/network.ts";
 import { nodeMemoryBytes } from "../../../resources/node-memory.ts";
 import { totalOf } from "../../../resources/node-spread.ts";
 import { inputHash } from "../../../resources/pod-inputs.ts";
@@ -109,6 +110,8 @@ export interface ClusterPlan {
   readonly desired: PutClusterRequest | undefined;
   readonly spread: SpreadPlan | undefined;
   readonly update: UpdatePlan | undefined;
+  /** The nodes' disruption budget with no room for an eviction. Present if a batch restart is next. */
+  readonly closedBudget?: PlannedChild | undefined;
   /** A crash-looping etcd pod that must be recreated. */
   readonly recreate: PodRestart | undefined;
   readonly claims: readonly ClaimChange[];
@@ -185,7 +188,23 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const stuck = stuckMember(observation);
   const recreate: PodRestart | undefined = stuck && { pod: stuck, role: "etcd", isBroken: true };
   const volumes = { claims, removals, unbound, replacement };
-  return { outcomes, clusterId, blueprint, children, desired, spread, update, recreate, certificates, ...volumes };
+  const closedBudget = update.next?.batch && planClosedBudget(observation, blueprint, spread);
+  const restarts = { update, closedBudget, recreate };
+  return { outcomes, clusterId, blueprint, children, desired, spread, certificates, ...restarts, ...volumes };
+}
+
+function planClosedBudget(
+  observation: ClusterObservation,
+  blueprint: ClusterBlueprint,
+  { spread }: SpreadPlan,
+): PlannedChild {
+  const mayBeOrphaned = listReplacingRoles(observation).includes("node");
+  return disruptionBudget(blueprint, "node", { replicas: totalOf(spread), isOpen: false, mayBeOrphaned });
+}
+
+/** Lists the roles whose volumes are being replaced. */
+function listReplacingRoles(observation: ClusterObservation): Role[] {
+  return rolesOf(observation).filter((role) => storedStateOf(observation, role)?.replacement);
 }
 
 /**
@@ -264,6 +283,7 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     etcdUser: userSecrets.get(spec.etcd?.external?.authSecretRef?.name ?? "")?.username,
     etcdQuotaSize: etcd?.metadata.annotations?.[QUOTA_SIZE],
     nodeMemoryBytes: memoryOf(observation, settings),
+    predatesMemoryLimit: predatesMemoryLimit(observation),
     hasDefaultRequests: hasDefaultRequests(observation, settings),
     omitsUserIds: settings.omitsUserIds,
     reportsMachine: hasSince(observation, settings, MACHINES_SINCE),
@@ -272,23 +292,26 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
   };
 }
 
-/**
- * Returns the nodes' default memory limit. Returns undefined if the cluster was created by an operator that set no limit, so that
- * upgrading the operator leaves its pods unchanged. Also undefined for an invalid `nodes.config`, which validation reports.
- */
+/** Returns the nodes' default memory limit, if they have one. Undefined for an invalid `nodes.config`, which validation reports. */
 function memoryOf(observation: ClusterObservation, { nodeOptions }: OperatorSettings): number | undefined {
-  const sets = setsOf(observation, "node");
-  const hasLimit = sets.length === 0 || sets.some(({ metadata }) => metadata.annotations?.[MEMORY_LIMITED] === "true");
   const { config } = observation.spec.nodes;
-  return hasLimit && !findConfigFault(config, nodeOptions) ? nodeMemoryBytes(config, nodeOptions) : undefined;
+  if (predatesMemoryLimit(observation) || findConfigFault(config, nodeOptions)) return undefined;
+  return nodeMemoryBytes(config, nodeOptions);
+}
+
+/** Whether the cluster was created by an operator that set no memory limit. Its pods stay as they are. */
+function predatesMemoryLimit(observation: ClusterObservation): boolean {
+  const sets = setsOf(observation, "node");
+  if (sets.length === 0) return observation.managerAnnotations?.[MEMORY_LIMITED] === "false";
+  return !sets.some(({ metadata }) => metadata.annotations?.[MEMORY_LIMITED] === "true");
 }
 
 /** Whether the cluster's first StatefulSet was created with default requests, or will be. Other clusters' pods stay as they are. */
 function hasDefaultRequests(observation: ClusterObservation, settings: OperatorSettings): boolean {
-  const { sets, live } = observation;
-  const isNew = sets.length === 0 && live.status?.epoch === undefined;
-  if (isNew) return hasSince(observation, settings, DEFAULT_REQUESTS_SINCE);
-  return sets.some(({ metadata }) => metadata.annotations?.[DEFAULT_REQUESTS] === "true");
+  const { sets, live, managerAnnotations } = observation;
+  if (sets.length > 0) return sets.some(({ metadata }) => metadata.annotations?.[DEFAULT_REQUESTS] === "true");
+  if (live.status?.epoch === undefined) return hasSince(observation, settings, DEFAULT_REQUESTS_SINCE);
+  return managerAnnotations?.[DEFAULT_REQUESTS] === "true";
 }
 
 function caBundleOfEtcd({ certificates }: ClusterObservation): readonly string[] | undefined {
@@ -324,7 +347,7 @@ function planChildren(
     announced: listAnnounced(observation, plan.spread),
     memberCounts,
     mayLoseNode: mayLoseNode(observation),
-    mayBeOrphaned: rolesOf(observation).filter((role) => storedStateOf(observation, role)?.replacement),
+    mayBeOrphaned: listReplacingRoles(observation),
   });
 }
 

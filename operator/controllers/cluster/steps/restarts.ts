@@ -11,6 +11,7 @@ import type { RestartCall } from "../../pods/restart-call.ts";
 import type { StepResult } from "../../step-runner.ts";
 import { connectManagers, type PlannedCluster } from "../context.ts";
 import { planCluster } from "../core/plan-cluster.ts";
+import { closeNodeBudget } from "./budgets.ts";
 
 /** Asks the managers and Kubernetes whether the next pod may restart. If it may not, plans again without that restart. */
 export async function checkRestart(context: PlannedCluster): Promise<StepResult> {
@@ -63,6 +64,7 @@ function restartCallOf(context: PlannedCluster): RestartCall {
     ...context,
     port: connectManagers(context),
     spec: context.observation.spec,
+    closeBudget: () => closeNodeBudget(context),
     holdForReplay: (restart) => context.memory.replayWaits.hold(restart, context.clock.monotonicMs()),
     preparedBatchOf: (id) => context.memory.handOverWaits.batchOf(id),
   };

@@ -19,9 +19,11 @@ interface Scene {
   readonly managerError?: Error;
   readonly refusedPod?: string;
   readonly prepared?: PreparedBatch;
+  readonly isBudgetForeign?: boolean;
 }
 
-async function restart({ pods = [podOf("n0", TERMINATING), ...peers], managerError, refusedPod, prepared }: Scene) {
+async function restart(scene: Scene) {
+  const { pods = [podOf("n0", TERMINATING), ...peers], managerError, refusedPod, prepared } = scene;
   const calls: string[] = [];
   const events: string[] = [];
   const client = {
@@ -44,6 +46,7 @@ async function restart({ pods = [podOf("n0", TERMINATING), ...peers], managerErr
         return { nodes: candidates.slice(0, 2), staying: 6, members: 9, limit: "a majority must stay (1)" };
       },
     },
+    closeBudget: async () => !scene.isBudgetForeign && calls.push("close budget") > 0,
     preparedBatchOf: () => prepared,
     cluster: { metadata: { name: "demo" } },
   };
@@ -51,9 +54,9 @@ async function restart({ pods = [podOf("n0", TERMINATING), ...peers], managerErr
   return { calls, events, evictions: calls.filter((one) => one.startsWith("evict")) };
 }
 
-test("a batch restart first patches the PodDisruptionBudget and the pods of the batch, and only then evicts those pods", async () => {
+test("a batch restart first closes the PodDisruptionBudget and labels the pods of the batch, and only then evicts those pods", async () => {
   expect(await restart({})).toMatchObject({
-    calls: ["patch PodDisruptionBudget", "patch Pod", "patch Pod", "evict n1", "evict n2"],
+    calls: ["close budget", "patch Pod", "patch Pod", "evict n1", "evict n2"],
     events: [
       "restarting n1, n2 together with n0: 3 of at most 4 nodes are down, and 6 of 9 stay; others wait: a majority must stay (1)",
     ],
@@ -68,6 +71,7 @@ test.each<[string, Scene]>([
   ["just elected", { managerError: new OperatingError("ManagerSettling", "just elected") }],
   ["n3 went down meanwhile", { pods: [podOf("n1"), podOf("n2"), podOf("n3", TERMINATING)] }],
   ["n3 went down meanwhile", { pods: [podOf("n1"), podOf("n2"), podOf("n3", { uid: "next" })] }],
+  ["the nodes' PodDisruptionBudget cannot be closed", { isBudgetForeign: true }],
   ["it is already back", { pods: [podOf("n0", { uid: "next" }), ...peers] }],
 ])("an event explains why no other pod restarts together with the first pod: %s", async (why, scene) => {
   expect(await restart(scene)).toMatchObject({ evictions: [], events: [`n0 restarts alone: ${why}`] });
