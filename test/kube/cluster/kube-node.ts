@@ -3,6 +3,7 @@
  * and cgroup. A test can kill the whole node at once, as in a power cut, and restart it with its files intact.
  */
 
+import { globSync, readFileSync } from "node:fs";
 import { readdir, readFile, readlink, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { stringify } from "yaml";

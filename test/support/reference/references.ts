@@ -116,7 +116,7 @@ function commandsText(): string {
   const namesOver = (isOverKeys: boolean): string =>
     sorted
       .filter(
-        ({ scope, fanOut }) => scope !== "session" && fanOut !== undefined && (fanOut.over === "keys") === isOverKeys,
+        (one) => one.scope !== "session" && one.fanOut !== undefined && (one.fanOut.over === "keys") === isOverKeys,
       )
       .map(nameOf)
       .join(", ");
