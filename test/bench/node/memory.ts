@@ -7,14 +7,15 @@ import { pikaNode, ServerProcess } from "../harness/server-process.ts";
 const VALUE_BYTES = 1000;
 const STEPS = 10;
 const READS = 200_000;
+/** The keys are random and can repeat. Sending 1.5 SETs for each possible key creates this share of them. */
+const CREATED_SHARE = 1 - Math.exp(-1.5);
 
 export async function benchMemory(options: { readonly isLong: boolean }): Promise<string> {
   const gigabytes = options.isLong ? 10 : 2;
-  const keys = (gigabytes * 1e9) / VALUE_BYTES;
+  const keys = Math.ceil((gigabytes * 1e9) / VALUE_BYTES / CREATED_SHARE);
   const server = await ServerProcess.start(pikaNode({ extra: ["--cache-bytes", "64Mi"] }));
   try {
     const seen: number[] = [];
-    // The keys are random and can repeat. Sending 1.5 times as many SETs as there are keys creates about 78 % of them.
     for (let step = 0; step < STEPS; step++) {
       await load(server, { what: "set", requests: Math.round((1.5 * keys) / STEPS), keys });
       seen.push(server.rssAnonBytes());
