@@ -1,4 +1,4 @@
-/** The replies that the tests' S3 server cannot be made to give. s3-store.test.ts has the others. */
+/** Tests the explanations of error replies that the tests' S3 server cannot produce. s3-store.test.ts covers the other errors. */
 
 import { expect, test } from "vitest";
 import { explainCredentialFailure } from "../../../backup/store/credential-failures.ts";
