@@ -306,8 +306,8 @@ export async function runProgram(signal: AbortSignal, environment: NodeJS.Proces
 }
 
 /**
- * Returns the error's `exitCode`, if it has one. Commander's errors have one, and so does the abort reason for SIGTERM and
- * SIGINT.
+ * Returns the error's `exitCode`, if it has one.
+ * Commander's errors have one, and so does the abort reason for SIGTERM and SIGINT.
  */
 function exitCodeOf(error: unknown): number | undefined {
   return error instanceof Error && "exitCode" in error && typeof error.exitCode === "number"

@@ -28,8 +28,8 @@ const SHA256_BYTES = 32;
 const ZSTD_LEVEL = 1;
 const MIN_CHUNK_BYTES = 64;
 /**
- * The size limit for a decompressed header or body. It leaves room for the largest log entry, without overflowing zlib's 32-bit
- * counters.
+ * The size limit for a decompressed header or body.
+ * It leaves room for the largest log entry, without overflowing zlib's 32-bit counters.
  */
 const MAX_SECTION_BYTES = 2 ** 32 - 2 ** 26;
 

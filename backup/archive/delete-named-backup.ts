@@ -16,8 +16,8 @@ export interface NamedDeletion {
 }
 
 /**
- * Deletes a named backup, and returns the id of its cluster. Returns undefined if the backup is missing and `mayBeMissing` is
- * set.
+ * Deletes a named backup, and returns the id of its cluster.
+ * Returns undefined if the backup is missing and `mayBeMissing` is set.
  * @throws OperatingError BackupNotFound, AmbiguousBackup, ObjectLocked, or another error of the store.
  */
 export async function deleteNamedBackup(

@@ -169,8 +169,8 @@ export async function listBases(
 }
 
 /**
- * Reads a base copy's done.json. Returns undefined if the copy is incomplete: it is being written, is being deleted, or was
- * abandoned.
+ * Reads a base copy's done.json. Returns undefined if the copy is incomplete: it is being written,
+ * is being deleted, or was abandoned.
  */
 export async function readBase(
   store: ObjectStore,

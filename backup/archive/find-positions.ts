@@ -1,7 +1,7 @@
 /**
  * Looks up entries in a table's archived log by term and index, and returns their CRCs.
- * A named backup needs the CRCs to identify its last entries. Archived entries are found even if a failover has since undone
- * them.
+ * A named backup needs the CRCs to identify its last entries.
+ * Archived entries are found even if a failover has since undone them.
  */
 
 import { crc32 } from "node:zlib";

@@ -1,7 +1,7 @@
 /**
  * Lists a table's log objects oldest first, each only once. Used by `pika changes`, `pika backup history` and standbys.
- * Progress is tracked for each archiver process, because a second archiver may add an object whose key sorts before those already
- * read.
+ * Progress is tracked for each archiver process,
+ * because a second archiver may add an object whose key sorts before those already read.
  */
 
 import type { ObjectStore, StoreCall } from "../store/object-store.ts";

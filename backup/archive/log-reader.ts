@@ -65,8 +65,8 @@ async function firstTime(
 }
 
 /**
- * Finds the approximate end of the log by bisection. Returns the time of a log object that is at most SPAN_MS older than the
- * newest.
+ * Finds the approximate end of the log by bisection.
+ * Returns the time of a log object that is at most SPAN_MS older than the newest.
  */
 async function findEnd(
   store: ObjectStore,

@@ -36,8 +36,8 @@ export interface HeadedLog extends TimedLog {
 
 export interface LastStoredLog extends HeadedLog {
   /**
-   * True if the archiver or the store was down after this object. The object may then lack writes from well before the requested
-   * time.
+   * True if the archiver or the store was down after this object.
+   * The object may then lack writes from well before the requested time.
    */
   readonly isBeforeOutage: boolean;
 }

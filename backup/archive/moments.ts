@@ -229,8 +229,8 @@ async function findPlace(store: ObjectStore, search: Search, call: StoreCall | u
 }
 
 /**
- * Guards against restoring another cluster's table by mistake. Throws if the restoring cluster has its own archived table of that
- * name.
+ * Guards against restoring another cluster's table by mistake.
+ * Throws if the restoring cluster has its own archived table of that name.
  * A new cluster has archived nothing yet, so it may restore any cluster's table.
  */
 function refuseForeign(

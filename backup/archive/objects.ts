@@ -153,8 +153,8 @@ const LOG_HEADER = record({
   /** Each slot's checkpoint: how far its log is archived, and which base copy that log continues from. */
   slots: list(SLOT_CHECKPOINT),
   /**
-   * The runs of entries, in the order in which the body has them. The runs of one slot are in the order in which they were
-   * fetched.
+   * The runs of entries, in the order in which the body has them.
+   * The runs of one slot are in the order in which they were fetched.
    */
   runs: list(RUN),
 });

@@ -77,8 +77,8 @@ interface Table {
   readonly folder: string;
   readonly memory: TableMemory;
   /**
-   * Each slot's complete base copies, oldest first. A copy with a damaged done.json is included, because someone may still repair
-   * it.
+   * Each slot's complete base copies, oldest first.
+   * A copy with a damaged done.json is included, because someone may still repair it.
    */
   readonly bases: ReadonlyMap<number, readonly ScannedBase[]>;
 }
@@ -136,8 +136,8 @@ class Pruner {
 
   async pruneArchivedTable(folder: string, named: readonly MomentPlace[], memory: TableMemory): Promise<PassResult> {
     const { nowMs } = this.#options;
-    // Read the newest log header before listing the base copies, so that the listing includes every copy that the header refers
-    // to.
+    // Read the newest log header before listing the base copies,
+    // so that the listing includes every copy that the header refers to.
     // A copy that finishes after the listing is too new to be deleted anyway.
     const { log: newest } = await readNewestLog(this.#store, folder, { ...this.#call, nearMs: nowMs });
     const all = await scanBases(this.#store, folder, this.#call);

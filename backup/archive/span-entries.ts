@@ -1,7 +1,7 @@
 /**
  * Rereads from the archive the log entries that a failover has undone, or has made valid again.
- * Readers of changes use this to report those entries' keys again. They therefore need not remember past keys, even across a
- * restart.
+ * Readers of changes use this to report those entries' keys again.
+ * They therefore need not remember past keys, even across a restart.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";

@@ -61,8 +61,8 @@ interface NamedWalk {
 
 /**
  * Returns the time at which to verify a named backup.
- * For a backup with log positions, this is the time of its newest base copy, because CoverageWalk ignores copies after the given
- * time.
+ * For a backup with log positions, this is the time of its newest base copy,
+ * because CoverageWalk ignores copies after the given time.
  */
 function walkTimeOf({ timeMs, ends }: MomentPlace): number {
   return ends?.reduce((latest, { baseMs = 0 }) => Math.max(latest, baseMs), 0) ?? timeMs;

@@ -1,7 +1,7 @@
 /**
  * Wraps the store for the archiver. The wrapper counts uploads, and makes a PUT safe to retry after a lost reply.
- * A bucket that forbids overwrites refuses such a retry. The PUT still counts as successful if the stored object has the same
- * bytes.
+ * A bucket that forbids overwrites refuses such a retry.
+ * The PUT still counts as successful if the stored object has the same bytes.
  */
 
 import { codeOf } from "../../node/base/errors.ts";

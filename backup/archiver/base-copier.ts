@@ -108,8 +108,8 @@ export class BaseCopier {
   }
 
   /**
-   * Decides whether new base copies are due. It uses only the nodes' times, so a wrong clock on the archiver's machine starts no
-   * copy.
+   * Decides whether new base copies are due.
+   * It uses only the nodes' times, so a wrong clock on the archiver's machine starts no copy.
    */
   #updateDue(): void {
     const { log, nextCopyMs } = this.#context;

@@ -23,8 +23,8 @@ export class BaseWriter {
   #partEntryCount = 0;
   #chunkCount = 0;
   /**
-   * The highest feature level of the snapshot's entries. It can exceed the level in the archiver's topology, which may be
-   * outdated.
+   * The highest feature level of the snapshot's entries.
+   * It can exceed the level in the archiver's topology, which may be outdated.
    */
   #entryLevel = 0;
 

@@ -1,7 +1,7 @@
 /**
  * Reports a problem if any slot's log has times in the future.
- * The manager cannot detect this itself. It sees only the table's window, which ends at the time of the slot that is furthest
- * behind.
+ * The manager cannot detect this itself.
+ * It sees only the table's window, which ends at the time of the slot that is furthest behind.
  */
 
 import type { TableBackup } from "../../node/meta/api/backup-api.ts";

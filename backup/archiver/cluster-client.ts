@@ -1,7 +1,7 @@
 /**
  * Connects an archiver or a replicator to its cluster.
- * It provides the cluster secret, internal TLS, the manager client, the links to the nodes, and the HTTP server for health and
- * metrics.
+ * It provides the cluster secret, internal TLS, the manager client, the links to the nodes,
+ * and the HTTP server for health and metrics.
  */
 
 import { randomBytes } from "node:crypto";

@@ -145,8 +145,8 @@ export class LogFetcher {
     const acceptsFollower = polls[0]?.step === "followers";
     let hasMore = false;
     // Size each request by how many slots the last reply covered.
-    // With many entries to send, a node answers only the first few slots of a request, and asking for all of them each time would
-    // be wasteful.
+    // With many entries to send, a node answers only the first few slots of a request,
+    // and asking for all of them each time would be wasteful.
     let count = MAX_ARCHIVE_SLOTS;
     for (let at = 0; at < polls.length && backlog.sizeBytes < backlog.limitBytes; ) {
       const batch = polls.slice(at, at + count);

@@ -192,8 +192,8 @@ export class LogFollower {
   }
 
   /**
-   * Returns the record of a node whose final logs were read. Returns undefined if the node has reconnected since, because it may
-   * have restarted.
+   * Returns the record of a node whose final logs were read.
+   * Returns undefined if the node has reconnected since, because it may have restarted.
    */
   #findEnded(node: NodeId): EndedNode | undefined {
     const ended = this.#ended.get(node);

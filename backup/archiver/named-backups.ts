@@ -108,8 +108,8 @@ export class NamedBackups {
     job.outcome = await this.#find(key, job);
     if (job.outcome !== undefined) return;
     if (wanted.moment === undefined && wanted.timeMs !== undefined) {
-      // This backup was completed earlier, but its document is gone. Report a failure, because a new backup would have different
-      // data.
+      // This backup was completed earlier, but its document is gone.
+      // Report a failure, because a new backup would have different data.
       const text = `${store.label} no longer has this backup; delete it, or correct the URL`;
       job.outcome = { state: "failed", problem: problem("BackupMissing", text) };
       return;

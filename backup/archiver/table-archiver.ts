@@ -180,8 +180,8 @@ export class TableArchiver {
   }
 
   /**
-   * Removes the times before `horizonMs` from the table's windows. Resolves once a log object with the shortened windows is
-   * stored.
+   * Removes the times before `horizonMs` from the table's windows.
+   * Resolves once a log object with the shortened windows is stored.
    */
   async clip(horizonMs: number, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context;
@@ -216,8 +216,8 @@ export class TableArchiver {
 
   /**
    * Periodically sends the archived log positions to the replicas, which keep all later entries.
-   * The positions sent are KEEP_MS old on purpose. After a failover, the archiver may have to fetch again from a slightly earlier
-   * position.
+   * The positions sent are KEEP_MS old on purpose.
+   * After a failover, the archiver may have to fetch again from a slightly earlier position.
    */
   async #keep(signal: AbortSignal): Promise<void> {
     const { clock, links, topology } = this.#context;

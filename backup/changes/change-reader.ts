@@ -82,8 +82,8 @@ export class ChangeReader {
   }
 
   /**
-   * Yields batches of events, up to the current end of the archive. An empty batch signals that `cursor` has advanced and can be
-   * saved.
+   * Yields batches of events, up to the current end of the archive.
+   * An empty batch signals that `cursor` has advanced and can be saved.
    * If there is nothing new, this costs one listing. Calls must not overlap.
    * @throws OperatingError ArchiveTooNew, LogEntryUnknown, or an error of the store.
    */

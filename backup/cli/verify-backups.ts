@@ -86,8 +86,8 @@ async function withLostEnd(
   const { folder, restorable, lost, problems, problemCount } = verified;
   const endMs = unite(restorable, lost).at(-1)?.untilMs ?? -1;
   const timeMs = windows.at(-1)?.untilMs ?? -1;
-  // Check the older log objects too before reporting a loss. If two archivers run, the newest object may be from the one that
-  // lags.
+  // Check the older log objects too before reporting a loss.
+  // If two archivers run, the newest object may be from the one that lags.
   if (timeMs <= endMs || (await findCoveringLog(store, { folder, timeMs }, { signal })) !== undefined) return verified;
   const problem = `the newest log objects are missing: the cluster has archived up to ${formatTime(timeMs)}`;
   return {

@@ -56,8 +56,8 @@ export class ArchiveReader {
 
   /**
    * Finds the moment to restore, and the base copies and log objects that it needs.
-   * @param fixed the moment from the journal, when resuming. It is accepted even if it has left the windows, as long as its
-   * objects exist.
+   * @param fixed the moment from the journal, when resuming.
+   * It is accepted even if it has left the windows, as long as its objects exist.
    */
   async plan(choice: MomentQuery, fixed: FixedMoment | undefined): Promise<RestorePlan> {
     const [store, call] = [this.#store, this.#call];
@@ -98,8 +98,8 @@ export class ArchiveReader {
   }
 
   /**
-   * Finds the moment. If it is so recent that a running archiver may not have stored it yet, throws `Interrupted`, so that the
-   * caller retries.
+   * Finds the moment. If it is so recent that a running archiver may not have stored it yet,
+   * throws `Interrupted`, so that the caller retries.
    */
   #findMoment(choice: MomentQuery): Promise<Moment> {
     const { timeMs = 0 } = choice;

@@ -58,8 +58,8 @@ export const NOTHING_DONE: Tally = { doneSlots: 0, keyCount: 0, lastingCount: 0,
 const entrySchema = z.object({
   /**
    * The journal's format. Version 2 is written if release 0.3.0 must not resume the restore.
-   * That release would ignore the refused keys in `missing`. It would also end the restore at a time instead of at exact log
-   * positions.
+   * That release would ignore the refused keys in `missing`.
+   * It would also end the restore at a time instead of at exact log positions.
    */
   version: z.literal([1, 2]),
   id: z.string().regex(/^[0-9a-f]{16}$/),
@@ -173,8 +173,8 @@ export class Journal {
   }
 
   /**
-   * Returns the journal as a stored record. A whole-slot copy of the journal's slot must include it, or it would erase the
-   * journal.
+   * Returns the journal as a stored record.
+   * A whole-slot copy of the journal's slot must include it, or it would erase the journal.
    * The copy may overwrite a newer `save`. That is tolerated, because a failover can roll the journal back too.
    */
   toRecord(): StoredRecord {

@@ -7,8 +7,8 @@ import { countSchema } from "../../node/meta/schemas.ts";
 import { formatKeys, quote } from "../../operator/redis/writer/progress.ts";
 
 /**
- * How many refused keys are listed by name. The list is short because it is stored in the journal, which is rewritten every
- * second.
+ * How many refused keys are listed by name.
+ * The list is short because it is stored in the journal, which is rewritten every second.
  */
 const NAMED_COUNT = 20;
 const MAX_REASON_LENGTH = 200;

@@ -1,6 +1,6 @@
 /**
- * A node's data plane in a scratch directory. It rebuilds slots of an archived table from a snapshot and the log, as a follower
- * would.
+ * A node's data plane in a scratch directory.
+ * It rebuilds slots of an archived table from a snapshot and the log, as a follower would.
  * The slots never lead, so only log entries advance their time, and no key expires early.
  * Nothing is synced, because the slot is rebuilt after a crash. A disk error fails every call at once.
  */

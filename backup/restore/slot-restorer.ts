@@ -312,8 +312,8 @@ export class SlotRestorer {
   }
 
   /**
-   * Counts bytes that enter the scratch database. Half of them count as progress now, and half when they are written to the
-   * target.
+   * Counts bytes that enter the scratch database.
+   * Half of them count as progress now, and half when they are written to the target.
    */
   #noteScratch(sizeBytes: number): void {
     this.#planeBytes += sizeBytes;

@@ -40,8 +40,8 @@ export function sizeOf({ base, logBytes }: PlannedSlot): number {
 }
 
 /**
- * Downloads the log and spools the entries of the needed slots. The other slots' entries are read too, because the cut depends on
- * all slots.
+ * Downloads the log and spools the entries of the needed slots.
+ * The other slots' entries are read too, because the cut depends on all slots.
  */
 async function spoolLog({ archive, plan, status, isNeeded }: SortJob, spool: LogSpool): Promise<Cut> {
   const spans = plan.slots.map(({ base, last }) => ({ base: base.position, last }));

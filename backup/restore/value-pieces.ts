@@ -164,8 +164,8 @@ function readNext(collection: RedisSet | Hash | Zset, position: number): Buffer 
 }
 
 /**
- * Writes a string with SETRANGE, and verifies it with BITCOUNT. The length alone would not reveal a lost piece, which just leaves
- * zeros.
+ * Writes a string with SETRANGE, and verifies it with BITCOUNT.
+ * The length alone would not reveal a lost piece, which just leaves zeros.
  */
 async function addString(writer: PieceWriter, { tx, record }: OpenValue): Promise<void> {
   const sizeBytes = stringSize(record);

@@ -35,8 +35,8 @@ export interface CutPlan {
   /** One step for each slot that changes. Empty if only the time advances. */
   readonly steps: readonly SlotStep[];
   /**
-   * Whether this cut reaches the goal. If the standby is far behind, it catches up in several cuts, of a bounded size where
-   * possible.
+   * Whether this cut reaches the goal. If the standby is far behind, it catches up in several cuts,
+   * of a bounded size where possible.
    */
   readonly isFinal: boolean;
   /**

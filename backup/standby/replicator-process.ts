@@ -1,6 +1,6 @@
 /**
- * `pika replicate` as a process. It wires up the source's archive, the links to the nodes, the manager client, logging and
- * metrics.
+ * `pika replicate` as a process. It wires up the source's archive, the links to the nodes,
+ * the manager client, logging and metrics.
  * It can start while the store is down. After the promotion it idles instead of exiting, because a Deployment would restart it.
  */
 

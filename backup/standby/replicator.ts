@@ -143,8 +143,8 @@ export class Replicator {
     const id = slotCount === undefined ? undefined : reply.tableId;
     if (id === this.#table?.id) return;
     // The table id has changed, so reset the state.
-    // Either the manager has just given the standby the source's slot count and hash seed, or the table was deleted and
-    // recreated.
+    // Either the manager has just given the standby the source's slot count and hash seed,
+    // or the table was deleted and recreated.
     if (this.#table !== undefined) this.#source = undefined;
     this.#table =
       id === undefined || slotCount === undefined ? undefined : new StandbyTable({ id, slotCount }, { clock, slots });
@@ -220,8 +220,8 @@ export class Replicator {
   }
 
   /**
-   * Keeps following the source while the promotion's moment cannot be reached, so that the standby does not fall behind
-   * indefinitely.
+   * Keeps following the source while the promotion's moment cannot be reached,
+   * so that the standby does not fall behind indefinitely.
    */
   async #followMeanwhile(round: Round, view: TableView): Promise<void> {
     const plan = await this.#archive.plan(view, findInterimGoal(round.spec, view.timeMs), round.signal);

@@ -10,8 +10,8 @@ import { parseStoreAddress } from "../store/store-address.ts";
 
 /**
  * Opens the source's store for reading. Opening sends no request, so it fails only for invalid options.
- * With a file:// URL, reads fail if the directory does not exist. A missing directory would otherwise look like a source without
- * new writes.
+ * With a file:// URL, reads fail if the directory does not exist.
+ * A missing directory would otherwise look like a source without new writes.
  */
 export async function openSourceStore(location: StoreLocation, deps: { readonly clock: Clock }): Promise<ObjectStore> {
   const address = parseStoreAddress(location);

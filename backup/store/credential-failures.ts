@@ -53,8 +53,8 @@ function explainStsReply(error: Error, status: number): S3Failure {
 
 /**
  * Explains an error of the SDK's credential chain.
- * An unrecognized error is attributed to STS, because the other credential sources throw CredentialsProviderError or
- * TokenProviderError.
+ * An unrecognized error is attributed to STS,
+ * because the other credential sources throw CredentialsProviderError or TokenProviderError.
  */
 export function explainCredentialFailure(error: unknown, proxy: string | undefined): S3Failure {
   if (error instanceof Error && /^(Credentials|Token)ProviderError$/.test(error.name)) {

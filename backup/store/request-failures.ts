@@ -32,8 +32,8 @@ export function statusOf(error: unknown): number | undefined {
 }
 
 export function textOf(error: unknown): string {
-  // Fall back to the error's code. A connection to a host with several addresses fails with an AggregateError, which has no
-  // message.
+  // Fall back to the error's code. A connection to a host with several addresses fails with an AggregateError,
+  // which has no message.
   const [line] = (messageOf(error) || (codeOf(error) ?? "no reason given")).split("\n");
   return (line ?? "").replace(/\p{Cc}/gu, " ").slice(0, MAX_TEXT_LENGTH);
 }

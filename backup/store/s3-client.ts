@@ -14,8 +14,8 @@ import { StoreAgents } from "./store-agents.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 /**
- * The timeout for opening a tunnel through a proxy. It is below CONNECT_TIMEOUT_MS, so that the error blames the proxy and not
- * the store.
+ * The timeout for opening a tunnel through a proxy.
+ * It is below CONNECT_TIMEOUT_MS, so that the error blames the proxy and not the store.
  */
 const TUNNEL_TIMEOUT_MS = 8000;
 /** A request fails after this long without a byte in either direction. A slow transfer of a large object may take any time. */

@@ -55,8 +55,8 @@ export class StoreAgents {
    * They use an absolute URL instead of a CONNECT tunnel, because most proxies allow tunnels only to port 443.
    */
   #routeHttp(): void {
-    // Node's type definitions lack `addRequest`. Each request calls it before writing its headers, so the request can still be
-    // changed there.
+    // Node's type definitions lack `addRequest`.
+    // Each request calls it before writing its headers, so the request can still be changed there.
     const agent = this.httpAgent as typeof this.httpAgent & {
       addRequest(request: ClientRequest, target: ClientRequestArgs): void;
     };

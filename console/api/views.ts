@@ -139,8 +139,8 @@ export interface NodeView {
   readonly diskBytes: number | null;
   readonly diskLimitBytes: number | null;
   /**
-   * When the disk will be full, such as `full in 12 days`. Null if it is not filling, or if there is too little data for a
-   * forecast.
+   * When the disk will be full, such as `full in 12 days`.
+   * Null if it is not filling, or if there is too little data for a forecast.
    */
   readonly diskForecast: string | null;
 }

@@ -55,8 +55,8 @@ const SECURITY_HEADERS = secureHeaders({
     requireTrustedTypesFor: ["'script'"],
   },
   crossOriginEmbedderPolicy: true,
-  // Do not use `no-referrer`. A browser may then send `Origin: null` with the page's own requests, which the console would
-  // refuse.
+  // Do not use `no-referrer`. A browser may then send `Origin: null` with the page's own requests,
+  // which the console would refuse.
   referrerPolicy: "same-origin",
   strictTransportSecurity: false,
   xFrameOptions: "DENY",

@@ -34,8 +34,8 @@ export interface ConsoleDeps {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /**
-   * The terminal's input. Pressing Enter prints a new login link. If the input is closed, a new link is printed whenever one is
-   * used.
+   * The terminal's input. Pressing Enter prints a new login link.
+   * If the input is closed, a new link is printed whenever one is used.
    */
   readonly input: NodeJS.ReadableStream;
   /** Overrides the page's files, by file name. By default, `loadPage` loads them. */

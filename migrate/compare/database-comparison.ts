@@ -111,8 +111,8 @@ export class DatabaseComparison {
       position = page.next;
       yield page.keys;
     }
-    // Report slot migrations during the scan. A key is missed if it moves from an unscanned master to one that was already
-    // scanned.
+    // Report slot migrations during the scan.
+    // A key is missed if it moves from an unscanned master to one that was already scanned.
     if (slotsBefore === undefined || slotsBefore !== (await patience.insist(() => describeSlots(end)))) {
       const text = `slots of the ${side} moved while its keys were listed, so some may have been missed`;
       findings.add({ status: "unsettled", subject: "scan", text });

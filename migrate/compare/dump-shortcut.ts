@@ -31,8 +31,8 @@ export class DumpShortcut {
   constructor(ends: Both<CompareEnd>, budget: ByteBudget) {
     this.#ends = ends;
     this.#budget = budget;
-    // Never use DUMP with Kvrocks or the original Pika, because they cannot report beforehand whether a value is too large for
-    // it.
+    // Never use DUMP with Kvrocks or the original Pika,
+    // because they cannot report beforehand whether a value is too large for it.
     this.#isPossible = SIDES.every((side) => !["Kvrocks", "Pika"].includes(ends[side].facts.product));
   }
 

@@ -38,8 +38,8 @@ class Cursor<Item> {
   }
 
   /**
-   * Loads the next page if the current one is used up. Returns the number of unread items in the page, or 0 at the end of the
-   * sequence.
+   * Loads the next page if the current one is used up.
+   * Returns the number of unread items in the page, or 0 at the end of the sequence.
    */
   async fill(): Promise<number> {
     while (this.at === this.#page.length) {

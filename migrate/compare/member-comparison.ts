@@ -72,8 +72,8 @@ export class MemberLookup {
     try {
       return matchMembers(members, await this.#read(key, rules.type, names), rules);
     } catch (error) {
-      // If the reply was too large, read the members one by one. The batch was sized for the other server, whose values may be
-      // smaller.
+      // If the reply was too large, read the members one by one.
+      // The batch was sized for the other server, whose values may be smaller.
       if (codeOf(error) !== "TooLarge" || members.length === 1) throw error;
     }
     for (const member of members) {

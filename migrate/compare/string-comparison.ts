@@ -1,7 +1,7 @@
 /**
  * Compares strings byte by byte. Two HyperLogLogs count as equal if their registers are equal, even if their bytes differ.
- * Their bytes can differ because PFCOUNT caches its result in the string, and servers switch to the dense encoding at different
- * times.
+ * Their bytes can differ because PFCOUNT caches its result in the string,
+ * and servers switch to the dense encoding at different times.
  */
 
 import { readRegisters } from "../../node/datatypes/hyperloglog/hyperloglog.ts";

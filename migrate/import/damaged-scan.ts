@@ -1,6 +1,6 @@
 /**
- * Lists the keys of a table that has damaged data. SCAN fails at the damage, so this file searches for the next cursor that
- * works.
+ * Lists the keys of a table that has damaged data.
+ * SCAN fails at the damage, so this file searches for the next cursor that works.
  * That is possible because a cursor is `slot × 2^32 + hash` (docs/formats/keys.md).
  */
 

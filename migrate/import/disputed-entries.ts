@@ -1,7 +1,7 @@
 /**
- * Finds "disputed" listpack entries: strings of exactly 16,378 or 2,097,146 bytes. Redis 8.8 and Valkey 9.1 encode the end of
- * such an entry differently from Redis 7.0. A server may accept the other encoding in RESTORE, and then crash when the value is
- * read.
+ * Finds "disputed" listpack entries: strings of exactly 16,378 or 2,097,146 bytes.
+ * Redis 8.8 and Valkey 9.1 encode the end of such an entry differently from Redis 7.0.
+ * A server may accept the other encoding in RESTORE, and then crash when the value is read.
  */
 
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";

@@ -6,8 +6,8 @@
  *
  * Batches overlap, so the source, the target and this process work at the same time.
  *
- * The value and its expiry are not read atomically. If a client writes in between, the copy has the old value with the new
- * expiry.
+ * The value and its expiry are not read atomically.
+ * If a client writes in between, the copy has the old value with the new expiry.
  * With `--follow`, that is corrected, because the write causes the key to be copied again.
  */
 

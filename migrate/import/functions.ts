@@ -60,13 +60,13 @@ export class FunctionMirror {
   /** Copies and deletes libraries to match the source. Returns a message for each remaining difference. */
   async sync(): Promise<readonly string[]> {
     const { libraries, failures } = await this.#readSource();
-    // Delete obsolete libraries before loading. If a function has moved to a new library, its old library would make that load
-    // fail.
+    // Delete obsolete libraries before loading.
+    // If a function has moved to a new library, its old library would make that load fail.
     const undeleted = failures.length > 0 ? [] : await this.#deleteExtra(libraries);
     const load = () => loadLibraries(this.#ends.target, this.#plan.target, { libraries, isReplacing: true });
     let loaded = await load();
-    // Retry as long as each attempt has fewer failures. If a function has moved from library A to B, then B loads only after A is
-    // replaced.
+    // Retry as long as each attempt has fewer failures.
+    // If a function has moved from library A to B, then B loads only after A is replaced.
     for (let count = libraries.size; loaded.failures.length > 0 && loaded.failures.length < count; ) {
       count = loaded.failures.length;
       loaded = await load();
@@ -157,8 +157,8 @@ function describeFailures(reasons: ReadonlyMap<string, string>): string[] {
 }
 
 /**
- * Returns a node's function libraries. If the node refuses FUNCTION LIST, this throws, except where it certainly has no
- * libraries:
+ * Returns a node's function libraries.
+ * If the node refuses FUNCTION LIST, this throws, except where it certainly has no libraries:
  * the server is too old to know the command, or INFO shows zero libraries.
  */
 export async function listLibraries(server: Server, facts: ServerFacts, node: ClusterNode): Promise<Libraries> {

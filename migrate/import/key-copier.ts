@@ -25,8 +25,8 @@ import { PIECE_BYTES, pieceBudgetOf, type SourceValue, toPayload, ValueReader } 
 interface CopierDeps {
   readonly clock: Clock;
   /**
-   * Reports a part of a value that cannot be copied. It is called before the key appears in the target, so the report survives a
-   * crash.
+   * Reports a part of a value that cannot be copied.
+   * It is called before the key appears in the target, so the report survives a crash.
    */
   readonly onLoss: (key: Buffer, part: string) => void;
   /** Called for each stream that is read from the source, before it is written. */
@@ -79,8 +79,8 @@ export class KeyCopier {
   }
 
   /**
-   * Copies one key. Rejects if a command fails, if the value cannot be copied (`Refused`), or if it changes while it is read
-   * (`Changed`).
+   * Copies one key. Rejects if a command fails, if the value cannot be copied (`Refused`),
+   * or if it changes while it is read (`Changed`).
    */
   copy(task: KeyTask): Promise<CopyOutcome> {
     return this.#plan.whyByType === undefined ? this.#dumps.copy(task) : this.#copyByType(task);

@@ -1,7 +1,7 @@
 /**
- * The two passes of an import over the source's keys. The copy pass copies each key. The check pass looks up each key in the
- * target, and copies it if it is missing. That catches keys that were created meanwhile, and writes that a failover of the target
- * lost.
+ * The two passes of an import over the source's keys. The copy pass copies each key.
+ * The check pass looks up each key in the target, and copies it if it is missing.
+ * That catches keys that were created meanwhile, and writes that a failover of the target lost.
  *
  * Invariant: `position` moves past a page only when all keys of that page have been processed.
  */
@@ -60,8 +60,8 @@ export class Passes {
   }
 
   /**
-   * The position to save for resuming. With `--replace`, it lags by about REWIND_MS, because the target may lose its latest
-   * writes.
+   * The position to save for resuming.
+   * With `--replace`, it lags by about REWIND_MS, because the target may lose its latest writes.
    */
   get safePosition(): Position {
     return this.#recent[0]?.position ?? this.position;

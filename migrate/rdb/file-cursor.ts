@@ -1,7 +1,7 @@
 /**
  * Reads the fields of an RDB file (docs/formats/dump.md) through a small buffer, the window. Malformed data throws DamagedFile.
- * Lengths in the file are not trusted. Memory is allocated only for bytes that the file has, and only when a caller asks for
- * them.
+ * Lengths in the file are not trusted.
+ * Memory is allocated only for bytes that the file has, and only when a caller asks for them.
  */
 
 import { RdbReader, RefusedPayload } from "../../node/datatypes/dump/rdb-reader.ts";

@@ -51,8 +51,8 @@ export interface FileKeysDeps {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /**
-   * Reports a part of a value that cannot be copied. It is called before the key appears in the target, so the report survives a
-   * crash.
+   * Reports a part of a value that cannot be copied.
+   * It is called before the key appears in the target, so the report survives a crash.
    */
   readonly onLoss: (key: Buffer, part: string) => void;
 }

@@ -58,8 +58,8 @@ const MAX_AUX_BYTES = 256;
 const MAX_LIBRARY_BYTES = 64 * 1024 * 1024;
 const MAX_TEMPLATES = 1_000_000;
 /**
- * How many bytes are read to detect the file's format. That is enough to include the magic string of a tar archive, at offset
- * 257.
+ * How many bytes are read to detect the file's format.
+ * That is enough to include the magic string of a tar archive, at offset 257.
  */
 const SNIFFED_BYTES = 262;
 const unpackWith = (format: string, command: string) => `it is ${format}, so unpack it first with ${command}`;

@@ -30,8 +30,8 @@ export class NameSet {
   }
 
   /**
-   * Adds a name. Returns false if the set already has it. @throws OperatingError `NotWritten` if the temporary file cannot be
-   * written.
+   * Adds a name. Returns false if the set already has it. @throws OperatingError `NotWritten`
+   * if the temporary file cannot be written.
    */
   add(name: Buffer): boolean {
     const digest = hash("sha256", name, "buffer").subarray(0, DIGEST_BYTES);

@@ -45,8 +45,8 @@ export class OutputFile {
   }
 
   /**
-   * Makes the file's header state at least this RDB version. If the header changes, the checksum is computed again from the
-   * start.
+   * Makes the file's header state at least this RDB version.
+   * If the header changes, the checksum is computed again from the start.
    */
   requireVersion(version: number): void {
     if (version <= this.#version) return;

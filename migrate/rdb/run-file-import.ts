@@ -94,8 +94,8 @@ class FileImport {
     const plan = await preflightTarget(this.#target);
     const survey = await this.#check();
     output.line(`source: ${path}, ${describe(survey, this.#file.sizeBytes)}`);
-    // Identify the import by the file's checksum too. Otherwise, a new file at the same path would be resumed at the old file's
-    // offset.
+    // Identify the import by the file's checksum too.
+    // Otherwise, a new file at the same path would be resumed at the old file's offset.
     const source = `${resolve(path)} (${survey.checksum.toString(16)})${database === undefined ? "" : `/${database}`}`;
     const journal = new Journal(`${source} to ${this.#address.label}${isReplacing ? ", replacing" : ""}`, stateFile);
     const { copied, leftOut } = await this.#chooseDatabases(survey, plan);

@@ -58,8 +58,8 @@ export type Layout =
 
 export const TIME_BYTES = 8;
 /**
- * A sorted set's score can be stored as a length byte and a text. The lengths 253 to 255 mean NaN or an infinity, and have no
- * text.
+ * A sorted set's score can be stored as a length byte and a text.
+ * The lengths 253 to 255 mean NaN or an infinity, and have no text.
  */
 const SCORE_WITHOUT_TEXT = 253;
 const MODULE_STRING_TAG = 5;
@@ -157,8 +157,8 @@ const OF_VALKEY: Readonly<Record<number, Layout>> = {
 };
 
 /**
- * Returns the layout of values with this RDB type byte. Returns undefined if the file's product, Redis or Valkey, has no such
- * type.
+ * Returns the layout of values with this RDB type byte.
+ * Returns undefined if the file's product, Redis or Valkey, has no such type.
  */
 export function layoutOf(type: number, { isValkey, version }: Dialect): Layout | undefined {
   if (isValkey && type > RDB_TYPE.stream3) return OF_VALKEY[type];

@@ -80,8 +80,8 @@ function* readElements(cursor: FileCursor, layout: CollectionLayout, type: numbe
 }
 
 /**
- * Splits a large collection into batches. Each is encoded as a small collection of the same type, so the usual decoder can read
- * it.
+ * Splits a large collection into batches.
+ * Each is encoded as a small collection of the same type, so the usual decoder can read it.
  */
 function* readBatches(cursor: FileCursor, { hasTime, decodeAs, skipItem }: CollectionLayout): Generator<Buffer> {
   // Field expiries are stored as `expiry - base + 1`. The release candidates of Redis 7.4 wrote absolute times and no base.

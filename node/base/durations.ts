@@ -13,8 +13,8 @@ export interface Durations {
 }
 
 /**
- * Returns the index of the histogram bucket for a duration. The search is linear, because most commands fall into the first
- * bucket.
+ * Returns the index of the histogram bucket for a duration.
+ * The search is linear, because most commands fall into the first bucket.
  */
 export function findDurationBucket(elapsedMs: number): number {
   let bucket = 0;

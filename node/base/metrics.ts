@@ -2,8 +2,8 @@
  * Prometheus metrics, built on Prometheus's client library. Names have the form `pika_<process>_<part>_<what>_<unit>`.
  * Each process owns one registry and passes it to its components. There is no global registry.
  * Hot paths update plain numbers, which `observe` reads at scrape time.
- * Observed metrics with labels can have thousands of series. This file formats them in steps, because the library would block the
- * thread.
+ * Observed metrics with labels can have thousands of series.
+ * This file formats them in steps, because the library would block the thread.
  */
 
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "@prometheus-io/client";

@@ -69,8 +69,8 @@ export function environmentName(option: string): string {
 }
 
 /**
- * One source of settings, such as the flags or the environment. `describe` returns an option's name in that source, for error
- * messages.
+ * One source of settings, such as the flags or the environment.
+ * `describe` returns an option's name in that source, for error messages.
  */
 export interface OptionLayer {
   readonly describe: (option: string) => string;

@@ -52,8 +52,8 @@ class RadixSort implements Lane {
   readonly #spare: Lane;
   readonly #order: WordOrder;
   /**
-   * One entry per digit value. It first counts the items with that digit, and then holds the target position of the next such
-   * item.
+   * One entry per digit value. It first counts the items with that digit,
+   * and then holds the target position of the next such item.
    */
   readonly #places = new Int32Array(DIGIT_MASK + 1);
   /** Results of `#loadWords`: the bits in which any loaded words differ, and whether the words are already in ascending order. */
@@ -146,8 +146,8 @@ class RadixSort implements Lane {
   }
 
   /**
-   * Sorts the short runs of equal words, starting at `from`. Stops at a long run or after about BATCH items, and returns that
-   * position.
+   * Sorts the short runs of equal words, starting at `from`.
+   * Stops at a long run or after about BATCH items, and returns that position.
    */
   #sortShortRuns(from: number, to: number): number {
     const { words } = this;

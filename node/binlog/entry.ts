@@ -2,8 +2,8 @@
  * Encodes and decodes log entries (docs/formats/binlog.md). An entry is a fixed 48-byte header, followed by argument lists.
  * An entry has the same bytes on the leader, on followers and on disk.
  *
- * The encoder copies straight from an Argv into a buffer. The decoder returns byte ranges of that buffer, and creates no slices
- * or strings.
+ * The encoder copies straight from an Argv into a buffer.
+ * The decoder returns byte ranges of that buffer, and creates no slices or strings.
  * It returns undefined or false for a malformed entry. The caller must have checked the CRC already.
  *
  * Example: the end of binlog.md shows the 69 bytes of `SET k v` with table 1, slot 5, term 1, index 1 and level 1.
@@ -117,8 +117,8 @@ export function readHeader(view: DataView, at: number, header: EntryHeader): voi
 }
 
 /**
- * Like `readHeader`, but reads from a Buffer. For a small entry, creating a DataView would take longer than reading the whole
- * entry.
+ * Like `readHeader`, but reads from a Buffer.
+ * For a small entry, creating a DataView would take longer than reading the whole entry.
  */
 export function readHeaderOf(body: Buffer, header: EntryHeader): void {
   header.kind = body[0] as number;

@@ -1,6 +1,6 @@
 /**
- * The file system interface that the binlog uses. It lets tests simulate a full disk, partial writes and the loss of unsynced
- * data.
+ * The file system interface that the binlog uses.
+ * It lets tests simulate a full disk, partial writes and the loss of unsynced data.
  * NodeFileSystem, in this file, is the real implementation. Tests use MemoryFileSystem, and one test suite checks both.
  * Methods throw or reject with the errors of node:fs, whose `code` is ENOSPC, EIO and so on.
  */

@@ -76,8 +76,8 @@ export class LargeBodies {
   /**
    * Starts loading the record's body in steps, unless some body is already being loaded.
    * When the promise resolves, try `find` again.
-   * Returns undefined if an earlier load of this body has failed. The caller then uses `readNow`, to get the failure
-   * synchronously.
+   * Returns undefined if an earlier load of this body has failed.
+   * The caller then uses `readNow`, to get the failure synchronously.
    */
   load(record: LargeRecord): Promise<void> | undefined {
     if (this.#failed?.segment === record.segment && this.#failed.offset === record.offset) return undefined;

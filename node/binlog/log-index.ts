@@ -96,8 +96,8 @@ export class SlotLog {
    */
   hasVoidEntries = false;
   /**
-   * Whether the next entry must start a new `SlotRange`. `cutBehind` sets this, because the entries that it drops stay in the
-   * file.
+   * Whether the next entry must start a new `SlotRange`.
+   * `cutBehind` sets this, because the entries that it drops stay in the file.
    * If the old range were extended across them, a reader could return them.
    */
   #startsRange = false;

@@ -161,8 +161,8 @@ export class LogReader {
     if (index === log.index) return { term: log.term, index, crc: log.crc };
     if (index === 0) return { term: 0, index: 0, crc: 0 };
     let found: { term: number; index: number; crc: number } | undefined;
-    // The entry itself must still be in the log. Having only the next entry is not enough: that has this entry's CRC, but not its
-    // term.
+    // The entry itself must still be in the log.
+    // Having only the next entry is not enough: that has this entry's CRC, but not its term.
     this.read(log, { from: index, to: index }, (entry) => {
       found = { term: readU64(entry.view, entry.start + 8), index, crc: entry.crc };
       return false;

@@ -81,16 +81,16 @@ export function recoverLog(options: RecoveryOptions, files: FileSystem): Recover
 interface SlotScan {
   readonly log: SlotLog;
   /**
-   * The slot's replica id and last applied entry in the database. That id can differ from `log.replica`, if the replica was
-   * replaced.
+   * The slot's replica id and last applied entry in the database.
+   * That id can differ from `log.replica`, if the replica was replaced.
    */
   readonly stored: StoredSlot | undefined;
   /** Whether any entry of this replica was found. */
   hasEntries: boolean;
   /**
    * The error for the first entry whose index or previous CRC does not continue the slot's log.
-   * It is thrown only after the scan, because a later position record, as for a new replica, makes the entry irrelevant and
-   * clears it.
+   * It is thrown only after the scan, because a later position record, as for a new replica,
+   * makes the entry irrelevant and clears it.
    */
   misfit: OperatingError | undefined;
   /**

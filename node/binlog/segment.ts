@@ -12,8 +12,8 @@ import type { LogPlace } from "./local-record.ts";
 export const SEGMENT_HEADER_BYTES = 80;
 export const RECORD_HEADER_BYTES = 8;
 /**
- * The maximum size of a record's body. A larger write, such as an EXEC with several 512 MiB values, is refused before it is
- * logged.
+ * The maximum size of a record's body. A larger write, such as an EXEC with several 512 MiB values,
+ * is refused before it is logged.
  */
 export const MAX_BODY_BYTES = 1024 * 1024 * 1024;
 

@@ -1,6 +1,6 @@
 /**
- * The trailer that a standby adds to a log entry, to record which entry of the source table it came from
- * (docs/formats/standby.md).
+ * The trailer that a standby adds to a log entry,
+ * to record which entry of the source table it came from (docs/formats/standby.md).
  * When the entry is executed, that source position is stored in the same transaction as the commands' effects.
  *
  * The trailer follows the commands of an entry with FLAG_SOURCED.

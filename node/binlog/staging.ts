@@ -1,6 +1,6 @@
 /**
- * Writes the payload of a very large entry to a temporary ("staged") file in steps, so that no single turn has to write all of
- * it.
+ * Writes the payload of a very large entry to a temporary ("staged") file in steps,
+ * so that no single turn has to write all of it.
  *
  * Space for a segment's start and for the entry's header is reserved at the front of the file.
  * When the entry is appended, these are filled in, and the file is renamed to become the next segment.
@@ -30,8 +30,8 @@ export interface StagedFile {
   readonly path: string;
   readonly file: LogFile;
   /**
-   * The file offset at which the entry's record begins. The bytes before it are reserved for a segment's header and first
-   * records.
+   * The file offset at which the entry's record begins.
+   * The bytes before it are reserved for a segment's header and first records.
    */
   readonly recordOffset: number;
   payloadBytes: number;

@@ -70,8 +70,8 @@ export class SyncMark {
 
   /**
    * Keeps the state "suspect" in the file for as long as `isIncomplete` is true.
-   * Use this when the node knows only in memory that its replicas may lack entries, so that it still distrusts them after a
-   * restart.
+   * Use this when the node knows only in memory that its replicas may lack entries,
+   * so that it still distrusts them after a restart.
    */
   setIncomplete(isIncomplete: boolean): void {
     if (isIncomplete === this.#isIncomplete) return;

@@ -2,8 +2,8 @@
  * Syncs the log according to the node's fsync policy, and tracks up to which position it is synced (`durable`).
  * - `always`: each turn is synced before its replies are sent.
  * - `everysec`: the log is synced once a second, off the main thread. If a slow sync leaves a write unsynced for two seconds,
- *   the next turn waits for the disk. So a power failure loses at most two seconds of writes. Redis has a similar rule
- *   (redis.io/docs/latest/operate/oss_and_stack/management/persistence).
+ *   the next turn waits for the disk. So a power failure loses at most two seconds of writes.
+ *   Redis has a similar rule (redis.io/docs/latest/operate/oss_and_stack/management/persistence).
  * - `no`: the log is synced only when the database needs it.
  *
  * Invariants

@@ -93,8 +93,8 @@ export class LogWriter {
   readonly #current: SegmentFile;
   #chunk: Chunk | undefined;
   /**
-   * The pending writes for this turn's large entries, which stay in their own buffers instead of being copied into the in-memory
-   * tail.
+   * The pending writes for this turn's large entries,
+   * which stay in their own buffers instead of being copied into the in-memory tail.
    * `body` lists the buffers that make up an entry's body.
    */
   #outside: (Write & { readonly body?: readonly Buffer[] })[] = [];
@@ -173,8 +173,8 @@ export class LogWriter {
   }
 
   /**
-   * Appends a record that already has its length and CRC (`frameRecord`), such as the begin or end record of a group
-   * (group-writer.ts).
+   * Appends a record that already has its length and CRC (`frameRecord`),
+   * such as the begin or end record of a group (group-writer.ts).
    */
   appendFramed(record: Buffer): void {
     const chunk = this.#room(record.length);
@@ -206,8 +206,8 @@ export class LogWriter {
   }
 
   /**
-   * If this slot's next entry depends on an entry of another slot (`log.findDependency`), appends a no-op that links to that
-   * entry.
+   * If this slot's next entry depends on an entry of another slot (`log.findDependency`),
+   * appends a no-op that links to that entry.
    * A new leader that lacks the linked entry drops the no-op, and with it this slot's later entries.
    */
   appendDependency(log: SlotLog, stamp: EntryStamp): void {
@@ -400,8 +400,8 @@ export class LogWriter {
   }
 
   /**
-   * Returns a chunk with `sizeBytes` free for the next record. At the start of a turn, it first logs any fsync that is not logged
-   * yet.
+   * Returns a chunk with `sizeBytes` free for the next record.
+   * At the start of a turn, it first logs any fsync that is not logged yet.
    */
   #room(sizeBytes: number): Chunk {
     if (this.#turnRecordCount === 0) this.#appendDurable(this.#deps.syncer.durable);

@@ -1,6 +1,5 @@
 /**
- * The life cycle of a call that did not finish in its first attempt. blocking/blocking-call.ts extends it for
- * blocking commands.
+ * The life cycle of a call that did not finish in its first attempt. blocking/blocking-call.ts extends it for blocking commands.
  *
  *                   ┌─ here ──► working: records are read, or it runs in steps ─┐
  *   waiting ─ route ┤      └──► parked: it waits for data, or its task runs ────┼─► done
@@ -62,8 +61,8 @@ export interface CallLane extends Pace {
   readonly world: CallWorld;
   readonly window: SendWindow;
   /**
-   * Whether the lane's calls may be forwarded. False in a peer's lane, which hands back calls for slots that this node does not
-   * lead.
+   * Whether the lane's calls may be forwarded.
+   * False in a peer's lane, which hands back calls for slots that this node does not lead.
    */
   readonly mayForward: boolean;
   readonly hasLongRoom: boolean;
@@ -187,8 +186,8 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   /**
-   * Stops this read's execution. A new `OpenCall` takes its place in the lane, so that a late result of the stopped execution is
-   * dropped.
+   * Stops this read's execution. A new `OpenCall` takes its place in the lane,
+   * so that a late result of the stopped execution is dropped.
    */
   stop(): StoppedRead {
     const taker = this.taker;
@@ -239,9 +238,9 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   /**
-   * Cancels an unfinished call, and answers it with the empty reply `HANDED_BACK`. A task that is running on this node is also
-   * asked to finish early (`finishNow`). A task that does more than read data, such as a write or a WAIT, then sends its own
-   * reply instead.
+   * Cancels an unfinished call, and answers it with the empty reply `HANDED_BACK`.
+   * A task that is running on this node is also asked to finish early (`finishNow`).
+   * A task that does more than read data, such as a write or a WAIT, then sends its own reply instead.
    */
   cancel(): void {
     const { call } = this;

@@ -13,8 +13,8 @@ import { protocolError } from "../wire/protocol-error.ts";
 /** The sender requests an acknowledgement after this many bytes, to learn how much the peer has received. */
 const CONFIRM_EVERY_BYTES = 256 * 1024;
 /**
- * The flow-control window for bus messages. While more bytes than this are unacknowledged, `hasRoom` is false, so that senders
- * can pause.
+ * The flow-control window for bus messages.
+ * While more bytes than this are unacknowledged, `hasRoom` is false, so that senders can pause.
  */
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /**

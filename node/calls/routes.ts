@@ -25,8 +25,8 @@ const RECHECK_MS = 50;
 /** How long a call waits for a leader in a cluster without failover. This is long enough for the leader's process to restart. */
 const RESTART_WAIT_MS = 5_000;
 /**
- * The time allowed for a failover after the failure is detected. It covers the case that the managers must first elect their own
- * leader.
+ * The time allowed for a failover after the failure is detected.
+ * It covers the case that the managers must first elect their own leader.
  */
 const FAILOVER_WAIT_MS = 7_000;
 /** How long a forwarded call waits here for its slot to be served. It is then handed back, and waits at the client's node. */

@@ -38,8 +38,8 @@ interface CallBase extends CallTarget {
   /** The size of the arguments, plus `ARGUMENT_BYTES` for each argument. It estimates both memory and work. */
   readonly weightBytes: number;
   /**
-   * The slots that the call changed when it ran on this node. Set only for a call that can write outside `slot`, such as a
-   * script.
+   * The slots that the call changed when it ran on this node.
+   * Set only for a call that can write outside `slot`, such as a script.
    */
   writtenSlots?: readonly number[];
 }

@@ -49,8 +49,8 @@ export class TableView {
   /** Whether the table describes itself as one Redis without cluster support. */
   isStandalone = false;
   /**
-   * Whether Sentinel clients may subscribe in this table. True for a `Standalone` table, and for `default` if any table is
-   * `Standalone`.
+   * Whether Sentinel clients may subscribe in this table.
+   * True for a `Standalone` table, and for `default` if any table is `Standalone`.
    */
   hasSentinelClients = false;
   /** Whether the table reports Redis version 7.4, and uses that version's reply formats. */
@@ -224,8 +224,8 @@ export class Tables {
   }
 
   /**
-   * Resolves the user name of an AUTH to the id of its table. Returns `admin` for the administrator, and `unknown` if the name
-   * matches nothing.
+   * Resolves the user name of an AUTH to the id of its table.
+   * Returns `admin` for the administrator, and `unknown` if the name matches nothing.
    */
   findUser(name: string): TableId | "admin" | "unknown" {
     return name === ADMIN_USER ? "admin" : ((this.#byName.get(name) ?? this.findLogin(name)?.table)?.id ?? "unknown");
@@ -239,8 +239,8 @@ export class Tables {
   }
 
   /**
-   * Returns the user with this login, and its table. Returns undefined if the login is also a table's name, which takes
-   * precedence.
+   * Returns the user with this login, and its table.
+   * Returns undefined if the login is also a table's name, which takes precedence.
    */
   findLogin(login: string): { readonly table: TableView; readonly user: TableUser } | undefined {
     const place = this.#byName.has(login) ? undefined : this.splitLogin(login);

@@ -191,17 +191,17 @@ export class Watch {
 
   #isIntactInLog(executor: SlotExecutor): boolean | Promise<void> {
     const since = this.#since();
-    // The log proves that the keys are unchanged only if it has lost no writes. So require the leader's term to match the
-    // topology. A different term means that the leader restarted while the managers were down, and the topology does not show
-    // that restart.
+    // The log proves that the keys are unchanged only if it has lost no writes.
+    // So require the leader's term to match the topology.
+    // A different term means that the leader restarted while the managers were down, and the topology does not show that restart.
     const isAssigned = executor.log.leadTerm === this.#routes.termOf(this.#target.table.id, this.#target.slot);
     return since !== undefined && isAssigned && executor.areUnchanged(since.watched);
   }
 
   /**
-   * Returns where the watch began: its epoch, and the log position of each WATCH. A leader can check its log from there for
-   * changes to the keys. Returns undefined if that check would be unreliable, for example because the slot may have lost writes
-   * since.
+   * Returns where the watch began: its epoch, and the log position of each WATCH.
+   * A leader can check its log from there for changes to the keys.
+   * Returns undefined if that check would be unreliable, for example because the slot may have lost writes since.
    */
   #since(): WatchSince | undefined {
     const { table, slot } = this.#target;

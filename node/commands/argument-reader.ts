@@ -25,8 +25,8 @@ const HEXADECIMAL = /^([+-]?)0x([0-9a-f]*)(?:\.([0-9a-f]*))?(?:p([+-]?\d+))?$/i;
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 
 /**
- * Parses `buf[start, end)` as a 64-bit integer. Returns a number for a safe integer, a bigint for a larger one, and undefined for
- * invalid text.
+ * Parses `buf[start, end)` as a 64-bit integer.
+ * Returns a number for a safe integer, a bigint for a larger one, and undefined for invalid text.
  */
 export function parseInteger(buf: Uint8Array, start: number, end: number): number | bigint | undefined {
   const isNegative = start < end && buf[start] === MINUS;

@@ -1,7 +1,7 @@
 /**
  * The list of all data commands, and the registry that looks up a command by name.
- * The registry is an open-addressing hash table. It hashes the name's bytes without regard to case, so a lookup allocates no
- * string.
+ * The registry is an open-addressing hash table.
+ * It hashes the name's bytes without regard to case, so a lookup allocates no string.
  * A command with subcommands, such as OBJECT, is called a "container". Its subcommands are looked up by the first two arguments.
  */
 
@@ -84,8 +84,8 @@ export class CommandRegistry<Session = unknown> {
   readonly #table: (Entry<Session> | undefined)[];
   readonly #mask: number;
   /**
-   * The result of the last lookup. Consecutive commands often have the same name, and comparing a name is cheaper than hashing
-   * it.
+   * The result of the last lookup. Consecutive commands often have the same name,
+   * and comparing a name is cheaper than hashing it.
    */
   #last: Entry<Session> | undefined;
 

@@ -26,8 +26,8 @@ function find(argv: Argv): readonly number[] | undefined {
 }
 
 /**
- * The key spec of scripts that may write, as with EVAL. Such a script counts as a write, so it is never forwarded to a leader
- * twice.
+ * The key spec of scripts that may write, as with EVAL.
+ * Such a script counts as a write, so it is never forwarded to a leader twice.
  */
 const WRITTEN_KEYS = searchedKeys({ find }, [{ access: READ_AND_UPDATE, first: FIRST_KEY - 1, search: "count" }]);
 const READ_KEYS = searchedKeys({ find }, [{ access: READ, first: FIRST_KEY - 1, search: "count" }]);

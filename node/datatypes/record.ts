@@ -187,8 +187,8 @@ export class LiveRecord {
    * Writes the record with the payload `body[start, end)` and the expiry `expireAtMs`. `kind` is a record type, plus TREE_FORM if
    * the payload holds descriptors. The bytes must not change until the transaction ends.
    *
-   * The trees of an expired value are discarded. The trees of a live value are kept: the caller must reuse them or discard them
-   * first.
+   * The trees of an expired value are discarded.
+   * The trees of a live value are kept: the caller must reuse them or discard them first.
    */
   write(tx: Transaction, kind: number, body: Buffer, start: number, end: number): void {
     if (!this.exists) this.discardTrees(tx);

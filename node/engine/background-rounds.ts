@@ -130,8 +130,8 @@ export class SlotTurns {
   }
 
   /**
-   * Awaits one slot's work, and passes on its result or error. After an error that means damage, the slot is skipped for
-   * DAMAGE_PAUSE_MS.
+   * Awaits one slot's work, and passes on its result or error.
+   * After an error that means damage, the slot is skipped for DAMAGE_PAUSE_MS.
    */
   async blame<Result>(space: SlotSpace, work: Promise<Result>): Promise<Result> {
     try {
@@ -144,8 +144,8 @@ export class SlotTurns {
 
   /**
    * Reads the key ranges of several slots in one request to the store.
-   * If the request hits damaged data, this rejects. Before that, it reads each slot separately, so that only the damaged slots
-   * are paused.
+   * If the request hits damaged data, this rejects.
+   * Before that, it reads each slot separately, so that only the damaged slots are paused.
    */
   async readTogether(
     parts: readonly { readonly space: SlotSpace; readonly reads: readonly RangeRead[] }[],

@@ -63,8 +63,8 @@ export class IncomingGenerations {
     const batch = store.newBatch();
     const generation = allot(batch);
     batch.put(incomingGenerationKey(generation), owner ? slotKey(owner.table, owner.slot) : NOTHING);
-    // Sync the counter. Otherwise a power cut could lose it and keep the generation's keys, and the number would be allocated
-    // again.
+    // Sync the counter. Otherwise a power cut could lose it and keep the generation's keys,
+    // and the number would be allocated again.
     await write(batch, { sync: true });
     return generation;
   }

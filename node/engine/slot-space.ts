@@ -45,8 +45,8 @@ export interface FrozenSet {
   /** The earliest expiry among the records that this flush writes. */
   nextExpiryMs: number;
   /**
-   * If a command changes an entry before this flush has finished encoding, the entry's frozen content is saved here for the
-   * batch.
+   * If a command changes an entry before this flush has finished encoding,
+   * the entry's frozen content is saved here for the batch.
    */
   early: EarlyWrites;
   /** One flag for each position in `list`. It is 1 if that page was already written in an earlier batch (pages-ahead.ts). */
@@ -104,8 +104,8 @@ export class SlotSpace {
   /** How much data a running check of the size has read so far. 0 while no check runs. */
   checkedBytes = 0;
   /**
-   * Estimates how much of `sizeBytes` is deleted data. It is set only if the slot's table has a size quota, or has been a
-   * standby.
+   * Estimates how much of `sizeBytes` is deleted data.
+   * It is set only if the slot's table has a size quota, or has been a standby.
    */
   deadBytes: DeadBytes | undefined;
   isComplete: boolean;
@@ -152,8 +152,8 @@ export class SlotSpace {
   /** No dirty record expires before this. Milliseconds since 1970. */
   dirtyExpiryMs = Number.POSITIVE_INFINITY;
   /**
-   * The entries of the expiry index that the next flush deletes. `expiryCursor` is the key at which the expirer's next search
-   * starts.
+   * The entries of the expiry index that the next flush deletes.
+   * `expiryCursor` is the key at which the expirer's next search starts.
    */
   staleExpiryKeys = new KeyPack();
   expiryCursor: Buffer | undefined;
@@ -170,8 +170,8 @@ export class SlotSpace {
   /** The part of `sizeBytes` that belongs to a value which is still arriving from another slot. Only a leader sets it. */
   stagedBytes = 0;
   /**
-   * The number of open transactions from `Engine.beginLasting`. While there are any, background work removes no records of the
-   * slot.
+   * The number of open transactions from `Engine.beginLasting`.
+   * While there are any, background work removes no records of the slot.
    */
   lastingCount = 0;
   /**

@@ -66,8 +66,8 @@ export class PageChange {
 }
 
 /**
- * A command's change to a field of a hash. `scheduled` means that the field got an expiry, and `persisted` that it lost its
- * expiry.
+ * A command's change to a field of a hash.
+ * `scheduled` means that the field got an expiry, and `persisted` that it lost its expiry.
  * `expired` means that the command removed or replaced a field that had already expired.
  */
 export type FieldChange = "expired" | "set" | "scheduled" | "persisted" | "deleted";
@@ -102,8 +102,8 @@ export interface Transaction {
   readonly walkPages?: number;
 
   /**
-   * Finds the record of the user key `buf[start, end)`, even if it has expired, and points `out` at its header and payload
-   * (docs/formats/keys.md).
+   * Finds the record of the user key `buf[start, end)`, even if it has expired,
+   * and points `out` at its header and payload (docs/formats/keys.md).
    * If there is no such record, returns false and leaves `out` unchanged.
    */
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean;

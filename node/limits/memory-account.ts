@@ -8,8 +8,8 @@
  * 2. The cache does not shrink for a request that would still not fit.
  *    For uncollected garbage, it shrinks by no more than the GarbageReserve.
  * 3. The cache grows back after a request, but leaves the requested amount free for a few seconds.
- * 4. Garbage collections that are not expected to help are at least `COLLECT_EVERY_MS` apart, so that other clients are served in
- *    between.
+ * 4. Garbage collections that are not expected to help are at least `COLLECT_EVERY_MS` apart,
+ *    so that other clients are served in between.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -90,8 +90,8 @@ export class MemoryAccount {
   }
 
   /**
-   * Returns whether `sizeBytes` more may be allocated now. If needed, it collects garbage and shrinks the cache, even during a
-   * command.
+   * Returns whether `sizeBytes` more may be allocated now.
+   * If needed, it collects garbage and shrinks the cache, even during a command.
    */
   tryMakeRoom(sizeBytes: number): boolean {
     if (sizeBytes > this.#limits.bufferBytes) return false;

@@ -1,6 +1,6 @@
 /**
- * Divides a node's memory limit among the cache, the storage engine and client buffers, so that no client traffic gets the node
- * OOM-killed.
+ * Divides a node's memory limit among the cache, the storage engine and client buffers,
+ * so that no client traffic gets the node OOM-killed.
  * - The size limits of commands and replies assume the smallest cache, because the cache shrinks for them (memory-account.ts).
  * - A configured cache size is kept even if it is too large for the memory limit.
  *   The other budgets are then computed as if the cache had the largest size that fits.
@@ -56,8 +56,8 @@ const PEAK_MEMTABLES = 2.5;
 /** Redis's client-query-buffer-limit. */
 const MAX_COMMAND_BYTES = GIB;
 /**
- * The upper bound for `replyBytes`. It equals the default `client-output-buffer-limit`, above which a client is disconnected
- * anyway.
+ * The upper bound for `replyBytes`. It equals the default `client-output-buffer-limit`,
+ * above which a client is disconnected anyway.
  */
 const MAX_REPLY_BYTES = GIB;
 /** The buffer memory that the log, the database and sockets use at all times. */

@@ -23,13 +23,13 @@ export interface OpenFileBudget {
 }
 
 /**
- * The file descriptors reserved for the standard streams, two event loops, listening sockets, certificate files and the data
- * directory's lock.
+ * The file descriptors reserved for the standard streams, two event loops, listening sockets,
+ * certificate files and the data directory's lock.
  */
 const RUNTIME_FILES = 40;
 /**
- * The file descriptors for connections beyond `maxclients`: 16 that are being sent an error, 16 whose login is awaited, and 16 of
- * administrators.
+ * The file descriptors for connections beyond `maxclients`: 16 that are being sent an error,
+ * 16 whose login is awaited, and 16 of administrators.
  */
 const REFUSED_SOCKETS = 48;
 /** The file descriptors reserved for each I/O thread: for its event loop, and for a socket that is being transferred to it. */

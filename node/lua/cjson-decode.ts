@@ -1,6 +1,6 @@
 /**
- * `cjson.decode`: parses JSON into a Lua value. By default it also accepts hexadecimal numbers, `inf` and `nan`, as C's `strtod`
- * does.
+ * `cjson.decode`: parses JSON into a Lua value.
+ * By default it also accepts hexadecimal numbers, `inf` and `nan`, as C's `strtod` does.
  * Error messages are those of Lua CJSON, because scripts may match them.
  */
 

@@ -22,8 +22,8 @@ const SIGNED = 0xd0;
 
 /**
  * How MessagePack encodes the length of a string, an array or a map.
- * A length below `smallCount` is the single byte `small + length`. A larger one is a tag from `tags`, and then the length in
- * `width` bytes.
+ * A length below `smallCount` is the single byte `small + length`.
+ * A larger one is a tag from `tags`, and then the length in `width` bytes.
  */
 interface Family {
   readonly small: number;

@@ -30,16 +30,16 @@ const FUEL = 50_000;
 const MAX_TEXT_LENGTH = 2 ** 29 - 32;
 const SCRATCH_BYTES = 16 * 1024;
 /**
- * The WebAssembly heap grows by at least this factor. Growing should be rare, because all views of the memory must then be
- * recreated.
+ * The WebAssembly heap grows by at least this factor.
+ * Growing should be rare, because all views of the memory must then be recreated.
  */
 const GROWTH = 1.25;
 /** The memory must stay below 2 GiB, because this code handles addresses as signed 32-bit integers. */
 const MAX_BYTES = 2 ** 31 - PAGE_BYTES;
 
 /**
- * A JavaScript function that Lua can call. Returns the number of results that it pushed, or a code such as RAISE
- * (interpreter-module.ts).
+ * A JavaScript function that Lua can call.
+ * Returns the number of results that it pushed, or a code such as RAISE (interpreter-module.ts).
  */
 export type HostFunction = (lua: LuaMachine) => number;
 
@@ -116,8 +116,8 @@ export class LuaMachine {
   }
 
   /**
-   * Calls a Lua function with `lua_pcall`, and returns the status. The caller must have pushed the function and then its
-   * arguments.
+   * Calls a Lua function with `lua_pcall`, and returns the status.
+   * The caller must have pushed the function and then its arguments.
    * The error handler must be at stack index 1.
    */
   call(argumentCount: number): number {
@@ -143,8 +143,8 @@ export class LuaMachine {
   }
 
   /**
-   * Returns a C function pointer for a function that the WebAssembly module exports, by adding it to the table for indirect
-   * calls.
+   * Returns a C function pointer for a function that the WebAssembly module exports,
+   * by adding it to the table for indirect calls.
    */
   addressOf(exported: unknown): number {
     return this.api.__indirect_function_table.grow(1, exported);
@@ -292,8 +292,8 @@ export class LuaMachine {
   }
 
   /**
-   * Makes the interpreter call `supervisor.wantsPause` at its next loop iteration, by setting the remaining iteration budget to
-   * 0.
+   * Makes the interpreter call `supervisor.wantsPause` at its next loop iteration,
+   * by setting the remaining iteration budget to 0.
    */
   askSoon(): void {
     this.api.fuel.value = 0;

@@ -3,8 +3,8 @@
 import { toInt64, toUint64 } from "./arguments.ts";
 
 /**
- * A number is printed with this many fraction digits to see whether it lies exactly halfway between two roundings, or only
- * nearly.
+ * A number is printed with this many fraction digits to see whether it lies exactly halfway
+ * between two roundings, or only nearly.
  */
 const MANY_DIGITS = 60;
 

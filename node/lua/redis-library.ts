@@ -148,8 +148,8 @@ function logWord(lua: LuaMachine, index: number): string {
 }
 
 /**
- * The fields of `redis` that only EVAL scripts have. They are stubs: there is no debugger, and scripts are always replicated by
- * their effects.
+ * The fields of `redis` that only EVAL scripts have.
+ * They are stubs: there is no debugger, and scripts are always replicated by their effects.
  */
 export const EVAL_FIELDS: Readonly<Record<string, HostFunction>> = {
   breakpoint: (lua) => answer(lua, false),

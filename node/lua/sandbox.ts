@@ -100,8 +100,8 @@ export class Sandbox {
   }
 
   /**
-   * Sets the Redis version that scripts see, 7.4 or 7.0. That is a setting of the table, which can change while the sandbox
-   * exists.
+   * Sets the Redis version that scripts see, 7.4 or 7.0.
+   * That is a setting of the table, which can change while the sandbox exists.
    */
   useVersion(isRedis74: boolean): void {
     if (this.#redis.isRedis74 === isRedis74) return;
@@ -330,8 +330,8 @@ export class Sandbox {
   }
 
   /**
-   * Creates the globals table of function libraries. A library must see other globals while it loads than its functions see
-   * later.
+   * Creates the globals table of function libraries.
+   * A library must see other globals while it loads than its functions see later.
    * But a Lua function keeps the globals table with which it was created.
    * So this table is an empty proxy whose `__index` is switched: to LOAD_GLOBALS during a load, and to GLOBALS otherwise.
    */

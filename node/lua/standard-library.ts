@@ -12,8 +12,8 @@ import { formatInteger } from "./number-text.ts";
 import { Output } from "./output.ts";
 
 /**
- * The globals that scripts do not get. `newproxy` is the only way to create a finalizer, which could run one script's code during
- * another script.
+ * The globals that scripts do not get. `newproxy` is the only way to create a finalizer,
+ * which could run one script's code during another script.
  */
 const REMOVED = ["dofile", "loadfile", "print", "newproxy"];
 const COMPILED_CHUNK = 27;

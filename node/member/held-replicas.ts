@@ -1,7 +1,7 @@
 /**
- * Tracks whether the replicas that a node held at startup have recovered. A leader has recovered when it serves, and a follower
- * when it is in sync. The node is not ready before that. Learners are ignored, and so are replicas that were added or dropped
- * after startup.
+ * Tracks whether the replicas that a node held at startup have recovered.
+ * A leader has recovered when it serves, and a follower when it is in sync. The node is not ready before that.
+ * Learners are ignored, and so are replicas that were added or dropped after startup.
  */
 
 import { type Clock, delay } from "../base/clock.ts";
@@ -54,8 +54,8 @@ export class HeldReplicas {
 }
 
 /**
- * Whether a replica has recovered. After the first true result it is not checked again, because later failures do not concern
- * startup.
+ * Whether a replica has recovered. After the first true result it is not checked again,
+ * because later failures do not concern startup.
  */
 function isBack(replica: SlotReplica, inSync: ReadonlySet<ReplicaId>): boolean {
   return replica.role === "leader" ? replica.shard.isServing : inSync.has(replica.replica);

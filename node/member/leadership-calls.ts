@@ -97,8 +97,8 @@ export class LeadershipCalls implements ManagerPort {
   }
 
   /**
-   * Asks the managers to hand over this node's slots, with retries. Throws if no manager is reachable, or none becomes the leader
-   * in time.
+   * Asks the managers to hand over this node's slots, with retries.
+   * Throws if no manager is reachable, or none becomes the leader in time.
    */
   async #askRelief(warmUntilMs: number): Promise<HandOverReply> {
     const { nodeId, startId } = this.#agent.caller;

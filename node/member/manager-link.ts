@@ -2,8 +2,8 @@
  * Sends a node's calls to the managers. Both sides prove that they know the cluster secret.
  * A call goes to the leading manager if that is known, and otherwise to each manager in turn.
  * Invariants:
- * - After a failure, the next call goes to the next manager. Several calls that fail at the same manager advance the target only
- *   once.
+ * - After a failure, the next call goes to the next manager.
+ *   Several calls that fail at the same manager advance the target only once.
  * - When a new leader becomes known, calls in flight are aborted and sent to it. So every call must be safe to repeat.
  * - The list of managers holds the configured URLs, plus those that managers report. It is never empty.
  */
@@ -76,8 +76,8 @@ export class ManagerLink {
   }
 
   /**
-   * @throws OperatingError `HttpFailed` if there is no reply, or `ManagerUnproven` if the reply does not prove the cluster
-   * secret.
+   * @throws OperatingError `HttpFailed` if there is no reply,
+   * or `ManagerUnproven` if the reply does not prove the cluster secret.
    */
   async call(call: ManagerCall): Promise<HttpReply> {
     const body = call.body && JSON.stringify(call.body);

@@ -206,8 +206,8 @@ export class Member {
     server.useUserStore(users.store);
     const set = server.config.set.bind(server.config);
     await this.#node.run(new LiveOptions(this.#options, { source: agent, set, log: this.#node.log }));
-    // Wait for admission before opening peer links. Otherwise a node started on a copy of a live node's data would take over that
-    // node's links.
+    // Wait for admission before opening peer links.
+    // Otherwise a node started on a copy of a live node's data would take over that node's links.
     await this.#node.wait.until("a manager to register it", agent.admitted);
     await this.#node.wait.until("a topology from the managers", topologyOf(agent));
     // Open the stored replicas that recovery skipped because topology.json was missing or outdated.

@@ -28,8 +28,8 @@ export function nameOf(options: NodeOptions): string {
 }
 
 /**
- * Returns `announceHost` if set, and otherwise the listen address. Others cannot dial a wildcard address, so the hostname
- * replaces it.
+ * Returns `announceHost` if set, and otherwise the listen address.
+ * Others cannot dial a wildcard address, so the hostname replaces it.
  */
 function announcedHost({ announceHost, host }: NodeOptions): string {
   if (announceHost !== "") return announceHost;

@@ -38,8 +38,8 @@ import { ThreadLoad } from "./thread-load.ts";
 const LEARNER_LAG_ENTRIES = 20_000;
 
 /**
- * A returning leader saves its lost writes slot by slot. They are reported as one loss, once the count has been stable for this
- * long.
+ * A returning leader saves its lost writes slot by slot.
+ * They are reported as one loss, once the count has been stable for this long.
  */
 const LOST_SETTLE_MS = 2000;
 
@@ -130,8 +130,8 @@ export class NodeReporter implements NodeReport {
     if (state === "copying") return REPLICA_COPYING;
     const askedMs = this.#sources.peering()?.replication.grants.askedMs(leader) ?? Number.POSITIVE_INFINITY;
     // The follower may take over if it was in sync shortly before its leader was last active.
-    // From `unledSinceMs` on, the leader's node still answered but did not lead, so it wrote nothing that the follower could
-    // miss.
+    // From `unledSinceMs` on, the leader's node still answered but did not lead,
+    // so it wrote nothing that the follower could miss.
     const mayTakeOver =
       wholeMs >= Math.min(askedMs, unledSinceMs ?? askedMs) - FOLLOWER_LAG_MS &&
       this.#sources.featureLevel() >= FAILOVER_LEVEL;

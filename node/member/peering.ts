@@ -1,8 +1,8 @@
 /**
  * Assembles a node's communication with other nodes: links in both directions, forwarding, replication, roles and lease votes.
  *
- * `start` listens, dials the peers and follows the topology. Before that, the replicas must be recovered and `calls` must be
- * started.
+ * `start` listens, dials the peers and follows the topology.
+ * Before that, the replicas must be recovered and `calls` must be started.
  */
 
 import type { SecretSource } from "../base/auth/cluster-secret.ts";
@@ -128,8 +128,8 @@ export class Peering implements Service {
       {
         ...shared,
         isRetired: (node) => source.current()?.nodes.get(node)?.state === "retired",
-        // Replies and log entries reach these links in one batch at the end of the turn, so a microtask is late enough to send
-        // them together.
+        // Replies and log entries reach these links in one batch at the end of the turn,
+        // so a microtask is late enough to send them together.
         atTurnEnd: queueMicrotask,
         handlers: { ...forwardingServer.handlers, ...accepted.handlers, ...bus.accepted.handlers },
         listeners: [forwardingServer, ...accepted.listeners, bus.accepted, dialBack],
@@ -172,8 +172,8 @@ export class Peering implements Service {
 
   /**
    * Resolves when the local replicas have the roles that the newest topology gives them.
-   * A new leader must first hear from the slot's other replicas. If they do not answer in time, this resolves without that
-   * leader.
+   * A new leader must first hear from the slot's other replicas.
+   * If they do not answer in time, this resolves without that leader.
    */
   settled(): Promise<void> {
     return this.replication.roles.settled();

@@ -19,8 +19,8 @@ import { measureExpiryLagMs, type WatchedPlane } from "./expiry-watch.ts";
 export const STEP_REPLICAS = 512;
 
 /**
- * Totals for the slots of one table that this node leads. The lag excludes learners, because they are expected to lag during a
- * move.
+ * Totals for the slots of one table that this node leads.
+ * The lag excludes learners, because they are expected to lag during a move.
  */
 export class LedSlots {
   slotCount = 0;

@@ -1,9 +1,9 @@
 /**
  * Maps keys to slots.
  * In a Range table, a key belongs to the slot whose range contains it (key-ranges.ts). Hash tags have no effect there.
- * Other tables use Redis Cluster's rule, which takes 14 bits of the CRC16-XMODEM of the key's hash tag. That is shifted right to
- * fit the table's slot count. So each slot is a contiguous range of Redis Cluster's 16,384 slots, and cluster clients find the
- * right node.
+ * Other tables use Redis Cluster's rule, which takes 14 bits of the CRC16-XMODEM of the key's hash tag.
+ * That is shifted right to fit the table's slot count.
+ * So each slot is a contiguous range of Redis Cluster's 16,384 slots, and cluster clients find the right node.
  * The hash tag is the text between the first `{` and the next `}`. If that is missing or empty, the whole key is hashed.
  * Source: Redis Cluster specification, "Hash tags".
  * A hashed table's slot count is a power of two, 1 … 16384. Validate external input with `isSlotCount`.

@@ -3,8 +3,8 @@
  * entry and the limits.
  * A `live` option is also a CONFIG parameter with the same limits, and a cluster can change it on all running nodes
  * (member/live-options.ts). A new live option compiles only once clients/admin/parameters.ts handles its changes.
- * The other options are fixed at startup. Ports and names are announced to other processes, and `cacheBytes` sizes the cache's
- * parts.
+ * The other options are fixed at startup.
+ * Ports and names are announced to other processes, and `cacheBytes` sizes the cache's parts.
  */
 
 import { LOG_LEVEL, type OptionTable, type OptionValues } from "../base/options.ts";

@@ -15,8 +15,8 @@ import { isProtocolError } from "./inbound-table.ts";
 import { JoinQueue } from "./join-queue.ts";
 
 /**
- * The most bytes that a link reads in one event-loop turn. Reassembling multi-frame messages has a separate budget of the same
- * size.
+ * The most bytes that a link reads in one event-loop turn.
+ * Reassembling multi-frame messages has a separate budget of the same size.
  */
 export const TURN_READ_BYTES = 1024 * 1024;
 /** The time limit for reading in one turn. A byte limit is not enough, because small messages cost far more per byte. */

@@ -100,8 +100,8 @@ export class LinkWriter {
   }
 
   /**
-   * Queues a message. Types for which `isBulk` is true (logs and snapshots) are treated as bulk, and all others as small
-   * messages.
+   * Queues a message. Types for which `isBulk` is true (logs and snapshots) are treated as bulk,
+   * and all others as small messages.
    */
   add<T>(row: MessageRow<T>, id: number, message: T): void {
     if (isBulk(row.type)) this.#addBulk(row, id, message);

@@ -6,8 +6,8 @@
 import type { Socket } from "node:net";
 
 /**
- * Patches the socket so that a failed write reports success. Node.js then does not destroy the socket, and its unread input
- * survives.
+ * Patches the socket so that a failed write reports success.
+ * Node.js then does not destroy the socket, and its unread input survives.
  */
 export function ignoreWriteErrors(socket: Socket): void {
   const write = socket._write.bind(socket);

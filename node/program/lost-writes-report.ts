@@ -1,9 +1,9 @@
 /**
- * `pika lost-writes FILE...` prints the log entries in files of lost writes (shard/replica/lost-writes.ts,
- * docs/formats/binlog.md).
+ * `pika lost-writes FILE...` prints the log entries in files
+ * of lost writes (shard/replica/lost-writes.ts, docs/formats/binlog.md).
  * Each entry is one line: either text with long arguments truncated, or a JSON object with complete arguments.
- * Invariants: only one record and one large value are in memory at a time; the entries before a fault are printed before the
- * error.
+ * Invariants: only one record and one large value are in memory at a time;
+ * the entries before a fault are printed before the error.
  * Refuses a torn tail, a damaged record, or a file of another format. The OperatingError names the file and the offset.
  */
 
@@ -32,8 +32,8 @@ const SHOWN_BYTES = 128;
 /** The last moment that a Date knows, in ms. */
 const LAST_DATE_MS = 8.64e15;
 /**
- * `<table>-<slot>-<term>-<first index>[-keys-<part>][-<n>].log`. `-keys` marks a copy of keys, and `<n>` is added if the name was
- * taken.
+ * `<table>-<slot>-<term>-<first index>[-keys-<part>][-<n>].log`. `-keys` marks a copy of keys,
+ * and `<n>` is added if the name was taken.
  */
 const FILE_NAME = /^\d+(-\d+){3}(-keys-\d+)?(-\d+)?\.log$/;
 const KEYS_NAME = /-keys-\d+(-\d+)?\.log$/;
@@ -72,8 +72,8 @@ export function reportLostWrites(paths: readonly string[], report: LostWritesRep
 }
 
 /**
- * Returns a directory's files of lost writes, in order. A path that cannot be listed is treated as a file, so opening it reports
- * any error.
+ * Returns a directory's files of lost writes, in order.
+ * A path that cannot be listed is treated as a file, so opening it reports any error.
  */
 function findFiles(path: string, files: FileSystem): string[] {
   let names: readonly string[];

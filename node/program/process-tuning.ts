@@ -1,6 +1,6 @@
 /**
- * Process-wide V8 flags and thread priorities of a node. They make commands cheaper, and keep background threads from delaying
- * them.
+ * Process-wide V8 flags and thread priorities of a node.
+ * They make commands cheaper, and keep background threads from delaying them.
  */
 
 import { readdirSync, readFileSync } from "node:fs";

@@ -38,8 +38,8 @@ interface Stage {
 }
 
 /**
- * The largest value that is printed. `pika lost-writes` often runs in a node's pod, and needs several times a value's size in
- * memory.
+ * The largest value that is printed. `pika lost-writes` often runs in a node's pod,
+ * and needs several times a value's size in memory.
  */
 const MAX_VALUE_BYTES = 16 * 1024 * 1024;
 const REPEAT_SOURCE = "repeat the RENAME, COPY or STORE command that wrote this large value";

@@ -4,8 +4,8 @@
  * - If its data are damaged and other nodes have all of them, it does the same. Without such copies, it serves what it can read.
  * - Any other fault ends the process with its error, and the supervisor restarts it.
  *
- * Stopping has a time limit. Otherwise a full disk that keeps the database from opening would block the stop until space is
- * freed.
+ * Stopping has a time limit.
+ * Otherwise a full disk that keeps the database from opening would block the stop until space is freed.
  */
 
 import { delay, SystemClock } from "../base/clock.ts";

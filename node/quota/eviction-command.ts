@@ -53,8 +53,8 @@ export class EvictionCommand {
   }
 
   /**
-   * Deletes the keys under a `volatile-*` policy. If any key no longer has an expiry, it adds that key to `#spared` and deletes
-   * nothing.
+   * Deletes the keys under a `volatile-*` policy.
+   * If any key no longer has an expiry, it adds that key to `#spared` and deletes nothing.
    * It cannot delete just the other keys, because the logged DEL names all keys, and a replay would delete them all.
    */
   #deleteVolatile(context: DataContext): void {

@@ -23,8 +23,8 @@ import { type SearchOwner, VictimSearch } from "./victim-search.ts";
 const SAMPLE_LIFE_MS = 1000;
 const BATCH_KEYS = 64;
 /**
- * Limits the total size of the keys in one DEL of an eviction. This keeps the DEL far below LONG_WRITE_BYTES, where writes run in
- * steps.
+ * Limits the total size of the keys in one DEL of an eviction.
+ * This keeps the DEL far below LONG_WRITE_BYTES, where writes run in steps.
  */
 const ENTRY_KEY_BYTES = 64 * 1024;
 /** After this many samples in a row without a victim, the evictor pauses until the next tick. */
@@ -82,8 +82,8 @@ export class Evictor {
   }
 
   /**
-   * The coldness to report to the other nodes. If this node's eviction is overdue, it reports the minimum, so that the others
-   * evict.
+   * The coldness to report to the other nodes.
+   * If this node's eviction is overdue, it reports the minimum, so that the others evict.
    */
   get reportedColdness(): number {
     return this.#isLate ? WARMEST_STEP : this.coldness;

@@ -1,6 +1,6 @@
 /**
- * Applies an eviction policy to a table's keys on one node. It defines which keys may be evicted and in which order, and tracks
- * their use.
+ * Applies an eviction policy to a table's keys on one node.
+ * It defines which keys may be evicted and in which order, and tracks their use.
  */
 
 import type { Prng } from "../base/prng.ts";

@@ -1,6 +1,6 @@
 /**
- * Enforces a table's `maxBytes` on one node. It tracks the table's size in a `SizeLedger`, and decides whether writes run, wait
- * or fail.
+ * Enforces a table's `maxBytes` on one node.
+ * It tracks the table's size in a `SizeLedger`, and decides whether writes run, wait or fail.
  */
 
 import type { TableView } from "../calls/tables.ts";

@@ -93,8 +93,8 @@ export class VictimSearch {
       const counts = drawSlots(keyCounts, this.#owner.hasRanges, random);
       const sample = await this.#sample(slots, counts, pace);
       // Take `wallMs` from the slot's clock, which decides when keys expire.
-      // The wall clock may be ahead of it. Keys would then look expired although they are still stored, and none would be
-      // evicted.
+      // The wall clock may be ahead of it.
+      // Keys would then look expired although they are still stored, and none would be evicted.
       this.#node = { nowMs: clock.monotonicMs(), wallMs: slots[0]?.shard.nowMs() ?? clock.wallMs(), keyCount };
       this.#pool.refill(sample, rankOf, sketch !== undefined || round > 0);
       drawnCount += sumOf(counts);
@@ -173,8 +173,8 @@ export class VictimSearch {
 
   /**
    * Returns the lowest coldness that still counts as similar to `coldness`.
-   * It allows twice `toleranceSteps`. That tolerance is meant for comparing nodes' medians, and single keys and samples vary
-   * more.
+   * It allows twice `toleranceSteps`. That tolerance is meant for comparing nodes' medians,
+   * and single keys and samples vary more.
    */
   #leastAlike(coldness: number): number {
     return coldness - 2 * this.#ranking.toleranceSteps;

@@ -29,8 +29,8 @@ const INLINE_BYTES = 64 * 1024;
 const COMMAND_BYTES = 1024 * 1024 * 1024;
 
 /**
- * The limits for an authenticated connection. They equal Redis's PROTO_INLINE_MAX_SIZE, `proto-max-bulk-len` and maximum argument
- * count.
+ * The limits for an authenticated connection.
+ * They equal Redis's PROTO_INLINE_MAX_SIZE, `proto-max-bulk-len` and maximum argument count.
  */
 export const FULL_LIMITS: DecoderLimits = {
   inlineBytes: INLINE_BYTES,

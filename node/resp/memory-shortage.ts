@@ -1,7 +1,7 @@
 /**
- * The errors for commands that are refused for lack of memory. MemoryShortage means that the lack may be temporary, because other
- * clients or unflushed writes hold the memory. The command's transaction is aborted, and the command is retried after a wait
- * (calls/scheduling/memory-wait.ts).
+ * The errors for commands that are refused for lack of memory.
+ * MemoryShortage means that the lack may be temporary, because other clients or unflushed writes hold the memory.
+ * The command's transaction is aborted, and the command is retried after a wait (calls/scheduling/memory-wait.ts).
  */
 
 import { OperatingError } from "../base/errors.ts";

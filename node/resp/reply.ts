@@ -26,8 +26,8 @@ const LF = 10;
 /** Whole numbers of at most this many digits are written digit by digit. */
 const SMALL_DIGITS = 9;
 /**
- * Strings up to this length are written by a JavaScript loop, which is faster for them than `Buffer.byteLength` and
- * `Buffer.write`.
+ * Strings up to this length are written by a JavaScript loop,
+ * which is faster for them than `Buffer.byteLength` and `Buffer.write`.
  */
 const SHORT_TEXT_LENGTH = 24;
 
@@ -55,8 +55,8 @@ export class ReplyWriter {
   readonly checkRoom: (sizeBytes: number) => void;
 
   /**
-   * @param options.isLimited Pass false for a log replay. Its replies are discarded, and a limit must not change a command's
-   * original outcome.
+   * @param options.isLimited Pass false for a log replay.
+   * Its replies are discarded, and a limit must not change a command's original outcome.
    */
   constructor(memory: WorkingMemory, options: { readonly isLimited: boolean } = { isLimited: true }) {
     this.memory = memory;

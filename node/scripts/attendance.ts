@@ -1,7 +1,7 @@
 /**
  * The types with which a script command waits for something, such as a script that must be fetched from another node.
- * It cannot wait inside its transaction. So it records what it needs (a ScriptNeed), and throws LONG to roll the transaction
- * back.
+ * It cannot wait inside its transaction.
+ * So it records what it needs (a ScriptNeed), and throws LONG to roll the transaction back.
  * The code in node/calls/scripts waits for that, and then runs the command again.
  * An Attendance keeps state between those attempts.
  */

@@ -187,8 +187,8 @@ export class FunctionCommands {
   }
 
   /**
-   * Runs a library's code to find its functions. Returns an error text if that fails, or if `taken` has a library of the same
-   * name.
+   * Runs a library's code to find its functions.
+   * Returns an error text if that fails, or if `taken` has a library of the same name.
    */
   #loadLibrary(
     code: string,

@@ -29,8 +29,8 @@ export class FunctionCopies {
 
   /**
    * Returns the table's cached function catalog, or undefined if there is none or it is older than MAX_AGE_MS.
-   * @param takesOld ignores the age. A call that has already waited for a fetch sets this, so that a slow fetch is not repeated
-   * forever.
+   * @param takesOld ignores the age. A call that has already waited for a fetch sets this,
+   * so that a slow fetch is not repeated forever.
    */
   find(table: number, takesOld = false): Catalog | undefined {
     const copy = this.#copies.get(table);

@@ -67,8 +67,8 @@ export function readFunctionList(reply: Buffer): Catalog {
 }
 
 /**
- * Builds the payload of FUNCTION DUMP in Redis's format: an opcode and the source code for each library, and then the DUMP
- * footer.
+ * Builds the payload of FUNCTION DUMP in Redis's format: an opcode and the source code for each library,
+ * and then the DUMP footer.
  */
 export function dumpFunctions({ libraries }: Catalog): Buffer {
   const writer = new RdbWriter(LIBRARY);

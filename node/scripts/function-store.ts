@@ -69,8 +69,8 @@ export class FunctionStore {
     for (const name of before.libraries.keys()) {
       if (!after.libraries.has(name)) this.#call(run, internal("hdel", LIBRARIES, name));
     }
-    // Never cache the EMPTY_CATALOG object itself. `read` would return it, and the next `write` would mistake it for a request to
-    // flush.
+    // Never cache the EMPTY_CATALOG object itself.
+    // `read` would return it, and the next `write` would mistake it for a request to flush.
     this.#known.set(run.table, after === EMPTY_CATALOG ? new Catalog([]) : after);
     return true;
   }

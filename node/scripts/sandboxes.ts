@@ -187,8 +187,8 @@ export function loadingWorld(
 }
 
 /**
- * Converts a WebAssembly trap or a stack overflow into an error reply, because these are faults of the script and not of the
- * node.
+ * Converts a WebAssembly trap or a stack overflow into an error reply,
+ * because these are faults of the script and not of the node.
  */
 function explainTrap(thrown: unknown): unknown {
   const isTrap = thrown instanceof RangeError || thrown instanceof webAssembly.RuntimeError;

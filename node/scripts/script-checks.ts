@@ -8,8 +8,8 @@ import { ERRORS } from "../resp/error-texts.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 
 /**
- * Turns `attempt` into a command handler. `attempt` either writes the reply itself, or returns a text that is sent as an error
- * reply.
+ * Turns `attempt` into a command handler.
+ * `attempt` either writes the reply itself, or returns a text that is sent as an error reply.
  */
 export function asProgram(attempt: (run: CommandRunner, argv: Argv, reply: ReplyWriter) => string | undefined) {
   return (run: CommandRunner, argv: Argv, reply: ReplyWriter): void => {

@@ -105,8 +105,8 @@ export class ScriptRunner {
   }
 
   /**
-   * Runs a script in time slices. `script.position` is its index among the commands of its transaction, and varies the random
-   * seed.
+   * Runs a script in time slices. `script.position` is its index among the commands of its transaction,
+   * and varies the random seed.
    */
   runLong(
     context: ScriptContext,

@@ -6,8 +6,8 @@ import { BAD_NAME, isGoodName, isScriptFlag, type ScriptFlag } from "../lua/scri
 import { splitInline } from "../resp/inline.ts";
 
 /**
- * Returns the flags in a script's shebang, or an error text. Returns undefined for a script without a shebang, to which no flag
- * checks apply.
+ * Returns the flags in a script's shebang, or an error text.
+ * Returns undefined for a script without a shebang, to which no flag checks apply.
  */
 export function readScriptFlags(body: string): readonly ScriptFlag[] | undefined | string {
   if (!body.startsWith("#!")) return undefined;

@@ -186,8 +186,8 @@ export interface Executors {
   /** Calls `listener` when a replica may have begun to serve: it is ready, its fence is lifted, or the lease is back. */
   onServing(listener: () => void): () => void;
   /**
-   * Registers the function that retries blocked calls. A standby's leader calls it after a replay that may have changed their
-   * keys.
+   * Registers the function that retries blocked calls.
+   * A standby's leader calls it after a replay that may have changed their keys.
    */
   serveBlockedBy?(serve: () => void): void;
   useAnnouncer?(announcer: Announcer): void;

@@ -35,8 +35,8 @@ export class Housekeeping {
   }
 
   /**
-   * Counts all entries after `indexBefore` as `kind`. There may be two, because a consistent table can put a no-op before the
-   * caller's entry.
+   * Counts all entries after `indexBefore` as `kind`.
+   * There may be two, because a consistent table can put a no-op before the caller's entry.
    */
   count(kind: keyof Counts, indexBefore: number): void {
     const { term, index, turn } = this.#log;

@@ -55,8 +55,8 @@ export class LogTrimmer {
     const archiveBytes = roomBytes && (roomBytes() + logBytes) * ARCHIVE_SHARE;
     const { keepFrom, flushFirst } = decideRetention(segments, slots(), { ...this.limits, archiveBytes });
     // Sync before deleting segments, whatever the fsync policy.
-    // Newer segments carry copies of the slots' positions and Raft states, which must be durable before the originals are
-    // deleted.
+    // Newer segments carry copies of the slots' positions and Raft states,
+    // which must be durable before the originals are deleted.
     if (keepFrom !== segments[0]) await log.syncer.sync();
     const droppedCount = await log.dropBefore(keepFrom);
     this.droppedCount += droppedCount;

@@ -191,8 +191,8 @@ export class ShardNode {
   }
 
   /**
-   * Returns the table's keyspace counters. The object stays the same while the node runs, even after the table's replicas have
-   * moved away.
+   * Returns the table's keyspace counters.
+   * The object stays the same while the node runs, even after the table's replicas have moved away.
    */
   keyspaceOf(table: TableId): KeyspaceCounts {
     const counts = this.#tableKeyspaces.getOrInsertComputed(table, () => new KeyspaceCounts());
@@ -200,8 +200,8 @@ export class ShardNode {
   }
 
   /**
-   * Throws `CommandRefused` if a write would grow a table that is above its quota's hard ceiling (see
-   * `DataContext.checkCeiling`).
+   * Throws `CommandRefused` if a write would grow a table
+   * that is above its quota's hard ceiling (see `DataContext.checkCeiling`).
    */
   checkCeiling(table: TableId, wouldGrow?: () => boolean): void {
     const quota = this.quotas.get(table);

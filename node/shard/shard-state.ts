@@ -5,8 +5,8 @@
  * 1. While the replica serves, its data reflects all entries of its log, including those of the current turn.
  *    A standby's data may lag.
  * 2. The `nowMs` of the slot's entries never decreases.
- * 3. A standby's leader only replays. It makes no entry except the first of an empty log, and that entry does not advance the
- *    slot's time.
+ * 3. A standby's leader only replays. It makes no entry except the first of an empty log,
+ *    and that entry does not advance the slot's time.
  */
 
 import { assert } from "../base/assert.ts";
@@ -149,8 +149,8 @@ export abstract class ShardState implements RunSlot {
   }
 
   /**
-   * Whether records have expired since the slot's last entry. They can be removed only after a new entry advances the slot's
-   * time.
+   * Whether records have expired since the slot's last entry.
+   * They can be removed only after a new entry advances the slot's time.
    */
   isExpiryDue(): boolean {
     const dueMs = this.data.nextExpiryMs;
@@ -287,8 +287,8 @@ export abstract class ShardState implements RunSlot {
     else {
       this.#noteChanges();
       if (watchers === undefined) return;
-      // Defer the wake-up to a microtask. It re-executes blocked reads, which must not run in the middle of the replay's time
-      // slice.
+      // Defer the wake-up to a microtask.
+      // It re-executes blocked reads, which must not run in the middle of the replay's time slice.
       queueMicrotask(() => {
         watchers.notify();
         this.node.serveBlocked();

@@ -112,8 +112,8 @@ export interface SlotData {
   /** Whether uncached reads go to the thread pool because they are slow. */
   readonly isDiskSlow: boolean;
   /**
-   * Backpressure for replays and long writes. Returns a promise to wait for while too much data is unflushed, and otherwise
-   * undefined.
+   * Backpressure for replays and long writes.
+   * Returns a promise to wait for while too much data is unflushed, and otherwise undefined.
    */
   relief(): Promise<void> | undefined;
   /**

@@ -285,8 +285,8 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   }
 
   #commitFinished(finished: FinishedRun, reply: ReplyWriter): Outcome {
-    // Clear `finished` first. The commit wakes blocked commands, which would otherwise commit this run again instead of
-    // executing.
+    // Clear `finished` first. The commit wakes blocked commands,
+    // which would otherwise commit this run again instead of executing.
     this.node.finished = undefined;
     const mark = reply.begin();
     try {

@@ -14,8 +14,8 @@ export class TurnLogGate implements LogGate {
 
   /**
    * Resolves when all executed commands are durable in the log.
-   * @throws OperatingError LogRefused if a turn fails during the call, or if `spaces` are still being rolled back after an
-   * earlier failure.
+   * @throws OperatingError LogRefused if a turn fails during the call,
+   * or if `spaces` are still being rolled back after an earlier failure.
    */
   async syncExecuted(spaces: readonly AppliedSpace[]): Promise<void> {
     const { log, shards } = this;

@@ -37,15 +37,15 @@ export interface Answer {
 /** A turn of this length counts as a hang. */
 const HANGING_MS = 30_000;
 /**
- * How long to wait for the main thread's answer. /readyz waits only briefly, because it needs the answer only for its reason
- * text.
+ * How long to wait for the main thread's answer. /readyz waits only briefly,
+ * because it needs the answer only for its reason text.
  */
 const PATIENCE_MS: Readonly<Record<Question, number>> = { metrics: HANGING_MS, unready: 500 };
 const ISOLATED = "the node is cut off from its cluster: check its network";
 const BUSY = "the node's event loop is blocked";
 /**
- * The most HTTP requests that may wait for the main thread. Without a limit, pipelined requests could fill this thread's small
- * heap.
+ * The most HTTP requests that may wait for the main thread.
+ * Without a limit, pipelined requests could fill this thread's small heap.
  */
 const MAX_WAITING = 256;
 
@@ -84,8 +84,8 @@ function hanging(): string[] {
 }
 
 /**
- * Returns the command that is blocking the main thread. Returns undefined if that thread is not stalled, even while a command
- * runs.
+ * Returns the command that is blocking the main thread.
+ * Returns undefined if that thread is not stalled, even while a command runs.
  */
 function findRunning(): RunningCommand | undefined {
   const current = signs.turnMs(clock.monotonicMs()) > 0 ? activity.read() : undefined;

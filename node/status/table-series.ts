@@ -25,8 +25,8 @@ const LEAST_ROUND_MS = 10_000;
 const NO_DURATIONS: Durations = new DurationHistogram();
 
 /**
- * A table's current statistics. The counter objects stay the same across updates, unless the table is recreated under the same
- * name.
+ * A table's current statistics. The counter objects stay the same across updates,
+ * unless the table is recreated under the same name.
  */
 export interface TableSample {
   readonly name: string;

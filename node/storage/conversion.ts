@@ -20,8 +20,8 @@ export const ALL_KEYS: StoreRange = { gte: Buffer.of(0), lt: Buffer.of(0xff) };
 const SLICE_ENTRIES = 8192;
 const SLICE_BYTES = 2 * MIB;
 /**
- * A conversion needs more free space than the database's size, because the engines compress differently and the copy has a
- * write-ahead log.
+ * A conversion needs more free space than the database's size,
+ * because the engines compress differently and the copy has a write-ahead log.
  */
 const ROOM_FACTOR = 1.25;
 const ROOM_MARGIN_BYTES = 128 * MIB;

@@ -54,8 +54,8 @@ export class NodeStore implements DiskStore {
   readonly #calls: DiskCalls;
   #disk: DiskStore | undefined;
   /**
-   * Numbers the synced batches, so that lost batches are detected. Created at the first `open`, and kept when the database
-   * reopens.
+   * Numbers the synced batches, so that lost batches are detected.
+   * Created at the first `open`, and kept when the database reopens.
    */
   #marks: BatchMarks | undefined;
   /** Answers reads until the engine is chosen. */

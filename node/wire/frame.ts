@@ -25,8 +25,8 @@ const MAX_OPEN_MESSAGES = 64;
 const MAX_OPEN_PARTS = 65_536;
 
 /**
- * The size of the parts of a long message. It is small enough for urgent messages to get through often, and large enough for
- * negligible overhead.
+ * The size of the parts of a long message.
+ * It is small enough for urgent messages to get through often, and large enough for negligible overhead.
  */
 export const PART_BYTES = 256 * 1024;
 

@@ -94,8 +94,8 @@ async function showStatus(cluster: FoundCluster, flags: StatusFlags, output: Out
 
 /**
  * Adds a diagnosis to an error that says that the managers are unavailable. Other errors are returned unchanged.
- * The diagnosis lists what is wrong with the cluster's processes or pods, which is all that `pika status` can find out without a
- * manager.
+ * The diagnosis lists what is wrong with the cluster's processes or pods,
+ * which is all that `pika status` can find out without a manager.
  */
 async function explainOutage(error: unknown, cluster: FoundCluster): Promise<unknown> {
   const code = codeOf(error) ?? "";

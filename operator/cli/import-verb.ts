@@ -103,8 +103,8 @@ interface ImportFlags extends EndFlags {
 /** The exit code of a verb that finished but did not copy all data. */
 export const INCOMPLETE = 3;
 /**
- * How long `import --follow` stays alive after it has finished. The user may have run `import finish` in the same container with
- * `kubectl exec`.
+ * How long `import --follow` stays alive after it has finished.
+ * The user may have run `import finish` in the same container with `kubectl exec`.
  * If the import exited at once, the container would stop before `import finish` could return its exit code.
  */
 const LINGER_MS = 1000;

@@ -4,8 +4,8 @@
  * - If the API server does not answer, the error is thrown and the reconcile is retried.
  * - StatefulSets are not written while a Secret or ConfigMap differs from the plan.
  *   That object may belong to another owner, and pods would start with its data.
- * - No StatefulSet is created for a deleted owner. Kubernetes would garbage-collect the StatefulSet, but leave its volumes
- *   behind.
+ * - No StatefulSet is created for a deleted owner.
+ *   Kubernetes would garbage-collect the StatefulSet, but leave its volumes behind.
  */
 
 import { messageOf } from "../../node/base/errors.ts";
@@ -61,8 +61,8 @@ export async function applyInOrder(
     const isNewSet = resource === STATEFUL_SETS && store.byKey(keyOf(object)) === undefined;
     if (isNewSet && !(await ownerExists())) return { written, blocker: OWNER_GONE };
     try {
-      // If `resourceVersion` is outdated, `apply` writes nothing. That needs no blocker, because the object's change triggers
-      // another reconcile.
+      // If `resourceVersion` is outdated, `apply` writes nothing.
+      // That needs no blocker, because the object's change triggers another reconcile.
       const result = await writer.apply(object, { owner, resource, store, signal, resourceVersion, inherited });
       if (result.kind === "Applied") written.push(what);
       else if (result.kind === "FieldConflict") blocker ??= retry("FieldConflict", result.message, CONFLICT_RETRY_MS);

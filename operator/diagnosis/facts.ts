@@ -23,13 +23,13 @@ export interface ClusterFacts {
    */
   readonly reported: readonly Finding[];
   /**
-   * The findings of the previous diagnosis. Rules keep such a finding until the load is well below its threshold, to avoid
-   * flapping.
+   * The findings of the previous diagnosis.
+   * Rules keep such a finding until the load is well below its threshold, to avoid flapping.
    */
   readonly previous: readonly PreviousFinding[];
   /**
-   * Returns the nodes that hold a replica of `table`. The map goes from a node's name to the number of the table's slots that the
-   * node leads.
+   * Returns the nodes that hold a replica of `table`.
+   * The map goes from a node's name to the number of the table's slots that the node leads.
    */
   readonly holdersOf: (table: TableFacts) => ReadonlyMap<string, number>;
 }

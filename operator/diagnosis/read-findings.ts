@@ -1,7 +1,7 @@
 /**
  * Extracts the findings from a manager's replies, for the operator, the CLI and the console. Pure.
- * Managers before 0.4.0 send no findings. For them, the diagnosis runs here, and each of their notes becomes a finding with the
- * note's text.
+ * Managers before 0.4.0 send no findings.
+ * For them, the diagnosis runs here, and each of their notes becomes a finding with the note's text.
  */
 
 import type { NamedBackup } from "../../node/meta/api/backup-api.ts";

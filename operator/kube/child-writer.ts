@@ -139,8 +139,8 @@ export class ChildWriter {
 
   /**
    * Removes labels and annotations from a Secret after they were removed from `spec.inheritedMetadata`.
-   * It uses a merge patch, because Secrets are created with POST, and server-side apply does not remove fields that were set that
-   * way.
+   * It uses a merge patch, because Secrets are created with POST,
+   * and server-side apply does not remove fields that were set that way.
    * Returns `call`, with the new resourceVersion if it patched the Secret.
    * Returns undefined if the Secret has been deleted or recreated.
    */
@@ -211,8 +211,8 @@ export class ChildWriter {
   }
 
   /**
-   * Creates a Secret that must not exist yet. @throws ApiError, or OperatingError `Outdated` if someone else created it
-   * meanwhile.
+   * Creates a Secret that must not exist yet. @throws ApiError,
+   * or OperatingError `Outdated` if someone else created it meanwhile.
    */
   async #create(secret: KubeObject, call: ChildCall): Promise<KubeObject> {
     const { fieldManager } = this.#options;

@@ -3,8 +3,8 @@
  * in the background. If sending fails, the error is logged and the event is dropped.
  *
  * Events are written through the core API. Only that API accepts the legacy fields by which kubectl, Lens and k9s sort events.
- * The RBAC roles of older operator releases forbid the core API. The recorder then uses events.k8s.io, which stores the same
- * objects.
+ * The RBAC roles of older operator releases forbid the core API.
+ * The recorder then uses events.k8s.io, which stores the same objects.
  */
 
 import { BoundedQueue } from "../../node/base/bounded-queue.ts";

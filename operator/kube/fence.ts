@@ -1,6 +1,6 @@
 /**
- * The interface that says whether this operator may still write. It is checked right before each write, and uses only the local
- * monotonic clock.
+ * The interface that says whether this operator may still write.
+ * It is checked right before each write, and uses only the local monotonic clock.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";

@@ -35,8 +35,8 @@ export class InClusterCredentials implements Credentials {
   }
 
   /**
-   * Returns the API server's address and the current credentials. If rereading the files fails, the previous credentials stay in
-   * use.
+   * Returns the API server's address and the current credentials.
+   * If rereading the files fails, the previous credentials stay in use.
    * @throws OperatingError `NoCredentials` if the files have never been readable.
    */
   async current(): Promise<ApiEndpoint> {

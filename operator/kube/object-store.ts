@@ -49,8 +49,8 @@ export interface Listing<T> {
   put(object: T): void;
   /**
    * Ends the list, and removes the cached objects that it did not contain.
-   * @param resourceVersion the list's version. Cached objects with a newer version are kept, because we wrote them after the list
-   * was taken.
+   * @param resourceVersion the list's version.
+   * Cached objects with a newer version are kept, because we wrote them after the list was taken.
    */
   finish(resourceVersion: string): void;
 }
@@ -91,8 +91,8 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
 
   /**
    * Set to the API server's error message while the operator may not list or watch this resource type.
-   * The cache may then be stale or incomplete. Callers must fetch each object through `ObjectReader`, or report its state as
-   * unknown.
+   * The cache may then be stale or incomplete.
+   * Callers must fetch each object through `ObjectReader`, or report its state as unknown.
    */
   get forbidden(): string | undefined {
     return this.#forbidden;
@@ -175,8 +175,8 @@ export class ObjectStore<T extends KubeObject = KubeObject> {
 
   /**
    * Caches the object, without the fields that the operator does not need.
-   * Returns false and ignores the object if the cache already has this version or a newer one, or knows that it was deleted
-   * since.
+   * Returns false and ignores the object if the cache already has this version or a newer one,
+   * or knows that it was deleted since.
    */
   put(object: T): boolean {
     const key = keyOf(object);

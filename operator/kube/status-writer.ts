@@ -4,8 +4,8 @@
  * - An unchanged status is not sent.
  * - A condition's transition time changes only on a transition (see core/status-change.ts).
  * - An object's status is written at most once a second, so that a flapping controller is harmless.
- * - A status that was computed from a stale resourceVersion is not written, because another operator may have written a newer
- *   status.
+ * - A status that was computed from a stale resourceVersion is not written,
+ *   because another operator may have written a newer status.
  */
 
 import type { Clock } from "../../node/base/clock.ts";

@@ -117,8 +117,8 @@ export class Executor {
   }
 
   /**
-   * Like `mutate`, but skips the safety check `guard`. It is used after a metadata restore, to store changes that the nodes have
-   * already applied.
+   * Like `mutate`, but skips the safety check `guard`.
+   * It is used after a metadata restore, to store changes that the nodes have already applied.
    */
   mutateUnguarded(change: Change): Promise<ClusterState> {
     return this.#enqueue(() => this.#apply(change));

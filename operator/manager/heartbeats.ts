@@ -66,8 +66,8 @@ export class HeartbeatBook {
     start: { startId: string; positions: readonly ReplicaPosition[]; knownEpoch: number; nowMs: number },
   ): void {
     const known = this.#entries.get(node);
-    // Ignore a delayed duplicate of the registration. It would overwrite newer positions from heartbeats, which the node will not
-    // send again.
+    // Ignore a delayed duplicate of the registration.
+    // It would overwrite newer positions from heartbeats, which the node will not send again.
     if (known?.startId === start.startId && known.sequence !== undefined) return;
     this.#forget(node);
     this.histories.forget(node);
@@ -95,8 +95,8 @@ export class HeartbeatBook {
   heartbeat(request: HeartbeatRequest, nowMs: number): boolean {
     const before = this.#entries.get(request.nodeId);
     const isSameStart = before?.startId === request.startId;
-    // Ignore duplicate and outdated heartbeats. If one manager is slow, a node sends its heartbeat to others too, and each
-    // forwards it.
+    // Ignore duplicate and outdated heartbeats.
+    // If one manager is slow, a node sends its heartbeat to others too, and each forwards it.
     if (isSameStart && (request.sequence ?? Number.POSITIVE_INFINITY) <= (before.sequence ?? 0))
       return before.isComplete;
     const isMerged = isSameStart && !request.isFull;

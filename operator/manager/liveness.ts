@@ -6,8 +6,8 @@ import type { ClusterState } from "./core/cluster-state.ts";
 import type { HeartbeatBook } from "./heartbeats.ts";
 
 /**
- * A running node finds a new leading manager within this time: one failed call to the old leader, plus the retry delay
- * (node/member/manager-agent.ts).
+ * A running node finds a new leading manager within this time: one failed call to the old leader,
+ * plus the retry delay (node/member/manager-agent.ts).
  */
 const SLOWEST_RETRY_MS = 5000;
 

@@ -215,8 +215,8 @@ export class Manager implements Service {
     this.#isStopped = true;
     this.#checkTimer?.cancel();
     await this.#space?.stop();
-    // Leave the election before stopping the server, so that the server can still forward its pending requests to the next
-    // leader.
+    // Leave the election before stopping the server,
+    // so that the server can still forward its pending requests to the next leader.
     await this.#election?.withdraw();
     await this.#server.stop();
     await this.#election?.stop();

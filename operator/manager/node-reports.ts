@@ -81,8 +81,8 @@ export class NodeReports {
   }
 
   /**
-   * Registers a node. If the node times out and retries while its first request is still in flight, both requests share one
-   * result.
+   * Registers a node. If the node times out and retries while its first request is still in flight,
+   * both requests share one result.
    */
   register(request: RegisterRequest): Promise<ApiReply> {
     const refusal = this.#parts.rebuilder.refuseRegistration(request);

@@ -29,8 +29,8 @@ export class TopologyFeed {
   }
 
   /**
-   * Publishes a topology. A topology with an unchanged epoch still replaces the current one, because its list of managers may
-   * differ.
+   * Publishes a topology. A topology with an unchanged epoch still replaces the current one,
+   * because its list of managers may differ.
    */
   publish(topology: Topology): void {
     const isNew = topology.epoch !== this.current?.epoch;

@@ -1,6 +1,6 @@
 /**
- * The types of the Kubernetes objects that `kubectl pika` reads, and helpers that summarize the state of a pod or a cluster.
- * Pure.
+ * The types of the Kubernetes objects that `kubectl pika` reads,
+ * and helpers that summarize the state of a pod or a cluster. Pure.
  */
 
 import { escapeControls } from "../../node/base/text/escape-controls.ts";

@@ -61,8 +61,8 @@ export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps):
 }
 
 /**
- * Appends one value of the repeatable flag `--as-group`. The value is not split at commas, because an LDAP group name can contain
- * them.
+ * Appends one value of the repeatable flag `--as-group`.
+ * The value is not split at commas, because an LDAP group name can contain them.
  */
 function addGroup(group: string, previous: readonly string[] = []): readonly string[] {
   return [...previous, group];

@@ -1,6 +1,6 @@
 /**
- * Reads the logs of pods. A log is identified by its pod's name, so it continues after the container restarts or the pod is
- * replaced.
+ * Reads the logs of pods. A log is identified by its pod's name,
+ * so it continues after the container restarts or the pod is replaced.
  */
 
 import type { LogRead, LogSource, RawLine } from "../cli/logs/log-source.ts";
@@ -45,8 +45,8 @@ function hasStarted({ state, lastState }: ContainerStatus): boolean {
 }
 
 /**
- * Matches a log line with the kubelet's timestamp. The fraction is later padded to nine digits, so that timestamps compare as
- * strings.
+ * Matches a log line with the kubelet's timestamp.
+ * The fraction is later padded to nine digits, so that timestamps compare as strings.
  */
 const STAMPED = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) (.*)$/s;
 

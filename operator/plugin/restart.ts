@@ -34,8 +34,8 @@ export interface RestartOptions {
 }
 
 /**
- * Runs `kubectl pika restart`. @throws OperatingError `NotRestarted` if no pod would restart, or `TimedOut` if the wait times
- * out.
+ * Runs `kubectl pika restart`. @throws OperatingError `NotRestarted` if no pod would restart,
+ * or `TimedOut` if the wait times out.
  */
 export async function runRestart(link: ClusterLink, options: RestartOptions, deps: StepDeps): Promise<void> {
   const { kubectl, name } = link;
@@ -95,8 +95,8 @@ function listPodNames(sets: readonly StatefulSet[]): string[] {
 }
 
 /**
- * Whether the pod has been restarted and is ready again. A restarted pod has the same restart annotation as its StatefulSet's
- * template.
+ * Whether the pod has been restarted and is ready again.
+ * A restarted pod has the same restart annotation as its StatefulSet's template.
  * The template's value is used instead of the one that we wrote, because someone may have requested another restart since.
  */
 function isRestarted(pod: Pod, sets: readonly StatefulSet[]): boolean {

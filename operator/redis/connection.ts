@@ -93,8 +93,8 @@ export class Connection {
   }
 
   /**
-   * Sends all commands, and resolves with their replies. This is much cheaper than calling `send` for each, because it needs only
-   * one promise.
+   * Sends all commands, and resolves with their replies.
+   * This is much cheaper than calling `send` for each, because it needs only one promise.
    * It never rejects. If the connection fails, it resolves with the replies received so far.
    */
   sendAll(commands: readonly Command[], maxBytesOf: (index: number) => number): Promise<(Reply | undefined)[]> {

@@ -31,8 +31,8 @@ export async function scanKvrocks(
   const [own, listed] = from === "0" ? [] : from.slice(1).split("-");
   const before = listed === undefined ? undefined : Buffer.from(listed, "hex");
   const page = await scan(own === undefined ? "0" : Buffer.from(own, "hex"));
-  // If Kvrocks has restarted the scan, the page repeats old keys. So keep only the keys after `before`, the last key already
-  // returned.
+  // If Kvrocks has restarted the scan, the page repeats old keys.
+  // So keep only the keys after `before`, the last key already returned.
   // Kvrocks scans in byte order. In cluster mode, it orders by hash slot first.
   const slotOf = (key: Buffer) => (isSharded ? redisSlotOf(key, 0, key.length) : 0);
   const names = page.names.filter((key) => !before || (slotOf(key) - slotOf(before) || key.compare(before)) > 0);

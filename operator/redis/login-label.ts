@@ -14,8 +14,8 @@ import { findLogin, productOf, readInfo } from "./survey.ts";
 /**
  * Returns the address with the user name added to its `label`, if that name is embedded in the password.
  * For example, `redis://:pika~orders~x@host` logs in as `orders`, so its label shows `orders@host`.
- * The server is asked first who is logged in. The whole text could be an ordinary password, and then no part of it may be
- * printed.
+ * The server is asked first who is logged in.
+ * The whole text could be an ordinary password, and then no part of it may be printed.
  * @throws OperatingError if the server is unreachable or refuses the password. On abort, throws the signal's reason.
  */
 export async function labelWithLogin(

@@ -29,8 +29,8 @@ export interface ReplyFormat<Part> {
   readonly maxLineBytes: number;
   readonly maxDepth: number;
   /**
-   * The memory overhead of one parsed RESP value, in bytes. It counts towards the reply's size limit, in addition to the value's
-   * data.
+   * The memory overhead of one parsed RESP value, in bytes.
+   * It counts towards the reply's size limit, in addition to the value's data.
    */
   readonly partBytes: number;
   /** The message of the `NotRedis` error, which is thrown for input that this format does not accept. */

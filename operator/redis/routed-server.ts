@@ -304,8 +304,8 @@ export class Lane {
 
   /**
    * Converts a pipeline's replies to results. An error reply becomes an OperatingError `Refused` for its own command.
-   * A temporary error or a login error fails the whole pipeline instead, because the other commands' errors may be only its
-   * consequences.
+   * A temporary error or a login error fails the whole pipeline instead,
+   * because the other commands' errors may be only its consequences.
    */
   #toResults(replies: readonly (Reply | undefined)[]): Result[] {
     return replies.map((reply) => {

@@ -1,6 +1,6 @@
 /**
- * Builds the affinity of a role's pods. A malformed affinity in the user's template is passed through, for the API server to
- * refuse. Pure.
+ * Builds the affinity of a role's pods. A malformed affinity in the user's template is passed through,
+ * for the API server to refuse. Pure.
  */
 
 import { isFields } from "../../node/base/plain-data.ts";

@@ -78,8 +78,8 @@ export const DEFAULT_REQUESTS = "pika.io/default-requests";
 /** Annotation on a StatefulSet: when the operator last made Kubernetes retry the creation of a missing pod. */
 export const RETRIED_AT = "pika.io/retried-at";
 /**
- * The time of the last `kubectl rollout restart`. kubectl sets this annotation on a StatefulSet's pod template, and new pods
- * inherit it.
+ * The time of the last `kubectl rollout restart`. kubectl sets this annotation on a StatefulSet's pod template,
+ * and new pods inherit it.
  */
 export const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
 /**

@@ -1,6 +1,6 @@
 /**
- * The input from which a cluster's objects are built: the spec with its defaults, and the values that the operator has resolved
- * for it.
+ * The input from which a cluster's objects are built: the spec with its defaults,
+ * and the values that the operator has resolved for it.
  * Builders are pure: the same blueprint gives the same objects.
  */
 
@@ -78,8 +78,8 @@ export function etcdIsManaged({ spec }: Pick<ClusterBlueprint, "spec">): boolean
 
 /**
  * Whether the cluster's version is `since` or later.
- * Guard every new pod setting with this check, so that upgrading the operator does not change the pod templates of older
- * clusters.
+ * Guard every new pod setting with this check,
+ * so that upgrading the operator does not change the pod templates of older clusters.
  */
 export function runsAtLeast({ version }: Pick<ClusterBlueprint, "version">, since: string): boolean {
   return !isNewer(since, version);

@@ -14,8 +14,8 @@ export function handlesDisruptions({ version }: PodPlace): boolean {
 }
 
 /**
- * How long a pod tolerates a dead machine. Kubernetes' default is 300 s, but these pods are stateless, so an early replacement
- * costs little.
+ * How long a pod tolerates a dead machine.
+ * Kubernetes' default is 300 s, but these pods are stateless, so an early replacement costs little.
  */
 const DEAD_MACHINE_SECONDS = 30;
 const DEAD_MACHINE_TAINTS = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];

@@ -26,8 +26,8 @@ type Port = readonly [name: string, port: number, appProtocol: "tcp" | "tls" | "
 type Ports = readonly Port[];
 
 /**
- * The RESP port, with or without TLS. It is declared as `tcp` so that a mesh does not use its Redis proxy, which lacks many
- * commands.
+ * The RESP port, with or without TLS. It is declared as `tcp` so that a mesh does not use its Redis proxy,
+ * which lacks many commands.
  */
 const CLIENT_PORT: Port = ["redis", PORTS.client, "tcp"];
 
@@ -65,8 +65,8 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
       metadata: { ...metadata, ...(annotations ? { annotations: { ...annotations } } : {}) },
       spec: {
         type,
-        // AKS Automatic refuses two Services with the same selector. `NODE_POOL` makes this selector differ from the headless
-        // Service's.
+        // AKS Automatic refuses two Services with the same selector.
+        // `NODE_POOL` makes this selector differ from the headless Service's.
         // All node pods have that label, so both Services still select the same pods.
         selector: { ...selectorOf(name, "node"), ...(followsPlatformRules(blueprint) && NODE_POOL) },
         ports: servicePorts([CLIENT_PORT]).map((port) => ({ ...port, targetPort })),

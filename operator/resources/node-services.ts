@@ -1,6 +1,6 @@
 /**
- * Builds the per-node Services of `spec.service.announce`. Each is named after its pod, and targets the port for external
- * clients. Pure.
+ * Builds the per-node Services of `spec.service.announce`.
+ * Each is named after its pod, and targets the port for external clients. Pure.
  * A Service keeps routing to an unready pod, because a node that shuts down still answers while it hands over its slots.
  */
 

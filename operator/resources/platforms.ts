@@ -1,6 +1,6 @@
 /**
- * Settings that a cluster's objects need for managed Kubernetes platforms, service meshes and the cluster autoscaler
- * (docs/operations/platforms.md). Pure.
+ * Settings that a cluster's objects need for managed Kubernetes platforms,
+ * service meshes and the cluster autoscaler (docs/operations/platforms.md). Pure.
  */
 
 import { runsAtLeast } from "./cluster-blueprint.ts";

@@ -91,8 +91,8 @@ const MACHINE = { name: "PIKA_MACHINE", valueFrom: { fieldRef: { fieldPath: "spe
 const ANY_NETWORK_SINCE = "0.3.0";
 
 /**
- * Whether to set an option for IPv6 or service mesh support. False if the version is too old, or if the user sets the option's
- * environment variable.
+ * Whether to set an option for IPv6 or service mesh support.
+ * False if the version is too old, or if the user sets the option's environment variable.
  */
 function setsNetworkOption(blueprint: ClusterBlueprint, template: UserTemplate, variable: string): boolean {
   return runsAtLeast(blueprint, ANY_NETWORK_SINCE) && !template?.env?.some(({ name }) => name === variable);
@@ -341,8 +341,8 @@ export function etcdSet(blueprint: ClusterBlueprint, choice: SetChoice): Planned
 type EtcdPodTemplate = NonNullable<NonNullable<ClusterBlueprint["spec"]["etcd"]>["managed"]>["podTemplate"];
 
 /**
- * Removes the proxy variables. etcd members would otherwise contact each other through the proxy, which can rarely reach the
- * cluster's pods.
+ * Removes the proxy variables. etcd members would otherwise contact each other through the proxy,
+ * which can rarely reach the cluster's pods.
  */
 function withoutProxies(template: EtcdPodTemplate): EtcdPodTemplate {
   if (template?.env === undefined) return template;
@@ -356,8 +356,8 @@ function withoutProxies(template: EtcdPodTemplate): EtcdPodTemplate {
 const ETCD_CONFIG = `${DATA}/etcd.json`;
 
 /**
- * The init container that decides how the etcd member starts, and writes its configuration file (docs/operator.md, "Managed
- * etcd").
+ * The init container that decides how the etcd member starts,
+ * and writes its configuration file (docs/operator.md, "Managed etcd").
  */
 function memberContainer(blueprint: ClusterBlueprint, flags: Readonly<Record<string, string | number | boolean>>) {
   const own = {

@@ -1,6 +1,6 @@
 /**
- * Metrics of controllers and work queues. They use the names of controller-runtime and client-go, so that existing dashboards
- * work.
+ * Metrics of controllers and work queues.
+ * They use the names of controller-runtime and client-go, so that existing dashboards work.
  */
 
 import type { Metrics } from "../../node/base/metrics.ts";

@@ -77,8 +77,8 @@ export class Controller implements Service {
   }
 
   /**
-   * Enqueues a key. While the controller is inactive, only edits of existing objects are queued, so that they keep their
-   * priority.
+   * Enqueues a key. While the controller is inactive, only edits of existing objects are queued,
+   * so that they keep their priority.
    * Ignoring the other keys is safe, because `start` enqueues all keys.
    */
   add(key: string, priority: Priority): void {

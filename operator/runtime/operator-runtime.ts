@@ -75,8 +75,8 @@ const EVENTS_FLUSH_MS = 3_000;
 
 export interface CacheSelection extends Selection {
   /**
-   * Marks a resource without which the operator can do nothing. The readiness probe fails if RBAC denies access to every
-   * essential cache.
+   * Marks a resource without which the operator can do nothing.
+   * The readiness probe fails if RBAC denies access to every essential cache.
    */
   readonly isEssential?: boolean;
   /** If true, the controllers start even if this resource's CustomResourceDefinition is missing. */
@@ -186,8 +186,8 @@ export class OperatorRuntime implements Service {
   }
 
   /**
-   * Creates a reader for users' Secrets, in one namespace or all. Their metadata is watched, and their contents are read on
-   * demand.
+   * Creates a reader for users' Secrets, in one namespace or all.
+   * Their metadata is watched, and their contents are read on demand.
    */
   secrets(where: Pick<Selection, "namespace" | "labelSelector">): SecretReader {
     const metadata = this.cache({ ...where, resource: SECRETS, isMetadataOnly: true });

@@ -19,8 +19,8 @@ import { type ArchiveProblem, problemOf } from "../verify-table.ts";
 
 export interface Suspicion extends ArchiveProblem {
   /**
-   * Whether this is certainly damage. If false, retention may have deleted the object, and only a check of the whole log can
-   * tell.
+   * Whether this is certainly damage. If false, retention may have deleted the object,
+   * and only a check of the whole log can tell.
    */
   readonly isCertain: boolean;
 }

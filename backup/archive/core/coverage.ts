@@ -69,8 +69,8 @@ export class CoverageWalk {
   }
 
   /**
-   * Starts a backward search for `moments` in every slot. It begins at `ends`, by default the positions in this log object's
-   * header.
+   * Starts a backward search for `moments` in every slot.
+   * It begins at `ends`, by default the positions in this log object's header.
    * This replaces any search that a newer object started for the same moments, because a restore uses the oldest suitable object.
    * Call this before passing the same object to `visit`.
    */
@@ -102,8 +102,8 @@ export class CoverageWalk {
 
   /**
    * Moves a backward search across one run of log entries.
-   * Returns the moments for which the search must continue. The others have reached a base copy, or are lost because the run is
-   * damaged.
+   * Returns the moments for which the search must continue.
+   * The others have reached a base copy, or are lost because the run is damaged.
    */
   #cross({ slot, needed, moments }: Gap, run: LogRun, crcs: RunCrcs | undefined): Spans {
     if (crcs === undefined || !hasEntry(run, crcs, needed)) {
@@ -121,8 +121,8 @@ export class CoverageWalk {
   }
 
   /**
-   * Handles a backward search that has reached a base copy. Moments at or after the copy's time are restorable if the copy is
-   * intact.
+   * Handles a backward search that has reached a base copy.
+   * Moments at or after the copy's time are restorable if the copy is intact.
    * Returns the earlier moments, which need an older copy.
    */
   #end(moments: Spans, { copy, isIntact }: CheckedBase): Spans {

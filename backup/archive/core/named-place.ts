@@ -11,8 +11,8 @@ export interface SlotEnd {
 }
 
 /**
- * Locates a moment to restore in the archive: the table's folder, the time, and the log object from which the search goes
- * backwards.
+ * Locates a moment to restore in the archive: the table's folder, the time,
+ * and the log object from which the search goes backwards.
  * These fields are enough to find the same base copies and log entries again.
  */
 export interface MomentPlace {

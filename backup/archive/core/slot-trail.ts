@@ -1,6 +1,6 @@
 /**
- * Tracks a reader's position in one slot's archived log, from the headers of the log objects (docs/formats/archive.md).
- * It detects:
+ * Tracks a reader's position in one slot's archived log,
+ * from the headers of the log objects (docs/formats/archive.md). It detects:
  * - duplicate entries from a second archiver;
  * - entries that a failover has undone ("voided"), or that a later failover has made valid again ("revived");
  * - entries that are missing from the archive.
@@ -148,8 +148,8 @@ export class SlotTrail {
    */
   takeCheckpoint({ position, timeMs }: SlotCheckpoint, archiver = ""): TrailStep {
     const { state } = this;
-    // Ignore a checkpoint without a time. The archiver has just started or rewound this slot, and does not know yet how current
-    // it is.
+    // Ignore a checkpoint without a time.
+    // The archiver has just started or rewound this slot, and does not know yet how current it is.
     if (timeMs === 0) return {};
     const end = placeOf(position);
     const completeMs = Math.max(state?.completeMs ?? 0, timeMs);

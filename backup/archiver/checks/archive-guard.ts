@@ -53,8 +53,8 @@ export class ArchiveGuard {
   readonly #periodic: PeriodicCheck;
   readonly #loading: Retrier;
   /**
-   * The tables and backup ids that have had their initial check. Both sets are cleared when damage is found, to check everything
-   * again.
+   * The tables and backup ids that have had their initial check.
+   * Both sets are cleared when damage is found, to check everything again.
    */
   #checked = new WeakSet<TableGuard>();
   #checkedBackups = new Set<string>();

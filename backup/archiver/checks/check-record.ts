@@ -1,6 +1,6 @@
 /**
- * The findings and progress of the archive checks. They are stored in the archive, so that the next archiver can resume
- * (docs/formats/archive.md).
+ * The findings and progress of the archive checks.
+ * They are stored in the archive, so that the next archiver can resume (docs/formats/archive.md).
  * Each save uses a new key, because a locked bucket refuses overwrites.
  */
 
@@ -26,8 +26,8 @@ const tableDamageSchema = z.object({
 export type TableDamage = z.infer<typeof tableDamageSchema>;
 
 /**
- * A named backup that can no longer be restored, because it has lost its document or objects of a table that is no longer
- * archived.
+ * A named backup that can no longer be restored,
+ * because it has lost its document or objects of a table that is no longer archived.
  * Losses in a table that is still archived are recorded in TableDamage instead.
  */
 const lostBackupSchema = z.object({

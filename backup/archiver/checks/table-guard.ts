@@ -422,8 +422,8 @@ export class TableGuard {
   ): void {
     const { damage, folder } = this;
     if (this.#examined.size > MAX_EXAMINED_KEYS) this.#examined.clear();
-    // Keys in `#examined` are ignored from now on. Leave out table.json, because the repair rewrites it and it could be lost
-    // again.
+    // Keys in `#examined` are ignored from now on.
+    // Leave out table.json, because the repair rewrites it and it could be lost again.
     for (const { key } of suspicions) if (key !== tableKey(folder)) this.#examined.add(key);
     if (damage === undefined) return;
     const read = new Set([

@@ -1,6 +1,6 @@
 /**
- * A rate-limited view of the store for the periodic check. Its reads also pause while the archiver's backlog is at least half
- * full.
+ * A rate-limited view of the store for the periodic check.
+ * Its reads also pause while the archiver's backlog is at least half full.
  */
 
 import { delay } from "../../../node/base/clock.ts";
@@ -18,8 +18,8 @@ const BACKLOG_POLL_MS = 1000;
 export class ThrottledStore implements ObjectStore {
   /**
    * The rate limit for downloading whole log objects and the parts of base copies.
-   * Listings, JSON documents and headers always use MAX_BYTES_PER_SECOND, because the check must repeat some of them after each
-   * restart.
+   * Listings, JSON documents and headers always use MAX_BYTES_PER_SECOND,
+   * because the check must repeat some of them after each restart.
    */
   bytesPerSecond = MAX_BYTES_PER_SECOND;
   readonly label: string;

@@ -1,6 +1,6 @@
 /**
- * Formats events as JSON lines (docs/formats/changes.md). A line is yielded in pieces, because it can exceed V8's maximum string
- * length.
+ * Formats events as JSON lines (docs/formats/changes.md).
+ * A line is yielded in pieces, because it can exceed V8's maximum string length.
  *
  * A key or argument becomes a JSON string if it is valid UTF-8 of at most MAX_TEXT_BYTES, and otherwise `{"base64": "…"}`.
  * Example: `63 c3 a9` is "cé", and `ff 00` is {"base64":"/wA="}.

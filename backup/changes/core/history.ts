@@ -74,8 +74,8 @@ export class History {
   readonly #ofTable: BoundedList;
   readonly #ofKeys: BoundedList;
   /**
-   * The latest flush or swap, keyed by its command and databases. Entries of the same command from other slots are merged into
-   * it.
+   * The latest flush or swap, keyed by its command and databases.
+   * Entries of the same command from other slots are merged into it.
    */
   readonly #open = new Map<string, HistoryItem>();
 

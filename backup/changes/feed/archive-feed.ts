@@ -116,8 +116,8 @@ export class ArchiveFeed implements ChangeFeed {
 
   /**
    * Fetches the topology, to check that the source table is still archived and to detect changes of its leaders.
-   * Concurrent callers share the next request. They never share one that is already in flight, because its reply could be
-   * outdated.
+   * Concurrent callers share the next request.
+   * They never share one that is already in flight, because its reply could be outdated.
    */
   confirmSource(): Promise<void> {
     this.#nextCheck ??= this.#checks.run(() => {

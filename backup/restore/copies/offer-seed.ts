@@ -1,7 +1,7 @@
 /**
  * Decides whether a restore tries to send whole slots instead of single keys.
- * That requires the target to hash its keys as the source did, so this module also asks an empty target to adopt the source's
- * hash seed.
+ * That requires the target to hash its keys as the source did,
+ * so this module also asks an empty target to adopt the source's hash seed.
  */
 
 import { codeOf } from "../../../node/base/errors.ts";

@@ -149,8 +149,8 @@ export class SlotCopier {
     const base = withDatabases(planned.base);
     const endBytes = status.doneBytes + sizeOf(planned);
     const { counts, isLogLeft } = await this.#split({ slot, base, parts, rest, endBytes }).catch((error: unknown) => {
-      // If the scratch disk is full, fall back to writing key by key. That may need less space than the uncompressed SlotRest
-      // file.
+      // If the scratch disk is full, fall back to writing key by key.
+      // That may need less space than the uncompressed SlotRest file.
       throw codeOf(error) === "ScratchFull" ? new CopyFailure(error) : error;
     });
     this.#next = slot + 1 < plan.slots.length ? { slot: slot + 1, survey: this.#survey(slot + 1) } : undefined;
@@ -224,8 +224,8 @@ export class SlotCopier {
   async #finish({ place, counts, rest, job, confirmUntilMs }: AppliedCopy): Promise<void> {
     const { tally, status, clock, finish } = this.#deps;
     assert(job.slot === tally.doneSlots, "slots are finished in their order");
-    // Wait for the followers only until the deadline. A lagging follower must not block a restore, just as it does not block
-    // clients' writes.
+    // Wait for the followers only until the deadline.
+    // A lagging follower must not block a restore, just as it does not block clients' writes.
     for (let isDone = false; !isDone; ) {
       isDone = (await this.#link.confirm(place)) || clock.monotonicMs() >= confirmUntilMs;
     }

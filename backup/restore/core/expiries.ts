@@ -27,8 +27,8 @@ export interface RestoreTimes {
  */
 export const MAX_SHIFT_LOSS_MS = 60_000;
 /**
- * The restore speed that is assumed at the start. The estimate treats it as one extra second of measurement, so its influence
- * fades.
+ * The restore speed that is assumed at the start.
+ * The estimate treats it as one extra second of measurement, so its influence fades.
  */
 const ASSUMED_BYTES_PER_SECOND = 10_000_000;
 

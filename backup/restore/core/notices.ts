@@ -15,8 +15,8 @@ export function describeMissingUsers({ dynamicUsers }: Pick<ArchivedTable, "dyna
 /**
  * Returns a warning if the target's clock differs too much from this machine's.
  * @param leadMs the target's clock minus this machine's.
- * @throws OperatingError ClockWrong instead of warning if `--time` is relative, because the moment then depends on this machine's
- * clock.
+ * @throws OperatingError ClockWrong instead of warning if `--time` is relative,
+ * because the moment then depends on this machine's clock.
  */
 export function checkTargetClock(leadMs: number, { isRelative }: { readonly isRelative: boolean }): string | undefined {
   if (Math.abs(leadMs) <= MAX_CLOCK_OFFSET_MS) return undefined;

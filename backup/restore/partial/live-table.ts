@@ -18,8 +18,8 @@ export interface LiveTableDeps {
 }
 
 /**
- * The most attempts to write one key. An attempt fails if its transaction is cancelled, or if the target loses part of a large
- * value.
+ * The most attempts to write one key. An attempt fails if its transaction is cancelled,
+ * or if the target loses part of a large value.
  */
 export const MAX_TRIES = 20;
 /** UNKNOWN and UNSTEADY are reasons that the user sees for a key that was not restored. */

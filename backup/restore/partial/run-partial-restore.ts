@@ -1,6 +1,6 @@
 /**
- * `pika restore --match` and `--database`: restores selected keys into a table that may have other keys and stays open to
- * clients.
+ * `pika restore --match` and `--database`: restores selected keys into a table that may have other keys
+ * and stays open to clients.
  * It keeps no journal and restores no functions. A second run treats the keys of the first run like any other existing keys.
  */
 
@@ -127,8 +127,8 @@ class PartialRestore {
   }
 
   /**
-   * Restores the selected keys, slot by slot. Returns the number of hash fields that were skipped because they have expired
-   * since.
+   * Restores the selected keys, slot by slot.
+   * Returns the number of hash fields that were skipped because they have expired since.
    */
   async #copy({ archive, plan }: OpenSource): Promise<number> {
     const { clock, output } = this.#deps;

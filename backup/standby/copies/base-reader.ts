@@ -13,8 +13,8 @@ import type { ObjectStore } from "../../store/object-store.ts";
 /** How many parts of a base copy are prefetched. Each has about 4 MiB before compression. */
 const PARTS_AHEAD = 4;
 /**
- * The size of one batch of entries. Batches are small so that the young-generation GC frees them, which it would not do for a
- * whole part.
+ * The size of one batch of entries. Batches are small so that the young-generation GC frees them,
+ * which it would not do for a whole part.
  */
 export const BATCH_BYTES = 384 * 1024;
 

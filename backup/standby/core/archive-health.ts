@@ -1,6 +1,6 @@
 /**
- * Decides when a promotion stops waiting for the archive. The archive counts as lost if the store answers no probe, or if reads
- * keep failing.
+ * Decides when a promotion stops waiting for the archive.
+ * The archive counts as lost if the store answers no probe, or if reads keep failing.
  * The duration of a read is not considered, because a read can be slow for good reasons.
  */
 

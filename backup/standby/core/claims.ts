@@ -3,8 +3,8 @@
  * A new process takes over at once, because it usually replaces a dead one.
  * If the old process is still alive, it takes the table back once the new one has neither reported to the manager nor changed a
  * slot for a while.
- * This wait doubles with each takeover, so that two processes that cannot see each other's progress do not interrupt each other
- * forever.
+ * This wait doubles with each takeover,
+ * so that two processes that cannot see each other's progress do not interrupt each other forever.
  */
 
 import type { StandbySlotStatus } from "../../../node/meta/tables/standby.ts";

@@ -1,6 +1,6 @@
 /**
- * Writes one planned cut to the standby, in two phases. First every slot stores (stages) its part, and only then do the slots
- * apply them.
+ * Writes one planned cut to the standby, in two phases.
+ * First every slot stores (stages) its part, and only then do the slots apply them.
  * The base copies that fill an empty slot are the exception, and are applied at once.
  * That is safe because the table serves no reads until it is filled.
  */

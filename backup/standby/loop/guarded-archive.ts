@@ -1,7 +1,7 @@
 /**
  * Wraps the source's archive for the replicator. Every call ends as soon as its signal aborts, even if the store hangs.
- * Failures are thrown as retryable errors. They are also recorded in `health`, from which a promotion decides whether the archive
- * is lost.
+ * Failures are thrown as retryable errors.
+ * They are also recorded in `health`, from which a promotion decides whether the archive is lost.
  */
 
 import { AssertionError } from "../../../node/base/assert.ts";
@@ -150,8 +150,8 @@ export class GuardedArchive {
   }
 
   /**
-   * Probes the store. The probe continues after the caller's timeout, because a late answer still proves that the store is not
-   * lost.
+   * Probes the store. The probe continues after the caller's timeout,
+   * because a late answer still proves that the store is not lost.
    */
   async #probe(signal: AbortSignal): Promise<void> {
     const { clock, archive } = this.#deps;

@@ -38,8 +38,8 @@ export class LossJudge {
   }
 
   /**
-   * Whether PATIENCE_MS has passed since the goal was set. From then on, a promotion with `acceptsLoss` ignores lagging
-   * followers.
+   * Whether PATIENCE_MS has passed since the goal was set.
+   * From then on, a promotion with `acceptsLoss` ignores lagging followers.
    */
   get hasWaited(): boolean {
     return this.#deps.clock.monotonicMs() - this.#goalChangedMs >= PATIENCE_MS;
@@ -67,8 +67,8 @@ export class LossJudge {
   }
 
   /**
-   * Returns the problem that keeps the standby from its goal. During a promotion, the message includes how to open the table
-   * anyway.
+   * Returns the problem that keeps the standby from its goal.
+   * During a promotion, the message includes how to open the table anyway.
    */
   findProblem(table: StandbyTable | undefined): StandbyProblem | undefined {
     const decision = this.#judge(table)?.decision;

@@ -162,8 +162,8 @@ export class StandbyTable {
   }
 
   /**
-   * Makes each slot apply its staged part. It takes no abort signal, because stopping midway would leave the slots at different
-   * cuts.
+   * Makes each slot apply its staged part.
+   * It takes no abort signal, because stopping midway would leave the slots at different cuts.
    */
   apply(parts: readonly Part[], onApplied?: (slot: number, status: StandbySlotStatus) => void): Promise<void> {
     return runLimited(parts, CONCURRENT_CALLS, async ({ slot, cut, last }) => {
@@ -270,8 +270,8 @@ export class StandbyTable {
       if (present(statuses[slot], "a slot's status").claim < this.claim)
         statuses[slot] = await this.call(slot, (leader) => leader.claim(this.claim));
     };
-    // Claim slot 0 first. If two processes start together, the one with the lower claim then often fails before it has changed
-    // anything.
+    // Claim slot 0 first. If two processes start together,
+    // the one with the lower claim then often fails before it has changed anything.
     await store(0);
     await runLimited(this.#allSlots.slice(1), CONCURRENT_CALLS, store);
   }

@@ -6,8 +6,8 @@
  *    Its time is never before that of the standby's last cut.
  * 2. A slot never moves backwards in the source's log. It is copied whole only if it is empty, or if the archived log does not
  *    continue from its position.
- * 3. The planner's state is only a cache. If the standby is not where the last plan should have taken it, the planner reads the
- *    archive again.
+ * 3. The planner's state is only a cache. If the standby is not where the last plan should have taken it,
+ *    the planner reads the archive again.
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
@@ -31,8 +31,8 @@ import type { Breaks } from "./routes.ts";
 import { SourceLog } from "./source-log.ts";
 
 /**
- * The limit on planning attempts. Planning restarts whenever it finds a log object with damaged entries, and then skips that
- * object.
+ * The limit on planning attempts. Planning restarts whenever it finds a log object with damaged entries,
+ * and then skips that object.
  */
 const MAX_ATTEMPTS = 8;
 
@@ -201,8 +201,8 @@ export class CutPlanner {
 
 /**
  * Checks whether any slot has already applied entries after the moment `choice`. Returns the latest time of such an entry, or 0.
- * A failover in the standby can leave some slots ahead of others. The others must then catch up, regardless of the configured
- * delay.
+ * A failover in the standby can leave some slots ahead of others.
+ * The others must then catch up, regardless of the configured delay.
  */
 async function findAheadMs(
   { log, standing, finder, signal }: Poll,

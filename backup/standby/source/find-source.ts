@@ -104,8 +104,8 @@ export class SourceWatch {
   }
 
   /**
-   * Explains a silent source: returns a `waiting` result if its table was replaced or has left the archive, and otherwise
-   * undefined.
+   * Explains a silent source: returns a `waiting` result if its table was replaced
+   * or has left the archive, and otherwise undefined.
    * @param quietMs the time since the last new log object.
    */
   async findProblem(quietMs: number, call: StoreCall): Promise<Waiting | undefined> {

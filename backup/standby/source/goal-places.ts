@@ -29,8 +29,8 @@ export class GoalPlaces {
   readonly #source: CatalogTable;
   readonly #log: SourceLog;
   /**
-   * The last result of `findTime`. It is cached because a promotion asks again for each cut, and the check for wrong clocks takes
-   * many requests.
+   * The last result of `findTime`. It is cached because a promotion asks again for each cut,
+   * and the check for wrong clocks takes many requests.
    */
   #checked: MomentPlace | undefined;
 

@@ -1,6 +1,6 @@
 /**
- * Plans the last cut of a promotion. Unlike earlier cuts, it must end exactly where a restore of the same backup, time or latest
- * moment would.
+ * Plans the last cut of a promotion. Unlike earlier cuts, it must end exactly where a restore of the same backup,
+ * time or latest moment would.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -35,8 +35,8 @@ export async function isBeforeEnd(
 }
 
 /**
- * For a promotion to the latest moment: returns where a restore of that moment would end, or undefined if `choice` already gets
- * there.
+ * For a promotion to the latest moment: returns where a restore of that moment would end,
+ * or undefined if `choice` already gets there.
  * An error in LATEST_PROBLEMS is returned instead of thrown.
  */
 export async function findLatest(

@@ -41,8 +41,8 @@ export interface LaterEntries {
 }
 
 /**
- * Whether the log entry contains commands. The other kinds of entry only advance the slot's time, or serve the consensus
- * protocol.
+ * Whether the log entry contains commands.
+ * The other kinds of entry only advance the slot's time, or serve the consensus protocol.
  */
 export function hasCommands(_: Buffer, { kind }: EntryHeader): boolean {
   return kind === KIND_COMMANDS;

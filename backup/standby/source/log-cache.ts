@@ -76,8 +76,8 @@ export class LogCache {
 
   /**
    * Returns a log object's header and entries, from the cache if possible.
-   * @param keepsAfterMs a downloaded object is cached only if its time is later than this, because the next cut may then need it
-   * too.
+   * @param keepsAfterMs a downloaded object is cached only if its time is later than this,
+   * because the next cut may then need it too.
    * @throws OperatingError ArchiveDamaged
    */
   async unpack(

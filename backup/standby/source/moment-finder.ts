@@ -101,8 +101,8 @@ export class MomentFinder {
   }
 
   /**
-   * Handles a slot that is ahead of every log object since `startMs`, which means that a failover of the source has undone its
-   * position.
+   * Handles a slot that is ahead of every log object since `startMs`,
+   * which means that a failover of the source has undone its position.
    * The headers are read again with that knowledge, at most once. Returns true if the reading was restarted.
    */
   #readAgain(): boolean {

@@ -28,8 +28,8 @@ export interface CutJob {
   readonly chains: Chains<RouteStart>;
   readonly breaks: Breaks;
   /**
-   * Where a cut that is too large for memory is spooled: in a subdirectory of `parent`, named after this replicator's unique
-   * `id`.
+   * Where a cut that is too large for memory is spooled: in a subdirectory of `parent`,
+   * named after this replicator's unique `id`.
    */
   readonly scratch: { readonly parent: string; readonly id: string };
 }
@@ -37,8 +37,8 @@ export interface CutJob {
 export type CutEntries = Pick<CutPlan, "steps" | "close">;
 
 /**
- * The slots whose data has diverged from the archived log. Their last entry matches an archived one in term and index, but not in
- * CRC.
+ * The slots whose data has diverged from the archived log.
+ * Their last entry matches an archived one in term and index, but not in CRC.
  */
 export interface ForeignPositions {
   readonly foreignSlots: readonly number[];

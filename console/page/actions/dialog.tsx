@@ -1,6 +1,6 @@
 /**
- * The components that all dialogs share. They use the browser's native modal dialog, which traps the focus and restores it on
- * closing.
+ * The components that all dialogs share.
+ * They use the browser's native modal dialog, which traps the focus and restores it on closing.
  */
 
 import type { ComponentChildren } from "preact";

@@ -6,9 +6,9 @@ import type { Params } from "./route.ts";
 const URGENCY: Readonly<Record<Severity, number>> = { info: 0, warning: 1, error: 2 };
 
 /**
- * Returns the events that match the URL parameters `kind`, `table`, `node`, `q` (search words) and `level=problems`. An empty
- * parameter matches every event. An event whose list of tables is truncated may concern any table, so it matches every `table`
- * filter.
+ * Returns the events that match the URL parameters `kind`, `table`, `node`, `q` (search words) and `level=problems`.
+ * An empty parameter matches every event.
+ * An event whose list of tables is truncated may concern any table, so it matches every `table` filter.
  */
 export function filterEvents(events: readonly EventView[], { kind, table, node, level, q = "" }: Params): EventView[] {
   const words = q.toLowerCase().split(/\s+/);

@@ -37,8 +37,8 @@ export interface SlotGrid {
   /** The grid's horizontal bands, one for each node that has a replica of the table. */
   readonly lanes: readonly Lane[];
   /**
-   * The figure at the top of the color scale. It is the maximum over all slots, visible or not, so zooming does not change the
-   * scale.
+   * The figure at the top of the color scale.
+   * It is the maximum over all slots, visible or not, so zooming does not change the scale.
    */
   readonly highest: number;
 }

@@ -1,6 +1,6 @@
 /**
- * Chooses the labels of a time axis. They fall on round times in the browser's time zone, and are as dense as fits without
- * overlap.
+ * Chooses the labels of a time axis. They fall on round times in the browser's time zone,
+ * and are as dense as fits without overlap.
  */
 
 import { formatClock, formatDate } from "./format.ts";

@@ -1,6 +1,6 @@
 /**
- * One live chart. uPlot draws only the canvas. The figures above the canvas show the sample under the pointer, or else the latest
- * sample.
+ * One live chart. uPlot draws only the canvas.
+ * The figures above the canvas show the sample under the pointer, or else the latest sample.
  */
 
 import { useEffect, useRef, useState } from "preact/hooks";

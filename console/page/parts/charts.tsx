@@ -32,8 +32,8 @@ export function Charts({ history, scope }: { history: History; scope: "cluster" 
         title={scope === "node" ? "Latency of its clients" : "Latency"}
         timesMs={timesMs}
         format={formatLatency}
-        // Explain a missing latency. Nodes that report an error rate also report latency, so with an error rate the cause is "No
-        // commands".
+        // Explain a missing latency. Nodes that report an error rate also report latency,
+        // so with an error rate the cause is "No commands".
         whenNull={(index) => (history.errorsPerSecond[index] === null ? undefined : "No commands")}
         series={[
           { label: "p99", values: history.p99Ms, color: "violet" },

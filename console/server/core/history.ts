@@ -55,8 +55,8 @@ export class HistoryBook {
   #samples: Sample[] = [];
 
   /**
-   * Records a sample. It is skipped if the last one is less than SPACING_MS old, or if a new manager has not yet heard from the
-   * nodes.
+   * Records a sample. It is skipped if the last one is less than SPACING_MS old,
+   * or if a new manager has not yet heard from the nodes.
    */
   add(snapshot: Snapshot, atMs: number): void {
     const last = this.#samples.at(-1);

@@ -12,8 +12,8 @@ interface Failure {
 }
 
 /**
- * Why one part of a view, named by `what`, may be incomplete: its request has failed, or some nodes did not contribute to the
- * reply.
+ * Why one part of a view, named by `what`, may be incomplete: its request has failed,
+ * or some nodes did not contribute to the reply.
  */
 export interface Gap {
   readonly what: string;

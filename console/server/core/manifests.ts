@@ -1,6 +1,6 @@
 /**
- * Generates YAML snippets for changes that the user must make in a manifest. It validates the values with the CRDs' schemas.
- * Pure.
+ * Generates YAML snippets for changes that the user must make in a manifest.
+ * It validates the values with the CRDs' schemas. Pure.
  */
 
 import { stringify } from "yaml";
@@ -26,8 +26,8 @@ export interface ResourceName {
 export type TableChange = Exclude<ManifestChange, { kind: "nodes" }>;
 
 /**
- * The first line of a partial manifest. It warns the user, because applying such a manifest would remove the resource's other
- * fields.
+ * The first line of a partial manifest.
+ * It warns the user, because applying such a manifest would remove the resource's other fields.
  */
 const PART_WARNING = "# Merge this into the existing manifest. Do not apply it by itself.\n";
 
@@ -58,8 +58,8 @@ export function writeTableChange(
     throw new OperatingError("BadRequest", "give at least one of maxBytes, maxOpsPerSecond and evictionPolicy");
   const merged = { maxBytes: quota?.maxBytes?.toString(), evictionPolicy: quota?.evictionPolicy, ...given };
   const checked = check(tableSpec, { ...present, quota: merged }).quota;
-  // Write `maxBytes` in the whole-number form to which the schema converted it, because the CRDs of 0.3.0 refuse a size such as
-  // `1.5Gi`.
+  // Write `maxBytes` in the whole-number form to which the schema converted it,
+  // because the CRDs of 0.3.0 refuse a size such as `1.5Gi`.
   const spec = { quota: { ...given, ...(given.maxBytes !== undefined && { maxBytes: checked?.maxBytes }) } };
   const warning = warnOfEviction(checked, table);
   return { ...writePart({ kind: "PikaTable", resource, spec }, target), ...(warning !== undefined && { warning }) };
@@ -110,8 +110,8 @@ function writePart(part: Resource, { program }: Target): Manifest {
 }
 
 /**
- * Formats a resource as YAML 1.1, which Kubernetes reads. That version quotes names such as `no` and `on`, which would be
- * booleans.
+ * Formats a resource as YAML 1.1, which Kubernetes reads.
+ * That version quotes names such as `no` and `on`, which would be booleans.
  */
 function toYaml({ kind, resource: { name, namespace }, spec }: Resource): string {
   return stringify({ apiVersion: API_VERSION, kind, metadata: { name, namespace }, spec }, { version: "1.1" });

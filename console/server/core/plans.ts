@@ -1,7 +1,7 @@
 /**
  * Builds the plan that the user sees before confirming an action, from the managers' previews. Pure.
- * After the confirmation, the action is planned again. It runs only if the new plan has no `effects` that the confirmed plan
- * lacked.
+ * After the confirmation, the action is planned again.
+ * It runs only if the new plan has no `effects` that the confirmed plan lacked.
  */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";

@@ -36,8 +36,8 @@ export function diagnoseNode(snapshot: Snapshot, name: string, target: Target): 
 }
 
 /**
- * Converts a snapshot to the input of the diagnosis rules. Managers of 0.3.0 omit `node.liveness`, so it is filled in from
- * `live`.
+ * Converts a snapshot to the input of the diagnosis rules.
+ * Managers of 0.3.0 omit `node.liveness`, so it is filled in from `live`.
  */
 function repliesOf({ status, nodes, tables, backups, live }: Snapshot): Replies {
   const states = new Map(live?.nodes.map(({ id, state }) => [id, state]));

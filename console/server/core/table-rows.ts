@@ -31,8 +31,8 @@ export function hasTraffic(live: LiveReply | undefined): live is LiveReply {
 export function indexRates(live: LiveReply | undefined): (table: string) => Rates | undefined {
   if (!hasTraffic(live)) return () => undefined;
   const byName = new Map<string, Traffic>(live.tables.map((table) => [table.name, table]));
-  // Show a zero as unknown unless every running node has reported. The table's clients could all be on a node that has not
-  // reported.
+  // Show a zero as unknown unless every running node has reported.
+  // The table's clients could all be on a node that has not reported.
   const isComplete = live.missing.every(({ reason }) => reason === "down");
   const known = (figure: number) => (figure > 0 || isComplete ? figure : null);
   return (table) => {

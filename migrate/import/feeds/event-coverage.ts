@@ -88,8 +88,8 @@ export class EventCoverage {
     if (command !== "pfcount" && (!this.#writeCommands.has(command) || COVERED_OTHERWISE.test(command))) return;
     this.#writeCount += command === "pfcount" ? 0 : count;
     this.#needed.set(classOf(command), command.toUpperCase());
-    // Any write also requires the generic event class `g`. For example, a SINTERSTORE with an empty result sends only the event
-    // `del`.
+    // Any write also requires the generic event class `g`.
+    // For example, a SINTERSTORE with an empty result sends only the event `del`.
     this.#needed.set("g", "a deletion");
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A master's state according to INFO. Comparing two polls reveals changes that the source does not announce, such as a restart.
- * Pure.
+ * A master's state according to INFO. Comparing two polls reveals changes that the source does not announce,
+ * such as a restart. Pure.
  */
 
 import type { LogReading } from "../../../operator/redis/table-logs.ts";
@@ -89,8 +89,8 @@ export function sumOf(counts: readonly KeyCounts[]): KeyCounts {
 }
 
 /**
- * Compares the masters' states at two polls, to find events that change keys without a notification, such as a failover or
- * SWAPDB.
+ * Compares the masters' states at two polls, to find events that change keys without a notification,
+ * such as a failover or SWAPDB.
  * Returns a description of the first such event, or undefined.
  */
 export function findChange(before: readonly MasterState[], now: readonly MasterState[]): string | undefined {
@@ -145,8 +145,8 @@ function findUnannounced(before: MasterState, now: MasterState): string | undefi
   }
   const command = findCalled(before, now, now.slotMap === undefined ? UNANNOUNCED : UNANNOUNCED_IN_CLUSTER);
   if (command !== undefined) return `${name} has run ${command.toUpperCase().replace("|", " ")}`;
-  // Detect CONFIG RESETSTAT by any counter that has decreased. Its own counter would miss a second reset, because it is 1 after
-  // each.
+  // Detect CONFIG RESETSTAT by any counter that has decreased.
+  // Its own counter would miss a second reset, because it is 1 after each.
   const wasReset = [...(before.calls ?? [])].some(([called, count]) => (now.calls?.get(called) ?? 0) < count);
   return wasReset ? `the command statistics of ${name} were reset, which could hide a SWAPDB` : undefined;
 }
@@ -157,8 +157,8 @@ export function findSilentWrite(before: MasterState, now: MasterState): string |
 }
 
 /**
- * Finds this master in the previous poll, by its `run_id`. After a restart or a failover, it finds the master that had the same
- * slots.
+ * Finds this master in the previous poll, by its `run_id`.
+ * After a restart or a failover, it finds the master that had the same slots.
  */
 function findPredecessor(before: readonly MasterState[], now: MasterState): MasterState | undefined {
   return (

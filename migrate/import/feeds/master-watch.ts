@@ -92,8 +92,8 @@ export class MasterWatch {
   }
 
   /**
-   * A message for the user if the master may have run writes without a change notification, such as BITFIELD.
-   * Otherwise undefined.
+   * A message for the user if the master may have run writes without a change notification,
+   * such as BITFIELD. Otherwise undefined.
    */
   get silentWriteGap(): string | undefined {
     if (this.#silentWrite) return `${this.name} has run ${this.#silentWrite}, which does not announce all its changes`;
@@ -131,8 +131,8 @@ export class MasterWatch {
 
   /**
    * Reads the master's state, and waits for pending change notifications.
-   * Afterwards, every write from before the call has either been passed to the callbacks, or is detectable from the returned
-   * state.
+   * Afterwards, every write from before the call has either been passed to the callbacks,
+   * or is detectable from the returned state.
    */
   async poll(): Promise<MasterState> {
     const { control, listener } = this.#pair as Pair;
@@ -306,8 +306,8 @@ export class MasterWatch {
 
   /**
    * Waits until the pending invalidations of all of a table's leaders have arrived, and then returns INFO keyspace.
-   * It waits by sending DBSIZE. That command goes to every leader, and a leader's reply cannot overtake its earlier
-   * invalidations.
+   * It waits by sending DBSIZE. That command goes to every leader,
+   * and a leader's reply cannot overtake its earlier invalidations.
    *
    * An empty INFO keyspace can mean that a leader was slow. So it is believed only after a retry, and only if DBSIZE is 0 too.
    */

@@ -1,8 +1,8 @@
 /**
  * Reports the changed keys of a live Redis, Valkey, Redis Cluster or table. It subscribes to the notifications of every master.
- * It also polls all masters, once a second and for each call of `barrier`. A poll checks the connections, and detects changes
- * that cause no notification, such as SWAPDB. If changes were missed, the feed calls `onReset`, and the import copies all keys
- * again.
+ * It also polls all masters, once a second and for each call of `barrier`.
+ * A poll checks the connections, and detects changes that cause no notification, such as SWAPDB.
+ * If changes were missed, the feed calls `onReset`, and the import copies all keys again.
  *
  * Invariants
  * 1. From the first sign of a missed change until `onReset` is called, `isIntact` is false and `barrier` does not resolve.
@@ -73,8 +73,8 @@ class ServerFeed implements ChangeFeed {
   #pollingSinceMs: number | undefined;
   #replicaSinceMs: number | undefined;
   /**
-   * True from an outage of the source until the feed has recovered. Meanwhile, a sharp drop in a table's keys counts as data
-   * loss.
+   * True from an outage of the source until the feed has recovered.
+   * Meanwhile, a sharp drop in a table's keys counts as data loss.
    */
   #wasUnseen = false;
   /** The promise that `barrier()` returns to all callers until the next poll begins. It resolves once that poll has succeeded. */

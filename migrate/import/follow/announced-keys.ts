@@ -32,8 +32,8 @@ export interface Judgement {
   readonly written?: KeyName | undefined;
   readonly unexplained?: KeyName | undefined;
   /**
-   * A changed hash for which a write cannot be distinguished from a field's expiry, because the target does not count expired
-   * fields.
+   * A changed hash for which a write cannot be distinguished from a field's expiry,
+   * because the target does not count expired fields.
    */
   readonly undecided?: KeyName | undefined;
 }

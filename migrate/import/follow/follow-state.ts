@@ -18,8 +18,8 @@ const stateSchema = z.object({
   /** Identifies the import, as `SOURCE_URL to TARGET_URL`. The URLs have no passwords. */
   job: z.string(),
   /**
-   * Identifies the source's master processes at the start of the last run, so that the next run can detect a restart or a
-   * failover.
+   * Identifies the source's master processes at the start of the last run,
+   * so that the next run can detect a restart or a failover.
    * Empty if the source has no reliable identity.
    */
   sourceIdentity: z.string(),

@@ -166,8 +166,8 @@ export class Follower implements FeedListener {
   }
 
   /**
-   * Acts on the result of checking the target: queues the keys that differ, requests a full pass if needed, and records
-   * evictions.
+   * Acts on the result of checking the target: queues the keys that differ,
+   * requests a full pass if needed, and records evictions.
    */
   apply({ differing, resetReason, eviction }: FinalOutcome): void {
     this.eviction = eviction ?? this.eviction;
@@ -184,8 +184,8 @@ export class Follower implements FeedListener {
   }
 
   /**
-   * Runs `work` under the lock that keeps `pika import finish` and the periodic maintenance from using FinalSteps at the same
-   * time.
+   * Runs `work` under the lock that keeps `pika import finish`
+   * and the periodic maintenance from using FinalSteps at the same time.
    */
   exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#exclusive.run(work);

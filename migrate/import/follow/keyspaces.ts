@@ -26,8 +26,8 @@ export interface CopyResult {
  */
 export interface Keyspace {
   /**
-   * Whether several databases are in use. CLIENT TRACKING does not name the database, so a reported key may then be in another
-   * one.
+   * Whether several databases are in use.
+   * CLIENT TRACKING does not name the database, so a reported key may then be in another one.
    */
   readonly isAmbiguous: boolean;
   /** Returns the next page of keys, or undefined after the last page. */

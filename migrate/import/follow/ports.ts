@@ -56,8 +56,8 @@ export interface ChangeFeed {
    */
   start(listener: FeedListener): Promise<void>;
   /**
-   * Waits until the listener has been notified of every write that the source acknowledged before this call, by `onKeys` or
-   * `onReset`.
+   * Waits until the listener has been notified of every write that the source acknowledged before this call,
+   * by `onKeys` or `onReset`.
    * It keeps waiting while the source is down. It rejects once the feed is stopped or has failed.
    */
   barrier(): Promise<void>;

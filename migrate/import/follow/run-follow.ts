@@ -66,8 +66,8 @@ class FollowingImport {
   /** Callbacks that close the connections when the import ends. They run after the target has answered the last writes. */
   readonly #closers: ((reason: unknown) => void)[] = [];
   /**
-   * The cleanup for an import that stops before it has finished. It deletes the claim keys in the target, and saves the state
-   * file.
+   * The cleanup for an import that stops before it has finished.
+   * It deletes the claim keys in the target, and saves the state file.
    * Undefined until the import may have written to the target.
    */
   #leave: ((reason: unknown) => Promise<void>) | undefined;
@@ -176,8 +176,8 @@ class FollowingImport {
     this.#atEnd(() => feed.stop());
     const parts = { clock, output, keyspaces, feed, steps, patience, signal, fail: this.#end };
     const follower = new Follower({ maxBacklogBytes: MAX_BACKLOG_BYTES }, parts);
-    // Start the change feed before `checkStart`. Otherwise the source could lose its data between the two, and neither would
-    // notice.
+    // Start the change feed before `checkStart`.
+    // Otherwise the source could lose its data between the two, and neither would notice.
     await patience.insist(() => feed.start(follower));
     const job = `${addresses.source.label} to ${addresses.target.label}`;
     const request = { job, stateFile, saved, runId, markerSalt, deletesExtra, overwritten };

@@ -20,8 +20,8 @@ import type { CopyResult, Keyspace } from "./keyspaces.ts";
 export interface KeyspaceDeps {
   readonly clock: Clock;
   /**
-   * The rate limit that protects the source. It also slows the scan of the target, because each key there is looked up in the
-   * source.
+   * The rate limit that protects the source.
+   * It also slows the scan of the target, because each key there is looked up in the source.
    */
   readonly pace: ScanPace;
   readonly onStream: (key: Buffer) => void;

@@ -12,8 +12,8 @@ export class SharedPatience {
   }
 
   /**
-   * Runs `work`, and retries it after `Interrupted`. Rejects with any other error, or with OperatingError `GaveUp` when time runs
-   * out.
+   * Runs `work`, and retries it after `Interrupted`.
+   * Rejects with any other error, or with OperatingError `GaveUp` when time runs out.
    */
   insist<Result>(work: () => Promise<Result>): Promise<Result> {
     return work().catch((error: unknown) => this.#retry(work, error));

@@ -1,8 +1,8 @@
 /**
  * Detects during `pika import finish` whether clients still write to the source.
  * A change notification can mean a write or just an expiry. So each reported key is held back and examined before it is copied.
- * Some writes leave no visible difference in the keys. They are detected by a table's log positions, or by Redis's
- * `rdb_changes_since_last_save`.
+ * Some writes leave no visible difference in the keys.
+ * They are detected by a table's log positions, or by Redis's `rdb_changes_since_last_save`.
  */
 
 import { type Check, notMade, PASSED } from "../../../node/meta/safety/verdict.ts";
@@ -125,8 +125,8 @@ export class SourceWrites {
 
   /**
    * Checks whether clients have written any of the changed keys that `hold` has collected, and returns some of the written keys.
-   * Afterwards, all collected keys are queued for copying. Call it only when no copy is pending, because it compares with the
-   * target.
+   * Afterwards, all collected keys are queued for copying.
+   * Call it only when no copy is pending, because it compares with the target.
    * @param earlier the result of `readRepeated`. A feed barrier must lie between that reading and the collected notifications.
    */
   async examine(earlier: Shapes = new Map()): Promise<KeyName[]> {

@@ -58,8 +58,8 @@ export async function checkStart(
 ): Promise<Start> {
   const { job, stateFile, saved, runId, markerSalt } = request;
   const isResumed = saved !== undefined && !saved.isFinished;
-  // Check that the state file belongs to this import. Only the target's URL must match, because a failover may have changed the
-  // source's address.
+  // Check that the state file belongs to this import.
+  // Only the target's URL must match, because a failover may have changed the source's address.
   if (isResumed && splitJob(saved.job).target !== splitJob(job).target) {
     const remedy = "delete it, or pass another --state-file";
     throw new OperatingError("StateFile", `${stateFile} belongs to another import (${saved.job}): ${remedy}`);
@@ -163,8 +163,8 @@ function refuseEndedImport({ job, stateFile, saved }: StartRequest): void {
 }
 
 /**
- * Returns the error for a target that is not empty. It suggests `--delete-extra` only if the target looks like an old copy of the
- * source.
+ * Returns the error for a target that is not empty.
+ * It suggests `--delete-extra` only if the target looks like an old copy of the source.
  */
 function refuseExtraKeys(plan: StepPlan, { targetCount, sharedCount }: Sample): OperatingError {
   const writes = judgePlan(plan)?.evidence;

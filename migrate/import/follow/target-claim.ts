@@ -63,8 +63,8 @@ export class TargetClaim {
   readonly #deps: ClaimDeps;
   /**
    * The run ids that are expected in a claim key. Any other id means that another import has taken over the target.
-   * Besides this run's id, the set has the ids that this run has overwritten, because a failover of the target can bring those
-   * back.
+   * Besides this run's id, the set has the ids that this run has overwritten,
+   * because a failover of the target can bring those back.
    */
   readonly #harmless: Set<string | undefined>;
   #renewalCount = 0;

@@ -142,8 +142,8 @@ class StreamRepair {
 
   /**
    * Makes a group's pending entries in the target equal to the source's, by merging both lists in id order.
-   * The target's list is modified while it is read page by page. That is safe, because only ids up to the read position are
-   * changed.
+   * The target's list is modified while it is read page by page.
+   * That is safe, because only ids up to the read position are changed.
    */
   async #repairPending(wantedGroup: Group, foundGroup: Group | undefined): Promise<void> {
     const { name } = wantedGroup;

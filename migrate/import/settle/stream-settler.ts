@@ -88,8 +88,8 @@ export class StreamSettler {
   }
 
   /**
-   * Polls the next few streams in the source. It forgets the deleted ones, and counts pending entries for the estimate
-   * `expectedMs`.
+   * Polls the next few streams in the source.
+   * It forgets the deleted ones, and counts pending entries for the estimate `expectedMs`.
    */
   async survey(): Promise<void> {
     const { ends, plan } = this.#options;
@@ -119,8 +119,8 @@ export class StreamSettler {
     const walk: Walk = { ...findings, startMs, lastReadMs: NEVER[1], lostIds: new Set() };
     await this.#walk(walk, (stream) => this.#attempt(stream, walk));
     if (walk.busyKeys.length > 0) return findings;
-    // Run `meanwhile` even if some streams differ. Otherwise a stream that never becomes equal would keep that work from ever
-    // running.
+    // Run `meanwhile` even if some streams differ.
+    // Otherwise a stream that never becomes equal would keep that work from ever running.
     await meanwhile();
     if (walk.differing.length >= MAX_FINDINGS) return findings;
     // Clear the list to avoid duplicates. The second pass over the streams finds the differing ones again.

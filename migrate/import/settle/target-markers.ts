@@ -102,8 +102,8 @@ export class TargetMarkers {
     const { server, key } = marker;
     const write = ["SET", key, round, "EX", MARKER_SECONDS];
     if (marker.round === undefined) {
-      // This marker is new. If its database or master was added during the import, a loss of the writes so far would have gone
-      // unnoticed.
+      // This marker is new. If its database or master was added during the import,
+      // a loss of the writes so far would have gone unnoticed.
       // So report them as possibly lost, and they are copied again.
       if (this.#lastRound !== undefined) this.#listener.onRollback(this.#lastRound);
       await server.call(write);

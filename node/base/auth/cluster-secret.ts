@@ -41,8 +41,8 @@ export function splitSecrets(text: string): readonly string[] {
 }
 
 /**
- * Returns a fingerprint of 16 hex digits that is safe to display. It shows which secret a process uses without revealing the
- * secret.
+ * Returns a fingerprint of 16 hex digits that is safe to display.
+ * It shows which secret a process uses without revealing the secret.
  */
 export function secretIdOf(secret: string): string {
   return hmacSha256(secret, "pika-secret-id").slice(0, 16);

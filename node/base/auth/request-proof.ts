@@ -10,8 +10,8 @@ import { type SecretSource, secretsOf } from "./cluster-secret.ts";
 import { hmacSha256, isSameSecret, randomHex } from "./mac.ts";
 
 /**
- * The version of the protocol between managers and their callers. If the two sides differ in it, the first call fails with an
- * error.
+ * The version of the protocol between managers and their callers.
+ * If the two sides differ in it, the first call fails with an error.
  */
 export const MANAGER_PROTOCOL_VERSION = 1;
 
@@ -227,8 +227,8 @@ export class CallerProof {
   }
 
   /**
-   * Signs a request to the manager at `baseUrl`. Returns the headers to send, and the values that `check` needs to verify the
-   * reply.
+   * Signs a request to the manager at `baseUrl`.
+   * Returns the headers to send, and the values that `check` needs to verify the reply.
    */
   prove(baseUrl: string, cluster: string | undefined, content: CallContent): ProvenRequest {
     const identity: CallIdentity = {

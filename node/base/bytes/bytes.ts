@@ -86,8 +86,8 @@ export function compareRanges(
 }
 
 /**
- * Longer ranges are copied with `Buffer.copy`. Up to this size, a plain loop is faster than that call and the view that it
- * allocates.
+ * Longer ranges are copied with `Buffer.copy`.
+ * Up to this size, a plain loop is faster than that call and the view that it allocates.
  */
 const NATIVE_COPY_BYTES = 32;
 
@@ -110,8 +110,8 @@ export function copyOfRange(buf: Buffer, start: number, end: number): Buffer {
 }
 
 /**
- * Returns a copy outside Node's buffer pool, for long-lived bytes. A small copy by `Buffer.from` would keep a whole 64 KiB slab
- * alive.
+ * Returns a copy outside Node's buffer pool, for long-lived bytes.
+ * A small copy by `Buffer.from` would keep a whole 64 KiB slab alive.
  */
 export function copyUnpooled(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);

@@ -1,8 +1,8 @@
 /**
  * The SST files ("tables") that a LevelDB 1.20 database consists of, as its manifest names them.
  *
- * A manifest is a log (record-log.ts) of edits. An edit is a row of fields, each a tag and its values. Two of them add and
- * remove files:
+ * A manifest is a log (record-log.ts) of edits. An edit is a row of fields, each a tag and its values.
+ * Two of them add and remove files:
  *
  *   7 (added), level, number, bytes, smallest key, largest key     07 02 a3 01 …
  *   6 (removed), level, number                                     06 02 a3 01
@@ -27,8 +27,8 @@ const [COMPARATOR, LOG_NUMBER, NEXT_FILE, LAST_SEQUENCE, COMPACT_POINTER, REMOVE
 ];
 
 /**
- * Returns the SST files, sorted by number. Returns none if the manifest is unreadable, which LevelDB reports itself when it
- * opens.
+ * Returns the SST files, sorted by number.
+ * Returns none if the manifest is unreadable, which LevelDB reports itself when it opens.
  */
 export function listLevelTables(location: string): readonly LevelTable[] {
   try {

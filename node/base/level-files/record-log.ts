@@ -51,8 +51,8 @@ export async function findDamagedLog(location: string): Promise<DamagedFile | un
       const offset = await findDamagedRecord(path);
       if (offset !== undefined) return { path, reason: `the record at offset ${offset} has a wrong checksum` };
     } catch (error) {
-      // A file that has vanished is not damage. Another process has the database open, which the caller finds out when it opens
-      // the database.
+      // A file that has vanished is not damage.
+      // Another process has the database open, which the caller finds out when it opens the database.
       if (codeOf(error) !== "ENOENT") return { path, reason: messageOf(error) };
     }
   }

@@ -69,8 +69,8 @@ export class NameResolver {
   }
 
   /**
-   * Starts the oldest queued lookup, unless it is already running. Returns its start time, or the current time if the queue is
-   * empty.
+   * Starts the oldest queued lookup, unless it is already running.
+   * Returns its start time, or the current time if the queue is empty.
    */
   #startFirst(): number {
     const nowMs = this.#deps.clock.monotonicMs();

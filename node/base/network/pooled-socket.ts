@@ -1,7 +1,7 @@
 /**
- * A socket that allocates short reads from a shared pool. An ordinary socket allocates 64 KiB for each read, and then a second
- * block of the exact size, which must be garbage-collected. This socket can also send short writes directly, bypassing the
- * stream.
+ * A socket that allocates short reads from a shared pool.
+ * An ordinary socket allocates 64 KiB for each read, and then a second block of the exact size, which must be garbage-collected.
+ * This socket can also send short writes directly, bypassing the stream.
  */
 
 import { writeSync } from "node:fs";

@@ -25,8 +25,8 @@ const ROOMY_BYTES = 2 * 1024 * 1024 * 1024;
 const REUSED = { largestBytes: 4 * 1024 * 1024, keptBytes: 32 * 1024 * 1024 };
 
 /**
- * Makes full collections rarer for the lifetime of the process. The setting depends on the heap's size, so it is updated
- * periodically.
+ * Makes full collections rarer for the lifetime of the process.
+ * The setting depends on the heap's size, so it is updated periodically.
  */
 export function tuneHeapGrowth(clock: Clock, memoryBytes: number): void {
   // Disable pretenuring. After a burst, V8 would allocate all later objects of the same kind in the old generation.

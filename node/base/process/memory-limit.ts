@@ -2,9 +2,9 @@
  * Converts between a node's cache size and the memory limit that the node needs under any load.
  * Pure. Nodes, the operator and `pika up` all use these figures.
  *
- * They were measured under a cgroup limit, with SETs of 4 kB, large values, many clients and pipelines
- * (test/e2e/memory-limit.test.ts). Node.js and our code take about 60 MiB, V8's young generation 48 MiB, and LevelDB 2.5 times
- * its memtable.
+ * They were measured under a cgroup limit, with SETs of 4 kB,
+ * large values, many clients and pipelines (test/e2e/memory-limit.test.ts).
+ * Node.js and our code take about 60 MiB, V8's young generation 48 MiB, and LevelDB 2.5 times its memtable.
  */
 
 const MIB = 1024 * 1024;

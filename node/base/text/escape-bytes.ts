@@ -10,8 +10,8 @@ const NAMED: Readonly<Record<string, string>> = { "\\": "\\\\", "\n": "\\n", "\r
 /** Matches, in latin1 text, a possible UTF-8 sequence, a byte that is not printable ASCII, or a backslash. */
 const SUSPECT = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -~]|\\/g;
 /**
- * Matches characters that a reader cannot see or tell apart: control characters, bidirectional marks, Unicode spaces and
- * zero-width characters.
+ * Matches characters that a reader cannot see or tell apart: control characters, bidirectional marks,
+ * Unicode spaces and zero-width characters.
  */
 const INVISIBLE = /[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
 

@@ -85,8 +85,8 @@ function compile(pattern: string): Schedule {
 
 /**
  * Parses a cron expression, whose times are in UTC.
- * @throws OperatingError `BadSchedule`. The message, such as "is not a valid cron expression: …", is meant to follow the
- * schedule's name.
+ * @throws OperatingError `BadSchedule`. The message, such as "is not a valid cron expression: …",
+ * is meant to follow the schedule's name.
  */
 export function parseSchedule(expression: string): Schedule {
   const unsupported = UNSUPPORTED_SCHEDULES.find(({ pattern }) => pattern.test(expression));

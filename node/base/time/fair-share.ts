@@ -1,8 +1,8 @@
 /** Divides time among competitors in proportion to their weights. The competitor with the least weighted time goes next. */
 
 /**
- * The cap on `Share.leadMs`. Without it, a competitor that ran one very long step would have to wait for seconds while the others
- * catch up.
+ * The cap on `Share.leadMs`.
+ * Without it, a competitor that ran one very long step would have to wait for seconds while the others catch up.
  */
 const MAX_LEAD_MS = 10;
 

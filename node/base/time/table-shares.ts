@@ -23,8 +23,8 @@ export const ADMINISTRATOR = -1;
 export const NEWCOMERS = 0;
 
 /**
- * Tables count as competing for the thread (`isContended`) for this long after it last switched from one table's work to
- * another's.
+ * Tables count as competing for the thread (`isContended`) for this long after it last switched
+ * from one table's work to another's.
  */
 const CONTENDED_MS = 10_000;
 /**
@@ -118,8 +118,8 @@ export class TableShares {
   }
 
   /**
-   * Like `chargeCommands`, but also charges the short gap before `fromMs` in which the commands were read from their socket
-   * (READ_GAP_MS).
+   * Like `chargeCommands`, but also charges the short gap before `fromMs` in
+   * which the commands were read from their socket (READ_GAP_MS).
    */
   chargeInput(share: TableShare, fromMs: number, nowMs: number): void {
     this.chargeCommands(share, fromMs - this.#chargedUntilMs < READ_GAP_MS ? this.#chargedUntilMs : fromMs, nowMs);

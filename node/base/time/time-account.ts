@@ -167,8 +167,8 @@ export class TimeAccount {
   }
 
   /**
-   * Queues the work for a new time slice in a later tick. When the slice starts, `run` is called from its own `setImmediate`
-   * callback.
+   * Queues the work for a new time slice in a later tick.
+   * When the slice starts, `run` is called from its own `setImmediate` callback.
    */
   enqueue(work: Work, run: () => void): void {
     this.release(work);

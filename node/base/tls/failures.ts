@@ -60,8 +60,8 @@ const CLIENT_FAILURES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Checks a Redis client's certificate on a port that requires one. Returns the error text for the client, or undefined if it is
- * accepted.
+ * Checks a Redis client's certificate on a port that requires one.
+ * Returns the error text for the client, or undefined if it is accepted.
  */
 export function findClientFault(socket: TLSSocket): string | undefined {
   if (socket.getPeerX509Certificate() === undefined) {

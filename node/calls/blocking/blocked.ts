@@ -583,8 +583,8 @@ export function reportRefusal({ refusal }: SlotExecutor, owner: LocalOwner): voi
 }
 
 /**
- * The reason why a blocked command ends without being served. Only a leader that serves the command's keys may send the reply for
- * `timeout`.
+ * The reason why a blocked command ends without being served.
+ * Only a leader that serves the command's keys may send the reply for `timeout`.
  */
 export type Release = "timeout" | "error" | "restoring" | { readonly error: string };
 

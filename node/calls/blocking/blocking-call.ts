@@ -140,8 +140,8 @@ export class BlockingCall extends OpenCall {
   }
 
   /**
-   * Called when the client has closed its sending side. If the command is blocked on this node, it ends at once with its timeout
-   * reply.
+   * Called when the client has closed its sending side.
+   * If the command is blocked on this node, it ends at once with its timeout reply.
    */
   decline(): void {
     this.#blocking.hasInputEnded = true;

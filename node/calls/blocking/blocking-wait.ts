@@ -19,8 +19,8 @@ export class BlockingWait {
   /** The node to which the command was last sent. */
   sentTo: NodeId | undefined;
   /**
-   * The reply to use if the peer hands the command back unserved. Set when the command was unblocked with an error, or its client
-   * has left.
+   * The reply to use if the peer hands the command back unserved.
+   * Set when the command was unblocked with an error, or its client has left.
    */
   released: Reply | undefined;
   /**

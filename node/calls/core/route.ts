@@ -80,8 +80,8 @@ export class RouteTable {
   }
 
   /**
-   * Returns a string that identifies the slot's leader and term. Compare it between two route tables to detect a change of
-   * either.
+   * Returns a string that identifies the slot's leader and term.
+   * Compare it between two route tables to detect a change of either.
    */
   leadershipOf(table: TableId, slot: number): string {
     const assignment = this.#topology.assignments.get(table)?.[slot];

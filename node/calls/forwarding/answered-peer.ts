@@ -277,8 +277,8 @@ export class AnsweredPeer implements OfferedNode {
     this.#openCount += change;
     this.#openBytes += changeBytes;
     if (this.#openBytes > MAX_OPEN_BYTES) this.#link.hold();
-    // Defer `release`, because it delivers the link's next messages synchronously, and the current message may still be in
-    // progress.
+    // Defer `release`, because it delivers the link's next messages synchronously,
+    // and the current message may still be in progress.
     else if (wasFull) queueMicrotask(() => this.#link.release());
   }
 

@@ -162,8 +162,8 @@ export class AskedPeer {
     const inRuns = this.#runs.abandon(isChosen);
     const alone = [...this.#alone].filter(([, { call }]) => isChosen(call));
     for (const [id, asked] of alone) {
-      // Cancel the call at the peer. A blocked pop would otherwise keep waiting there, and pop an element that no client
-      // receives.
+      // Cancel the call at the peer. A blocked pop would otherwise keep waiting there,
+      // and pop an element that no client receives.
       asked.recall?.();
       this.#alone.set(id, new AbandonedCall(asked));
     }

@@ -27,8 +27,8 @@ export interface AskedCall {
   /** Asks the peer to hand the call back unexecuted. Undefined if the call cannot be recalled. */
   recall: (() => void) | undefined;
   /**
-   * Called when a blocking pop is sent to a peer that makes offers. `decline` reports to the peer that the client has stopped
-   * sending.
+   * Called when a blocking pop is sent to a peer that makes offers.
+   * `decline` reports to the peer that the client has stopped sending.
    */
   onSentAsPop?(decline: () => void): void;
   /** The reply is `buf[start, end)`, valid during this call. */
@@ -68,16 +68,16 @@ export class AbandonedCall implements AskedCall {
 }
 
 /**
- * A command above this weight gets its own message. Adding it to a run would cost another copy and delay the run's other
- * commands.
+ * A command above this weight gets its own message.
+ * Adding it to a run would cost another copy and delay the run's other commands.
  */
 const MAX_COMMAND_BYTES = 32 * 1024;
 /** A run is sent when it reaches this size, so that the peer does not execute too much at once. */
 const FULL_RUN_BYTES = 64 * 1024;
 
 /**
- * A batch of commands that was forwarded in one message. `waiters` has one entry per command, which becomes undefined when the
- * reply arrives.
+ * A batch of commands that was forwarded in one message.
+ * `waiters` has one entry per command, which becomes undefined when the reply arrives.
  */
 interface Run {
   readonly waiters: (AskedCall | undefined)[];

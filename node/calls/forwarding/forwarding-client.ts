@@ -87,8 +87,8 @@ export class ForwardingClient implements PeerLinkEvents {
   }
 
   /**
-   * Applies a new topology. If a failover has replaced a node that still owes answers, its link is closed, because the node may
-   * be hung.
+   * Applies a new topology. If a failover has replaced a node that still owes answers, its link is closed,
+   * because the node may be hung.
    */
   apply(leases: LeaseRules | undefined, replaced: ReadonlySet<NodeId>): void {
     this.#leases = leases;

@@ -74,8 +74,8 @@ export class ForwardingServer implements PeerLinkEvents {
   }
 
   onClose(link: PeerLink): void {
-    // Drop this link's waiting calls. The peer's clients continue over a new link, and their old calls must not run after their
-    // new ones.
+    // Drop this link's waiting calls. The peer's clients continue over a new link,
+    // and their old calls must not run after their new ones.
     this.#peers.get(link)?.refuseAll();
     this.#peers.delete(link);
     this.#noteLeft(link);

@@ -83,8 +83,8 @@ export class SendWindow {
   }
 
   /**
-   * Shrinks the window after a call came back unexecuted. Only a few calls are resent at first, because they may all come back
-   * again.
+   * Shrinks the window after a call came back unexecuted.
+   * Only a few calls are resent at first, because they may all come back again.
    */
   narrow(): void {
     this.#expectedBytes = Math.max(this.#expectedBytes, FIRST_EXPECTED_BYTES);

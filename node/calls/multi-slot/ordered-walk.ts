@@ -108,8 +108,8 @@ export class OrderedWalk {
   #mergeTable(request: PieceRequest, met: readonly number[]): Promise<Merged> {
     const { table } = this.#asked;
     const assignments = this.#world.routes.topology.assignments.get(table.id);
-    // Skip slots without any replica. They occur when a quarantined data directory is served, which has only the slots that its
-    // node held.
+    // Skip slots without any replica. They occur when a quarantined data directory is served,
+    // which has only the slots that its node held.
     const slots = met.filter((slot) => assignments?.[slot]?.replicas.length !== 0);
     if (slots.every((slot) => this.#peerOf(slot) === undefined)) return this.#mergeSlots(request, slots);
     const merge = mergeLeaders({ ...request, layout: table, memory: this.#world.memory }, this.#groupByLeader(slots));

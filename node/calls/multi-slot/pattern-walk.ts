@@ -87,8 +87,8 @@ export class PatternWalk {
    */
   #leftSlots: number;
   /**
-   * How many slots the next step reads. It doubles while the indexes have few matching keys, so that many slots take few round
-   * trips.
+   * How many slots the next step reads. It doubles while the indexes have few matching keys,
+   * so that many slots take few round trips.
    */
   #stepSlots = 1;
   #deletedCount = 0;
@@ -165,8 +165,8 @@ export class PatternWalk {
         this.#found.push(...keys);
         this.#cursor = next === undefined ? undefined : { kind: cursor.kind, from: next };
       }
-      // If this slot has more keys, the walk must stay on it. Discard the replies of the following slots, which a later step
-      // reads again.
+      // If this slot has more keys, the walk must stay on it.
+      // Discard the replies of the following slots, which a later step reads again.
       if (this.#cursor !== undefined) break;
       this.#slotIndex = (this.#slotIndex + 1) % this.#slots.length;
       this.#leftSlots--;

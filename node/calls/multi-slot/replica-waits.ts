@@ -24,8 +24,8 @@ export interface WaitLimits {
   /** 0 means no timeout. */
   readonly timeoutMs: number;
   /**
-   * Set only for WAITAOF. `leaderCount` is its `numlocal` argument. If that is 1, the leaders must also have synced the writes to
-   * disk.
+   * Set only for WAITAOF. `leaderCount` is its `numlocal` argument.
+   * If that is 1, the leaders must also have synced the writes to disk.
    */
   readonly sync?: { readonly leaderCount: number } | undefined;
 }

@@ -11,8 +11,8 @@ export type Dependency = number;
 /** The dependency of a reply that reveals nothing about this node's data. */
 export const NO_DEPENDENCY: Dependency = 0;
 /**
- * A Dependency packs a table id and a slot into one number. Each table gets this many values, which is enough for all slots and
- * `LED_SLOTS`.
+ * A Dependency packs a table id and a slot into one number.
+ * Each table gets this many values, which is enough for all slots and `LED_SLOTS`.
  */
 const SLOT_CODES = 32_768;
 

@@ -172,8 +172,8 @@ export class HeldReplies {
   }
 
   /**
-   * Subscribes to the followers' acknowledgements. The subscription lasts only while a reply or a call waits, so it costs nothing
-   * otherwise.
+   * Subscribes to the followers' acknowledgements.
+   * The subscription lasts only while a reply or a call waits, so it costs nothing otherwise.
    */
   #listen(): void {
     this.#stalls ??= new StallTime(this.#clock.monotonicMs());

@@ -6,8 +6,8 @@ import { isStoreDamage } from "../../engine/store/store.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 
 /**
- * This error and the next four replace a reply that was withheld (held-replies.ts), when the confirmation that it waited for does
- * not come.
+ * This error and the next four replace a reply that was withheld (held-replies.ts),
+ * when the confirmation that it waited for does not come.
  */
 export const UNCONFIRMED_WRITE =
   "ERR outcome unknown: this node's lease expired while the command was executed; check the result before you retry";

@@ -17,8 +17,8 @@ export const HANDED_BACK: Reply = [];
 export interface ReplyTaker {
   answer(reply: Reply): void;
   /**
-   * Like `answer`, for the reply `buf[start, end)`. The buffer is reused after this method returns, so copy the bytes to keep
-   * them.
+   * Like `answer`, for the reply `buf[start, end)`.
+   * The buffer is reused after this method returns, so copy the bytes to keep them.
    */
   answerRange?(buf: Buffer, start: number, end: number): void;
   /** Called as soon as the call has been executed on this node. `answer` follows when the reply is safe to send. */

@@ -1,7 +1,7 @@
 /**
- * Decides at the end of a turn what each reply must wait for. In an asynchronous table, a reply waits for the node's lease
- * (held-replies.ts). In a consistent table, it waits until its consensus group has committed everything executed so far
- * (shard/replica/leaderships.ts).
+ * Decides at the end of a turn what each reply must wait for.
+ * In an asynchronous table, a reply waits for the node's lease (held-replies.ts). In a consistent table,
+ * it waits until its consensus group has committed everything executed so far (shard/replica/leaderships.ts).
  */
 
 import type { TableId } from "../../meta/ids.ts";

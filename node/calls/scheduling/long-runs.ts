@@ -23,8 +23,8 @@ import type { Backlog } from "./backlog.ts";
 import type { LoadWaits } from "./load-waits.ts";
 
 /**
- * The normal limit on long commands that run concurrently. It is above 1, so that a 1 MB reply need not wait until a 1 GB reply
- * is built.
+ * The normal limit on long commands that run concurrently.
+ * It is above 1, so that a 1 MB reply need not wait until a 1 GB reply is built.
  */
 const MAX_RUNNING = 4;
 /**
@@ -93,8 +93,8 @@ export class LongRuns {
   }
 
   /**
-   * Queues a command to run in steps. No step runs synchronously. Returns a function that cancels the command without notifying
-   * the owner.
+   * Queues a command to run in steps. No step runs synchronously.
+   * Returns a function that cancels the command without notifying the owner.
    */
   add(executor: SlotExecutor, call: CommandCall, owner: LongOwner): () => void {
     const entry = { executor, call, owner, mustRunAlone: false };

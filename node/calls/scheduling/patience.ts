@@ -1,7 +1,7 @@
 /**
  * Limits how long a table's calls wait during an outage, such as missing followers. All its calls share one short grace period.
- * They wait until it ends, and later calls are refused at once. If each call had its own period, refusing a long pipeline would
- * take minutes.
+ * They wait until it ends, and later calls are refused at once.
+ * If each call had its own period, refusing a long pipeline would take minutes.
  */
 
 import type { Clock } from "../../base/clock.ts";

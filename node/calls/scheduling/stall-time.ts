@@ -1,7 +1,7 @@
 /**
- * Excludes stalls of this node's event loop from timeouts. During a stall, the node can neither renew its lease nor read its
- * followers' acknowledgements. A call that waits for either would otherwise time out right after the stall, just before it could
- * have succeeded.
+ * Excludes stalls of this node's event loop from timeouts.
+ * During a stall, the node can neither renew its lease nor read its followers' acknowledgements.
+ * A call that waits for either would otherwise time out right after the stall, just before it could have succeeded.
  */
 
 /** Waiting calls poll at least ten times a second, so a gap of this length between two polls is a stall. */

@@ -103,9 +103,9 @@ export class Turn {
   isWriting = false;
 
   /**
-   * Whether code must wait before it appends replies to the shared buffer for some other connection. True while a participant is
-   * writing its own replies. Also true while the turn is ending, because participants may still have unsent replies in the
-   * previous buffer.
+   * Whether code must wait before it appends replies to the shared buffer for some other connection.
+   * True while a participant is writing its own replies.
+   * Also true while the turn is ending, because participants may still have unsent replies in the previous buffer.
    */
   get isBusy(): boolean {
     return this.isWriting || this.#isEnding;

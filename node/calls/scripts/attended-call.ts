@@ -161,9 +161,9 @@ export class AttendedCall {
   }
 
   /**
-   * Whether this read-only call should wait for eviction before it takes exclusive use of the table. Eviction cannot run during
-   * that time, so a series of long reads could block it forever. A write needs no such check, because it has already waited for
-   * room.
+   * Whether this read-only call should wait for eviction before it takes exclusive use of the table.
+   * Eviction cannot run during that time, so a series of long reads could block it forever.
+   * A write needs no such check, because it has already waited for room.
    */
   #delaysEviction(): boolean {
     const { isWrite, table } = this.#call;

@@ -72,8 +72,8 @@ export class LongScript implements Pacer {
    */
   #late: { readonly sinceMs: number; readonly cpuMs: number } | undefined;
   /**
-   * `#usedMs` is the CPU time of the script's earlier slices. `#sliceCpuMs` is the thread's CPU time at the start of the current
-   * slice.
+   * `#usedMs` is the CPU time of the script's earlier slices.
+   * `#sliceCpuMs` is the thread's CPU time at the start of the current slice.
    */
   #usedMs = 0;
   #sliceCpuMs: number;

@@ -1,7 +1,7 @@
 /**
- * Tracks the scripts that run for longer than a turn, on this node and on peers. Once a script's CPU time passes this node's
- * threshold, this node answers BUSY to the table's clients. Time that a script spends waiting, or on a stalled node, does not
- * count.
+ * Tracks the scripts that run for longer than a turn, on this node and on peers.
+ * Once a script's CPU time passes this node's threshold, this node answers BUSY to the table's clients.
+ * Time that a script spends waiting, or on a stalled node, does not count.
  */
 
 import type { ScriptKind } from "../../lua/sandbox.ts";

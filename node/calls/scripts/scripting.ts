@@ -1,6 +1,6 @@
 /**
- * Assembles a node's support for scripts and functions. The Lua interpreter is loaded only when the first script or function is
- * compiled.
+ * Assembles a node's support for scripts and functions.
+ * The Lua interpreter is loaded only when the first script or function is compiled.
  */
 
 import { Argv } from "../../base/argv.ts";

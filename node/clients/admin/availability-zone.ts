@@ -1,8 +1,8 @@
 /**
- * Reports the node's availability zone with Valkey's field names, so that clients can choose a nearby replica
- * (docs/develop/zones.md).
- * INFO and HELLO show the zone only if the node has one. CLUSTER SHARDS never does, because clients may reject unknown fields
- * there.
+ * Reports the node's availability zone with Valkey's field names,
+ * so that clients can choose a nearby replica (docs/develop/zones.md).
+ * INFO and HELLO show the zone only if the node has one.
+ * CLUSTER SHARDS never does, because clients may reject unknown fields there.
  */
 
 import type { Parameter } from "./config.ts";
@@ -24,8 +24,8 @@ export function zoneLines(source: ZoneSource): Readonly<Record<string, string>> 
 }
 
 /**
- * Returns the CONFIG parameter `availability-zone`. It is read-only, because it must stay equal to the zone by which replicas are
- * placed.
+ * Returns the CONFIG parameter `availability-zone`.
+ * It is read-only, because it must stay equal to the zone by which replicas are placed.
  */
 export function zoneParameter(source: ZoneSource): Parameter {
   return { name: "availability-zone", value: "", read: () => zoneOf(source), kind: "text", isFixed: true };

@@ -17,9 +17,9 @@ import type { ClientSession } from "../state/session.ts";
 import { countWatchedKeys } from "./info-watches.ts";
 
 /**
- * Returns a random start for this node's client ids. The ids of different nodes must not overlap, because CLIENT TRACKING can
- * name a connection on any node by its id. For two nodes with a million connections each, the chance of an overlap is one in a
- * hundred million.
+ * Returns a random start for this node's client ids.
+ * The ids of different nodes must not overlap, because CLIENT TRACKING can name a connection on any node by its id.
+ * For two nodes with a million connections each, the chance of an overlap is one in a hundred million.
  */
 export function drawFirstClientId(): number {
   return randomInt(2 ** 32, 2 ** 48);

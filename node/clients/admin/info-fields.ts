@@ -1,7 +1,7 @@
 /**
- * The fields of INFO in Redis 7.4, by section and in Redis's order. Dashboards and exporters expect them. Each default is the
- * value that Redis reports for a disabled or unused feature. info.ts and node-info.ts override the fields for which the node has
- * real values.
+ * The fields of INFO in Redis 7.4, by section and in Redis's order. Dashboards and exporters expect them.
+ * Each default is the value that Redis reports for a disabled or unused feature. info.ts
+ * and node-info.ts override the fields for which the node has real values.
  */
 
 type Fields = Readonly<Record<string, string | number>>;

@@ -1,7 +1,7 @@
 /**
- * Builds the text of INFO. It fills Redis's fields (info-fields.ts) with figures from the node's components, and the data plane
- * adds its own lines. The figures describe the node. The version, mode, modules and quota are those of the requesting
- * connection's table.
+ * Builds the text of INFO. It fills Redis's fields (info-fields.ts) with figures from the node's components,
+ * and the data plane adds its own lines. The figures describe the node.
+ * The version, mode, modules and quota are those of the requesting connection's table.
  */
 
 import { arch, machine, release, type as systemName, totalmem } from "node:os";
@@ -337,8 +337,8 @@ function bufferBytes(clients: ClientList): number {
 }
 
 /**
- * Returns the process's fields of INFO memory. Redis's `allocator_` fields show the memory that V8 has allocated and not
- * released.
+ * Returns the process's fields of INFO memory.
+ * Redis's `allocator_` fields show the memory that V8 has allocated and not released.
  */
 function describeMemory(statistics: Statistics, dataBytes: number): InfoLines {
   const { used, startBytes, peakBytes } = statistics.memory.measure();

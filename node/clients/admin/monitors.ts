@@ -64,8 +64,8 @@ export class Monitors {
   readonly #batchBytes = new SharedLimit(MAX_BATCH_BYTES);
   #announced: Promise<unknown> = Promise.resolve();
   /**
-   * Wall time minus monotonic time. Timestamps use the monotonic clock plus this offset, because the wall clock has no
-   * microseconds.
+   * Wall time minus monotonic time. Timestamps use the monotonic clock plus this offset,
+   * because the wall clock has no microseconds.
    */
   #wallOffsetMs = 0;
 

@@ -1,6 +1,6 @@
 /**
- * SAVE, BGSAVE and LASTSAVE. LASTSAVE reports the time of the last durable flush or of the last requested save, whichever is
- * later.
+ * SAVE, BGSAVE and LASTSAVE.
+ * LASTSAVE reports the time of the last durable flush or of the last requested save, whichever is later.
  * Users' scripts call BGSAVE and then poll until LASTSAVE changes. LASTSAVE therefore stays constant during a background save,
  * and advances by at least one second when the save succeeds.
  */

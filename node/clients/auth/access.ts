@@ -78,8 +78,8 @@ const UNCOUNTED: TableSeat = { table: undefined, moveTo: () => undefined };
 
 export class Access implements SessionAccess {
   /**
-   * Counts the connection towards its table's connection limit. A script's session is not a connection, so it keeps the no-op
-   * default.
+   * Counts the connection towards its table's connection limit.
+   * A script's session is not a connection, so it keeps the no-op default.
    */
   seat = UNCOUNTED;
   table: TableView;

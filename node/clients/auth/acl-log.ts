@@ -25,8 +25,8 @@ const MAX_NAME_LENGTH = 64;
 const MAX_TARGETS = 1024;
 
 /**
- * The account that a refusal is filed under: a table (including its users), the administrator, or "unknown" for nonexistent
- * names.
+ * The account that a refusal is filed under: a table (including its users), the administrator,
+ * or "unknown" for nonexistent names.
  */
 export type LoginTarget = TableId | "admin" | "unknown";
 

@@ -1,6 +1,6 @@
 /**
- * Presents the entries of a table's `modules` setting (json, bloom) as Redis modules, for MODULE LIST, HELLO, INFO and COMMAND
- * LIST.
+ * Presents the entries of a table's `modules` setting (json, bloom) as Redis modules, for MODULE LIST,
+ * HELLO, INFO and COMMAND LIST.
  */
 
 import type { CommandGroup } from "../../commands/table/flags.ts";

@@ -106,9 +106,9 @@ export class Admission {
   }
 
   /**
-   * Returns whether a command needs the memory check in `admit` before it runs. This is called for every command, so it must be
-   * cheap. A large input buffer alone is no reason: a pipeline of small commands needs no more memory than each command does by
-   * itself.
+   * Returns whether a command needs the memory check in `admit` before it runs.
+   * This is called for every command, so it must be cheap.
+   * A large input buffer alone is no reason: a pipeline of small commands needs no more memory than each command does by itself.
    * @param heldBytes The size of the input buffer that contains the command.
    */
   isNeeded(argv: Argv, heldBytes: number): boolean {

@@ -72,8 +72,8 @@ export class ClientMemory {
   #turn = { mark: 0, ticks: 0 };
   readonly #stalls = new StallWatch();
   /**
-   * The shares of the tables that are starved: since the last `tick`, one of their commands has waited long for free process
-   * memory.
+   * The shares of the tables that are starved: since the last `tick`,
+   * one of their commands has waited long for free process memory.
    */
   readonly #starving = new Set<MemoryShare>();
   /** The value of `maxmemory-clients`, above which clients are closed. 0 means no limit. */

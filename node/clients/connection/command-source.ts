@@ -69,8 +69,8 @@ export class CommandSource {
   }
 
   /**
-   * Prefetches the keys of the pipelined commands. Called after a command has waited for the disk, since the next ones probably
-   * would too.
+   * Prefetches the keys of the pipelined commands.
+   * Called after a command has waited for the disk, since the next ones probably would too.
    */
   readAhead(): void {
     if (this.#peekedCount > 0 || this.decoder.bufferedBytes === 0) return;

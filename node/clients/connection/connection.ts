@@ -105,8 +105,8 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   /** The time that this connection's commands have used in the current turn. */
   #turnMs = 0;
   /**
-   * Whether this connection filled the turn's reply buffer. Others may be waiting because of that, so they go first in the next
-   * turn.
+   * Whether this connection filled the turn's reply buffer.
+   * Others may be waiting because of that, so they go first in the next turn.
    */
   #hasFilledTurn = false;
   #isInTurn = false;

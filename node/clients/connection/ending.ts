@@ -13,8 +13,8 @@ import type { CommandSource } from "./command-source.ts";
 import type { Output } from "./output.ts";
 
 /**
- * Writes that a client sent before it closed are still executed. They must fit in ORPHAN_BYTES (one socket read) and start within
- * ORPHAN_MS.
+ * Writes that a client sent before it closed are still executed.
+ * They must fit in ORPHAN_BYTES (one socket read) and start within ORPHAN_MS.
  */
 const ORPHAN_BYTES = 64 * 1024;
 const ORPHAN_MS = 5_000;

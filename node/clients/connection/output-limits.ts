@@ -37,9 +37,9 @@ const SHORT_PUBSUB_LIMITS: OutputLimits = { hardBytes: 64 * 1024, softBytes: 0, 
 const PUBSUB_ROOM_BYTES = 8 * 1024 * 1024;
 
 /**
- * Returns a subscriber's output limits: normally `limits`, but SHORT_PUBSUB_LIMITS if its table is throttled and the process is
- * short of memory. Both are checked because throttling overestimates memory use: a message is stored once, but counted for each
- * subscriber.
+ * Returns a subscriber's output limits: normally `limits`,
+ * but SHORT_PUBSUB_LIMITS if its table is throttled and the process is short of memory.
+ * Both are checked because throttling overestimates memory use: a message is stored once, but counted for each subscriber.
  * @param isThrottled Whether client buffers are over their limit and the subscriber's table holds more than its share.
  */
 export function limitSubscribers(limits: OutputLimits, isThrottled: boolean, memory: WorkingMemory): OutputLimits {

@@ -20,8 +20,8 @@ const PART_BYTES = 1024 * 1024;
 /** A marker that is stored in `#ranges` in place of a reply count. It means: write the next long reply from `#long` here. */
 const LONG = -1;
 /**
- * A marker that is stored in `#ranges` in place of a reply count. It means: write the next batch of push messages from `#long`
- * here.
+ * A marker that is stored in `#ranges` in place of a reply count.
+ * It means: write the next batch of push messages from `#long` here.
  */
 const PUSHES = -2;
 /** After all output is sent, a client that keeps its side open is closed once it has been silent for this long. */
@@ -250,8 +250,8 @@ export class Output {
     const { buf } = reply;
     const sizeBytes = end - start;
     this.#statistics.writeCount++;
-    // Write large output in parts. With a single socket write, no memory would be freed and no progress seen until the client had
-    // read everything.
+    // Write large output in parts.
+    // With a single socket write, no memory would be freed and no progress seen until the client had read everything.
     const isInParts = this.#isWritingPart || this.#socket.writableLength + sizeBytes > 2 * PART_BYTES;
     if (sizeBytes <= SHORT_WRITE_BYTES && !isInParts) {
       writeShort(this.#socket, buf, start, end);

@@ -1,7 +1,7 @@
 /**
- * Handles the rest of a pipeline that no longer fits in the node's memory. The remaining commands are read, counted and dropped,
- * so that the client can finish sending. The client then gets the replies of the commands that ran, and one error for each
- * dropped command.
+ * Handles the rest of a pipeline that no longer fits in the node's memory.
+ * The remaining commands are read, counted and dropped, so that the client can finish sending.
+ * The client then gets the replies of the commands that ran, and one error for each dropped command.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";

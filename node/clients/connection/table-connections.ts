@@ -153,8 +153,8 @@ export class TableConnections {
 }
 
 /**
- * Returns the best connection to close. It prefers those for which `isInUse` is false, and then the one that has been idle
- * longest.
+ * Returns the best connection to close.
+ * It prefers those for which `isInUse` is false, and then the one that has been idle longest.
  */
 function findMostIdle(seats: ReadonlySet<Seat>): Client {
   return seats

@@ -71,8 +71,8 @@ export class TlsGate {
       },
       onClosed: () => this.#leave(guest),
     });
-    // Poll the socket once more (`setImmediate`) before timing out. If this process was stalled, the client's data may already
-    // have arrived.
+    // Poll the socket once more (`setImmediate`) before timing out.
+    // If this process was stalled, the client's data may already have arrived.
     const timer = clock.after(GATE_MS, () => setImmediate(() => screening.expire()));
     const guest: Guest = { screening, timer, enteredMs: clock.monotonicMs() };
     (hasPlace ? this.#placed : this.#surplus).add(guest);

@@ -39,8 +39,8 @@ const outOfMemoryHint = ({ limits }: Table) =>
     : "a command was refused: client buffers fill this node's memory, see maxmemory-clients";
 
 /**
- * Pairs of an error prefix and a function that returns its hint. The function returns undefined if the error needs no
- * explanation.
+ * Pairs of an error prefix and a function that returns its hint.
+ * The function returns undefined if the error needs no explanation.
  */
 const HINTS: readonly (readonly [string, (table: Table) => string | undefined])[] = [
   [ERRORS.crossSlot, crossSlotHint],

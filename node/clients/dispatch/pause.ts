@@ -59,8 +59,8 @@ export class ClientPause {
   }
 
   /**
-   * Returns whether a command must wait. `tableId` is undefined for a client that belongs to no table, which only an "every"
-   * pause affects.
+   * Returns whether a command must wait. `tableId` is undefined for a client that belongs to no table,
+   * which only an "every" pause affects.
    */
   holds(tableId: number | undefined, isWrite: boolean): boolean {
     if (holds(this.#pauses.get("every"), isWrite)) return true;

@@ -1,7 +1,7 @@
 /**
  * Refuses writes to read-only tables early, on the client's node. The real enforcement is in the slots (shard/slot-shard.ts).
- * These checks cover writes that would not fail there right away: those queued by MULTI, split over several leaders, or already
- * blocked.
+ * These checks cover writes that would not fail there right away: those queued by MULTI,
+ * split over several leaders, or already blocked.
  */
 
 import { type Command, isPlainWrite } from "../../commands/table/command.ts";
@@ -16,8 +16,8 @@ export function refusalAsWrite({ session }: Client, command: Command<Session>): 
 }
 
 /**
- * Unblocks, with an error, the clients whose table is now read-only and whose blocked command is a write, such as BLPOP or
- * XREADGROUP.
+ * Unblocks, with an error, the clients whose table is now read-only and whose blocked command is a write,
+ * such as BLPOP or XREADGROUP.
  */
 export function releaseBlockedWriters(clients: Iterable<Client>): void {
   for (const { blocking } of [...clients]) {

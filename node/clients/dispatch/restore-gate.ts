@@ -26,8 +26,8 @@ import { CopyGate } from "./copy-gate.ts";
 
 /**
  * Sends one step of a restore to the managers.
- * @throws OperatingError if they refuse. It has the manager's error code, its message in `data.refusal`, and its reason in
- * `data.reason`.
+ * @throws OperatingError if they refuse.
+ * It has the manager's error code, its message in `data.refusal`, and its reason in `data.reason`.
  */
 export type RelayRestoreStep = (step: RestoreStep) => Promise<RestoreStepReply>;
 
@@ -71,8 +71,8 @@ export class RestoreGate {
   #secret: SecretSource | undefined;
   #closed: ReadonlySet<TableView> = new Set();
   /**
-   * The tables for which this node has relayed PKRESTORE BEGIN, without confirmation yet that all nodes have stopped serving
-   * them.
+   * The tables for which this node has relayed PKRESTORE BEGIN,
+   * without confirmation yet that all nodes have stopped serving them.
    */
   readonly #unconfirmed = new WeakSet<TableView>();
   /**

@@ -1,6 +1,6 @@
 /**
- * The dispatcher's checks for scripts: which commands get BUSY while a script runs, and which scripts may run during CLIENT PAUSE
- * WRITE.
+ * The dispatcher's checks for scripts: which commands get BUSY while a script runs,
+ * and which scripts may run during CLIENT PAUSE WRITE.
  */
 
 import type { Argv } from "../../base/argv.ts";

@@ -1,7 +1,7 @@
 /**
- * Handles a pop that is blocked on several slots while its table changes from `Together` to `Spread`. The pop fails with
- * CROSSSLOT once the slots have different leaders. A retry would succeed, but job workers treat CROSSSLOT as their own bug and
- * exit.
+ * Handles a pop that is blocked on several slots while its table changes from `Together` to `Spread`.
+ * The pop fails with CROSSSLOT once the slots have different leaders.
+ * A retry would succeed, but job workers treat CROSSSLOT as their own bug and exit.
  */
 
 import type { ReplyTaker } from "../../calls/replies/replies.ts";

@@ -161,8 +161,8 @@ class IoWorker {
 }
 
 /**
- * Calls `run` after the event loop has polled the sockets. One `setImmediate` is not enough, because it may still fire in this
- * iteration.
+ * Calls `run` after the event loop has polled the sockets.
+ * One `setImmediate` is not enough, because it may still fire in this iteration.
  */
 function afterPoll(run: () => void): void {
   setImmediate(() => setImmediate(run));

@@ -60,8 +60,8 @@ export const REPORT = {
 export type OrderMessage =
   | { readonly type: "adopt" | "screen"; readonly id: number; readonly socket: Socket }
   /**
-   * The TLS certificate for handshakes. It is sent just before a `screen` message, if the I/O thread does not have the current
-   * one yet.
+   * The TLS certificate for handshakes.
+   * It is sent just before a `screen` message, if the I/O thread does not have the current one yet.
    */
   | { readonly type: "certificate"; readonly material: TlsMaterial }
   | { readonly type: "stop" };

@@ -16,8 +16,8 @@ const HEAD = "__key";
 const NAMES_A_TABLE = /^__key[^@:]{1,5}@([^_:]+):[^_:]+__:/;
 
 /**
- * Returns the pseudo table id under which clients of other tables ("visitors") subscribe to the keyspace events of `table`.
- * See docs/formats/peer-wire.md.
+ * Returns the pseudo table id under which clients of other tables ("visitors") subscribe to the keyspace
+ * events of `table`. See docs/formats/peer-wire.md.
  */
 export function visitorsOf(table: TableId): TableId {
   return (table + VISITORS_FROM) as TableId;
@@ -43,8 +43,8 @@ export function findReach(kind: SubscriptionKind, name: string): { tableName: st
 }
 
 /**
- * Returns the keyspace and keyevent messages for an event. Pass `tableName` to get the channel names for subscribers in other
- * tables.
+ * Returns the keyspace and keyevent messages for an event.
+ * Pass `tableName` to get the channel names for subscribers in other tables.
  */
 export function publicationsOf({ event, database, key }: KeyEvent, classes: number, tableName?: string): Publication[] {
   const place = tableName === undefined ? database : `${tableName}:${database}`;

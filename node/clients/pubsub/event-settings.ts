@@ -1,7 +1,7 @@
 /**
- * The setting `notify-keyspace-events` of each table. Every node stores all settings on its disk, and broadcasts any setting that
- * is new to it. The later of two settings wins. Clients can therefore change the setting on any node, even while no manager is
- * reachable.
+ * The setting `notify-keyspace-events` of each table.
+ * Every node stores all settings on its disk, and broadcasts any setting that is new to it. The later of two settings wins.
+ * Clients can therefore change the setting on any node, even while no manager is reachable.
  */
 
 import type { Clock } from "../../base/clock.ts";

@@ -34,8 +34,8 @@ interface Frame {
   readonly publications: (SentPublication & { readonly patterns: string[] })[];
   sizeBytes: number;
   /**
-   * The message that was last added to `publications`. It keeps a message that matches several patterns or channels from being
-   * added twice.
+   * The message that was last added to `publications`.
+   * It keeps a message that matches several patterns or channels from being added twice.
    */
   last: Publication | undefined;
   /** The bytes that each table added to this frame while the destination node was lagging. */

@@ -36,8 +36,8 @@ export class SettingsFile {
   }
 
   /**
-   * Returns the stored settings, or none if the file is unreadable. The node can still start then, because its peers have the
-   * settings too.
+   * Returns the stored settings, or none if the file is unreadable.
+   * The node can still start then, because its peers have the settings too.
    */
   read(): readonly EventSetting[] {
     const path = join(this.#directory, FILE_NAME);

@@ -229,8 +229,8 @@ export class Subscriber implements SessionPubSub, Hearer {
     const newVisitBytes = visits.length > 0 ? visitor.sizeOf(visits) : 0;
     const localBytes = subscribedBytes + newBytes;
     const totalBytes = interests.sizeBytes + newBytes + newVisitBytes;
-    // The table's sum could exceed `totalBytes`, so cap it. Only `usedBytesOf` also counts the CLIENT TRACKING prefixes for other
-    // tables.
+    // The table's sum could exceed `totalBytes`, so cap it.
+    // Only `usedBytesOf` also counts the CLIENT TRACKING prefixes for other tables.
     const tableBytes = Math.min(totalBytes, localBytes + remoteBytes + visitor.usedBytesOf(table) + newVisitBytes);
     return refuseSubscriptions({ localBytes, tableBytes, totalBytes }, limitBytes);
   }

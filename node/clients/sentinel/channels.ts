@@ -3,15 +3,15 @@
 export const SWITCH_CHANNEL = "+switch-master";
 
 /**
- * The channels on which clients may not publish. `+reboot` and `+sentinel` are included because rueidis connects to the addresses
- * in them.
+ * The channels on which clients may not publish.
+ * `+reboot` and `+sentinel` are included because rueidis connects to the addresses in them.
  */
 const RESERVED = [SWITCH_CHANNEL, "+reboot", "+sentinel"].map((name) => Buffer.from(name));
 
 /**
- * Returns the error for a PUBLISH on a reserved Sentinel channel, or undefined. Sentinel clients connect to the address in such a
- * message and send their password there. A publish-only user or another table's client could steal the password by forging a
- * message.
+ * Returns the error for a PUBLISH on a reserved Sentinel channel, or undefined.
+ * Sentinel clients connect to the address in such a message and send their password there.
+ * A publish-only user or another table's client could steal the password by forging a message.
  */
 export function refuseSentinelChannel(
   table: { readonly hasSentinelClients: boolean },

@@ -1,7 +1,7 @@
 /**
- * ClientSession implements the Session interface. It holds all of a connection's state except the socket. Services that all
- * connections share, such as CONFIG, are passed in. Those that depend on the connection's table and rights are created for each
- * session.
+ * ClientSession implements the Session interface. It holds all of a connection's state except the socket.
+ * Services that all connections share, such as CONFIG, are passed in.
+ * Those that depend on the connection's table and rights are created for each session.
  */
 
 import type { Lane } from "../../calls/lane.ts";

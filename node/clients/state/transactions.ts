@@ -30,8 +30,8 @@ import { completeExec, type QueuedCommand } from "./exec-reply.ts";
 import type { WrittenSlots } from "./written-slots.ts";
 
 /**
- * The limit on queued commands. Each takes about 1.1 kB of V8's heap together with its write, and exhausting the heap would crash
- * the process.
+ * The limit on queued commands. Each takes about 1.1 kB of V8's heap together with its write,
+ * and exhausting the heap would crash the process.
  */
 const MAX_COMMANDS = Math.floor(getHeapStatistics().heap_size_limit / 1536);
 /** The overhead counted for each queued command, in addition to its arguments. */
@@ -103,8 +103,8 @@ export class Transaction implements SessionTransaction {
   }
 
   /**
-   * Marks the open transaction as failed after a refused command. EXEC will reply EXECABORT, so queued and further commands are
-   * dropped.
+   * Marks the open transaction as failed after a refused command.
+   * EXEC will reply EXECABORT, so queued and further commands are dropped.
    */
   spoil(): void {
     if (!this.isOpen) return;

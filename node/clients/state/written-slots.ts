@@ -6,8 +6,8 @@
 import type { TableId } from "../../meta/ids.ts";
 
 /**
- * The most slots that are remembered individually. This bounds the memory per connection, and the list of slots that WAIT sends
- * to peers.
+ * The most slots that are remembered individually.
+ * This bounds the memory per connection, and the list of slots that WAIT sends to peers.
  */
 const MAX_SLOTS = 64;
 
@@ -16,8 +16,8 @@ export class WrittenSlots {
   #table: TableId | undefined;
   #last = -1;
   /**
-   * A bitmap of which of the slots 0 to 63 are in `#slots`. It is faster to test than the set, and most tables have no more than
-   * 64 slots.
+   * A bitmap of which of the slots 0 to 63 are in `#slots`.
+   * It is faster to test than the set, and most tables have no more than 64 slots.
    */
   #lowBits = 0;
   #highBits = 0;

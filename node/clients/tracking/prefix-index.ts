@@ -1,6 +1,6 @@
 /**
- * A map from prefixes to values. The cost of a lookup grows with the number of distinct prefix lengths, not with the number of
- * prefixes.
+ * A map from prefixes to values. The cost of a lookup grows with the number of distinct prefix lengths,
+ * not with the number of prefixes.
  */
 
 export class PrefixIndex<T> {

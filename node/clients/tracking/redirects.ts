@@ -1,7 +1,7 @@
 /**
- * CLIENT TRACKING REDIRECT: delivers invalidations to another connection of the same table. A load balancer may have put that
- * target on another node. Client ids are unique in the cluster (client-list.ts), so an id that is not local is looked up on the
- * other nodes.
+ * CLIENT TRACKING REDIRECT: delivers invalidations to another connection of the same table.
+ * A load balancer may have put that target on another node.
+ * Client ids are unique in the cluster (client-list.ts), so an id that is not local is looked up on the other nodes.
  *
  * Invariants
  * 1. A target that may have missed an invalidation is closed, so that its client empties its cache.

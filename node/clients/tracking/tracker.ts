@@ -65,8 +65,8 @@ export class Tracker implements TrackingState {
   /** The keys of the client's last blocking command. */
   blockedOn: { readonly keys: ReadonlySet<string>; readonly isWrite: boolean } | undefined;
   /**
-   * The connection. It is cleared when tracking ends, because a TrackedTable may still list this tracker and must not keep the
-   * connection alive.
+   * The connection. It is cleared when tracking ends,
+   * because a TrackedTable may still list this tracker and must not keep the connection alive.
    */
   client: Client | undefined;
   readonly #deps: TrackerDeps;
@@ -132,9 +132,9 @@ export class Tracker implements TrackingState {
       this.hasSpoken = false;
     }
     const { queue, blocking } = client;
-    // An invalidation must not overtake a pending reply, which may contain the old value. Pushes normally keep that order by
-    // themselves. The two exceptions are held here: the client is blocked on these keys, or the push goes to another connection
-    // (REDIRECT).
+    // An invalidation must not overtake a pending reply, which may contain the old value.
+    // Pushes normally keep that order by themselves.
+    // The two exceptions are held here: the client is blocked on these keys, or the push goes to another connection (REDIRECT).
     if (blocking?.isBlocked ? this.#isBlockedOn(keys) : this.target !== undefined && !queue.isEmpty)
       this.#hold(client, keys);
     else this.#send(client, keys);

@@ -3,8 +3,8 @@
  * A peer registers a key and then forwards the read on the same link, so the registration arrives first.
  * When the key changes, the invalidation is sent before the reply to the write.
  *
- * Invariant: a key stays registered until the peer's link closes, or the peer is notified that the key changed or is no longer
- * tracked.
+ * Invariant: a key stays registered until the peer's link closes,
+ * or the peer is notified that the key changed or is no longer tracked.
  */
 
 import type { CallOrigin } from "../../calls/call-origin.ts";

@@ -1,7 +1,7 @@
 /**
- * Hooks for the command table's rows of blocking commands. They read the timeout, write the reply after a timeout, and rewrite a
- * command for just one of its keys. The single-key form serves a client that waited for several keys, and is the form that is
- * logged.
+ * Hooks for the command table's rows of blocking commands.
+ * They read the timeout, write the reply after a timeout, and rewrite a command for just one of its keys.
+ * The single-key form serves a client that waited for several keys, and is the form that is logged.
  */
 
 import type { Argv } from "../../base/argv.ts";

@@ -1,6 +1,6 @@
 /**
- * Parses the arguments and builds the reply pages of Pika's range scans, such as PKSCANRANGE, which return keys or hash fields in
- * byte order.
+ * Parses the arguments and builds the reply pages of Pika's range scans, such as PKSCANRANGE,
+ * which return keys or hash fields in byte order.
  * A reply is `[next, [name…]]` or `[next, [name, value, …]]`. `next` starts the following page, and is empty on the last page.
  *
  * Keys and fields are stored in hash order. So each page requires reading all names, and keeping those that sort first.

@@ -1,7 +1,7 @@
 /**
- * The hash commands that work on given fields. Commands that iterate over a hash are in hash-readers.ts, and those for expiries
- * are in field-expiries.ts. HGET, HSET and similar commands work on the bytes in place, and allocate no strings, closures or
- * objects.
+ * The hash commands that work on given fields.
+ * Commands that iterate over a hash are in hash-readers.ts, and those for expiries are in field-expiries.ts.
+ * HGET, HSET and similar commands work on the bytes in place, and allocate no strings, closures or objects.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";

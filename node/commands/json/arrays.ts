@@ -78,8 +78,8 @@ function* insertValues(
 }
 
 /**
- * Parses the JSON values in the arguments from `first` on. Returns them as one comma-separated text, with their maximum nesting
- * depth.
+ * Parses the JSON values in the arguments from `first` on.
+ * Returns them as one comma-separated text, with their maximum nesting depth.
  * Returns undefined after an error reply.
  */
 function* readValues(context: DataContext, first: number): Steps<CompactJson | undefined> {

@@ -1,7 +1,7 @@
 /**
  * The command table rows for the JSON commands that inspect a value or change it in place.
- * Even a command that only returns a length needs ACL read access, because a filter in its path can test, and so reveal, any
- * value.
+ * Even a command that only returns a length needs ACL read access, because a filter in its path can test,
+ * and so reveal, any value.
  */
 
 import type { Steps } from "../../base/steps.ts";

@@ -173,8 +173,8 @@ function* replySeveral(context: DataContext, record: LiveRecord, request: GetReq
   let valueCount = 0;
   let computedBytes = 0;
   for (const index of distinct) {
-    // Parse the path a second time. Keeping the results of the first loop would cost more, as there can be thousands of long
-    // paths.
+    // Parse the path a second time. Keeping the results of the first loop would cost more,
+    // as there can be thousands of long paths.
     const path = readPathArgument(context, index) as JsonPath;
     const found = yield* findValues(text, path, budget);
     if (found instanceof PathFault) return reply.error(faultText(found));

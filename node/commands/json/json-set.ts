@@ -1,8 +1,8 @@
 /**
- * JSON.SET and JSON.MSET. They compute all new documents before the first write, so a command that returns an error changes
- * nothing.
- * A path at which nothing can be set is not an error, as in Redis. That value is skipped, the others are set, and the reply is
- * null.
+ * JSON.SET and JSON.MSET. They compute all new documents before the first write,
+ * so a command that returns an error changes nothing.
+ * A path at which nothing can be set is not an error, as in Redis.
+ * That value is skipped, the others are set, and the reply is null.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -180,8 +180,8 @@ export function* executeJsonMset(context: DataContext, record: LiveRecord): Step
     const { text } = assigned;
     if (text === undefined) continue;
     writes.set(key, { index, text, isEdit: earlier?.isEdit ?? true });
-    // Check the memory as the new documents accumulate. All of them are kept until the end, and even a short command can name
-    // many.
+    // Check the memory as the new documents accumulate.
+    // All of them are kept until the end, and even a short command can name many.
     unmeasuredBytes += text.length;
     requireMemory(reply, "json.mset", unmeasuredBytes);
     if (unmeasuredBytes > UNMEASURED_BYTES) unmeasuredBytes = 0;

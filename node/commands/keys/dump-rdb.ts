@@ -173,8 +173,8 @@ function* dumpCollection({ tx, argv, record }: DumpedKey): Steps<RdbWriter> {
 }
 
 /**
- * Dumps a hash without its expired fields. If no remaining field has an expiry, it uses the plain hash type, which every Redis
- * reads.
+ * Dumps a hash without its expired fields.
+ * If no remaining field has an expiry, it uses the plain hash type, which every Redis reads.
  */
 function* dumpExpiringHash({ tx, argv, retimeField = (expireAtMs) => expireAtMs }: DumpedKey): Steps<Buffer> {
   const hash = new Hash();
@@ -250,8 +250,8 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
     yield* fill?.(collection) ?? encoding.walk(reader, element, () => add(element));
     form.finishAdding?.();
     collection.closeReplacing();
-    // Keep `form` for the next RESTORE only if the value was small. It still refers to the payload and pages, which could not be
-    // freed.
+    // Keep `form` for the next RESTORE only if the value was small.
+    // It still refers to the payload and pages, which could not be freed.
     if (!collection.isTree) spareForms.set(encoding.type, form);
   };
 }

@@ -1,7 +1,7 @@
 /**
- * DUMP and RESTORE: they convert between values and payloads that other tables, other clusters and Redis accept
- * (docs/formats/dump.md). There are two formats: Redis's (dump-rdb.ts), and this project's own, older "first format"
- * (dump-values.ts).
+ * DUMP and RESTORE: they convert between values and payloads that other tables,
+ * other clusters and Redis accept (docs/formats/dump.md).
+ * There are two formats: Redis's (dump-rdb.ts), and this project's own, older "first format" (dump-values.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";

@@ -61,8 +61,8 @@ export function slotsOfSearch(layout: SlotLayout, search: KeySearch): number[] {
 
 /**
  * Like `slotOfCommand`, but for a command in a transaction or script.
- * If a KEYS, SCAN or range command on the ordered index can match keys of only one slot, it returns that slot instead of
- * ALL_SLOTS.
+ * If a KEYS, SCAN or range command on the ordered index can match keys of only one slot,
+ * it returns that slot instead of ALL_SLOTS.
  */
 export function slotInTransaction(command: DataCommand, argv: Argv, reach: TableReach): number {
   const slot = slotOfCommand(command, argv, reach);

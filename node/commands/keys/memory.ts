@@ -1,7 +1,7 @@
 /**
- * MEMORY USAGE estimates a key's size from its record and the sizes in its tree descriptors (docs/formats/keys.md). It reads only
- * the record, and samples nothing. The MEMORY subcommands about the node are in memory-report.ts.
- * Source: redis.io/docs/latest/commands/memory-usage.
+ * MEMORY USAGE estimates a key's size from its record and the sizes in its tree descriptors (docs/formats/keys.md).
+ * It reads only the record, and samples nothing.
+ * The MEMORY subcommands about the node are in memory-report.ts. Source: redis.io/docs/latest/commands/memory-usage.
  */
 
 import { readU32, readU48 } from "../../base/bytes/bytes.ts";

@@ -1,7 +1,7 @@
 /**
  * Parses Pika's PKPATTERNMATCHDEL, which calls/multi-slot/pattern-walk.ts executes.
- * This file also defines the internal command DELOFTYPE, which deletes those of the given keys in one slot that have a given
- * type.
+ * This file also defines the internal command DELOFTYPE,
+ * which deletes those of the given keys in one slot that have a given type.
  * The deletions are logged as plain DELs.
  *
  *     PKPATTERNMATCHDEL pattern [type] [max]

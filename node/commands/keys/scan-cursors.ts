@@ -1,7 +1,7 @@
 /**
  * The cursors of a SCAN on the ordered index (docs/decisions/0046-ordered-scan-cursors.md).
- * The scan must continue at a key, but a cursor is only a number. So the node that issues a cursor keeps that key in memory, as a
- * "place".
+ * The scan must continue at a key, but a cursor is only a number.
+ * So the node that issues a cursor keeps that key in memory, as a "place".
  *
  *     cursor = 2^46 + 1 + (tag × SERIALS + serial) × 8 + restarts
  *
@@ -110,8 +110,8 @@ export class ScanCursors {
   }
 
   /**
-   * Returns the position saved for a cursor. Returns undefined if this process did not issue it for this scope, or has evicted
-   * it.
+   * Returns the position saved for a cursor.
+   * Returns undefined if this process did not issue it for this scope, or has evicted it.
    */
   resume({ table, database, prefix }: ScanScope, cursor: number): string | undefined {
     const place = this.#open.find(table, cursor) ?? this.#used.find(table, cursor);
@@ -131,8 +131,8 @@ interface TablePlaces {
 }
 
 /**
- * The saved positions of SCAN cursors, within a memory limit. At the limit, the table that uses the most memory loses its oldest
- * ones.
+ * The saved positions of SCAN cursors, within a memory limit.
+ * At the limit, the table that uses the most memory loses its oldest ones.
  */
 class Places {
   readonly #tables = new Map<number, TablePlaces>();

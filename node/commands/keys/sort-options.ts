@@ -55,8 +55,8 @@ export function readSortOptions(argv: Argv, mayStore: boolean): SortOptions | st
 }
 
 /**
- * Returns the functions that find SORT's keys and key prefixes. Invalid options add no keys, because SORT then fails before any
- * read.
+ * Returns the functions that find SORT's keys and key prefixes.
+ * Invalid options add no keys, because SORT then fails before any read.
  */
 function createFinder(mayStore: boolean) {
   const find = (argv: Argv): readonly number[] => {

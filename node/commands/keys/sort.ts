@@ -238,8 +238,8 @@ function* replySelection(context: DataContext, selection: Selection, options: So
 }
 
 /**
- * Stores the result of SORT. The destination is replaced only at the end, so it may also be the source or a key that a pattern
- * reads.
+ * Stores the result of SORT. The destination is replaced only at the end,
+ * so it may also be the source or a key that a pattern reads.
  */
 function* storeSelection(
   context: DataContext,

@@ -39,8 +39,8 @@ export interface OpenValue extends DumpedKey {
 
 /**
  * A stub transaction for reading one stored value outside a slot. It returns that value's record for any key.
- * Its clock defaults to 0, so that nothing counts as expired. It caches no pages, so it can read a value that is larger than
- * memory.
+ * Its clock defaults to 0, so that nothing counts as expired.
+ * It caches no pages, so it can read a value that is larger than memory.
  */
 class RecordTransaction extends ReadOnlyTransaction {
   readonly #value: Buffer;

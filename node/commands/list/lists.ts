@@ -68,8 +68,8 @@ function executeLength(context: DataContext): void {
 }
 
 /**
- * Returns the start and stop indexes in arguments 2 and 3. Replies with an error and returns undefined if either is not an
- * integer.
+ * Returns the start and stop indexes in arguments 2 and 3.
+ * Replies with an error and returns undefined if either is not an integer.
  */
 function readRange({ argv, reply }: DataContext): { first: number; last: number } | undefined {
   const first = readClampedInteger(argv, 2);

@@ -139,8 +139,8 @@ class Merge {
       }
       if (key !== undefined) yield [];
       // End the page once too many keys were skipped, unless the top source has never been read.
-      // Such a source is still at the start position, so the next page would start there again and the scan would make no
-      // progress.
+      // Such a source is still at the start position,
+      // so the next page would start there again and the scan would make no progress.
       else if (this.#skippedCount >= maxSkipped && (this.#areRanges || top.askedCount > 0)) break;
       else yield* this.#ask(this.#areRanges ? [top] : this.#takeQueued());
       [stepCount, stepBytes] = [0, 0];

@@ -3,8 +3,7 @@
  * Pure: the caller sends the requests.
  *
  *   const join = new ScanJoin(argv, table.slots);
- *   while (!join.isDone) { run `join.question()` on `join.slot`; join.add(its reply's bytes); }
- *   join.write(reply);
+ *   while (!join.isDone) { run `join.question()` on `join.slot`; join.add(its reply's bytes); } join.write(reply);
  *
  * - scan-rounds.ts asks several slots at once, and adds their replies here in the same order.
  * - The caller may call `stop` after any reply, for example to leave another node's slots to the client's next SCAN.

@@ -4,8 +4,8 @@
  * Applying the elements in that order gives each leaf page all its changes at once.
  *
  * Elements with the same name keep their order, so the reply and the resulting contents stay the same.
- * The page layout does depend on the order. So a command must use the same order whether it runs whole or in slices
- * (write-slices.ts).
+ * The page layout does depend on the order.
+ * So a command must use the same order whether it runs whole or in slices (write-slices.ts).
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -20,16 +20,16 @@ import { UNMEASURED_BYTES } from "./work-memory.ts";
 
 /**
  * A write is reordered only if it has more arguments than this.
- * This constant and the next two affect the stored pages. They are part of FULL_PAGES_LEVEL, so changing them needs a new feature
- * level.
+ * This constant and the next two affect the stored pages.
+ * They are part of FULL_PAGES_LEVEL, so changing them needs a new feature level.
  */
 const MAX_UNORDERED_ARGUMENTS = 2048;
 /** Elements are sorted in separate windows of this size, which bounds the sort's memory. */
 const WINDOW_ELEMENTS = 2 ** 21;
 /**
  * A batch of elements is reordered only if their names have at least this many distinct hash values.
- * With fewer, the result might be small enough to be stored inline, and an inline Redis hash must keep its fields in insertion
- * order.
+ * With fewer, the result might be small enough to be stored inline,
+ * and an inline Redis hash must keep its fields in insertion order.
  */
 const MIN_DIFFERENT_HASHES = 1024;
 /** The memory per element during the sort, and the memory per argument of the reordered command. */

@@ -213,8 +213,8 @@ class ElementSlices implements WriteSlices {
         sizeBytes += argv.lengthOf(at);
       }
     }
-    // Read one byte of each argument to load it into the CPU cache. After reordering, the arguments are scattered over a large
-    // buffer.
+    // Read one byte of each argument to load it into the CPU cache.
+    // After reordering, the arguments are scattered over a large buffer.
     // In a tight loop like this one, the CPU can wait for many cache misses in parallel.
     for (let i = first; i < slice.count; i++) this.touched ^= argv.buf[slice.start(i)] ?? 0;
     return next;

@@ -85,8 +85,8 @@ class Claims {
   }
 
   /**
-   * Ends the command by saving the stream's consumer groups. If nothing was claimed, it may still update the consumer's last-seen
-   * time.
+   * Ends the command by saving the stream's consumer groups.
+   * If nothing was claimed, it may still update the consumer's last-seen time.
    */
   finish(group: StreamGroup): void {
     const context = this.#context;

@@ -106,8 +106,8 @@ export function hasBlockOption(argv: Argv): boolean {
 }
 
 /**
- * Returns the key spec for the keys after STREAMS. COMMAND INFO tells clients to look for that word from argument `searchFrom`
- * on.
+ * Returns the key spec for the keys after STREAMS.
+ * COMMAND INFO tells clients to look for that word from argument `searchFrom` on.
  */
 export function streamsKeys<W extends boolean>(access: KeyAccess<W>, searchFrom: number): KeySpec<W> {
   const find = (argv: Argv): readonly number[] | undefined => {

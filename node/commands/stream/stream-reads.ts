@@ -280,8 +280,8 @@ const readGroupsEffects: EffectRule = ({ argv, tx }) => {
   if (typeof request === "string") return [];
   const { firstKey, keyCount } = request;
   const changed = new Set(tx.changes.map(({ key }) => key.toString("latin1")));
-  // Leave out the BLOCK option. With it, a read that finds no entries would change nothing, but it must record that the consumer
-  // polled.
+  // Leave out the BLOCK option. With it, a read that finds no entries would change nothing,
+  // but it must record that the consumer polled.
   const head = [argv.view(0), ...optionsOf(argv, request), "COUNT", request.maxCount, "STREAMS"];
   return viewsOf(argv, firstKey, firstKey + keyCount).flatMap((key, i) =>
     changed.has(key.toString("latin1")) && !unshownKeys.has(firstKey + i)

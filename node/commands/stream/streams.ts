@@ -1,6 +1,6 @@
 /**
- * Implements XLEN, XRANGE and XREVRANGE, and collects the other stream commands from this folder into one list.
- * Source: redis.io/docs/latest/develop/data-types/streams.
+ * Implements XLEN, XRANGE and XREVRANGE,
+ * and collects the other stream commands from this folder into one list. Source: redis.io/docs/latest/develop/data-types/streams.
  */
 
 import type { Argv } from "../../base/argv.ts";

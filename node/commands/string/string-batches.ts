@@ -1,6 +1,6 @@
 /**
- * The multi-key string commands MGET, MSET, MSETNX and MSETEX. If their keys are in several slots, MGET and MSET are split by
- * slot.
+ * The multi-key string commands MGET, MSET, MSETNX and MSETEX.
+ * If their keys are in several slots, MGET and MSET are split by slot.
  */
 
 import type { Argv } from "../../base/argv.ts";

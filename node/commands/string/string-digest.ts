@@ -30,8 +30,8 @@ export function digestOf(tx: Transaction, record: LiveRecord): string {
 }
 
 /**
- * Like `digestOf`, but in steps. It saves the shared hasher's state across each pause, in which other commands may use the
- * hasher.
+ * Like `digestOf`, but in steps. It saves the shared hasher's state across each pause,
+ * in which other commands may use the hasher.
  */
 export function* digestInSteps(tx: Transaction, record: LiveRecord): Steps<string> {
   if (!record.isTree) return digestOf(tx, record);

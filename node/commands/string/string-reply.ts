@@ -1,6 +1,6 @@
 /**
- * Writes string values to a reply. A short string is copied from its record, and a long one page by page, with no intermediate
- * buffer.
+ * Writes string values to a reply. A short string is copied from its record, and a long one page by page,
+ * with no intermediate buffer.
  */
 
 import type { LiveRecord } from "../../datatypes/record.ts";

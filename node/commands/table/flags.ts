@@ -88,8 +88,8 @@ export type CommandTrait =
   /** Inside MULTI, the command runs at once instead of being queued. */
   | "transactionControl"
   /**
-   * A handshake command, such as HELLO. A connection that has sent only such commands is not yet counted as a client of its
-   * table.
+   * A handshake command, such as HELLO.
+   * A connection that has sent only such commands is not yet counted as a client of its table.
    */
   | "introduction"
   /**

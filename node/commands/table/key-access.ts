@@ -1,8 +1,8 @@
 /**
  * Describes what a command does to a key, with Redis's key spec flags (redis.io/docs/latest/develop/reference/key-specs).
  * - RO, RW, OW and RM say whether the value is read, changed, overwritten or removed.
- * - `access` means that the command needs ACL read permission. `update`, `insert` and `delete` mean that it needs write
- *   permission.
+ * - `access` means that the command needs ACL read permission.
+ *   `update`, `insert` and `delete` mean that it needs write permission.
  */
 
 import type { Argv } from "../../base/argv.ts";

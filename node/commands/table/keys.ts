@@ -14,8 +14,8 @@ export interface KeyGroup {
   readonly access: KeyAccess;
   /**
    * The argument index of the first key, with two exceptions.
-   * If `search` is "count", this is the index of `numkeys`. If `search` is a keyword, clients look for that word from this index
-   * on.
+   * If `search` is "count", this is the index of `numkeys`.
+   * If `search` is a keyword, clients look for that word from this index on.
    */
   readonly first: number;
   /** The position of the last key, relative to the first. A negative value counts from the end of the command. */

@@ -38,8 +38,8 @@ export type Denial =
 
 const COMMAND_DENIED: Denial = { reason: "command" };
 /**
- * The order in which a selector's checks run. If all selectors deny a command, the error comes from the one that got furthest, as
- * in Redis.
+ * The order in which a selector's checks run.
+ * If all selectors deny a command, the error comes from the one that got furthest, as in Redis.
  */
 const PROGRESS: Readonly<Record<Denial["reason"], number>> = { command: 0, key: 1, channel: 2, option: 3 };
 

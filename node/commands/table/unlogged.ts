@@ -7,8 +7,8 @@
 import type { DataContext } from "./command.ts";
 
 /**
- * Counts the calls of `leaveUnlogged` on the leader. If the count rises while a command runs, that command is left out of the log
- * entry.
+ * Counts the calls of `leaveUnlogged` on the leader.
+ * If the count rises while a command runs, that command is left out of the log entry.
  */
 export const unlogged = { count: 0 };
 

@@ -1,7 +1,7 @@
 /**
- * ZUNION, ZINTER, ZDIFF, their STORE forms and ZINTERCARD, over sorted sets and sets (whose scores are 1). Members are merged in
- * the order of (hash, member). The result must be ordered by score, so the members are then collected in a packed buffer and
- * sorted.
+ * ZUNION, ZINTER, ZDIFF, their STORE forms and ZINTERCARD, over sorted sets and sets (whose scores are 1).
+ * Members are merged in the order of (hash, member).
+ * The result must be ordered by score, so the members are then collected in a packed buffer and sorted.
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";

@@ -179,8 +179,8 @@ export class HashedTree {
   }
 
   /**
-   * After a cache miss (MISS), also requests a page that this element needs, so that several pages load together.
-   * See `KeyedTree.missAlso`.
+   * After a cache miss (MISS), also requests a page that this element needs,
+   * so that several pages load together. See `KeyedTree.missAlso`.
    */
   missAlso(element: Buffer, start: number, end: number): boolean {
     const key = this.#makeKey(element, start, end);

@@ -28,8 +28,8 @@ export function encodeDump(type: number, write: (writer: ByteWriter) => void): B
 }
 
 /**
- * Reads the value in a DUMP payload. Every read is bounds-checked although the checksum is correct, because a client can forge
- * it.
+ * Reads the value in a DUMP payload. Every read is bounds-checked although the checksum is correct,
+ * because a client can forge it.
  * For a truncated or oversized field, the methods return a failure value and do not throw.
  */
 export class DumpReader {

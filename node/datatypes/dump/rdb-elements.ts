@@ -56,8 +56,8 @@ function parseScore({ buf, start, end }: ByteRange): number {
 }
 
 /**
- * Clamps a field's expiry to the storable range. The time 0 would be stored as "never", so it becomes 1, which is also in the
- * past.
+ * Clamps a field's expiry to the storable range.
+ * The time 0 would be stored as "never", so it becomes 1, which is also in the past.
  * Valkey allows times above our maximum. Lowering them is harmless, because neither time will ever be reached.
  */
 function toExpiry(timeMs: number): number {

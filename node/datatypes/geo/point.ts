@@ -78,8 +78,8 @@ export function geohashOf({ longitude, latitude }: GeoPoint): string {
 }
 
 /**
- * Returns the great-circle distance by the haversine formula. The operations are in Redis's order, so that the last digit
- * matches.
+ * Returns the great-circle distance by the haversine formula.
+ * The operations are in Redis's order, so that the last digit matches.
  */
 export function metersBetween(from: GeoPoint, to: GeoPoint): number {
   const across = sine((to.longitude * RADIANS_PER_DEGREE - from.longitude * RADIANS_PER_DEGREE) / 2);

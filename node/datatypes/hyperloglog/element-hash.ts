@@ -1,7 +1,7 @@
 /**
  * Hashes an element for a HyperLogLog. The hash selects a register, and the value ("rank") to which that register is raised.
- * It is Austin Appleby's MurmurHash64A with Redis's seed. It is computed in 32-bit halves, because each BigInt operation
- * allocates.
+ * It is Austin Appleby's MurmurHash64A with Redis's seed.
+ * It is computed in 32-bit halves, because each BigInt operation allocates.
  */
 
 import { readI32LE } from "../../base/bytes/bytes.ts";

@@ -1,6 +1,6 @@
 /**
- * The tree that orders a large sorted set by (score, member). Each key is the encoded score followed by the member, with no
- * value.
+ * The tree that orders a large sorted set by (score, member).
+ * Each key is the encoded score followed by the member, with no value.
  * During an iteration, `element` is the current member. It is valid until the next call.
  */
 
@@ -80,8 +80,8 @@ export class ScoreTree {
   }
 
   /**
-   * After a cache miss (MISS), also requests a page that this entry needs, so that several pages load together.
-   * See `KeyedTree.missAlso`.
+   * After a cache miss (MISS), also requests a page that this entry needs,
+   * so that several pages load together. See `KeyedTree.missAlso`.
    */
   missAlso(score: number, member: Buffer, start: number, end: number): void {
     const key = this.#makeKey(score, member, start, end);

@@ -157,8 +157,8 @@ export class ByteIndex {
         const length = chunk.itemBytes - ((chunk.itemBytes - PAGE_VALUE_OFFSET) % PAGE_STEP_BYTES);
         this.touched = chunk.buf[(word << 2) + Math.max(0, length - accessBeforeEnd)] as number;
       }
-      // Check that the bucket holds the wanted page. No two pages of a tree have the same hash, so the page number need not be
-      // compared.
+      // Check that the bucket holds the wanted page.
+      // No two pages of a tree have the same hash, so the page number need not be compared.
       if (
         chunk.words[word + WORD_HASH] === (key.hash | 0) &&
         chunk.words[word + WORD_GENERATION] === (generation | 0) &&

@@ -31,8 +31,8 @@ export class DirtyTracker {
   /** Bytes of all changes since the start. An entry counts each time it changes. */
   changedBytes = 0;
   /**
-   * The bytes of all dirty entries, with their headers. It includes frozen entries, copies of frozen entries, and unflushed index
-   * entries.
+   * The bytes of all dirty entries, with their headers.
+   * It includes frozen entries, copies of frozen entries, and unflushed index entries.
    */
   sizeBytes = 0;
   /** Counts the flusher's rounds. The age of dirty data is measured in these ticks. */

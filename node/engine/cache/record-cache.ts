@@ -224,8 +224,8 @@ export class RecordCache {
     const map = mapWrite(this.slab, entry);
     const ref = this.#writeItem(space, entry, isAlone);
     noteReplaced(this.slab, ref, map);
-    // `changedBytes` estimates how long a log replay would take. A replay loads a collection once, and each further edit is
-    // cheap.
+    // `changedBytes` estimates how long a log replay would take.
+    // A replay loads a collection once, and each further edit is cheap.
     // So if the collection is dirty already, count only EDIT_BYTES and its growth, instead of its whole size.
     const isEdit = (this.flagsOf(ref) & FLAG_DIRTY) !== 0 && !storesBytes(entry.type);
     this.dirty.afterChange(

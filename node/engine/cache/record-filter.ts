@@ -11,8 +11,8 @@ export class RecordFilter {
   sizeBytes = 0;
   readonly #wordCount: number;
   /**
-   * The filter's bits, allocated at the first `add`. A record sets up to four bits of one word, so a lookup touches one CPU
-   * cache line.
+   * The filter's bits, allocated at the first `add`.
+   * A record sets up to four bits of one word, so a lookup touches one CPU cache line.
    */
   #words: Int32Array | undefined;
 

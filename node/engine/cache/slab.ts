@@ -138,8 +138,8 @@ export class Slab {
   }
 
   /**
-   * Unpins all chunks by advancing `pinMark`. When the mark wraps around, a few chunks look pinned for one command, which is
-   * harmless.
+   * Unpins all chunks by advancing `pinMark`.
+   * When the mark wraps around, a few chunks look pinned for one command, which is harmless.
    */
   unpinAll(): void {
     this.pinMark = (this.pinMark + 1) & PIN_MASK;

@@ -271,8 +271,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   }
 
   /**
-   * Visits the records of due index entries. Returns false if the search was interrupted, for example by a change of the slot's
-   * generation.
+   * Visits the records of due index entries.
+   * Returns false if the search was interrupted, for example by a change of the slot's generation.
    */
   async #visitAll(search: Search, keys: readonly Buffer[]): Promise<boolean> {
     const { space, generation, pace } = search;

@@ -94,8 +94,8 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   }
 
   /**
-   * Called when a generation was dropped. Makes the collector free its cache entries, and look for its deletion mark in the
-   * database.
+   * Called when a generation was dropped.
+   * Makes the collector free its cache entries, and look for its deletion mark in the database.
    * That mark may not be stored until the slot's next flush, which then calls `noteMarked`.
    */
   noteDropped(): void {
@@ -233,8 +233,8 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     for (const { key } of entries) batch.delete(key);
     for (const mark of done) batch.delete(mark);
     complete(batch, entries);
-    // If deleting a range takes several batches, sync each of them. Otherwise a power cut could lose an early batch but keep the
-    // last.
+    // If deleting a range takes several batches, sync each of them.
+    // Otherwise a power cut could lose an early batch but keep the last.
     // The last batch deletes the range's mark, so the lost deletions would never be repeated.
     const isPart = begun !== undefined || done.some((mark) => this.#reached.has(nameOf(mark)));
     await store.write(batch, { sync: isPart });
@@ -264,8 +264,8 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
 }
 
 /**
- * Subtracts deleted pages from a slot's size. The new size is stored in the same batch as the deletions, so a crash keeps both or
- * neither.
+ * Subtracts deleted pages from a slot's size.
+ * The new size is stored in the same batch as the deletions, so a crash keeps both or neither.
  */
 class SizeChange {
   readonly #space: SlotSpace;
@@ -289,8 +289,8 @@ class SizeChange {
   }
 
   /**
-   * Updates the sizes in memory after the batch is written. If the slot was emptied meanwhile, its new generation's size stays
-   * unchanged.
+   * Updates the sizes in memory after the batch is written.
+   * If the slot was emptied meanwhile, its new generation's size stays unchanged.
    */
   apply(): void {
     const space = this.#space;

@@ -86,8 +86,8 @@ async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, de
   frozen.phase = "encoding";
   pace.chargeTo(space.table);
   if (pace.isOver()) await pace.nextSlice();
-  // Delete the stale expiry entries before the puts. A record may have returned to a previous expiry, and then needs that entry
-  // again.
+  // Delete the stale expiry entries before the puts.
+  // A record may have returned to a previous expiry, and then needs that entry again.
   for (let step = 0; step < frozen.staleExpiryKeys.count; step++) {
     if (frozen.isAbandoned) return 0;
     batch.delete(frozen.staleExpiryKeys.at(step));

@@ -192,8 +192,8 @@ export class Flusher {
     dirty.tick++;
     this.#entryCount = dirty.countQueuedEntries();
     dirty.tickMs = this.#deps.clock.wallMs();
-    // Do not advance LASTSAVE after a full disk. Until the database is reopened, it is unknown whether the failed batch was
-    // stored.
+    // Do not advance LASTSAVE after a full disk.
+    // Until the database is reopened, it is unknown whether the failed batch was stored.
     if (this.isFull || this.#doubtful.size > 0) return;
     const frozen = [...this.#held.map((space) => space.frozen), ...this.#writing.map((part) => part.frozen)];
     this.saveTime.update(dirty.tickMs, { count: this.flushCount, dirty, frozen });
@@ -234,8 +234,8 @@ export class Flusher {
   }
 
   /**
-   * Writes a batch that is not part of a flush. If that fails with StoreFull, the database is reopened later, as after a failed
-   * flush.
+   * Writes a batch that is not part of a flush.
+   * If that fails with StoreFull, the database is reopened later, as after a failed flush.
    */
   async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
     try {
@@ -287,8 +287,8 @@ export class Flusher {
    *
    * The wait must be bounded, because client writes may keep the node at its limit.
    * An endless wait on a follower would prevent the removal of old log entries. On a new leader, it would block clients.
-   * The promise does not wait while a full disk or `ceilingOf` blocks all batches, because the flusher may be waiting for the
-   * replay.
+   * The promise does not wait while a full disk or `ceilingOf` blocks all batches,
+   * because the flusher may be waiting for the replay.
    */
   relief(): Promise<void> | undefined {
     return this.writeDelayMs() === 0 ? undefined : this.#awaitBatches();
@@ -599,8 +599,8 @@ export class Flusher {
   }
 
   /**
-   * Tries to reopen the database, and returns whether it succeeded. After a full disk, the database refuses all writes until it
-   * is reopened.
+   * Tries to reopen the database, and returns whether it succeeded.
+   * After a full disk, the database refuses all writes until it is reopened.
    */
   async #reopen(): Promise<boolean> {
     const { makeDiskRoom, cache } = this.#deps;

@@ -43,8 +43,8 @@ export function isLargePart({ frozen }: FlushPart): boolean {
  */
 export async function writePagesAhead({ space, frozen }: FlushPart, deps: FlushJobDeps): Promise<number> {
   const { store, cache, pace } = deps;
-  // Read the stored sizes of deleted pages before writing anything. A new page may reuse a deleted page's number, and would
-  // overwrite it.
+  // Read the stored sizes of deleted pages before writing anything.
+  // A new page may reuse a deleted page's number, and would overwrite it.
   await measureUnseen({ space, frozen }, store);
   const { list, record } = frozen;
   const [value] = await store.getMany([slotKey(space.table, space.slot)]);

@@ -3,8 +3,8 @@
  * LevelDB 1.20 deletes the inputs of a compaction while it holds its mutex, which every read on the command thread needs.
  * Freeing the disk blocks and cached pages of those files can take more than 100 ms.
  * The kernel defers that work until a file's last descriptor is closed, and this class closes it on the thread pool.
- * This is only an optimization. LevelDB itself frees a file that could not be opened here, or that existed only between two
- * polls.
+ * This is only an optimization. LevelDB itself frees a file that could not be opened here,
+ * or that existed only between two polls.
  */
 
 import { type FileHandle, open, readdir } from "node:fs/promises";
@@ -18,8 +18,8 @@ const IDLE_POLL_MS = 1000;
 /** After this many polls without a new file, the database counts as idle. */
 const BUSY_POLLS = 20;
 /**
- * The minimum poll interval per listed file. Listing a file takes about a microsecond, so polling uses at most about 1 % of this
- * thread.
+ * The minimum poll interval per listed file.
+ * Listing a file takes about a microsecond, so polling uses at most about 1 % of this thread.
  */
 const POLL_MS_PER_FILE = 0.1;
 /** LevelDB memory-maps this many SST files. Each further file needs a file descriptor. */
@@ -65,8 +65,8 @@ export class HeldFiles implements Service {
     const { directory, tableDescriptors, isNeeded = () => true } = this.#options;
     const names = (isNeeded() ? await readdir(directory).catch(() => []) : []).filter((name) => DATA_FILE.test(name));
     const spareCount = Math.min(MAX_HELD_FILES, tableDescriptors - Math.max(0, names.length - MAPPED_TABLES));
-    // Sort the files from oldest to newest. The listing is already sorted as text, but file numbers are zero-padded to only six
-    // digits.
+    // Sort the files from oldest to newest.
+    // The listing is already sorted as text, but file numbers are zero-padded to only six digits.
     names.sort((left, right) => left.length - right.length);
     const wanted = new Set(names.slice(Math.max(0, names.length - spareCount)));
     this.#busyPolls--;

@@ -48,8 +48,8 @@ export class LevelIterator implements StoreIterator {
     this.#native = native;
     this.#leftCount = limit;
     this.#events = events;
-    // At the limit, read one more entry to surface any error. Do so inside `nextv`, so that closing the database waits for this
-    // read too.
+    // At the limit, read one more entry to surface any error.
+    // Do so inside `nextv`, so that closing the database waits for this read too.
     const read = native._nextv.bind(native);
     native._nextv = async (count) => {
       const slice = await read(count);

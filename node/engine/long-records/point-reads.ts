@@ -47,8 +47,8 @@ export function readWholeSync(store: Pick<Store, "getSync">, key: Buffer, isHead
 
 /**
  * Reads pages and whole records on the thread pool. In slots with many long records, one job reads both heads and bodies.
- * In other slots, a second job reads the few long records. It rereads their heads, because only reads within one job see the same
- * database state.
+ * In other slots, a second job reads the few long records.
+ * It rereads their heads, because only reads within one job see the same database state.
  */
 export async function readWhole(
   store: Pick<Store, "getMany">,

@@ -38,8 +38,8 @@ export class RecordWriter {
   }
 
   /**
-   * Adds a record to `out`, and returns whether it got a body. If it did not, the caller must delete any body of the key's
-   * previous value.
+   * Adds a record to `out`, and returns whether it got a body.
+   * If it did not, the caller must delete any body of the key's previous value.
    */
   put(out: BatchOutput, key: Buffer, record: Buffer): boolean {
     if (record.length < LONG_RECORD_BYTES || !this.#maySplit(record)) {

@@ -170,8 +170,8 @@ function indexRecord(block: KeyBlock, slice: RangeSlice, position: number): void
 }
 
 /**
- * Adds the index's new state to the batch. Returns the position at which the build or removal continues, or undefined if it has
- * finished.
+ * Adds the index's new state to the batch.
+ * Returns the position at which the build or removal continues, or undefined if it has finished.
  */
 function endStep(
   batch: StoreBatch,

@@ -1,6 +1,6 @@
 /**
- * Implements `Transaction.scanKeys`. It merges a piece of the stored index, the slot's unflushed keys and the overlay, in rising
- * precedence.
+ * Implements `Transaction.scanKeys`. It merges a piece of the stored index,
+ * the slot's unflushed keys and the overlay, in rising precedence.
  * A call costs one binary search per sorted run, and then about one comparison per key.
  * Invariant: every key from the span's start up to the returned remaining span is visited exactly once.
  */

@@ -57,8 +57,8 @@ export class SlotIndex implements IndexState {
   /** Whether a flush has stored this index's phase in the database. IndexBuilder starts a build or removal only after that. */
   isStored = false;
   /**
-   * Whether a flush has tried to store this index's state. It stays true if the flush fails, because a failed batch may still be
-   * stored.
+   * Whether a flush has tried to store this index's state.
+   * It stays true if the flush fails, because a failed batch may still be stored.
    */
   mayBeStored = false;
   /**

@@ -19,8 +19,8 @@ const SYNCHRONOUS_BELOW_US = 100;
 const DISK_READ_US = 50;
 /**
  * A read of at least `fromBytes` counts as slow above `slowUs`, instead of above DISK_READ_US.
- * RocksDB keeps such values in blob files. Even from the page cache, reading them can cost the main thread more than using the
- * pool.
+ * RocksDB keeps such values in blob files.
+ * Even from the page cache, reading them can cost the main thread more than using the pool.
  */
 const BLOB_READ = { fromBytes: 2048, slowUs: 20 };
 /**

@@ -135,8 +135,8 @@ export class ReadPath {
   readonly #commandsAhead = new SharedLimit(MAX_READS_AHEAD);
   readonly #backgroundAhead = new SharedLimit(MAX_READS_AHEAD);
   /**
-   * Hashes of the database keys in pool jobs that hit damage. One damaged key fails its whole job, so each of these keys is only
-   * a suspect.
+   * Hashes of the database keys in pool jobs that hit damage.
+   * One damaged key fails its whole job, so each of these keys is only a suspect.
    */
   readonly #suspects = new Set<number>();
   /** The id of the newest group in the queue. A group ends when the running code returns, or when it waits for a read. */
@@ -500,8 +500,8 @@ export class ReadPath {
         settleCount === space.settleCount ||
         (values[i] !== TORN && this.#cache.pins.coversRead(wanted.entry, settleCount));
       if (!isCurrent) stale.push(wanted);
-      // The long record's head and body do not match. Make the command's next attempt read it synchronously, and report any
-      // damage.
+      // The long record's head and body do not match.
+      // Make the command's next attempt read it synchronously, and report any damage.
       else if (values[i] === TORN) this.#suspect(databaseKey);
       else if (!isLoneHead(stored)) {
         this.#cache.insertRead({ generation, pageFlag, hash, key, value, head });

@@ -178,8 +178,8 @@ export class RecordSampler {
       byKeyspace.get(keyspace) ?? recordRange({ generation, keyspace }, Math.floor(draw.random * 2 ** 32)).gte;
     const entries = (await this.#readAround(whole, from, count).catch(ignoreDamage)) ?? [];
     const last = entries.at(-1);
-    // The next sample continues after the last key. If nothing was read, for example because of damage, it starts at a random
-    // hash.
+    // The next sample continues after the last key.
+    // If nothing was read, for example because of damage, it starts at a random hash.
     if (last === undefined) byKeyspace.delete(keyspace);
     else byKeyspace.set(keyspace, keyBehind(last.key));
     for (const entry of entries) this.#addStored(draw, entry);

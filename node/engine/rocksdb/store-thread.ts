@@ -27,8 +27,8 @@ export class StoreThread {
   }
 
   /**
-   * Calls a method of DatabaseHost on the store's thread. `moved` lists the chunks among the arguments whose ownership passes to
-   * that thread.
+   * Calls a method of DatabaseHost on the store's thread.
+   * `moved` lists the chunks among the arguments whose ownership passes to that thread.
    */
   call<Method extends keyof DatabaseHost>(
     method: Method,

@@ -85,8 +85,8 @@ export function allOpenFiles(tuning: RocksTuning): OpenFiles {
 }
 
 /**
- * Chooses the settings for opening a database. It starts with `most`, and reduces the filters and then the open files as far as
- * `tuning.indexBytes` requires.
+ * Chooses the settings for opening a database.
+ * It starts with `most`, and reduces the filters and then the open files as far as `tuning.indexBytes` requires.
  */
 export function fitOpenFiles(tuning: RocksTuning, totals: SstTotals, most: OpenFiles): OpenFiles {
   const presentBytes = totals.indexBytes + (most.filterBits > 0 ? totals.filterBytes : 0);

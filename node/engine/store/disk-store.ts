@@ -80,8 +80,8 @@ export function damagedFileError(file: DamagedFile, doing: string, location: str
 }
 
 /**
- * Throws if the database's own log is damaged. Call it before opening the database, which would silently drop the damaged
- * records.
+ * Throws if the database's own log is damaged.
+ * Call it before opening the database, which would silently drop the damaged records.
  */
 export async function refuseDamagedLog(location: string): Promise<void> {
   const damaged = await findDamagedLog(location);

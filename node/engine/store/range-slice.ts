@@ -74,8 +74,8 @@ export function unpackSlices({ chunks, counts, areEnds }: PackedSlices): RangeSl
 }
 
 /**
- * Packs entries into a slice. `entries` must be in the order of the read, and must either cover the whole range or reach a limit
- * of `read`.
+ * Packs entries into a slice. `entries` must be in the order of the read,
+ * and must either cover the whole range or reach a limit of `read`.
  */
 export function sliceOf(entries: readonly StoreEntry[], read: RangeRead): RangeSlice {
   const packer = new SlicePacker();

@@ -38,8 +38,8 @@ interface BlockReader {
 }
 
 /**
- * Caches the sorted blocks of each dirty list. The order depends on the key space's salt, so scanning another key space sorts
- * again.
+ * Caches the sorted blocks of each dirty list.
+ * The order depends on the key space's salt, so scanning another key space sorts again.
  */
 const sortedLists = new WeakMap<DirtyList, { readonly salt: number; readonly blocks: Block[] }>();
 

@@ -1,6 +1,6 @@
 /**
- * Expiry bookkeeping for commits and flushes: when a slot's next record is due, and which entries of its expiry index are
- * obsolete.
+ * Expiry bookkeeping for commits and flushes: when a slot's next record is due,
+ * and which entries of its expiry index are obsolete.
  */
 
 import { expiryKey, expiryKeyTime } from "../format/key-codec.ts";

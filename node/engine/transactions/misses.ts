@@ -158,8 +158,8 @@ export class Misses {
     if (tooShort === undefined) this.#missRecords(start, Math.max(KEPT_RANGE_ENTRIES, this.#firstRangeEntries()));
     const grown = tooShort.limit * RANGE_GROWTH;
     const whole = start.space.keyCount + FIRST_RANGE_ENTRIES;
-    // Each larger read starts over at `fromHash`. So if the whole slot is at most four times the next read, read the whole slot
-    // now.
+    // Each larger read starts over at `fromHash`.
+    // So if the whole slot is at most four times the next read, read the whole slot now.
     this.#missRecords(start, start.fromHash === 0 && whole > grown && whole <= 4 * grown ? whole : grown);
   }
 

@@ -1,6 +1,6 @@
 /**
- * One record or page in a transaction's overlay. It holds either a value that was read from the database, or an uncommitted
- * write.
+ * One record or page in a transaction's overlay.
+ * It holds either a value that was read from the database, or an uncommitted write.
  * The objects are reused across transactions, so that GET and SET allocate nothing.
  */
 
@@ -67,8 +67,8 @@ export class OverlayEntry {
   /** Whether this is a page that is being edited directly in the cache's memory, rather than in a copy. */
   isInPlace = false;
   /**
-   * The original bytes of a page that was edited in place: its header and the range [undoFrom, undoTo), at their offsets in the
-   * page.
+   * The original bytes of a page that was edited in place: its header and the range [undoFrom,
+   * undoTo), at their offsets in the page.
    * `undoLength` is the page's original length. The bytes are kept even if the value is later replaced.
    */
   undo: Buffer | undefined;

@@ -194,8 +194,8 @@ export class OverlayTransaction implements Transaction {
   }
 
   /**
-   * Selects a key space for background work. `database` becomes the key space's database, or NO_DATABASE if the key space is
-   * abandoned.
+   * Selects a key space for background work.
+   * `database` becomes the key space's database, or NO_DATABASE if the key space is abandoned.
    */
   enterKeyspace(keyspace: Keyspace): void {
     this.#databases.enter(keyspace);

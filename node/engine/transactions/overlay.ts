@@ -33,8 +33,8 @@ export class Overlay {
   #table = new Int32Array(0);
   #isIndexed = false;
   /**
-   * The overlay's pages, grouped by tree. `discardTree` fills this map on demand, and it covers the first `#groupedCount`
-   * entries.
+   * The overlay's pages, grouped by tree.
+   * `discardTree` fills this map on demand, and it covers the first `#groupedCount` entries.
    */
   readonly #pagesOf = new Map<TreeId, OverlayEntry[]>();
   #groupedCount = 0;

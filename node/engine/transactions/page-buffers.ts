@@ -1,6 +1,6 @@
 /**
- * A pool of buffers for the pages that a transaction edits. All are returned when the transaction ends and the cache has copied
- * its writes.
+ * A pool of buffers for the pages that a transaction edits.
+ * All are returned when the transaction ends and the cache has copied its writes.
  * Allocating a buffer for each edited page would take a third of the time of LPUSH.
  */
 

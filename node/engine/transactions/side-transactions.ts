@@ -1,6 +1,6 @@
 /**
- * A pool of side transactions. They are open alongside the engine's main transaction, for commands that run atomically on several
- * slots.
+ * A pool of side transactions. They are open alongside the engine's main transaction,
+ * for commands that run atomically on several slots.
  * Invariant: each side transaction has its own slot, and ends before the main transaction.
  * A commit changes only its own slot's entries, so the other transactions' Views stay valid.
  */

@@ -90,8 +90,8 @@ export class ValueDraft {
   }
 
   /**
-   * Frees the entries that were not moved to the slot. If a move is in progress, the draft instead closes itself after the last
-   * page.
+   * Frees the entries that were not moved to the slot.
+   * If a move is in progress, the draft instead closes itself after the last page.
    */
   close(): void {
     if (this.#isArriving || this.#space.isDropped) return;

@@ -29,8 +29,8 @@ export const BUFFER: number = SPILL | INNER_FLAG | KEYED;
 const FILTER = 0x40;
 
 /**
- * How many consecutive page numbers a write buffer reserves: one for its inner page, one for its filter, and the rest for spill
- * pages.
+ * How many consecutive page numbers a write buffer reserves: one for its inner page, one for its filter,
+ * and the rest for spill pages.
  * After a merge, the next buffer reuses them.
  */
 export const BUFFER_NUMBERS = 64;
@@ -69,8 +69,8 @@ export function spillCount(buffer: View): number {
 }
 
 /**
- * Returns the total size of all elements that were ever appended to this write buffer, even if they were replaced or deleted
- * since.
+ * Returns the total size of all elements that were ever appended to this write buffer,
+ * even if they were replaced or deleted since.
  * Each element counts with the size that it would have in a leaf.
  */
 export function writtenBytes(buffer: View): number {
@@ -212,8 +212,8 @@ export function mayBeInFilter(filter: View, hash: number): boolean {
 }
 
 /**
- * Returns the offset of a hash's block in the filter. The hash is mixed first, because the hashes in one buffer share their high
- * bits.
+ * Returns the offset of a hash's block in the filter.
+ * The hash is mixed first, because the hashes in one buffer share their high bits.
  */
 function blockAt({ start, end }: View, hash: number): number {
   const blockCount = (end - start) / BLOCK_BYTES - 1;

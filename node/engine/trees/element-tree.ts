@@ -45,8 +45,8 @@ const LOOSE_BYTES = 1024;
 const PACKED_MAX_BYTES = (7 * LEAF_MAX_BYTES) / 8;
 
 /**
- * The elements [from, to) of a split leaf that go into one part. `newIndex` is the new element's index in that part, or -1 if it
- * goes elsewhere.
+ * The elements [from, to) of a split leaf that go into one part.
+ * `newIndex` is the new element's index in that part, or -1 if it goes elsewhere.
  */
 interface PartRange {
   readonly from: number;
@@ -136,8 +136,8 @@ export abstract class ElementTree extends PageTree {
   }
 
   /**
-   * Whether a leaf has room for `addedBytes`. A leaf that would first need compacting has a lower limit, to avoid compacting it
-   * repeatedly.
+   * Whether a leaf has room for `addedBytes`.
+   * A leaf that would first need compacting has a lower limit, to avoid compacting it repeatedly.
    */
   #hasRoom(page: View, addedBytes: number): boolean {
     const length = HEADER_BYTES + contentBytes(page) + addedBytes;
@@ -277,8 +277,8 @@ export abstract class ElementTree extends PageTree {
   }
 
   /**
-   * After a leaf was split, computes the shortest key that separates each resulting page from the previous page, for their
-   * parent.
+   * After a leaf was split, computes the shortest key
+   * that separates each resulting page from the previous page, for their parent.
    */
   #separateParts(): void {
     for (let i = 1; i < this.partCount; i++) {

@@ -1,6 +1,6 @@
 /**
- * Reads and edits inner pages (layout in page.ts). An inner page lists its children with their totals and, in keyed trees, their
- * separators.
+ * Reads and edits inner pages (layout in page.ts).
+ * An inner page lists its children with their totals and, in keyed trees, their separators.
  * Before a change, the caller must make the page editable and ensure that it has room (`freeBytes`).
  */
 
@@ -108,8 +108,8 @@ export interface BytePlace {
 }
 
 /**
- * Descends one level in a byte tree. Returns the child of `page` that holds the byte at `place`, and makes `place` relative to
- * it.
+ * Descends one level in a byte tree. Returns the child of `page` that holds the byte at `place`,
+ * and makes `place` relative to it.
  * The children are searched from whichever end of the page is closer to the byte.
  * Only the low 32 bits of each child's count are read, because a string is shorter than 2 GiB.
  */

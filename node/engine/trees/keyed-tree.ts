@@ -40,8 +40,8 @@ export class KeyedTree extends ElementTree {
   /** The path of the last `put` or `add` from the root to its leaf: for each level, the index of the child that it took. */
   readonly #path: number[] = [];
   /**
-   * The number and size of the elements that a bulk insert (`beginRun`) has added to the current leaf without updating the parent
-   * pages.
+   * The number and size of the elements that a bulk insert (`beginRun`) has added to the current
+   * leaf without updating the parent pages.
    * `leaveLeaf` adds them to the parents' totals.
    */
   #uncounted = 0;
@@ -69,8 +69,8 @@ export class KeyedTree extends ElementTree {
   }
 
   /**
-   * Starts a run of inserts, which lasts until `writeDescriptor`. Meanwhile the caller may use only `put` and `add`, and must not
-   * pause.
+   * Starts a run of inserts, which lasts until `writeDescriptor`.
+   * Meanwhile the caller may use only `put` and `add`, and must not pause.
    * Consecutive keys in the same leaf then need no descent, and the parent pages are updated once per leaf.
    * The resulting pages are the same as without a run.
    */

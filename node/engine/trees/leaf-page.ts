@@ -241,8 +241,8 @@ export function appendElements(page: View, source: View, from: number, to: numbe
   let at = heapEnd(page);
   let slot = page.end - slotBytes * slotCount(page);
   // Elements that are adjacent in `source` are copied in one call.
-  // They accumulate in the range [pendingStart, pendingEnd) of `source`, which is later copied so that it ends at offset `at` of
-  // `page`.
+  // They accumulate in the range [pendingStart, pendingEnd) of `source`,
+  // which is later copied so that it ends at offset `at` of `page`.
   let pendingStart = 0;
   let pendingEnd = 0;
   for (let i = from; i < to; i++) {

@@ -106,8 +106,8 @@ export class ListTree extends ElementTree {
       this.removeRange(from, from + run.count);
       removed += run.count;
       position = what.isFromEnd ? from - 1 : from;
-      // Yield if enough work was done. A search without a match has read to the end of a leaf, so it counts as a full leaf of
-      // work.
+      // Yield if enough work was done. A search without a match has read to the end of a leaf,
+      // so it counts as a full leaf of work.
       if (isPauseDue(run.count === 0 ? LEAF_MAX_BYTES : 0)) yield;
     }
     return removed;

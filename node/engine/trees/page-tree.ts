@@ -57,15 +57,15 @@ import {
 import { NO_SEPARATOR, readTogether, TreePages } from "./tree-pages.ts";
 
 /**
- * Adjacent pages are merged if they fit into this size. It is less than a full page, so that the merged page is not split again
- * at once.
+ * Adjacent pages are merged if they fit into this size.
+ * It is less than a full page, so that the merged page is not split again at once.
  */
 const MERGE_LEAF_BYTES = (3 * LEAF_MAX_BYTES) / 4;
 const MERGE_INNER_BYTES = (3 * INNER_MAX_BYTES) / 4;
 
 /**
- * Bit flags for a page on the left or right edge of the tree. Such pages are split unevenly, so that sequential inserts leave
- * full pages.
+ * Bit flags for a page on the left or right edge of the tree.
+ * Such pages are split unevenly, so that sequential inserts leave full pages.
  */
 const LEFT_EDGE = 1;
 const RIGHT_EDGE = 2;

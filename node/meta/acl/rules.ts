@@ -129,8 +129,8 @@ function parseDeclared(text: string): UserRules | string {
   const draft = { rules: createRules(), hashes: new Set<string>(), isStored: false };
   const fault = applyWords(draft, words);
   if (fault !== undefined) return `rule '${quote(fault.word)}': ${fault.reason ?? "Unmatched parenthesis"}`;
-  // Only an explicit `off` disables a declared user. `reset` would do so too, but a spec that begins with `reset` does not intend
-  // that.
+  // Only an explicit `off` disables a declared user.
+  // `reset` would do so too, but a spec that begins with `reset` does not intend that.
   draft.rules.isOn = words.map(lowerAscii).findLast((word) => word === "on" || word === "off") !== "off";
   return printRules(draft.rules).length > MAX_RULES_LENGTH ? TOO_LONG : draft.rules;
 }

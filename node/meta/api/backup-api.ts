@@ -133,8 +133,8 @@ export type WantedBackup = z.infer<typeof wantedBackupSchema>;
 export const backupReportReplySchema = z.object({
   epoch: countSchema,
   /**
-   * All named backups that are held or have not failed. Absent while the manager's list may be incomplete, and the archiver then
-   * prunes nothing.
+   * All named backups that are held or have not failed.
+   * Absent while the manager's list may be incomplete, and the archiver then prunes nothing.
    */
   wanted: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
   /** Replaces `wanted` while the manager's list may be incomplete, so that the archiver can already take the known backups. */

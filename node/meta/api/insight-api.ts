@@ -21,8 +21,8 @@ export const MAX_EVENT_TABLES = 8;
 const rateSchema = z.number().min(0);
 
 /**
- * The nodes whose data are missing from a reply. A `silent` node did not answer in time, and a `tooOld` one runs a version before
- * 0.3.0.
+ * The nodes whose data are missing from a reply.
+ * A `silent` node did not answer in time, and a `tooOld` one runs a version before 0.3.0.
  */
 export const missingSchema = z.array(z.object({ node: nodeNameSchema, reason: z.enum(["down", "silent", "tooOld"]) }));
 export type MissingNode = z.infer<typeof missingSchema>[number];
@@ -232,8 +232,8 @@ export type EventKind =
   | "RangeLoadEven";
 
 /**
- * An event of the time line. Occurrences of one kind in quick succession are merged, which updates `untilMs`, `tables` and
- * `text`.
+ * An event of the time line. Occurrences of one kind in quick succession are merged,
+ * which updates `untilMs`, `tables` and `text`.
  */
 export const clusterEventSchema = z.object({
   /** The event's id. A later event has a higher id. */

@@ -592,8 +592,8 @@ export const nodeReplySchema = z.object({
    */
   diskForecast: diskForecastSchema.optional(),
   /**
-   * The node's storage engine. Absent until the node has reported to this manager, and while its empty database has no engine
-   * yet.
+   * The node's storage engine. Absent until the node has reported to this manager,
+   * and while its empty database has no engine yet.
    */
   engine: z.string().max(32).optional(),
   /** The ids of the cluster secrets that the node accepts, the one in use first. Absent if it did not report them. */
@@ -644,8 +644,8 @@ export const statusReplySchema = z.object({
   tables: z.object({ total: countSchema, ready: countSchema }),
   slots: slotCountsSchema,
   /**
-   * The members that have not yet applied the current options (`config`), or the current admin and table passwords
-   * (`credentials`).
+   * The members that have not yet applied the current options (`config`),
+   * or the current admin and table passwords (`credentials`).
    */
   behind: z
     .object({ config: z.array(nodeNameSchema).max(MAX_NODES), credentials: z.array(nodeNameSchema).max(MAX_NODES) })

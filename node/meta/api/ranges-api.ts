@@ -72,8 +72,8 @@ export const proposalReplySchema = z.object({
   count: countSchema,
   by: z.enum(MEASURES),
   /**
-   * The proposed keys, unescaped, as `spec.splitKeys` takes them. There are fewer than `count - 1` if the data cannot be split
-   * further.
+   * The proposed keys, unescaped, as `spec.splitKeys` takes them.
+   * There are fewer than `count - 1` if the data cannot be split further.
    */
   splitKeys: z.array(z.string()),
   /** Each proposed range's estimated share of the table, from 0 to 1. Empty if there are no split keys. */

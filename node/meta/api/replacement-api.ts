@@ -1,6 +1,6 @@
 /**
- * The constants and schema for `failover.replaceAfterSeconds`, which makes the manager replace a node that stays down
- * (docs/decisions/0064-replacing-nodes.md).
+ * The constants and schema for `failover.replaceAfterSeconds`,
+ * which makes the manager replace a node that stays down (docs/decisions/0064-replacing-nodes.md).
  */
 
 import { z } from "zod";

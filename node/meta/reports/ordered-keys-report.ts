@@ -11,8 +11,8 @@ export const orderedKeysReportSchema = z.object({
   /** Replicas whose index is complete. */
   readyReplicas: countSchema,
   /**
-   * The highest replica id that this report covers. A covered replica on this node has a complete index unless `unready` lists
-   * it.
+   * The highest replica id that this report covers.
+   * A covered replica on this node has a complete index unless `unready` lists it.
    */
   knownUpTo: countSchema,
   /** The lowest ids of the replicas whose index is incomplete. Absent if there are none. */

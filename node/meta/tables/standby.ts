@@ -39,8 +39,8 @@ export interface StagedPart {
   /** The position in the source's log that the slot reaches by applying this part. */
   readonly last: SourcePosition;
   /**
-   * Staged `entries` are stored in the slot's data on all replicas. A staged `copy` exists only on the leader, and is lost if the
-   * leader changes.
+   * Staged `entries` are stored in the slot's data on all replicas.
+   * A staged `copy` exists only on the leader, and is lost if the leader changes.
    */
   readonly kind: "entries" | "copy";
 }

@@ -3,8 +3,8 @@
  *
  * The table has one budget of commands, the balance, of which every node keeps a copy.
  * The balance grows by `limit` per second, and each command on any node reduces it by one.
- * A node needs a token to run a command. It gains tokens at a rate proportional to the balance and to its share of all waiting
- * connections.
+ * A node needs a token to run a command.
+ * It gains tokens at a rate proportional to the balance and to its share of all waiting connections.
  * So if the cluster runs too many commands, the balance falls and all nodes slow down, until their total rate equals the limit.
  */
 

@@ -1,6 +1,6 @@
 /**
- * Tracks a table's total size on one node, and decides from it when to evict and when writes wait
- * (docs/decisions/0040-quotas.md). Pure.
+ * Tracks a table's total size on one node, and decides from it when to evict and
+ * when writes wait (docs/decisions/0040-quotas.md). Pure.
  *
  * Invariants
  * 1. Each slot counts once, with its last reported size. So a failover neither doubles nor loses that size.
@@ -89,8 +89,8 @@ export class SizeLedger {
   }
 
   /**
-   * Whether the table is larger than `ceilingBytes`. Slot sizes that no recount has verified are left out, as they may be too
-   * high.
+   * Whether the table is larger than `ceilingBytes`.
+   * Slot sizes that no recount has verified are left out, as they may be too high.
    */
   get exceedsCeiling(): boolean {
     return this.#verifiedBytes > this.ceilingBytes;

@@ -56,8 +56,8 @@ export class VictimPool {
       victim.rank = rankOf(victim);
       return victim;
     });
-    // Break ties by the low bits of the key's hash. Otherwise, among keys of equal rank, those sampled first would always be
-    // evicted.
+    // Break ties by the low bits of the key's hash.
+    // Otherwise, among keys of equal rank, those sampled first would always be evicted.
     ranked.sort((one, other) => one.rank - other.rank || (one.hash & 0xffff) - (other.hash & 0xffff));
     const count = Math.ceil(sample.length / SAMPLES_A_VICTIM);
     this.#runnersUp = ranked.slice(count, count + MAX_RUNNERS_UP);

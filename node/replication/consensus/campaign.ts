@@ -15,8 +15,8 @@ import type { GroupWorld } from "./group-world.ts";
 import { gatherLogs } from "./log-gathering.ts";
 
 /**
- * How long a candidate waits for the answers to each round. Promises get longer, because each needs an fsync, which a busy disk
- * delays.
+ * How long a candidate waits for the answers to each round.
+ * Promises get longer, because each needs an fsync, which a busy disk delays.
  */
 const TRIAL_MS = 500;
 const PROMISES_MS = 3000;

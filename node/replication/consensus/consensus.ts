@@ -262,8 +262,8 @@ export class Consensus {
   }
 
   /**
-   * Stops each group whose local replicas differ from `wanted`. Replicas whose table has become asynchronous are released to take
-   * other roles.
+   * Stops each group whose local replicas differ from `wanted`.
+   * Replicas whose table has become asynchronous are released to take other roles.
    */
   async release(wanted: readonly WantedReplica[], topology: Topology): Promise<void> {
     const byGroup = groupReplicas(wanted, topology);
@@ -306,8 +306,8 @@ export class Consensus {
   }
 
   /**
-   * Stops all groups. Each leader first sends its held replies and then releases its voters, so that they can elect a new leader
-   * at once.
+   * Stops all groups. Each leader first sends its held replies and then releases its voters,
+   * so that they can elect a new leader at once.
    */
   async stop(): Promise<void> {
     await Promise.all([...this.#groups.values()].map((group) => group.stop(() => false)));

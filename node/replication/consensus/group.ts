@@ -4,8 +4,8 @@
  * Role changes are steps of one loop, so only one task works on the logs at a time. Only `#become` changes the role.
  *
  * Invariants, which are asserted
- * 1. The node promises each term at most once, and durably. It promises only while it follows no leader and its grants have
- *    expired.
+ * 1. The node promises each term at most once, and durably.
+ *    It promises only while it follows no leader and its grants have expired.
  * 2. The node follows no leader whose term is lower than a term that it has seen.
  * 3. The node votes and leads by the topology on its disk. It refuses a candidate whose list of voters it knows to be outdated.
  * 4. A leader that steps down rolls its data back to the commit index.

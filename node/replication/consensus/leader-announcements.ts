@@ -1,8 +1,8 @@
 /**
  * Tracks which node has announced that it leads each consensus group. An elected leader notifies every node that has dialled it,
- * even a node without a replica. An announcement lasts until its leader ends it or its link closes. It is ignored while its node
- * is missed, which means silent for the detection time. A node whose thread is blocked by a command is not missed
- * (blocked-peers.ts).
+ * even a node without a replica. An announcement lasts until its leader ends it or its link closes.
+ * It is ignored while its node is missed, which means silent for the detection time.
+ * A node whose thread is blocked by a command is not missed (blocked-peers.ts).
  */
 
 import type { NodeId } from "../../meta/ids.ts";

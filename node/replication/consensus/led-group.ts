@@ -1,6 +1,6 @@
 /**
- * The leader's state for one term of a consensus group. It commits turns, and decides when commands may run and replies may be
- * sent.
+ * The leader's state for one term of a consensus group.
+ * It commits turns, and decides when commands may run and replies may be sent.
  *
  * Invariants, which are asserted
  * 1. A turn is committed when a majority of the voters has synced its last entry in every slot. Learners never count.
@@ -27,8 +27,8 @@ import type { Grant } from "./stream-grants.ts";
 /** No command runs while this many bytes are uncommitted. */
 const MAX_UNCOMMITTED_BYTES = 16 * 1024 * 1024;
 /**
- * How long replies wait for a commit while the voters still answer: `limitMs`, plus 1 ms for every `bytesPerMs` uncommitted
- * bytes.
+ * How long replies wait for a commit while the voters still answer: `limitMs`,
+ * plus 1 ms for every `bytesPerMs` uncommitted bytes.
  */
 const STALL = { limitMs: 8000, bytesPerMs: 10_000 };
 
@@ -97,8 +97,8 @@ export class LedGroup implements Leadership {
   }
 
   /**
-   * Starts the term. The replicas become leaders at once, so that the voters can follow while this node is still executing its
-   * logs.
+   * Starts the term. The replicas become leaders at once,
+   * so that the voters can follow while this node is still executing its logs.
    */
   async begin(wanted: readonly WantedReplica[]): Promise<void> {
     const { logs, term } = this;

@@ -121,8 +121,8 @@ export class FollowerTrack {
     this.durableIndex = Math.max(this.durableIndex, durableIndex);
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].lastIndex <= appendedIndex) {
       this.#inFlightBytes -= this.#inFlight[0].sizeBytes;
-      // Compare with the log's end at the time of sending. Under steady writes, the log has always grown again before the
-      // acknowledgement arrives.
+      // Compare with the log's end at the time of sending.
+      // Under steady writes, the log has always grown again before the acknowledgement arrives.
       if (this.#inFlight[0].wasAll) this.hasCaughtUp = true;
       this.#inFlight.shift();
     }

@@ -1,7 +1,7 @@
 /**
- * Prepares the local replicas that are about to lead (candidates). A candidate asks the other replicas for their positions,
- * and fetches any newer entries. It may then lead, in the term that `termOf` returns (core/candidacy.ts,
- * docs/formats/peer-wire.md).
+ * Prepares the local replicas that are about to lead (candidates).
+ * A candidate asks the other replicas for their positions, and fetches any newer entries.
+ * It may then lead, in the term that `termOf` returns (core/candidacy.ts, docs/formats/peer-wire.md).
  *
  * Invariants
  * 1. A candidate follows only the replica that it fetches from.

@@ -69,8 +69,8 @@ export class ClockWatch {
 
   /**
    * Returns the clock reading that this node reports to peers. It is the raw wall clock, and not the node's corrected time.
-   * Otherwise, nodes that had adopted a wrong majority's time would keep confirming it to each other after the wrong clocks were
-   * gone.
+   * Otherwise, nodes that had adopted a wrong majority's time would keep confirming it to each
+   * other after the wrong clocks were gone.
    */
   read(): PeerClock {
     return { wallMs: Math.max(0, Math.floor(this.#deps.clock.wallMs())), machine: this.#machine };

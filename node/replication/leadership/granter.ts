@@ -3,8 +3,8 @@
  *
  * Invariants
  * 1. A node gets no vote if the topology revokes its lease, retires it or does not list it.
- * 2. Each vote is remembered until it expires. The previous process is assumed to have voted for every node just before this one
- *    started.
+ * 2. Each vote is remembered until it expires.
+ *    The previous process is assumed to have voted for every node just before this one started.
  */
 
 import type { Clock } from "../../base/clock.ts";

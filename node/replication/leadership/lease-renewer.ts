@@ -1,6 +1,6 @@
 /**
- * Renews this node's lease. It asks every other node for a lease vote (grant), and also the manager while those votes are too
- * few.
+ * Renews this node's lease. It asks every other node for a lease vote (grant),
+ * and also the manager while those votes are too few.
  * The requests are heartbeats, which also reveal silent nodes and the peers' clocks (docs/formats/peer-wire.md, Heartbeat).
  * A large cluster skips some heartbeats on idle links (core/idle-links.ts).
  *
@@ -96,8 +96,8 @@ interface Peer {
   /** The peer's topology epoch in its last answer. */
   epoch?: number;
   /**
-   * The rounds since the peer last answered. Rounds are counted and not time, so that this node's own stall is not blamed on its
-   * peers.
+   * The rounds since the peer last answered.
+   * Rounds are counted and not time, so that this node's own stall is not blamed on its peers.
    */
   silentRounds: number;
   /** How many of the silent rounds sent no heartbeat. */

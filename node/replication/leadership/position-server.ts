@@ -62,8 +62,8 @@ export class PositionServer {
 
   async #promiseAndAnswer(channel: Channel, id: number, message: PositionsAsk): Promise<void> {
     const refused = new Set<AskedSlot>();
-    // Promise nothing to a node whose lease is revoked. The manager is about to give the next term of its slots to other
-    // replicas.
+    // Promise nothing to a node whose lease is revoked.
+    // The manager is about to give the next term of its slots to other replicas.
     const mayPromise = !isBarred(this.#deps.source.current()?.leases, channel.peer as NodeId);
     await Promise.all(
       message.slots.map(async (asked) => {

@@ -1,6 +1,6 @@
 /**
- * Sends and answers requests for a slot's term history, which records where each term ended in the leader's log
- * (shard/replica/term-history.ts).
+ * Sends and answers requests for a slot's term history,
+ * which records where each term ended in the leader's log (shard/replica/term-history.ts).
  * Invariants: every request resolves, at the latest when its link closes. Only the slot's leader answers with a history.
  */
 

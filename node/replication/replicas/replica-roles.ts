@@ -1,6 +1,6 @@
 /**
- * Reconciles this node's replicas with the topology: creates and drops them, and makes them lead or follow
- * (core/replica-roles.ts).
+ * Reconciles this node's replicas with the topology: creates and drops them,
+ * and makes them lead or follow (core/replica-roles.ts).
  *
  * Invariants
  * 1. One topology is applied at a time. If several arrive meanwhile, only the newest is applied next.
@@ -335,8 +335,8 @@ export class ReplicaRoles {
       await follower.unfollow(replica.table, replica.slot);
       assert(follower.streamOf(log.table, log.slot) === undefined, "a replica stops following before it leads");
       assert(log.replica === replica.replica, "only the replica that the topology names leads");
-      // The replica serves once its log is applied. This is not awaited, so that it delays neither other slots nor later
-      // topologies.
+      // The replica serves once its log is applied.
+      // This is not awaited, so that it delays neither other slots nor later topologies.
       const leads = log.becomeLeader(replica.term).then(() => {
         if (replica.others.length > 0) log.begin();
       });

@@ -34,8 +34,8 @@ export class LedRestoredSlots implements RestoredSlots {
       if (log.isConsistent) throw refusal("OutOfStep", "the table is consistent");
     };
     check();
-    // Make sure that the log has an entry. Switching to the copy records where the previous term ended, and an empty log has no
-    // such position.
+    // Make sure that the log has an entry. Switching to the copy records where the previous term ended,
+    // and an empty log has no such position.
     log.begin();
     if (log.appendedIndex === 0) throw refusal("NoRoom", `slot ${slot} cannot begin its log`);
     const { term, last: position } = log;

@@ -37,8 +37,8 @@ import { type ConfirmDeps, confirmFollowers } from "./confirm-followers.ts";
 import { CopyReceiver } from "./copy-receiver.ts";
 
 /**
- * A link may exceed a replicator's limits by this factor, because calls that the replicator has abandoned may still be running
- * here.
+ * A link may exceed a replicator's limits by this factor,
+ * because calls that the replicator has abandoned may still be running here.
  */
 const SLACK = 4;
 /** The most unfinished copies on one link. A replicator copies only a few slots at once. */

@@ -1,6 +1,6 @@
 /**
- * Gives archivers time to read a log's last entries when this node stops, a table is deleted, or a table's archiving is turned
- * off (docs/decisions/0062-archiving-at-a-stop.md).
+ * Gives archivers time to read a log's last entries when this node stops, a table is deleted,
+ * or a table's archiving is turned off (docs/decisions/0062-archiving-at-a-stop.md).
  *
  * Invariants
  * 1. The node announces the end of a log as final only after it has stopped acknowledging writes to that log.
@@ -74,8 +74,8 @@ export class ArchiveEnds {
   }
 
   /**
-   * Notes which tables have stopped being archived. Call it with each topology, before the replicas get their roles from that
-   * topology.
+   * Notes which tables have stopped being archived.
+   * Call it with each topology, before the replicas get their roles from that topology.
    */
   apply(topology: Topology): void {
     const nowMs = this.#clock.monotonicMs();

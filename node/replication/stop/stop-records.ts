@@ -1,7 +1,7 @@
 /**
  * Stores this node's stop records. Each says where a peer's logs ended when that peer stopped cleanly.
- * A local replica whose log ends at the same entry has all of the peer's writes, and may take over from it
- * (docs/decisions/0049-stop-records.md).
+ * A local replica whose log ends at the same entry has all of the peer's writes,
+ * and may take over from it (docs/decisions/0049-stop-records.md).
  *
  * A record is the file `stop-record.<node id>` in the data directory. Example:
  *   {"startId":"5f0c…","slots":[[1,3,17,0,4,250,305419896]]}
@@ -78,8 +78,8 @@ export class StopRecords {
   async keep(node: NodeId, startId: string, positions: readonly FinalPosition[]): Promise<void> {
     const slots = positions.flatMap(({ table, slot, term, last }): RecordedSlot[] => {
       const log = this.#deps.host.find(table, slot);
-      // Skip a slot in which this replica has already promised a higher term, because the peer's next process could lead in that
-      // term.
+      // Skip a slot in which this replica has already promised a higher term,
+      // because the peer's next process could lead in that term.
       if (log === undefined || log.replica === 0 || promisedTermOf(log) > term) return [];
       return [[table, slot, log.replica, promisedTermOf(log), last.term, last.index, last.crc]];
     });

@@ -214,8 +214,8 @@ export class FollowerStream {
     this.#leaveStream();
     this.#channel = undefined;
     this.#isBehindCopy = false;
-    // Stop waiting for the old copy's deletion. The next leader may still have the log that this replica needs, and send no
-    // snapshot.
+    // Stop waiting for the old copy's deletion.
+    // The next leader may still have the log that this replica needs, and send no snapshot.
     this.#awaitsDeletion = false;
     this.#state = "disconnected";
   }
@@ -339,8 +339,8 @@ export class FollowerStream {
     this.#sentIndex += entries.length;
     const result = this.log.appendFromLeader(entries, last);
     if (result.kind === "appended") {
-      // An earlier stream may already have written all these entries. No log write will trigger an acknowledgement then, so send
-      // it now.
+      // An earlier stream may already have written all these entries.
+      // No log write will trigger an acknowledgement then, so send it now.
       const isWritten = entries.length > 0 && this.log.last.index >= this.#sentIndex;
       if (isWritten) this.#acknowledge();
       return;

@@ -280,8 +280,8 @@ export class GroupGate {
 }
 
 /**
- * Whether the log has the linked entry. An index that the log no longer retains is already in the database, and is assumed to
- * match.
+ * Whether the log has the linked entry.
+ * An index that the log no longer retains is already in the database, and is assumed to match.
  */
 function hasEntry(log: ReplicaLog, { term, index }: GroupLink): boolean {
   return log.last.index >= index && (log.termAt(index) ?? term) === term;

@@ -242,8 +242,8 @@ export class LeaderStream {
   }
 
   /**
-   * Returns the next entries to send. Returns undefined if the next entry is deleted or corrupt, so that the follower needs a
-   * snapshot.
+   * Returns the next entries to send. Returns undefined if the next entry is deleted or corrupt,
+   * so that the follower needs a snapshot.
    */
   #readEntries(): readonly Buffer[] | undefined {
     const { log, track } = this.#options;

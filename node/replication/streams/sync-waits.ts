@@ -1,8 +1,8 @@
 /**
  * WAITAOF on one leader. It counts the replicas that have synced each log up to its end at the start of the wait. The leader
  * syncs at once if the command asks for a local sync. Followers sync by their own policy, and report it within a second.
- * Invariant: a wait ends when its counts are reached, it times out, its signal aborts, or this node stops leading one of its
- * slots.
+ * Invariant: a wait ends when its counts are reached, it times out, its signal aborts,
+ * or this node stops leading one of its slots.
  */
 
 import type { Clock } from "../../base/clock.ts";

@@ -27,8 +27,8 @@ export interface KeyExpiry {
 interface Version {
   version: number;
   /**
-   * The initial value of `version`. `release` ignores lower versions, which date from an earlier `Version` object of the same
-   * key.
+   * The initial value of `version`.
+   * `release` ignores lower versions, which date from an earlier `Version` object of the same key.
    */
   readonly firstVersion: number;
   /** The number of `versionOf` calls that have not been released yet. */

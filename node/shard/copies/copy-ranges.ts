@@ -1,6 +1,6 @@
 /**
- * Splits a snapshot into key ranges with digests, so that a resumed copy transfers only the ranges that differ
- * (docs/formats/peer-wire.md).
+ * Splits a snapshot into key ranges with digests,
+ * so that a resumed copy transfers only the ranges that differ (docs/formats/peer-wire.md).
  * The ranges are small because keys are stored in hash order. Writes are therefore scattered, and would change every large range.
  */
 

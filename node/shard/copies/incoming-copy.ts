@@ -3,8 +3,8 @@
  * The generation may hold leftover entries of an interrupted copy.
  *
  * Invariants
- * 1. The leftover entries are read once, in key order. Each is kept if its range matches the snapshot's range, and deleted
- *    otherwise.
+ * 1. The leftover entries are read once, in key order.
+ *    Each is kept if its range matches the snapshot's range, and deleted otherwise.
  * 2. An entry is written only after all leftovers up to its key have been read.
  *    The write is ordered after the deletions of those leftovers.
  * 3. At most two batches are in flight while the next is built. A batch with deletions is in flight alone.

@@ -72,8 +72,8 @@ export class DiskHealth {
   }
 
   /**
-   * Call this when the watermark changes. The next `update` may then report a better state without delay, unless a write has
-   * failed.
+   * Call this when the watermark changes.
+   * The next `update` may then report a better state without delay, unless a write has failed.
    * This matters at startup, when a node briefly has the default watermark before it gets the cluster's.
    * A small disk counts as full during that moment, and the usual delay would keep the node from leading any slot.
    */

@@ -1,9 +1,9 @@
 /**
  * Decides whether the disk has room for more data. Below the watermark, writes that need room are refused with a clear error.
  * Deletes, flushes and compactions continue.
- * The state is updated once a second, and at once when a write finds the disk full. Such a write also releases the reserve file
- * (reserve.ts). The space needed to rebuild the reserve does not count as room for clients, so they cannot use up what recovery
- * needs.
+ * The state is updated once a second, and at once when a write finds the disk full.
+ * Such a write also releases the reserve file (reserve.ts).
+ * The space needed to rebuild the reserve does not count as room for clients, so they cannot use up what recovery needs.
  */
 
 import { type Clock, every, type Timer } from "../../base/clock.ts";

@@ -31,8 +31,8 @@ export interface StoredSlotSource {
   readonly record: SlotRecord | undefined;
   readonly hashKey: HashKey;
   /**
-   * Discards the slot's ordered index if it proves wrong. `StoredSlot` opens the index only if this is set and the index is
-   * complete.
+   * Discards the slot's ordered index if it proves wrong.
+   * `StoredSlot` opens the index only if this is set and the index is complete.
    */
   readonly discardIndex?: (() => void) | undefined;
 }

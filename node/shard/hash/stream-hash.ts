@@ -13,8 +13,8 @@ import type { StoredSlot } from "./stored-slot.ts";
 import { damaged, type Element, StoredTree } from "./stored-tree.ts";
 
 /**
- * The byte range of a stream's header that is hashed. It holds the last id, the largest deleted id and the count of added
- * entries.
+ * The byte range of a stream's header that is hashed.
+ * It holds the last id, the largest deleted id and the count of added entries.
  */
 const FACTS_START = 16;
 const FACTS_END = 56;

@@ -5,8 +5,8 @@
  *
  * Invariants
  * 1. The caller ensures that no key changes after the command has read it, and abandons the command from `validUntilMs` on.
- * 2. Given that, `apply` has the same effect as running the command in the committing transaction, including the ids of new
- *    trees.
+ * 2. Given that, `apply` has the same effect as running the command in the committing transaction,
+ *    including the ids of new trees.
  */
 
 import { present } from "../../base/assert.ts";

@@ -160,8 +160,8 @@ export class SteppedRun extends SlotRun {
   #queueUp(lock: KeyLock): Promise<void> | undefined {
     const earlier = this.node.changes.locks.lastBefore(lock, this.#history.mustRunAlone ? "all" : "conflicting");
     this.blocker = earlier && "lock";
-    // Wait only for the nearest earlier lock, and then check again. If each run waited on all of them, memory would grow
-    // quadratically.
+    // Wait only for the nearest earlier lock, and then check again.
+    // If each run waited on all of them, memory would grow quadratically.
     if (earlier !== undefined) return earlier.released.then(() => this.#queueUp(lock));
     return this.command.isWrite ? this.host.data.relief() : undefined;
   }

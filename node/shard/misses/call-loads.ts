@@ -3,8 +3,7 @@
  * It pins what the attempts miss, and after each miss loads twice as many of the named keys. The last attempt finds everything in
  * memory, and runs in one piece, so it needs no lock.
  *
- *   while (loads.attempt(execute) === "miss") await Promise.all([slot.loaded(), loads.noteMiss()]);
- *   loads.close();
+ *   while (loads.attempt(execute) === "miss") await Promise.all([slot.loaded(), loads.noteMiss()]); loads.close();
  *
  * Invariant: the attempts end. A miss either makes progress, which the number of pins limits, or counts towards MAX_MISSES.
  */

@@ -47,8 +47,8 @@ const MAX_SHORT_COMMANDS = 256;
 const UNMEASURED_ENTRY_BYTES = 1024 * 1024;
 /**
  * The extra memory that replaying an entry needs, as a multiple of the entry's size.
- * A write that is executed in slices goes straight into the cache. Other writes need more, because their transaction buffers
- * them.
+ * A write that is executed in slices goes straight into the cache.
+ * Other writes need more, because their transaction buffers them.
  */
 const COPIES = { sliced: 1.5, other: 3 };
 
@@ -72,8 +72,8 @@ interface ReplayTarget<Slot = ReplayedData> {
   readonly slot: Slot;
   readonly mayMiss: boolean;
   /**
-   * Whether the replay may throw LONG. Nothing has changed then, and the caller uses `readSteppedEntry` to replay the entry in
-   * steps.
+   * Whether the replay may throw LONG.
+   * Nothing has changed then, and the caller uses `readSteppedEntry` to replay the entry in steps.
    */
   readonly mayBeLong?: boolean;
 }

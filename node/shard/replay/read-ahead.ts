@@ -16,8 +16,8 @@ import type { SlotData } from "../slot-data.ts";
 import { tryOutEntry } from "./entry-replay.ts";
 
 /**
- * How many entries all replays of a node look ahead in total. It is limited because clients' disk reads queue behind the
- * prefetches.
+ * How many entries all replays of a node look ahead in total.
+ * It is limited because clients' disk reads queue behind the prefetches.
  */
 const NODE_DISTANCE = 1024;
 const LEAST_DISTANCE = 16;
@@ -95,8 +95,8 @@ export class ReplayReadAhead {
   };
 
   /**
-   * Prefetches the entry's records into `data`, if that is given. Returns whether any of the entry's commands works on a
-   * collection.
+   * Prefetches the entry's records into `data`, if that is given.
+   * Returns whether any of the entry's commands works on a collection.
    */
   #visitKeys(entry: EntryBytes, data?: SlotData): boolean {
     readHeader(entry.view, entry.start, header);

@@ -33,8 +33,8 @@ export class DurableIndex {
       this.#marks.push({ segment, offset, index });
       return;
     }
-    // The list is full, so overwrite its last mark in place. Under load this runs for each slot in each turn, and must not
-    // allocate.
+    // The list is full, so overwrite its last mark in place.
+    // Under load this runs for each slot in each turn, and must not allocate.
     const last = this.#marks[MAX_MARKS - 1] as Mark;
     last.segment = segment;
     last.offset = offset;

@@ -45,8 +45,8 @@ export type AppendResult =
 
 export type CutResult =
   /**
-   * The entries after the position were removed. `lostCount` of them are lost writes, and `path` is the last file that they were
-   * saved in.
+   * The entries after the position were removed.
+   * `lostCount` of them are lost writes, and `path` is the last file that they were saved in.
    */
   | { readonly kind: "cut"; readonly lostCount: number; readonly path: string | undefined }
   /** The log cannot be truncated, because later entries are already flushed to the database. The replica needs a snapshot. */
@@ -182,8 +182,8 @@ export interface ReplicaLog extends ConsistentLog {
   /** Whether it executes clients' commands now. */
   readonly isServing: boolean;
   /**
-   * The slot's current time. While the replica serves, no existing entry has a later time, and no future entry gets an earlier
-   * time.
+   * The slot's current time. While the replica serves, no existing entry has a later time,
+   * and no future entry gets an earlier time.
    */
   readonly nowMs: number;
 
@@ -288,8 +288,8 @@ export interface ReplicaLog extends ConsistentLog {
   /** Discards the data of an interrupted copy, when the replica no longer needs a snapshot. */
   dropPartialCopy(): void;
   /**
-   * Whether much disk space is still taken by data that is being deleted: an abandoned snapshot, or data that a snapshot
-   * replaced.
+   * Whether much disk space is still taken by data that is being deleted: an abandoned snapshot,
+   * or data that a snapshot replaced.
    */
   readonly hasObsoleteCopy: boolean;
   readonly nodeLogUse: NodeLogUse;

@@ -146,8 +146,8 @@ export class CopyAtLeader implements StagedCopy {
     if (!shard.isServing) throw this.#notLeading();
     pause();
     try {
-      // Call `pause` again just before the switch is logged. If a fence was set and lifted meanwhile, the slot has resumed
-      // serving.
+      // Call `pause` again just before the switch is logged.
+      // If a fence was set and lifted meanwhile, the slot has resumed serving.
       await switchSlot(shard, { record, beforeLogging: pause, onLogged }, this.#deps);
       target.noteSwitched(index);
     } finally {

@@ -142,8 +142,8 @@ export class CopyGeneration {
   }
 
   /**
-   * Throws EntryTooNew if the cluster is below `neededLevel`. Such a cluster may have, or roll back to, nodes that cannot read
-   * the entry.
+   * Throws EntryTooNew if the cluster is below `neededLevel`.
+   * Such a cluster may have, or roll back to, nodes that cannot read the entry.
    */
   #checkLevel(neededLevel: number): void {
     const level = this.#deps.node.deps.level();

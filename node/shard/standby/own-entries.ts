@@ -127,8 +127,8 @@ export class OwnEntries {
   }
 
   /**
-   * Logs and executes one entry. It runs `commands`, each in its own database, and then applies `set` and `remove` to the
-   * internal database.
+   * Logs and executes one entry. It runs `commands`, each in its own database,
+   * and then applies `set` and `remove` to the internal database.
    */
   write({ set, remove = [], commands: first = [] }: OwnWrite): Promise<void> {
     const own = set.map(({ key, value }) => Argv.of("SET", key, value));

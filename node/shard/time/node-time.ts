@@ -44,8 +44,8 @@ export class NodeTime {
   /**
    * Sets the node's time back to the corrected clock if it is far ahead.
    * Call it when other machines have just confirmed that clock.
-   * Without this, a node whose clock was once an hour ahead would expire keys early for two more hours, in every slot that it
-   * gets.
+   * Without this, a node whose clock was once an hour ahead would expire keys early for two more hours,
+   * in every slot that it gets.
    */
   rewind(wallMs: number, monotonicMs: number): void {
     const correctMs = this.correct(wallMs, monotonicMs);

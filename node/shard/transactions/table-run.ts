@@ -410,8 +410,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     context.tx = share.slot.data.tx;
     context.tx.database = step.argv.database;
     const { isWrite } = step.command;
-    // Seed a write by its position in the entry, as its replay will. Seed reads by their count, so that two reads get different
-    // random numbers.
+    // Seed a write by its position in the entry, as its replay will.
+    // Seed reads by their count, so that two reads get different random numbers.
     context.tx.random.reseed(seedInBatch(stamp.seed, isWrite ? share.commands.length : -1 - this.#readCount));
     share.slot.commandCount++;
     const unloggedCount = unlogged.count;

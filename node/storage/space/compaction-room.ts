@@ -12,8 +12,8 @@ const LARGEST_COMPACTION_BYTES = 25 * 64 * MIB;
 const SLACK_BYTES = 8 * MIB;
 
 /**
- * Returns the free space below which clients' writes are refused. It exceeds `stepBytes`, so that a node which refuses writes can
- * still compact.
+ * Returns the free space below which clients' writes are refused.
+ * It exceeds `stepBytes`, so that a node which refuses writes can still compact.
  */
 export function watermarkBytes(use: FileUse): number {
   return blobCompactionBytes(use) + HEADROOM_BYTES;

@@ -30,8 +30,8 @@ export interface ForwardRunHeader {
 }
 
 /**
- * A batch of forwarded commands. The sender writes them to `body` with `writeRunCommand`, and the receiver gets them in
- * `commands`.
+ * A batch of forwarded commands. The sender writes them to `body` with `writeRunCommand`,
+ * and the receiver gets them in `commands`.
  */
 export interface ForwardRun extends ForwardRunHeader {
   readonly count: number;

@@ -1,6 +1,6 @@
 /**
- * The messages with which consistent tables elect leaders, renew leases and announce commits (docs/formats/peer-wire.md,
- * Consensus).
+ * The messages with which consistent tables elect leaders,
+ * renew leases and announce commits (docs/formats/peer-wire.md, Consensus).
  * A consensus group is identified by its table and its first slot.
  *
  * Example: the message Outranked, for slot 3 of table 1 and term 4 = `00 00 00 01  00 03  00 00 00 00 00 00 00 04`.

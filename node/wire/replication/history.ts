@@ -1,6 +1,6 @@
 /**
- * HistoryAsk, HistoryAnswer: before a node drops a replica, it asks the slot's leader where each term ended
- * (docs/formats/peer-wire.md).
+ * HistoryAsk, HistoryAnswer: before a node drops a replica,
+ * it asks the slot's leader where each term ended (docs/formats/peer-wire.md).
  *
  * Example: the question for slot 3 of table 1 = `00 00 00 01  00 03`.
  */

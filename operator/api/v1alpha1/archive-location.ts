@@ -1,8 +1,8 @@
 /**
  * Defines the fields that locate an archive and give access to it, and converts them to command-line flags.
  * All resources that name an archive share these fields.
- * Each constraint between fields is checked in two places, with the same message: in CEL for the API server, and in code for
- * local manifests.
+ * Each constraint between fields is checked in two places, with the same message: in CEL for the API server,
+ * and in code for local manifests.
  */
 
 import { z } from "zod";

@@ -1,7 +1,7 @@
 /**
  * The schemas of `spec.backup` of a PikaCluster and `spec.restore` of a PikaTable. Both locate an archive with the same fields.
- * Each constraint between fields is checked in two places, with the same message: in CEL for the API server, and in code for
- * local manifests.
+ * Each constraint between fields is checked in two places, with the same message: in CEL for the API server,
+ * and in code for local manifests.
  */
 
 import { z } from "zod";

@@ -1,6 +1,6 @@
 /**
- * The project's CustomResourceDefinitions, generated from the schemas. `pika crds` prints them, and the chart includes them.
- * Pure.
+ * The project's CustomResourceDefinitions, generated from the schemas.
+ * `pika crds` prints them, and the chart includes them. Pure.
  * Their columns, short names and scale subresource are public API, because users' scripts depend on them.
  */
 
@@ -130,8 +130,8 @@ const PIKA_TABLE: Resource = {
   plural: "pikatables",
   shortName: "pkt",
   description: "A table of a Pika cluster: a named keyspace with slots, replicas and a password of its own.",
-  // This label tells Service Binding tools that a PikaTable names its connection Secret in `status.binding` (servicebinding.io,
-  // "Provisioned Service").
+  // This label tells Service Binding tools that a PikaTable names its connection Secret
+  // in `status.binding` (servicebinding.io, "Provisioned Service").
   labels: { "servicebinding.io/provisioned-service": "true" },
   spec: tableSpec,
   status: tableStatus,
@@ -277,8 +277,8 @@ function rootSchema(resource: Resource): StructuralSchema {
       kind: { type: "string" },
       metadata: { type: "object" },
       spec: toStructuralSchema(resource.spec),
-      // Flux and Helm treat an object without a status as healthy. The default `observedGeneration: 0` makes them wait for the
-      // operator.
+      // Flux and Helm treat an object without a status as healthy.
+      // The default `observedGeneration: 0` makes them wait for the operator.
       status: { ...toStructuralSchema(resource.status), default: { observedGeneration: 0 } },
     },
     "x-kubernetes-validations": resource.rules,

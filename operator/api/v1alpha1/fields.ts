@@ -44,8 +44,8 @@ export function boundedMap<T extends z.ZodType>(value: T, max: number) {
 }
 
 /**
- * The name of a resource: an RFC 1035 label. It is limited to 40 characters, because the names of child objects add suffixes to
- * it.
+ * The name of a resource: an RFC 1035 label.
+ * It is limited to 40 characters, because the names of child objects add suffixes to it.
  */
 export const resourceName = z
   .string()

@@ -10,15 +10,15 @@ import type { RestoreChoice, RestoreRequest } from "./restore-verb.ts";
 
 export interface PreviewQuery extends RestoreChoice, Pick<RestoreRequest, "expiries" | "scratchDir"> {
   /**
-   * Whether to estimate the size of the restored table. This is expensive, because it reads all the data that the restore would
-   * read.
+   * Whether to estimate the size of the restored table.
+   * This is expensive, because it reads all the data that the restore would read.
    */
   readonly measuresSize: boolean;
 }
 
 /**
- * The accuracy of the estimate `RestorePreview.neededBytes`. It lies between the restored table's real size and this multiple of
- * it.
+ * The accuracy of the estimate `RestorePreview.neededBytes`.
+ * It lies between the restored table's real size and this multiple of it.
  */
 export const MAX_SIZE_OVERESTIMATE = 1.15;
 

@@ -95,8 +95,8 @@ export function planBackup(
     problems.push(cluster.problem(["spec", "backup", field], message));
   });
   const held = manifest.backups.map(({ object: { metadata, spec } }) => ({
-    // Without Kubernetes, a PikaBackup has no UID. Use a hash of its name and tables instead, which stays the same when `pika up`
-    // restarts.
+    // Without Kubernetes, a PikaBackup has no UID.
+    // Use a hash of its name and tables instead, which stays the same when `pika up` restarts.
     id: createHash("sha256")
       .update(JSON.stringify([metadata.name, spec.tables?.toSorted()]))
       .digest("hex")

@@ -29,8 +29,8 @@ interface Progress {
   /** Why the backup is still pending, or has failed. */
   readonly cause: string | undefined;
   /**
-   * `waitedMs` is the time since the backup was requested. `failingMs` is how long the managers or the archiver have been failing
-   * without interruption.
+   * `waitedMs` is the time since the backup was requested.
+   * `failingMs` is how long the managers or the archiver have been failing without interruption.
    */
   readonly waitedMs: number;
   readonly failingMs: number;

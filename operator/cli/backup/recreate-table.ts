@@ -78,8 +78,8 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
     if (recreation.isDryRun) return;
     deps.signal.throwIfAborted();
     await manager.deleteTable(name, { owner: table.owner, generation: table.generation }).catch((error: unknown) => {
-      // Treat NotFound as success. If the reply to the deletion was lost, the client has retried, and found the table already
-      // deleted.
+      // Treat NotFound as success. If the reply to the deletion was lost, the client has retried,
+      // and found the table already deleted.
       if (codeOf(error) !== "NotFound") throw error;
     });
     deps.output.line(

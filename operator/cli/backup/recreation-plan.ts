@@ -33,8 +33,8 @@ export interface VictimArchive {
 
 interface QuotaExcess {
   /**
-   * True if the data certainly does not fit, because the estimate exceeds the quota by more than its margin of error
-   * (`MAX_SIZE_OVERESTIMATE`).
+   * True if the data certainly does not fit,
+   * because the estimate exceeds the quota by more than its margin of error (`MAX_SIZE_OVERESTIMATE`).
    */
   readonly isCertain: boolean;
   readonly sizes: string;

@@ -1,8 +1,8 @@
 /**
- * Completes the last word of a command line. The output uses kubectl's plugin completion format, which our shell scripts also
- * read.
- * Each candidate is a line `word<TAB>description`. The last line is `:0` if the shell should offer file names, and `:4`
- * otherwise.
+ * Completes the last word of a command line.
+ * The output uses kubectl's plugin completion format, which our shell scripts also read.
+ * Each candidate is a line `word<TAB>description`.
+ * The last line is `:0` if the shell should offer file names, and `:4` otherwise.
  */
 
 import type { Argument, Command, Option } from "commander";

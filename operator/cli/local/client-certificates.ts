@@ -55,8 +55,8 @@ export function planClientCertificates(
 }
 
 /**
- * Writes the client certificate files to the state directory. Old files are never removed, because a running node may still read
- * them.
+ * Writes the client certificate files to the state directory.
+ * Old files are never removed, because a running node may still read them.
  */
 export function writeClientCertificates(files: ClientCertificateFiles | undefined, state: StateDirectory): void {
   if (files === undefined) return;

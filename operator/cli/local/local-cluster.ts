@@ -6,8 +6,8 @@
  * 4. Wait until changes of `consistency` and `readOnly` have taken effect.
  * 5. Convert the nodes to the plan's storage engine.
  *
- * Each step is idempotent, so a newer plan simply starts over. After `apply`, `settle` waits for replica moves and removes
- * surplus nodes.
+ * Each step is idempotent, so a newer plan simply starts over.
+ * After `apply`, `settle` waits for replica moves and removes surplus nodes.
  */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -415,8 +415,8 @@ export class LocalCluster {
 /**
  * Returns a progress message if a change of the table's `consistency` or `readOnly` has not taken effect yet, and otherwise
  * undefined. The apply waits for such changes.
- * It must not wait for `readOnly` on a table that is still to be restored, because the restore starts only after the apply has
- * finished.
+ * It must not wait for `readOnly` on a table that is still to be restored,
+ * because the restore starts only after the apply has finished.
  */
 function describeModeChange({ name, spec, presentConsistency, readOnly, restore }: KnownTable): string | undefined {
   if (presentConsistency !== undefined) return `table ${name} is changing to ${spec.consistency}`;

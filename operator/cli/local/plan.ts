@@ -1,7 +1,7 @@
 /**
  * Plans the local processes of one cluster from its manifests. Pure, so that `pika up` and `pika apply` get the same plan.
- * Unsupported fields are refused with a reason. Fields that apply only on Kubernetes (pods, volumes, Services) are ignored with a
- * notice.
+ * Unsupported fields are refused with a reason.
+ * Fields that apply only on Kubernetes (pods, volumes, Services) are ignored with a notice.
  *
  * All processes listen on a loopback address. Their ports are offsets from a base, which defaults to 9200:
  * - Manager i: base + i.

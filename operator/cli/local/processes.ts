@@ -17,8 +17,8 @@ const MANAGER_GROUP = 0;
 export const ARCHIVER_GROUP = 1;
 const NODE_GROUP = 2;
 /**
- * The supervisor group of restores and replicators. Higher groups stop first, so these processes stop before the nodes that they
- * write to.
+ * The supervisor group of restores and replicators.
+ * Higher groups stop first, so these processes stop before the nodes that they write to.
  */
 export const WRITER_GROUP = 3;
 

@@ -1,6 +1,6 @@
 /**
- * Scales a local cluster in. Each surplus node is drained, stopped and retired, and its data is kept or deleted according to
- * `onScaleIn`.
+ * Scales a local cluster in. Each surplus node is drained, stopped and retired,
+ * and its data is kept or deleted according to `onScaleIn`.
  * Each step is derived from the manager's current state, so a new plan or a new `pika up` resumes where the last one stopped.
  */
 

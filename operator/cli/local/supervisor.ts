@@ -83,8 +83,8 @@ export class Supervisor {
   }
 
   /**
-   * Starts the processes in `specs` that are new. A running process is left alone, even if `specs` omits it or changes its
-   * arguments.
+   * Starts the processes in `specs` that are new.
+   * A running process is left alone, even if `specs` omits it or changes its arguments.
    */
   ensure(specs: readonly ProcessSpec[]): void {
     for (const spec of specs.toSorted((a, b) => a.group - b.group)) {
@@ -119,8 +119,8 @@ export class Supervisor {
   }
 
   /**
-   * Stops all processes, group by group, starting with the highest group. The processes of one group stop in parallel.
-   * Idempotent.
+   * Stops all processes, group by group, starting with the highest group.
+   * The processes of one group stop in parallel. Idempotent.
    */
   async stop(): Promise<void> {
     this.#isStopped = true;

@@ -1,6 +1,6 @@
 /**
- * `spec.tls` for a local cluster. The certificate comes from a Secret in the manifests, or else from a CA that `pika up`
- * generates.
+ * `spec.tls` for a local cluster. The certificate comes from a Secret in the manifests,
+ * or else from a CA that `pika up` generates.
  */
 
 import { messageOf } from "../../../node/base/errors.ts";

@@ -418,8 +418,8 @@ class UpRun {
 
   /**
    * Writes the phase of the apply, such as "ready" or "failed", to cluster.json.
-   * `generation` says which manifests the phase is about. The call is ignored if newer manifests have arrived since, even invalid
-   * ones.
+   * `generation` says which manifests the phase is about.
+   * The call is ignored if newer manifests have arrived since, even invalid ones.
    */
   #setPhase(phase: ClusterRecord["phase"], message: string, generation = this.#generation): void {
     if (generation !== this.#generation) return;
@@ -432,8 +432,8 @@ class UpRun {
   }
 
   /**
-   * Writes cluster.json. A failure, such as a full disk or a deleted directory, is only printed, so the cluster can still run and
-   * stop.
+   * Writes cluster.json. A failure, such as a full disk or a deleted directory, is only printed,
+   * so the cluster can still run and stop.
    */
   #record(): void {
     try {

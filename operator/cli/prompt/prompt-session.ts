@@ -161,8 +161,8 @@ export class PromptSession {
       const at = rest.findIndex((word) => word.toLowerCase() === "auth");
       if (at >= 0) this.#noteLogin(words.slice(at + 3, at + 5));
     } else if (name === "reset") {
-      // RESET switches the connection to the table `default`. Close it, so that the next command logs in to the session's table
-      // again.
+      // RESET switches the connection to the table `default`.
+      // Close it, so that the next command logs in to the session's table again.
       this.database = 0;
       this.#isResp3 = false;
       this.close();

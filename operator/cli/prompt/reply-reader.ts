@@ -17,8 +17,8 @@ export type ShownReply =
 const LINES = { "+": "status", "-": "error", ",": "double", "(": "bignum", "#": "boolean" } as const;
 const AGGREGATES = { "*": "array", "~": "set", "%": "map", ">": "push" } as const;
 /**
- * The maximum size of one reply as received. The printed text can be four times as large, because binary bytes are escaped as
- * `\xNN`.
+ * The maximum size of one reply as received.
+ * The printed text can be four times as large, because binary bytes are escaped as `\xNN`.
  */
 export const MAX_REPLY_BYTES = 128 * 1024 * 1024;
 

@@ -67,8 +67,8 @@ export interface ServedCertificate {
 type TlsSettings = Pick<Address, "isTls" | "ca" | "tlsServerName" | "identity" | "isPinned">;
 
 /**
- * Returns the TLS settings for a client connection to the nodes. They trust the cluster's CA and the nodes' own certificate
- * chain.
+ * Returns the TLS settings for a client connection to the nodes.
+ * They trust the cluster's CA and the nodes' own certificate chain.
  * The client connects to a loopback address, so the name to verify is taken from the certificate instead of the address.
  * @param served the nodes' certificate, or undefined if clients do not use TLS.
  * @throws OperatingError `MissingOption` or `InvalidOption` if the client certificate is missing or invalid.

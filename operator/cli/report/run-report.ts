@@ -1,7 +1,7 @@
 /**
  * `pika report`: collects diagnostic files into one .tar.gz for a bug report.
- * It must work on a broken cluster. So each file has a timeout, and if one cannot be collected, the report notes that and
- * continues.
+ * It must work on a broken cluster. So each file has a timeout, and if one cannot be collected,
+ * the report notes that and continues.
  * Hot keys and slow commands are never collected, because they contain key names.
  */
 

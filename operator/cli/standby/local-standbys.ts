@@ -91,8 +91,8 @@ export class LocalStandbys {
       // The manager refuses both changes, so the standby keeps its old source.
       const known = this.#known.get(name);
       if (standby === undefined || hasOtherSource(known, standby)) continue;
-      // A process is restarted when its spec changes. Include the table's id, so that recreating the table restarts its
-      // replicator.
+      // A process is restarted when its spec changes.
+      // Include the table's id, so that recreating the table restarts its replicator.
       // The old process would keep following the source that it chose at its start.
       const spec = { ...specifyReplicator(plan, { name, standby }, state), tableId: known?.id };
       await this.#processes.run(spec);

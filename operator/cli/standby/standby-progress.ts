@@ -17,8 +17,8 @@ export const STUCK_MS = 45_000;
 /**
  * How long the problem `PromotionPassed` must last before the standby counts as stuck.
  * It means that the standby has already applied writes beyond the requested point in time.
- * Waiting cannot fix that, so this is much shorter than STUCK_MS. It is not 0, because the status may still refer to an earlier
- * promotion request.
+ * Waiting cannot fix that, so this is much shorter than STUCK_MS.
+ * It is not 0, because the status may still refer to an earlier promotion request.
  */
 const PASSED_MS = 5000;
 
@@ -74,8 +74,8 @@ export class StandbyStall {
   }
 
   /**
-   * Takes the standby's latest status. If the standby has had a problem and no progress for too long, returns the problem's
-   * message.
+   * Takes the standby's latest status. If the standby has had a problem and no progress for too long,
+   * returns the problem's message.
    */
   observe(status: StandbyStatus): string | undefined {
     const nowMs = this.#clock.monotonicMs();

@@ -12,8 +12,8 @@ const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
 };
 
 /**
- * Quotes a key so that it can be pasted into redis-cli. @param escaped the key, already escaped except for quotes
- * (node/base/text/escape-bytes.ts).
+ * Quotes a key so that it can be pasted into redis-cli. @param escaped the key,
+ * already escaped except for quotes (node/base/text/escape-bytes.ts).
  */
 export function quoteKey(escaped: string): string {
   return `"${escaped.replaceAll('"', '\\"')}"`;

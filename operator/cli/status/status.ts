@@ -37,8 +37,8 @@ export interface StatusSource {
 export interface StatusOptions {
   readonly isJson: boolean;
   /**
-   * How to write the commands that the output suggests as remedies: with `pika` or `kubectl pika`, and with which flags to select
-   * this cluster.
+   * How to write the commands that the output suggests as remedies: with `pika` or `kubectl pika`,
+   * and with which flags to select this cluster.
    */
   readonly target: CommandTarget;
   /** Findings about the cluster's processes or pods, which the managers cannot see. */

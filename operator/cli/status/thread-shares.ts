@@ -8,8 +8,8 @@ import { formatCount, type Output } from "../output.ts";
 const MAX_ROWS = 10;
 
 /**
- * Prints the tables that use the most time on a command thread. Prints nothing if no table has either a usage figure or a
- * `priority`.
+ * Prints the tables that use the most time on a command thread.
+ * Prints nothing if no table has either a usage figure or a `priority`.
  */
 export function printThreadShares(tables: readonly TableReply[], output: Output): void {
   if (tables.every(({ thread, spec }) => thread === undefined && spec.priority === undefined)) return;

@@ -1,6 +1,6 @@
 /**
- * `pika rebalance`, `pika cancel` and `pika move`. The managers carry out the moves, so interrupting a command does not stop
- * them.
+ * `pika rebalance`, `pika cancel` and `pika move`.
+ * The managers carry out the moves, so interrupting a command does not stop them.
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";

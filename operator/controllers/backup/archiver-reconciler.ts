@@ -122,8 +122,8 @@ async function remove(
 async function declareBackups({ live, manager }: ClusterObservation, call: ArchiverCall): Promise<Blocker | undefined> {
   const { backups } = call.caches;
   const forbidden = describeForbidden(PIKA_BACKUPS, backups);
-  // Send nothing if the operator may not list PikaBackups. The cache is empty then, and an empty list would let retention delete
-  // their backups.
+  // Send nothing if the operator may not list PikaBackups.
+  // The cache is empty then, and an empty list would let retention delete their backups.
   if (forbidden) return { ...forbidden, message: `retention is paused, because ${forbidden.message}` };
   const isListed = backups.hasSynced || backups.isUndefined;
   const known =

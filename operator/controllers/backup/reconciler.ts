@@ -1,6 +1,6 @@
 /**
- * Writes the status of a PikaBackup from the managers' report. Sending the backups to the managers is the job of the
- * PikaCluster's reconciler.
+ * Writes the status of a PikaBackup from the managers' report.
+ * Sending the backups to the managers is the job of the PikaCluster's reconciler.
  * A PikaBackup has no finalizer. After it is deleted, its backup stays in the archive until retention removes it.
  */
 

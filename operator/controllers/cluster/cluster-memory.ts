@@ -1,7 +1,7 @@
 /**
  * The in-memory state that the reconcile steps keep for one PikaCluster, until that cluster is deleted.
- * An operator restart loses this state. So store here only what is safe to lose: at worst, an action is delayed or harmlessly
- * repeated.
+ * An operator restart loses this state. So store here only what is safe to lose: at worst,
+ * an action is delayed or harmlessly repeated.
  */
 
 import { ReplayWaits } from "../../manager/restarts/core/replay-wait.ts";

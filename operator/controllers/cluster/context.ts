@@ -54,8 +54,8 @@ export const isGone = ({ outcome }: ClusterContext): boolean => outcome.blocker 
 export const hasBlueprint = ({ plan }: PlannedCluster): boolean => plan.blueprint !== undefined;
 
 /**
- * Whether the plan has children to apply. It has none if nothing may be written, for example because this operator sees an
- * outdated spec.
+ * Whether the plan has children to apply.
+ * It has none if nothing may be written, for example because this operator sees an outdated spec.
  */
 export const hasChildren = ({ plan }: PlannedCluster): boolean => plan.children.length > 0;
 

@@ -185,10 +185,10 @@ export class ClusterObserver {
   }
 
   /**
-   * Returns the cluster's StatefulSets. The plan builds on their current state, so it must not mistake an existing one as
-   * missing.
-   * The cache misses a StatefulSet whose label was removed. So an expected StatefulSet that is not cached is read from the API
-   * server.
+   * Returns the cluster's StatefulSets.
+   * The plan builds on their current state, so it must not mistake an existing one as missing.
+   * The cache misses a StatefulSet whose label was removed.
+   * So an expected StatefulSet that is not cached is read from the API server.
    * A new cluster (no `status.epoch` yet) skips that read, because its StatefulSets may not exist yet.
    */
   async #observeSets(live: LiveCluster, spec: ClusterSpec, signal: AbortSignal): Promise<readonly StatefulSet[]> {
@@ -233,8 +233,8 @@ export class ClusterObserver {
 
   /**
    * Reads the Secrets for client TLS.
-   * Reads nothing if the cluster has no client TLS, because the operator's RBAC rules may allow only Secrets that are listed by
-   * name.
+   * Reads nothing if the cluster has no client TLS,
+   * because the operator's RBAC rules may allow only Secrets that are listed by name.
    */
   async #observeClientTls(
     live: LiveCluster,
@@ -255,16 +255,16 @@ export class ClusterObserver {
   }
 
   /**
-   * Reads a Secret that the cluster owns. A cache miss goes to the API server, so that an existing value is never generated
-   * again.
+   * Reads a Secret that the cluster owns.
+   * A cache miss goes to the API server, so that an existing value is never generated again.
    */
   async #ownSecret(live: LiveCluster, name: string, signal: AbortSignal): Promise<Secret | undefined> {
     return (await this.#child(live, { resource: SECRETS, name }, signal)) as Secret | undefined;
   }
 
   /**
-   * Reads a child of the cluster. Returns undefined if it is missing or has another owner, such as an earlier cluster of the same
-   * name.
+   * Reads a child of the cluster. Returns undefined if it is missing or has another owner,
+   * such as an earlier cluster of the same name.
    */
   async #child(
     live: LiveCluster,

@@ -69,8 +69,8 @@ const STEPS: Step<ClusterContext>[] = [
         // An interrupted batch restart leaves pods with a label that excludes them from the disruption budget.
         // Remove that label before the next eviction.
         unlabelPods,
-        // Send the spec before draining nodes. A drain request is retried only if the managers already have this generation of
-        // the spec.
+        // Send the spec before draining nodes.
+        // A drain request is retried only if the managers already have this generation of the spec.
         sendDesiredState,
         drainNodes,
         restartPods,

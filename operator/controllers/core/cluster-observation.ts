@@ -174,8 +174,8 @@ export interface ClusterObservation {
   /** The zone labels of the machines that nodes run on (machine-zones.ts). */
   readonly machineZones?: MachineZones | undefined;
   /**
-   * The cluster's Services. Observed only with `spec.service.announce`, as are `machineAddresses`, `openTables` and
-   * `uncertifiedHosts`.
+   * The cluster's Services. Observed only with `spec.service.announce`,
+   * as are `machineAddresses`, `openTables` and `uncertifiedHosts`.
    */
   readonly services?: readonly Service[];
   /**

@@ -17,8 +17,8 @@ export const SUSPENDED = "Suspended";
 export const MAJORITY_LOST = "MajorityLost";
 
 /**
- * Maps an alarming `Ready` reason to a milder one. It applies during a resource's first start, when missing components are
- * normal.
+ * Maps an alarming `Ready` reason to a milder one.
+ * It applies during a resource's first start, when missing components are normal.
  */
 const FIRST_REASONS = new Map([
   ["EtcdUnavailable", "WaitingForEtcd"],

@@ -13,8 +13,8 @@ import type { ClusterObservation, ClusterSpec } from "./cluster-observation.ts";
 const MIB = 2 ** 20;
 
 /**
- * The components that have their own memory limit in a spec. The `volume-trial` Job has none, because it uses etcd's pod
- * template.
+ * The components that have their own memory limit in a spec.
+ * The `volume-trial` Job has none, because it uses etcd's pod template.
  */
 type LimitedComponent = Exclude<Component, "volume-trial">;
 

@@ -1,6 +1,6 @@
 /**
- * Defines the results of planning tasks and reconcile steps, and chooses the result that `Ready` reports (docs/operator.md,
- * "Flow"). Pure.
+ * Defines the results of planning tasks and reconcile steps,
+ * and chooses the result that `Ready` reports (docs/operator.md, "Flow"). Pure.
  */
 
 import type { AnyReason } from "./reasons/reported-reason.ts";

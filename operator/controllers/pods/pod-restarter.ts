@@ -1,6 +1,6 @@
 /**
- * Evicts the next pod of a rolling update. It uses the Eviction API, so that the operator and `kubectl drain` share one
- * disruption budget.
+ * Evicts the next pod of a rolling update.
+ * It uses the Eviction API, so that the operator and `kubectl drain` share one disruption budget.
  * - The managers and the budget must allow the restart. This is checked before the pod's StatefulSet switches to the new
  *   revision, and again just before the eviction.
  * - `update.allowInterruption` decides whether a restart may interrupt slots.

@@ -48,8 +48,8 @@ export async function ensureReplicator(
 ): Promise<TablePlan> {
   const replicatorFault = await new ReplicatorReconciler(observation, deps).ensure(plan.known).catch(describeFailure);
   const wait = awaitStandby(observation, { ...plan, replicatorFault });
-  // Followers often lag briefly while a standby's slots are copied. So `Ready` shows the standby's progress instead of
-  // `ReplicasBehind`.
+  // Followers often lag briefly while a standby's slots are copied.
+  // So `Ready` shows the standby's progress instead of `ReplicasBehind`.
   const isMinor = plan.blocker === undefined || plan.blocker.reason === "ReplicasBehind";
   return { ...plan, replicatorFault, ...(wait && isMinor && { blocker: wait }) };
 }
@@ -107,8 +107,8 @@ class ReplicatorReconciler {
       ({ metadata, status }) => !metadata.deletionTimestamp && status?.containerStatuses?.[0]?.state?.running,
     );
     const call = { owner: live, field: FIELD, secrets: caches.secrets, signal };
-    // Check that the archive's volume claim exists. To save an API request, skip this while a pod runs, since the pod mounts the
-    // claim.
+    // Check that the archive's volume claim exists.
+    // To save an API request, skip this while a pod runs, since the pod mounts the claim.
     // During a promotion, always check, because the pod may have been started without the claim.
     const claimFault = isRunning && !replicaOf.promote ? undefined : await this.#findClaimFault(replicaOf);
     const hash = claimFault ?? (await hashArchiveSecrets(replicaOf, call));

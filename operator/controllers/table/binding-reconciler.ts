@@ -60,8 +60,8 @@ class BindingReconciler {
   }
 
   /**
-   * Deletes unwanted Secrets and writes the wanted ones. An error with one Secret does not stop the others, and the first error
-   * is returned.
+   * Deletes unwanted Secrets and writes the wanted ones.
+   * An error with one Secret does not stop the others, and the first error is returned.
    */
   async ensure(bindings: readonly Binding[]): Promise<Blocker | undefined> {
     const blockers: (Blocker | undefined)[] = [];

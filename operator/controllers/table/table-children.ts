@@ -15,8 +15,8 @@ export interface TableChildDeps extends Pick<StepContext, "runtime" | "caches" |
 }
 
 /**
- * Returns the options for writing a child of the table. `blockOwnerDeletion` is off, because setting it would need an extra RBAC
- * permission.
+ * Returns the options for writing a child of the table.
+ * `blockOwnerDeletion` is off, because setting it would need an extra RBAC permission.
  */
 export function tableChildCall(live: LiveTable, resource: Resource, { caches, signal }: TableChildDeps): ChildCall {
   return { owner: ownerOf(live, PIKA_TABLES), resource, store: storeOf(caches, resource), signal, blocksOwner: false };

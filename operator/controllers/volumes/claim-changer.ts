@@ -53,9 +53,9 @@ export async function changeClaims(changes: readonly ClaimChange[], call: Change
     const { claim, body, growth, attributesClass } = planned;
     if (!runtime.isLeading) return blocker;
     const { namespace = "", name = "", uid } = claim.metadata;
-    // Choose the resourceVersion on which the patch is conditional. Normally take the latest from the cache, because an earlier
-    // patch in this loop may have changed the same claim. An automatic expansion uses the planned version, so it fails after any
-    // change.
+    // Choose the resourceVersion on which the patch is conditional.
+    // Normally take the latest from the cache, because an earlier patch in this loop may have changed the same claim.
+    // An automatic expansion uses the planned version, so it fails after any change.
     const { resourceVersion } = (growth ? claim : (caches.claims.byKey(keyOf(claim)) ?? claim)).metadata;
     try {
       const change = { ...body, metadata: { ...body.metadata, uid, resourceVersion } };

@@ -143,8 +143,8 @@ export class VolumeReplacer {
   }
 
   /**
-   * Whether none of the machines exists any more. Nodes are also searched by label, because a hostname label may differ from the
-   * Node's name.
+   * Whether none of the machines exists any more.
+   * Nodes are also searched by label, because a hostname label may differ from the Node's name.
    */
   async #areGone(pins: readonly MachinePin[], signal: AbortSignal): Promise<boolean> {
     const { client } = this.#deps.runtime;

@@ -1,6 +1,6 @@
 /**
- * Reports nodes whose clock is wrong. Also reports slots whose stored time is in the future, because a leader's clock once ran
- * ahead. Pure.
+ * Reports nodes whose clock is wrong. Also reports slots whose stored time is in the future,
+ * because a leader's clock once ran ahead. Pure.
  */
 
 import { listSome } from "../../../node/base/text/list-some.ts";

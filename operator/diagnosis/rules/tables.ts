@@ -52,8 +52,8 @@ export function findRestores({ tables }: RuleInput): Finding[] {
 }
 
 /**
- * Reports tables whose `consistency` setting is being changed. A table is skipped if the manager has already reported what blocks
- * its change.
+ * Reports tables whose `consistency` setting is being changed.
+ * A table is skipped if the manager has already reported what blocks its change.
  */
 export function findModeChanges({ tables, reported }: RuleInput): Finding[] {
   return tables.flatMap((table) => {

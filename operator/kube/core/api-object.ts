@@ -84,8 +84,8 @@ export function isOlderVersion(a: string | undefined, b: string | undefined): bo
 }
 
 /**
- * This annotation is dropped from cached objects. The operator never reads it, and it often makes up more than half of an
- * object's size.
+ * This annotation is dropped from cached objects.
+ * The operator never reads it, and it often makes up more than half of an object's size.
  */
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 

@@ -1,7 +1,7 @@
 /**
  * Deduplicates and rate-limits Kubernetes Events. Pure: the time is passed in.
- * - The first occurrence of an event is written at once. Repetitions form a *series*, which updates that Event at growing
- *   intervals.
+ * - The first occurrence of an event is written at once.
+ *   Repetitions form a *series*, which updates that Event at growing intervals.
  * - New events are rate-limited per *topic*, which is a pair of an object and a reason.
  * - Memory is bounded: the least recent series and topics are dropped.
  */

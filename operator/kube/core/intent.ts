@@ -42,8 +42,8 @@ const SERVICE_PORT_KEYS = ["port", "protocol"];
 /** A port without protocol is a TCP port. */
 const KEY_DEFAULTS: Readonly<Record<string, unknown>> = { protocol: "TCP" };
 /**
- * The names of fields that hold a label selector. The API server replaces a selector as a whole, so an extra key in one counts as
- * a difference.
+ * The names of fields that hold a label selector.
+ * The API server replaces a selector as a whole, so an extra key in one counts as a difference.
  */
 const SELECTORS: ReadonlySet<string> = new Set([
   "selector",
@@ -133,8 +133,8 @@ function keysOf(path: readonly string[]): readonly string[] | undefined {
  */
 function portKeysOf(list: string | undefined): readonly string[] | undefined {
   if (list === undefined) return SERVICE_PORT_KEYS;
-  // A container's ports have merge keys. Others, such as those of a NetworkPolicy rule, have none, and are compared as a whole
-  // list.
+  // A container's ports have merge keys.
+  // Others, such as those of a NetworkPolicy rule, have none, and are compared as a whole list.
   // A port that someone adds to such a list is therefore a difference, and the operator removes it.
   return /containers$/i.test(list) ? CONTAINER_PORT_KEYS : undefined;
 }

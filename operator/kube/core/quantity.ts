@@ -1,6 +1,6 @@
 /**
- * Parses Kubernetes quantities (`500m`, `1Gi`, `1e3`). They must be compared by value, because the API server normalizes their
- * text.
+ * Parses Kubernetes quantities (`500m`, `1Gi`, `1e3`).
+ * They must be compared by value, because the API server normalizes their text.
  * Grammar: sign? digits[.digits] suffix?; suffix: n u m k M G T P E, Ki Mi Gi Ti Pi Ei, or e|E with a whole exponent.
  * `1.5Gi` is 1610612736, `100m` is 0.1.
  */

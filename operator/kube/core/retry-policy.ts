@@ -11,8 +11,8 @@ export type RequestOutcome =
   /** The server responded with this HTTP status. For 401 (token rejected), the request is retried only once. */
   | { readonly kind: "answered"; readonly status: number; readonly retryAfterMs: number | undefined }
   /**
-   * There was no response. `wasSent` is false if the request cannot have reached the server, because no connection was
-   * established.
+   * There was no response. `wasSent` is false if the request cannot have reached the server,
+   * because no connection was established.
    */
   | { readonly kind: "unanswered"; readonly wasSent: boolean };
 
@@ -25,8 +25,8 @@ const BACKOFF = { initialMs: 100, maxMs: 5_000 };
  */
 export const MAX_PAUSE_MS = 5_000;
 /**
- * Retries of API requests share a token bucket. It allows a burst of this many retries, and after that one retry per ten
- * requests.
+ * Retries of API requests share a token bucket.
+ * It allows a burst of this many retries, and after that one retry per ten requests.
  */
 export const BUDGET_BURST = 20;
 const BUDGET_PER_REQUEST = 0.1;

@@ -30,8 +30,8 @@ const PER_GENERATION_TYPES: ReadonlySet<string> = new Set(["Reconciling"]);
 
 /**
  * The condition reasons for steps that may take any time, and so are exempt from the progress deadline.
- * That deadline counts from `lastTransitionTime`. The time is reset when such a step ends, so that the next step gets the full
- * deadline.
+ * That deadline counts from `lastTransitionTime`.
+ * The time is reset when such a step ends, so that the next step gets the full deadline.
  */
 const UNTIMED_REASONS: ReadonlySet<string> = new Set([
   "WaitingForFeatureLevel",

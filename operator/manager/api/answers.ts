@@ -322,8 +322,8 @@ export function countAllSlots(session: LeaderSession): SlotCounts {
 }
 
 /**
- * Returns the numbers of desired and live nodes, for the metrics. Both are zero until a newly elected manager has heard from the
- * nodes.
+ * Returns the numbers of desired and live nodes, for the metrics.
+ * Both are zero until a newly elected manager has heard from the nodes.
  */
 export function countAllNodes(session: LeaderSession): ReturnType<typeof countNodes> {
   const { state } = session;

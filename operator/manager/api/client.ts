@@ -518,8 +518,8 @@ export class ManagerClient {
         this.#preferred = index;
         return readReply(reply, schema);
       } catch (error) {
-        // This manager may be too old for read-only tokens. Keep its error and try the next manager, which may already be
-        // upgraded.
+        // This manager may be too old for read-only tokens.
+        // Keep its error and try the next manager, which may already be upgraded.
         if (codeOf(error) === "ReadOnlyUnsupported") tooOld = error;
         else if (error instanceof OperatingError && error.code === "HttpFailed" && !signal?.aborted) failure = error;
         else throw error;

@@ -102,8 +102,8 @@ export class ElectedFailover {
   }
 
   /**
-   * Of the slots that had lost their majority, counts those that got new voters (`replaced`) and those that are still stuck
-   * (`left`).
+   * Of the slots that had lost their majority, counts those that got new voters (`replaced`)
+   * and those that are still stuck (`left`).
    * A slot whose voters came back and elected a leader is in neither count.
    */
   #countMajorities(state: ClusterState): FailoverOutcome["majorities"] {

@@ -136,8 +136,8 @@ export async function answerKeys(call: WaitingCall, name: string): Promise<ApiRe
 }
 
 /**
- * Returns a table's slow commands. It queries every node, because a slow command is recorded on the node that its client is
- * connected to.
+ * Returns a table's slow commands.
+ * It queries every node, because a slow command is recorded on the node that its client is connected to.
  */
 export async function answerSlowCommands(call: WaitingCall, name: string): Promise<ApiReply> {
   const table = findTable(call.state, name)?.table.id;

@@ -1,6 +1,6 @@
 /**
- * The manager's HTTP server. It authenticates each request with the cluster secret, and then routes it or forwards it to the
- * leading manager.
+ * The manager's HTTP server. It authenticates each request with the cluster secret,
+ * and then routes it or forwards it to the leading manager.
  * Each reply carries a proof that the manager knows the secret too.
  * The routes are in routes.ts, and the rules for the read-only token in read-only.ts.
  * With TLS, a client certificate is optional, because human users have none. An invalid certificate is refused.
@@ -304,8 +304,8 @@ export class ApiServer implements Service {
   }
 
   /**
-   * Answers a request. If no manager leads, tries again at each leader change for up to `LEADER_WAIT_MS`, which saves the caller
-   * a retry.
+   * Answers a request. If no manager leads, tries again at each leader change for up to `LEADER_WAIT_MS`,
+   * which saves the caller a retry.
    */
   async #answerAcrossLeaders(request: ProvenRequest): Promise<ApiReply> {
     const { clock, leaderChange } = this.#deps;
@@ -370,8 +370,8 @@ export class ApiServer implements Service {
   }
 
   /**
-   * The error for a missing leader. If the metadata store is down, no manager can lead, so the error names the store as the
-   * cause.
+   * The error for a missing leader. If the metadata store is down, no manager can lead,
+   * so the error names the store as the cause.
    */
   #noLeader(text: string): ApiReply {
     const reason = this.#deps.storeFault();

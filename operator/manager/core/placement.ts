@@ -79,8 +79,8 @@ export interface PlacementInput {
    */
   readonly isTogether?: boolean;
   /**
-   * Whether neighbouring slots get different leaders. This spreads the load of a Range table, whose large or busy ranges tend to
-   * be adjacent.
+   * Whether neighbouring slots get different leaders.
+   * This spreads the load of a Range table, whose large or busy ranges tend to be adjacent.
    */
   readonly isInterleaved?: boolean;
 }
@@ -216,8 +216,8 @@ export interface RepairInput extends PlacementInput {
    */
   readonly isAlive?: (node: NodeId) => boolean;
   /**
-   * Whether the feature level supports moves. If so, new replicas start as learners, and the move planner removes surplus
-   * replicas.
+   * Whether the feature level supports moves.
+   * If so, new replicas start as learners, and the move planner removes surplus replicas.
    */
   readonly hasMoves?: boolean;
   /** The free disk space for this table's new replicas. If absent, every disk is assumed to have space. */

@@ -56,8 +56,8 @@ export function isLed(slot: SlotAssignment, observed: Observations): boolean {
 }
 
 /**
- * The desired number of nodes, and the number of live members. If no size is declared, the desired number is the number of
- * members.
+ * The desired number of nodes, and the number of live members.
+ * If no size is declared, the desired number is the number of members.
  */
 export function countNodes(
   state: ClusterState,

@@ -1,6 +1,6 @@
 /**
- * The metrics of failovers, elections, hand-overs and moves. Only the leading manager reports them, and its counters start at its
- * election.
+ * The metrics of failovers, elections, hand-overs and moves.
+ * Only the leading manager reports them, and its counters start at its election.
  */
 
 import type { Metrics } from "../../../node/base/metrics.ts";

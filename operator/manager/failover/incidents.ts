@@ -20,8 +20,8 @@ const MAX_INCIDENTS = 10;
 const ELECTION = "Election";
 const BACKUP_GAP = "BackupGap";
 /**
- * The less important kinds of incident. At most MAX_OF_MINOR_KIND of each are kept, so that they cannot push a failover out of
- * the list.
+ * The less important kinds of incident.
+ * At most MAX_OF_MINOR_KIND of each are kept, so that they cannot push a failover out of the list.
  */
 const MINOR_KINDS: ReadonlySet<string> = new Set([ELECTION, BACKUP_GAP]);
 const MAX_OF_MINOR_KIND = 3;

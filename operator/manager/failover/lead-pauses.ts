@@ -1,7 +1,7 @@
 /**
  * Measures how long a node's slots were not served during its restart. Times are monotonic milliseconds.
- * The pause starts with the node's last ready heartbeat. It ends with the first heartbeat in which the node serves all its slots
- * again.
+ * The pause starts with the node's last ready heartbeat.
+ * It ends with the first heartbeat in which the node serves all its slots again.
  * The result can be too short by up to one heartbeat interval.
  * The state is in memory only, so a pause that spans a change of the leading manager is not measured.
  */

@@ -1,6 +1,6 @@
 /**
- * Finds out which nodes have a blocked event loop, and why. It probes each member whose heartbeat is overdue, whether or not it
- * leads slots.
+ * Finds out which nodes have a blocked event loop, and why.
+ * It probes each member whose heartbeat is overdue, whether or not it leads slots.
  * The result is only shown to users: failure-detector.ts decides about failovers.
  */
 
@@ -71,8 +71,8 @@ export class BusyWatch {
     const stall = await findStall?.(node);
     const atMs = clock.monotonicMs();
     probed.nextProbeMs = atMs + PROBE_PERIOD_MS;
-    // `running` names the command that stalled the node. The node omits it once the stall has ended, so keep the value from the
-    // previous probe.
+    // `running` names the command that stalled the node.
+    // The node omits it once the stall has ended, so keep the value from the previous probe.
     if (stall !== undefined) probed.last = { stall: { running: probed.last?.stall.running, ...stall }, atMs };
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Stores the time line in the metadata store, in pages of events, for the next leading manager (docs/formats/metadata.md,
- * "Events").
+ * Stores the time line in the metadata store, in pages of events,
+ * for the next leading manager (docs/formats/metadata.md, "Events").
  * The pages are not part of the cluster's state, so writing one creates no epoch and waits for no other write.
  * A damaged page is skipped.
  */

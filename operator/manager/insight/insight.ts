@@ -30,8 +30,8 @@ export class Insight {
   readonly ranges: RangeWatch;
   readonly evictions: EvictionWatch;
   /**
-   * The findings of the last status. The next diagnosis takes them into account, so that a finding near its threshold does not
-   * flap.
+   * The findings of the last status. The next diagnosis takes them into account,
+   * so that a finding near its threshold does not flap.
    */
   lastFindings: readonly PreviousFinding[] = [];
   readonly #deps: InsightDeps;

@@ -35,8 +35,8 @@ const FIRST_WAIT_MS = 2500;
 const RECHECK_MS = 50;
 
 /**
- * For each kind of question: how long an answer is served from the cache (`freshMs`), and how long a caller waits for a newer
- * answer (`waitMs`).
+ * For each kind of question: how long an answer is served from the cache (`freshMs`),
+ * and how long a caller waits for a newer answer (`waitMs`).
  */
 const TIMES: Readonly<Record<NodeQuestion["kind"], { readonly freshMs: number; readonly waitMs: number }>> = {
   live: { freshMs: 500, waitMs: 200 },
@@ -137,8 +137,8 @@ export class QuestionRelay {
   }
 
   /**
-   * Serves a node's long poll. Returns the questions that it has not received yet, and waits up to INSIGHT_POLL_MS if there are
-   * none.
+   * Serves a node's long poll. Returns the questions that it has not received yet,
+   * and waits up to INSIGHT_POLL_MS if there are none.
    */
   async poll(node: NodeId, signal: AbortSignal): Promise<InsightPollReply> {
     const poll = new AbortController();

@@ -98,8 +98,8 @@ export class MemberReplacer {
 }
 
 /**
- * Builds the reply's member list. A member that has not started has no name in etcd yet, so the first label of its host name is
- * used.
+ * Builds the reply's member list. A member that has not started has no name in etcd yet,
+ * so the first label of its host name is used.
  */
 function replyOf(memberId: string, joiner: JoiningMember, members: readonly StoreMember[]): ReplaceMemberReply {
   return {

@@ -128,8 +128,8 @@ export class Mover {
   }
 
   /**
-   * The view of disk space that is used to add missing replicas. Free space is computed lazily, because most plans add no
-   * replica.
+   * The view of disk space that is used to add missing replicas.
+   * Free space is computed lazily, because most plans add no replica.
    */
   disksOf(committed: ClusterState): DiskView {
     let rooms: Pick<DiskView, "roomOf"> | undefined;

@@ -110,8 +110,8 @@ export class RunningMoves {
   }
 
   /**
-   * Returns a blocker for the moves that cannot remove their old replica, because other live replicas have still not caught up
-   * after OVERDUE_MS.
+   * Returns a blocker for the moves that cannot remove their old replica,
+   * because other live replicas have still not caught up after OVERDUE_MS.
    */
   explainOverdue(state: ClusterState, view: FailoverView): Blocker[] {
     const waiting = findMoving(state).flatMap(({ slot }) => {

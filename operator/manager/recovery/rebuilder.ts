@@ -30,8 +30,8 @@ export interface RebuilderDeps {
 }
 
 /**
- * The API calls that are served during a metadata rebuild. All others are refused, because their replies would describe a cluster
- * without tables.
+ * The API calls that are served during a metadata rebuild.
+ * All others are refused, because their replies would describe a cluster without tables.
  */
 const OPEN_CALLS = [
   "POST /v1/nodes/register",

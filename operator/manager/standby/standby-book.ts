@@ -38,8 +38,8 @@ const MAX_LAG_SECONDS = 120;
 
 interface Entry {
   /**
-   * The monotonic time of the replicator's last report. Until the first report, it is the time at which this manager first saw
-   * the table.
+   * The monotonic time of the replicator's last report.
+   * Until the first report, it is the time at which this manager first saw the table.
    */
   readonly heardMs: number;
   readonly reportedMs?: number;
@@ -75,8 +75,8 @@ export class StandbyBook {
   }
 
   /**
-   * Whether to accept the report. False if it is about a deleted table of the same name, or comes from a replicator that has been
-   * replaced.
+   * Whether to accept the report. False if it is about a deleted table of the same name,
+   * or comes from a replicator that has been replaced.
    */
   accepts(id: TableId, { tableId = id, claim }: StandbyReport): boolean {
     return this.#entries.has(id) && tableId === id && claim >= this.activeClaimOf(id);

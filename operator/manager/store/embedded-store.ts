@@ -66,8 +66,8 @@ export class EmbeddedMetadataStore implements MetadataStore {
   readonly #queue = new SerialQueue();
   #isClosed = false;
   /**
-   * The keys of failed batches, whose values on disk are uncertain. If the set is empty, the database matches the entries in
-   * memory.
+   * The keys of failed batches, whose values on disk are uncertain.
+   * If the set is empty, the database matches the entries in memory.
    */
   readonly #doubtful = new Set<string>();
 

@@ -1,7 +1,7 @@
 /**
  * Encodes and decodes the metadata's JSON records (docs/formats/metadata.md, "Keys"), and assembles them into a ClusterState.
- * Each record is `{schema, version, …}`. An unknown schema or version is refused, and each error names the key and the field's
- * path.
+ * Each record is `{schema, version, …}`.
+ * An unknown schema or version is refused, and each error names the key and the field's path.
  */
 
 import { z } from "zod";

@@ -161,8 +161,8 @@ function* tableChanges(current: StoredState, next: ClusterState, keys: MetadataK
 }
 
 /**
- * Yields the writes for changed backup requests. Deletions come first, so that no intermediate state exceeds the limit on
- * requests.
+ * Yields the writes for changed backup requests.
+ * Deletions come first, so that no intermediate state exceeds the limit on requests.
  */
 function* backupChanges(current: StoredState, next: ClusterState, keys: MetadataKeys): Generator<Change> {
   for (const id of current.backups?.keys() ?? []) {

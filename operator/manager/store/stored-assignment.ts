@@ -1,8 +1,8 @@
 /**
  * Stores a table's slot assignment as a full value and, from feature level 2 on, a list of appended changes
  * (docs/formats/metadata.md, "Appended changes"). Pure.
- * Invariant: changes are numbered from 0 without a gap. The transaction that replaces or deletes the full value also deletes its
- * changes.
+ * Invariant: changes are numbered from 0 without a gap.
+ * The transaction that replaces or deletes the full value also deletes its changes.
  */
 
 import type { TableId } from "../../../node/meta/ids.ts";

@@ -44,8 +44,8 @@ export function withoutExpired(piece: Elements, nowMs: number): Elements {
 }
 
 /**
- * Reads the expiries of hash fields from the source. This takes an extra command, HPEXPIRETIME, because HSCAN and HGETALL do not
- * return them.
+ * Reads the expiries of hash fields from the source.
+ * This takes an extra command, HPEXPIRETIME, because HSCAN and HGETALL do not return them.
  */
 export class FieldExpiryReader {
   readonly #source: Server;
@@ -66,8 +66,8 @@ export class FieldExpiryReader {
     this.#isTable = product === "Pika cluster";
     this.#isUncertain = product === "Kvrocks" || this.#isTable;
     // Kvrocks may lack HPEXPIRETIME, so try the command with a dummy key and field first.
-    // Its "unknown command" error echoes the arguments unescaped, so a newline in a real field name would corrupt the reply
-    // stream.
+    // Its "unknown command" error echoes the arguments unescaped,
+    // so a newline in a real field name would corrupt the reply stream.
     this.#needsProbe = product === "Kvrocks";
     this.#mayHaveAny =
       this.#isUncertain || (product === "Valkey" ? isAtLeast(facts, 9) : product === "Redis" && isAtLeast(facts, 7, 4));

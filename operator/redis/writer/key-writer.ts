@@ -125,8 +125,8 @@ export class KeyWriter {
 
   /**
    * Deletes the work key that was used to write `key` in pieces.
-   * Do not call this while `key` itself holds a partly written value, because the work key may be the only sign that the value is
-   * incomplete.
+   * Do not call this while `key` itself holds a partly written value,
+   * because the work key may be the only sign that the value is incomplete.
    */
   async removePieces(key: Buffer): Promise<void> {
     const { into, marker = into } = placeValue(key, this.#plan);
@@ -138,8 +138,8 @@ export class KeyWriter {
   /**
    * Writes the values in one pipeline, and returns an outcome or an error for each. All keys must be on the same node.
    * Several strings may be sent as one MSET. If that fails, they all get its error.
-   * Unless `isReplacing` is set, existing keys are kept. The write command itself checks for the key, so there is no race with
-   * other clients.
+   * Unless `isReplacing` is set, existing keys are kept.
+   * The write command itself checks for the key, so there is no race with other clients.
    */
   async writeBatch(values: readonly WholeValue[], isReplacing: boolean): Promise<(CopyOutcome | OperatingError)[]> {
     const { writes, writeOf } = this.#toCommands(values, isReplacing);

@@ -285,8 +285,8 @@ export class PieceWriter {
   }
 
   /**
-   * Returns the command that sets the key's expiry. For the original Pika server it uses EXPIRE, because PEXPIRE can delete the
-   * key there:
+   * Returns the command that sets the key's expiry.
+   * For the original Pika server it uses EXPIRE, because PEXPIRE can delete the key there:
    * - Pika 3 rounds the time down to whole seconds, possibly to 0.
    * - Replicas of Pika 4.0 delete the key on every PEXPIRE.
    */

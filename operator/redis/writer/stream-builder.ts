@@ -298,8 +298,8 @@ async function verifyGroups(
     const row = byName.get(name.toString("latin1"));
     // The target's counts may differ from the source's in two ways:
     // - More consumers: XCLAIM creates any consumer that the source did not list.
-    // - Fewer pending entries: the source may have deleted entries during the copy, and XCLAIM ignores ids that are not in the
-    //   stream.
+    // - Fewer pending entries: the source may have deleted entries during the copy,
+    //   and XCLAIM ignores ids that are not in the stream.
     const lostCount = pending - Number(row?.get("pending"));
     if (!(Number(row?.get("consumers")) >= consumers) || (lostCount !== 0 && !isLive)) throw lostPieces();
     const of = `of the ${pending} pending entries of group ${quote(name)}`;

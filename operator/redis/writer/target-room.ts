@@ -74,8 +74,8 @@ export class RoomWatch {
   #facts: ServerFacts | undefined;
   #before: Views = new Map();
   /**
-   * The target table's counters from PIKA LOGS, as read by `begin`. They are the fallback for counting evictions if INFO hides
-   * `evicted_keys`.
+   * The target table's counters from PIKA LOGS, as read by `begin`.
+   * They are the fallback for counting evictions if INFO hides `evicted_keys`.
    */
   #logs: LogReading | undefined;
 

@@ -1,6 +1,6 @@
 /**
- * The types in which values are passed to the key writer. They are the same for every source: a server, an RDB file or an
- * archive.
+ * The types in which values are passed to the key writer.
+ * They are the same for every source: a server, an RDB file or an archive.
  */
 
 import type { ServerFacts } from "../survey.ts";

@@ -173,8 +173,8 @@ function redundancyAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaProcessCertificateEnds",
-      // The cluster's processes export this metric themselves, so the alert fires even if no operator is active or the spec is
-      // invalid.
+      // The cluster's processes export this metric themselves,
+      // so the alert fires even if no operator is active or the spec is invalid.
       expr: `min by (${CLUSTER}) (${select("pika_inner_tls_certificate_expiry_seconds")}) < 14 * 86400`,
       for: "1h",
       severity: "critical",
@@ -198,8 +198,8 @@ function backupAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaBackupStale",
-      // This also fires for a backup that never starts, because the `restorable_until` timestamp is 0 until something can be
-      // restored.
+      // This also fires for a backup that never starts,
+      // because the `restorable_until` timestamp is 0 until something can be restored.
       expr: `time() - ${manager("backup_restorable_until_timestamp_seconds")} > 900 and ${manager("backup_is_enabled")} > ${manager("backup_is_healthy")}`,
       for: "45m",
       severity: "critical",
@@ -316,8 +316,8 @@ function tableAlerts(select: Select): Alert[] {
 }
 
 /**
- * Builds the alerts on table quotas. They use `max` over the nodes, not `sum`, because every node reports the whole table's
- * figures.
+ * Builds the alerts on table quotas. They use `max` over the nodes, not `sum`,
+ * because every node reports the whole table's figures.
  */
 function quotaAlerts(select: Select): Alert[] {
   const table = (name: string) => select(`pika_table_${name}`);
@@ -493,8 +493,8 @@ function overloadAlerts(select: Select): Alert[] {
     },
     {
       name: "PikaEventLoopDelayed",
-      // Check the sum of the delays too. A stall of any length is a single sample, so a few long stalls do not raise the 99th
-      // percentile.
+      // Check the sum of the delays too.
+      // A stall of any length is a single sample, so a few long stalls do not raise the 99th percentile.
       expr: `histogram_quantile(0.99, ${delay("bucket")}) > 0.1 or ${delay("sum")} > 0.25`,
       for: "10m",
       severity: "warning",

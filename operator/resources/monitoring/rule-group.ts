@@ -21,8 +21,8 @@ export interface RuleGroup {
 }
 
 /**
- * A marker series, recorded by each per-cluster rule group. The rule group for all clusters does not alert for clusters with this
- * marker.
+ * A marker series, recorded by each per-cluster rule group.
+ * The rule group for all clusters does not alert for clusters with this marker.
  */
 const HAS_OWN_RULES = "pika:cluster_rules:present";
 

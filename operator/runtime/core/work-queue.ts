@@ -111,8 +111,8 @@ export class WorkQueue {
     this.#giveBack(key);
     const again = this.#waiting.get(key);
     // If the user edited the object meanwhile, retry at once, because the edit may fix the failure.
-    // Other changes wait for the backoff. Otherwise a reconcile that changes a child and then fails would retrigger itself in a
-    // tight loop.
+    // Other changes wait for the backoff.
+    // Otherwise a reconcile that changes a child and then fails would retrigger itself in a tight loop.
     if (again?.isEdit) return 0;
     const dueMs = nowMs + delayMs;
     this.#waiting.set(key, { dueMs, rankMs: dueMs + HANDICAP_MS.change, isEdit: false });

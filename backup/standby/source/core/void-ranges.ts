@@ -96,8 +96,8 @@ export class VoidRanges {
 
   /**
    * Whether this log object is too old for the standby's next cut, because it ends before one of the standby's `positions`.
-   * If a failover has undone such a position, the rule is different: the object is too old until all its slots reach the time of
-   * that failover.
+   * If a failover has undone such a position, the rule is different:
+   * the object is too old until all its slots reach the time of that failover.
    * An earlier cut could keep a transaction in one slot that another slot has lost.
    */
   isBehind({ slots }: LogHeader, positions: Standing["positions"]): boolean {

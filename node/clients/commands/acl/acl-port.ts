@@ -40,8 +40,8 @@ export interface SessionAcl {
   /** Whether the connection's table uses the reply forms of Redis 7.4. */
   readonly isRedis74: boolean;
   /**
-   * Returns the logins that the connection may see: its own, and those of the tables whose clients it may manage
-   * (`Access.governs`).
+   * Returns the logins that the connection may see: its own,
+   * and those of the tables whose clients it may manage (`Access.governs`).
    */
   users(): readonly UserDescription[];
   /**

@@ -10,8 +10,8 @@
  * A `Together` table shows a single master, even while its slots change leader one by one. It omits nodes that hold none of its
  * data. The reason is that clients add up DBSIZE, SCAN and KEYS over all masters, while each node answers for the whole table.
  *
- * The slots of a Range table are unrelated to Redis slots. Such a table shows one master for all Redis slots, and that master
- * forwards commands.
+ * The slots of a Range table are unrelated to Redis slots.
+ * Such a table shows one master for all Redis slots, and that master forwards commands.
  */
 
 import type { NodeId } from "../../../meta/ids.ts";

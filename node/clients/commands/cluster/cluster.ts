@@ -239,8 +239,8 @@ function getKeysInSlot(session: Session, argv: Argv, reply: ReplyWriter): void |
 }
 
 /**
- * Returns up to `limit` keys of a Redis hash slot. In a Range table, only the node that CLUSTER SLOTS shows as the master returns
- * keys.
+ * Returns up to `limit` keys of a Redis hash slot.
+ * In a Range table, only the node that CLUSTER SLOTS shows as the master returns keys.
  */
 function findKeysInSlot(session: Session, redisSlot: number, limit: number): Promise<readonly Buffer[]> {
   const { cluster, access } = session;

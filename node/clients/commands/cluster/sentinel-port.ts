@@ -1,6 +1,6 @@
 /**
- * The part of the Session interface for SENTINEL. It presents each table with `clientRouting: Standalone` as a master that
- * Sentinel monitors.
+ * The part of the Session interface for SENTINEL.
+ * It presents each table with `clientRouting: Standalone` as a master that Sentinel monitors.
  */
 
 import type { TopologyNode } from "../../../meta/topology/topology.ts";
@@ -27,8 +27,8 @@ export interface SentinelView {
   /** The masters of the Standalone tables that the connection could enter, by name. */
   masters(): readonly Master[];
   /**
-   * Returns the named table's master. Returns undefined if the table does not exist, is not Standalone, or is closed to the
-   * connection.
+   * Returns the named table's master. Returns undefined if the table does not exist, is not Standalone,
+   * or is closed to the connection.
    */
   find(name: string): Master | undefined;
   /** All nodes but this one. */

@@ -1,8 +1,8 @@
 /**
  * The SENTINEL command, for applications that find their Redis through Sentinel (docs/develop/standalone.md). Every node acts as
  * a Sentinel. Each Standalone table appears as a master with the table's name.
- * Subcommands that would change anything are refused, because the managers decide failovers.
- * Source: redis.io/docs/latest/operate/oss_and_stack/management/sentinel.
+ * Subcommands that would change anything are refused,
+ * because the managers decide failovers. Source: redis.io/docs/latest/operate/oss_and_stack/management/sentinel.
  */
 
 import type { Argv } from "../../../base/argv.ts";
@@ -136,8 +136,8 @@ const checkQuorum = aboutMaster((session, _master, reply) => {
 });
 
 /**
- * Wraps a subcommand so that it replies "unknown command", as a plain Redis does, if the connection can enter no Standalone
- * table.
+ * Wraps a subcommand so that it replies "unknown command", as a plain Redis does,
+ * if the connection can enter no Standalone table.
  */
 function ifAvailable(execute: Execute): Execute {
   return (session, argv, reply) =>

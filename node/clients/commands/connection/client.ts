@@ -1,6 +1,6 @@
 /**
- * CLIENT and its subcommands, except those in tracking.ts. client-list.ts decides which clients a connection sees.
- * Source: redis.io/docs/latest/commands/client.
+ * CLIENT and its subcommands, except those in tracking.ts. client-list.ts decides
+ * which clients a connection sees. Source: redis.io/docs/latest/commands/client.
  */
 
 import type { Argv } from "../../../base/argv.ts";

@@ -1,6 +1,6 @@
 /**
- * The syntax of MULTI, EXEC, DISCARD, WATCH and UNWATCH. SessionTransaction does the work.
- * Source: redis.io/docs/latest/develop/interact/transactions.
+ * The syntax of MULTI, EXEC, DISCARD, WATCH and UNWATCH.
+ * SessionTransaction does the work. Source: redis.io/docs/latest/develop/interact/transactions.
  */
 
 import type { Argv } from "../../../base/argv.ts";

@@ -1,7 +1,7 @@
 /**
  * COMMAND and its subcommands: the command table as clients read it.
- * Flags, key positions and ACL categories are derived from the declarative records. Source:
- * redis.io/docs/latest/commands/command.
+ * Flags, key positions and ACL categories are derived from
+ * the declarative records. Source: redis.io/docs/latest/commands/command.
  */
 
 import { Argv } from "../../../base/argv.ts";

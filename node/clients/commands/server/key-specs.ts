@@ -1,6 +1,6 @@
 /**
- * Writes the key specifications in the reply of COMMAND INFO, derived from the `keys` of a command's definition.
- * Source: redis.io/docs/latest/develop/reference/key-specs.
+ * Writes the key specifications in the reply of COMMAND INFO,
+ * derived from the `keys` of a command's definition. Source: redis.io/docs/latest/develop/reference/key-specs.
  */
 
 import type { KeyGroup } from "../../../commands/table/keys.ts";

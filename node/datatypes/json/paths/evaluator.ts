@@ -294,8 +294,8 @@ export class Evaluator {
     const lists: (readonly Value[])[] = [];
     for (const operand of operands) {
       const values = yield* this.evaluate(operand, current);
-      // keys() and append() return several separate values. Wrap them in one JSON array, unless the called function takes a list
-      // of values.
+      // keys() and append() return several separate values.
+      // Wrap them in one JSON array, unless the called function takes a list of values.
       const isFlat = operand.kind === "call" && (operand.name === "keys" || operand.name === "append");
       const takesList = name === "count" || name === "value" || name === "match" || name === "search";
       lists.push(isFlat && !takesList ? [yield* makeArray(values, meter)] : values);

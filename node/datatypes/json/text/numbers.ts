@@ -47,8 +47,8 @@ export function readWideNumber(text: Buffer, start: number, end: number): JsonNu
 }
 
 /**
- * Formats a number as Redis does. A double gets the fewest digits that identify it, and always a point or exponent: `3.0`,
- * `1e100`.
+ * Formats a number as Redis does. A double gets the fewest digits that identify it,
+ * and always a point or exponent: `3.0`, `1e100`.
  */
 export function formatNumber(value: JsonNumber): string {
   if (typeof value === "bigint") return String(value);

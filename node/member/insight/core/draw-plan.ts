@@ -27,8 +27,8 @@ export interface PlannedRead {
   /** The number of records to read. It may be fractional. */
   readonly count: number;
   /**
-   * The read's sampling offset, from 0 to 1. A slot's reads have evenly spaced offsets, so that they pick different unflushed
-   * records.
+   * The read's sampling offset, from 0 to 1.
+   * A slot's reads have evenly spaced offsets, so that they pick different unflushed records.
    */
   readonly offset: number;
 }

@@ -8,8 +8,8 @@
 /** The weight of a use decays to 1/e in this time. */
 export const DECAY_MS = 20_000;
 /**
- * The weights of new samples grow exponentially. To avoid overflow, all weights are rescaled when that factor reaches
- * e^MAX_EXPONENT.
+ * The weights of new samples grow exponentially.
+ * To avoid overflow, all weights are rescaled when that factor reaches e^MAX_EXPONENT.
  */
 const MAX_EXPONENT = 30;
 /** A key counts as hot only with this many samples, adjusted for their weights. Even a cold key can get one or two by chance. */

@@ -5,8 +5,8 @@
 
 export const MAX_CANDIDATES = 32;
 /**
- * The limit on the total length of the tracked keys' names. Names are never truncated, because they are needed to measure the
- * keys.
+ * The limit on the total length of the tracked keys' names.
+ * Names are never truncated, because they are needed to measure the keys.
  */
 const MAX_NAME_BYTES = 8 * 1024;
 
@@ -32,8 +32,8 @@ export class LargeKeys {
   }
 
   /**
-   * Adds a key if it is large enough. A known key keeps the higher of its two sizes, because a command may have read only part of
-   * it.
+   * Adds a key if it is large enough. A known key keeps the higher of its two sizes,
+   * because a command may have read only part of it.
    */
   offer(candidate: Candidate): void {
     if (candidate.key.length > MAX_NAME_BYTES || !this.admits(candidate.sizeBytes)) return;

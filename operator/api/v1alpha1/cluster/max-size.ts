@@ -5,8 +5,8 @@ import type { ValidationRule } from "../fields.ts";
 export const MAX_SIZE_TOO_SMALL = "must be at least spec.nodes.storage.size: raise it, or remove it";
 
 /**
- * Requires `maxSize` to be at least `size`. A malformed quantity is ignored here, because its field's own rule gives a better
- * message.
+ * Requires `maxSize` to be at least `size`.
+ * A malformed quantity is ignored here, because its field's own rule gives a better message.
  */
 export const NODE_STORAGE_RULES: readonly ValidationRule[] = [
   {

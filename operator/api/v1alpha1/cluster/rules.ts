@@ -4,8 +4,8 @@
  * Conventions:
  * - Attach a rule that uses `oldSelf` to `spec` or to the root, and test with `has()` whether the old and the new value exist.
  *   On an optional field, a user could bypass the rule by removing the field and adding it again.
- * - Write default values into the rule. The API server does not apply the defaults inside a nested object that is missing (see
- *   structural-schema.ts).
+ * - Write default values into the rule.
+ *   The API server does not apply the defaults inside a nested object that is missing (see structural-schema.ts).
  * - A rule must evaluate without an error on any resource that can be stored.
  * - Rules at the root use `has()` to limit their CEL cost.
  */

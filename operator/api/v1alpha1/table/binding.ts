@@ -1,6 +1,6 @@
 /**
- * Builds the connection details of a table for applications. The keys follow the Service Binding specification
- * (servicebinding.io). Pure.
+ * Builds the connection details of a table for applications.
+ * The keys follow the Service Binding specification (servicebinding.io). Pure.
  */
 
 import { COMBINED_PASSWORD_LEVEL, combinePassword } from "../../../../node/meta/tables/combined-password.ts";
@@ -8,8 +8,8 @@ import { COMBINED_PASSWORD_LEVEL, combinePassword } from "../../../../node/meta/
 export const BINDING_TYPE = "redis";
 
 /**
- * The Secret keys that hold the CA. `ca.crt` is customary in Kubernetes, and `certificates` comes from the Service Binding
- * specification.
+ * The Secret keys that hold the CA.
+ * `ca.crt` is customary in Kubernetes, and `certificates` comes from the Service Binding specification.
  */
 const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
 const COMBINED_KEY = "combined-password";

@@ -93,8 +93,8 @@ function reachOf({ evictionPolicy = "noeviction" }: TableQuota = {}): number {
 }
 
 /**
- * Estimates a table's size. The table's status and the nodes' load reports can be from different moments, so the larger figure is
- * used.
+ * Estimates a table's size. The table's status and the nodes' load reports can be from different moments,
+ * so the larger figure is used.
  */
 function measureTable(
   { id, bytes, slots, isSettling }: SizedTable,

@@ -161,8 +161,8 @@ export function sourceFlagsOf(
 }
 
 /**
- * Returns the flags of `pika replicate` for a standby. They name the standby, its source table, the archive and the scratch
- * directory.
+ * Returns the flags of `pika replicate` for a standby.
+ * They name the standby, its source table, the archive and the scratch directory.
  * `delaySeconds` and `promote` have no flags, because the replicator gets them from the managers.
  * @param place.caFile the path of the file with the CA from `caSecretRef`, if that field is set.
  */

@@ -13,8 +13,8 @@ import {
 import { APPROXIMATE_HAS_NO_ORDER, APPROXIMATE_HAS_NO_RANGES, APPROXIMATE_HAS_NO_SIZE_LIMIT } from "./key-count.ts";
 
 /**
- * The CEL expression for the table's name in the cluster. It reads `metadata.name`, so it works only in rules at the root of the
- * CRD's schema.
+ * The CEL expression for the table's name in the cluster.
+ * It reads `metadata.name`, so it works only in rules at the root of the CRD's schema.
  */
 const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name";
 
@@ -160,8 +160,8 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
 ];
 
 /**
- * The fields of `spec.restore` that select the data to restore. Its other fields only configure the restore, and can always be
- * changed.
+ * The fields of `spec.restore` that select the data to restore.
+ * Its other fields only configure the restore, and can always be changed.
  */
 const RESTORED_FIELDS = ["url", "table", "time", "clock", "backup", "expiries", "clusterID"];
 const HAS_RESTORE_STATUS = "has(oldSelf.status) && has(oldSelf.status.restore)";

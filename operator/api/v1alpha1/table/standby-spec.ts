@@ -65,8 +65,8 @@ export function declareStandby(ordinary: TableSpec, plan: StandbyPlan, known: Kn
   const { splitKeys: _splitKeys, leaders: _leaders, ...rest } = wanted;
   const spec = { ...rest, slots: 0, replicaOf: plan.replicaOf };
   if (known?.standby?.state === "Promoted") return withStoredLoss(spec, known.spec);
-  // The standby is not promoted yet, so leave out the settings that apply only afterwards: `quota.maxBytes`, the eviction policy
-  // and `consistency`.
+  // The standby is not promoted yet, so leave out the settings that apply only afterwards: `quota.maxBytes`,
+  // the eviction policy and `consistency`.
   const { maxBytes: _maxBytes, evictionPolicy: _policy, ...limits } = spec.quota ?? {};
   const quota = Object.keys(limits).length > 0 ? limits : undefined;
   return dropAbsent({ ...spec, consistency: "Asynchronous", quota }) as TableSpec;

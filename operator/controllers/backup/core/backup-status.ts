@@ -29,8 +29,8 @@ export interface ArchiverFacts {
 }
 
 /**
- * The latest restorable time advances constantly. To save status writes, `status.backup` is updated only once it has moved this
- * far.
+ * The latest restorable time advances constantly.
+ * To save status writes, `status.backup` is updated only once it has moved this far.
  */
 const WINDOW_STEP_MS = 60_000;
 
@@ -62,8 +62,8 @@ export function backupPartOf(observation: ClusterObservation): Pick<ClusterStatu
 }
 
 /**
- * Returns the backup status that the leading manager reports, or undefined while no manager leads or the backup's health is
- * unknown.
+ * Returns the backup status that the leading manager reports,
+ * or undefined while no manager leads or the backup's health is unknown.
  */
 function reportedBackupOf({ manager }: ClusterObservation): BackupStatus | undefined {
   const reported = manager.kind === "Leads" ? manager.status.backup : undefined;

@@ -183,8 +183,8 @@ function ownService({ live, services }: ClusterObservation): Service | undefined
 }
 
 /**
- * Lists the external hosts that the nodes' certificate must cover. Host names from a template are listed even before their
- * Services exist.
+ * Lists the external hosts that the nodes' certificate must cover.
+ * Host names from a template are listed even before their Services exist.
  */
 export function listCertifiedHosts(observation: ClusterObservation): string[] {
   const { spec } = observation;

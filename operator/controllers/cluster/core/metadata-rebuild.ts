@@ -14,8 +14,8 @@ import { hasSince } from "./release.ts";
 export const REBUILD_ALLOWED = "MetadataRebuildAllowed";
 
 /**
- * Builds the `MetadataRebuildAllowed` condition, which says whether the user's `pika.io/rebuild-metadata` annotation takes
- * effect.
+ * Builds the `MetadataRebuildAllowed` condition,
+ * which says whether the user's `pika.io/rebuild-metadata` annotation takes effect.
  * Returns undefined if the PikaCluster lacks that annotation.
  */
 export function judgeRebuild(observation: ClusterObservation, settings: OperatorSettings): Condition | undefined {
@@ -26,8 +26,8 @@ export function judgeRebuild(observation: ClusterObservation, settings: Operator
     const message = `the annotation ${REBUILD_METADATA} has no effect, because its value is not status.clusterID`;
     return makeCondition(REBUILD_ALLOWED, false, { reason: "OtherClusterID", message });
   }
-  // Refuse the rebuild for older versions. Their managers would ignore its environment variable, and start a new cluster in the
-  // empty etcd.
+  // Refuse the rebuild for older versions.
+  // Their managers would ignore its environment variable, and start a new cluster in the empty etcd.
   if (!hasSince(observation, settings, BACKUP_SINCE)) {
     const message = `the annotation ${REBUILD_METADATA} needs version ${BACKUP_SINCE}`;
     return makeCondition(REBUILD_ALLOWED, false, { reason: "NotSupported", message });

@@ -352,8 +352,8 @@ function planChildren(
 }
 
 /**
- * Plans a request to the managers that changes only the administrator's password, for when the rest of the spec cannot be
- * applied.
+ * Plans a request to the managers that changes only the administrator's password,
+ * for when the rest of the spec cannot be applied.
  * That change must not wait, because the old password may have leaked.
  */
 function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: string): PutClusterRequest | undefined {

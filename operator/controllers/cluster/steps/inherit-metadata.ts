@@ -10,8 +10,8 @@ import type { PlannedCluster } from "../context.ts";
 import { planInheritance } from "../core/plan-inheritance.ts";
 
 /**
- * The retry delay after the API server has refused a patch. It is long because a person must first fix RBAC or an admission
- * policy.
+ * The retry delay after the API server has refused a patch.
+ * It is long because a person must first fix RBAC or an admission policy.
  */
 const REFUSED_RETRY_MS = 10_000;
 

@@ -1,6 +1,6 @@
 /**
- * The last step of every reconcile of a PikaCluster. It writes the status, updates the metrics, and decides when to reconcile
- * again.
+ * The last step of every reconcile of a PikaCluster.
+ * It writes the status, updates the metrics, and decides when to reconcile again.
  */
 
 import { keyOf } from "../../../kube/core/api-object.ts";

@@ -1,8 +1,8 @@
 /**
  * Decides which conditions of a resource show a finding. Pure.
  * The routing comes from the list of reasons in operator/diagnosis/reasons.ts, so a new reason needs no change here.
- * No warning or error is dropped. `Degraded` shows those that have no condition of their own, including unknown reasons from
- * later versions.
+ * No warning or error is dropped. `Degraded` shows those that have no condition of their own,
+ * including unknown reasons from later versions.
  */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";

@@ -9,8 +9,8 @@ export interface ConditionRow {
   readonly on: ResourceKind | "both";
   readonly meaning: string;
   /**
-   * Marks a condition whose only purpose is to show findings. Such a condition is True while it has findings, and absent
-   * otherwise.
+   * Marks a condition whose only purpose is to show findings.
+   * Such a condition is True while it has findings, and absent otherwise.
    */
   readonly isOfFindings?: true;
   /** The meaning of each reason. */

@@ -1,6 +1,6 @@
 /**
- * Defines the type of a condition's or an event's reason. A reason is either listed in this folder or reported by another
- * process. Pure.
+ * Defines the type of a condition's or an event's reason.
+ * A reason is either listed in this folder or reported by another process. Pure.
  */
 
 import type { Reason } from "../../../diagnosis/reasons.ts";

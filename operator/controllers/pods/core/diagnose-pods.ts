@@ -117,8 +117,8 @@ export function isStuckEnding({ metadata }: Pod, nowMs: number): boolean {
 }
 
 /**
- * Detects a pod whose Kubernetes node is down or cut off. This needs no permission to read Nodes, because the pod shows one of
- * two symptoms:
+ * Detects a pod whose Kubernetes node is down or cut off.
+ * This needs no permission to read Nodes, because the pod shows one of two symptoms:
  * - It is stuck terminating.
  * - It has `Ready=False` without a reason, while the kubelet's last report still says `ContainersReady=True`.
  */

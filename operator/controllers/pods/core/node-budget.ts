@@ -1,6 +1,6 @@
 /**
- * Decides whether the nodes' PodDisruptionBudget should allow the eviction of a healthy pod, for example by `kubectl drain`.
- * Pure.
+ * Decides whether the nodes' PodDisruptionBudget should allow the eviction of a healthy pod,
+ * for example by `kubectl drain`. Pure.
  */
 
 import { type ClusterObservation, type Pod, weakSlots } from "../../core/cluster-observation.ts";
@@ -31,8 +31,8 @@ export function mayLoseNode(observation: ClusterObservation): boolean {
 }
 
 /**
- * Whether every slot has enough replicas in sync. During a manager outage of a few seconds, the slot counts come from the last
- * status.
+ * Whether every slot has enough replicas in sync.
+ * During a manager outage of a few seconds, the slot counts come from the last status.
  */
 function areSlotsInSync({ live, manager }: ClusterObservation): boolean {
   if (manager.kind === "Leads") return weakSlots(manager.status.slots).behind === 0;

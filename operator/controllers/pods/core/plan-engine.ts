@@ -1,6 +1,6 @@
 /**
- * Chooses the storage engine for the node pods, and finds the pods that are converting their data (docs/operator.md, "Storage
- * engines"). Pure.
+ * Chooses the storage engine for the node pods,
+ * and finds the pods that are converting their data (docs/operator.md, "Storage engines"). Pure.
  * A change of the engine flag makes the pods outdated, so an ordinary rolling update does the conversion.
  */
 
@@ -36,8 +36,8 @@ export function chooseEngine(observation: ClusterObservation): StorageEngine | u
 }
 
 /**
- * The engine that the pod templates currently name. If the StatefulSets were deleted without their pods, it is read from the
- * pods.
+ * The engine that the pod templates currently name.
+ * If the StatefulSets were deleted without their pods, it is read from the pods.
  */
 function renderedEngineOf(observation: ClusterObservation): StorageEngine | undefined {
   const templates = setsOf(observation, "node").flatMap(({ spec }) => spec?.template ?? []);

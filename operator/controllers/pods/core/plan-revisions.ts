@@ -1,6 +1,6 @@
 /**
- * Finds the pods that can get the label of their StatefulSet's newest revision without a restart (docs/operator.md, "Revisions").
- * Pure.
+ * Finds the pods that can get the label of their StatefulSet's newest revision without
+ * a restart (docs/operator.md, "Revisions"). Pure.
  *
  * The operator restarts no pod for some template changes, such as inherited labels or the image of etcd's init container.
  * But Kubernetes reports an unfinished rollout until every pod has the newest revision's label.

@@ -134,8 +134,8 @@ export function planSpread(observation: ClusterObservation, spare?: SparePlace):
 }
 
 /**
- * Counts the nodes in zones that the spec no longer lists. If replicas can move, each such node gets a replacement before it is
- * removed.
+ * Counts the nodes in zones that the spec no longer lists.
+ * If replicas can move, each such node gets a replacement before it is removed.
  */
 function countUnlisted(current: NodeSpread, zones: readonly string[]): number {
   return zones.length === 0 ? 0 : totalOf(new Map([...current].filter(([zone]) => !zones.includes(zone))));
@@ -252,8 +252,8 @@ function countAllowedStops(observation: ClusterObservation, spread: NodeSpread):
 }
 
 /**
- * Counts the nodes that may be down because of a batch restart. A scale-in must stop that many fewer nodes, so that a majority
- * keeps running.
+ * Counts the nodes that may be down because of a batch restart.
+ * A scale-in must stop that many fewer nodes, so that a majority keeps running.
  */
 function countRestarting(observation: ClusterObservation, spread: NodeSpread): number {
   if ((observation.spec.update.maxUnavailable ?? 1) === 1) return 0;

@@ -115,8 +115,8 @@ export function outdatedPods(observation: ClusterObservation, role: Role, hash: 
 }
 
 /**
- * Whether the pod needs no restart: it was built from the current settings (`hash`), and after the last `kubectl rollout
- * restart`.
+ * Whether the pod needs no restart: it was built from the current settings (`hash`),
+ * and after the last `kubectl rollout restart`.
  */
 export function isCurrent(
   observation: ClusterObservation,
@@ -175,8 +175,8 @@ function isLeftBehind(observation: ClusterObservation, role: Role, pod: Pod): bo
 }
 
 /**
- * Returns the names of the StatefulSets whose pods Kubernetes refuses to create, and that have a newer template which may fix
- * this.
+ * Returns the names of the StatefulSets whose pods Kubernetes refuses to create,
+ * and that have a newer template which may fix this.
  */
 function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprint, roles: readonly Role[]): string[] {
   return roles.flatMap((role) => {
@@ -231,8 +231,8 @@ function isStarting(pod: Pod, nowMs: number): boolean {
 }
 
 /**
- * Returns a warning if the pod's claim is being deleted. The claim survives only as long as the pod, so a restart would lose its
- * data.
+ * Returns a warning if the pod's claim is being deleted.
+ * The claim survives only as long as the pod, so a restart would lose its data.
  */
 function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): string | undefined {
   const name = claimNameOf(metadata.name ?? "");
@@ -246,8 +246,8 @@ function findDyingVolume({ claims }: ClusterObservation, { metadata }: Pod): str
 /**
  * Returns the reason why the healthy pods of `role` must not restart now, or undefined.
  * Roles update in the order etcd, managers, nodes. Only the pods of `role` and of earlier roles must be ready.
- * For example, unready nodes do not block the managers' update: they may need it to recover, and can run for a while without
- * managers.
+ * For example, unready nodes do not block the managers' update: they may need it to recover,
+ * and can run for a while without managers.
  */
 function findInstability(observation: ClusterObservation, role: Role): string | undefined {
   const roles = ROLES.slice(0, ROLES.indexOf(role) + 1);

@@ -158,8 +158,8 @@ function isSettled(observation: ClusterObservation, plan: SpreadPlan): boolean {
     members.length,
     members.filter(({ state, isAlive, isReady, load }) => state === "active" && isAlive && isReady && load).length,
   ];
-  // Require that all nodes have applied `spec.nodes.config`. It may set the disk watermark, on which the usable space that a node
-  // reports depends.
+  // Require that all nodes have applied `spec.nodes.config`.
+  // It may set the disk watermark, on which the usable space that a node reports depends.
   const hasOptions = !manager.status.behind?.config.length;
   return counts.every((count) => count === nodeCount) && hasOptions && plan.steps.length === 0 && !plan.progress;
 }
@@ -175,8 +175,8 @@ function listDiskNeeds(observation: ClusterObservation, manager: LeadingManager,
     const need = findVolumeNeed(observation, node);
     return need && need.usedBytes >= FORECAST_FROM_SHARE * need.usableBytes ? { node, need } : [];
   });
-  // After replicas have moved, the next scale-out normally waits, because compaction has yet to free their space on the old
-  // nodes.
+  // After replicas have moved, the next scale-out normally waits,
+  // because compaction has yet to free their space on the old nodes.
   // Skip that wait if all disks are filling, even those of the new nodes.
   // Those hold no leftovers, so they show how full the old nodes will still be after compaction.
   const movedAgoMs =
@@ -218,8 +218,8 @@ function explainReclaim(node: NodeReply, movedAgoMs: number): Why | undefined {
 }
 
 /**
- * Returns the time since the last replica move, in ms. Moves of any cause count, including a node replacement and a manual
- * scale-out.
+ * Returns the time since the last replica move, in ms.
+ * Moves of any cause count, including a node replacement and a manual scale-out.
  */
 function measureSinceMoves(observation: ClusterObservation, { status }: LeadingManager): number {
   const movedMs = status.moves?.progressedMs;

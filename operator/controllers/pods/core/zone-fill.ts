@@ -24,8 +24,8 @@ export interface ZoneFill {
   readonly lacking: readonly string[];
   /**
    * The zones whose StatefulSets get the `UNFILLED` annotation, which means "this zone has yet to get its share of the nodes".
-   * These are the zones in `lacking`. Zones that were removed from the spec are marked too, so that they get nodes if they
-   * return.
+   * These are the zones in `lacking`. Zones that were removed from the spec are marked too,
+   * so that they get nodes if they return.
    */
   readonly unfilled: ReadonlySet<string>;
 }

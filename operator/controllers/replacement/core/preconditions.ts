@@ -90,8 +90,8 @@ export function awaitTrial(survey: Survey, wanted: ChildIntent): Decision | unde
 }
 
 /**
- * Blocks the replacement if a newly created claim lacks the requested StorageClass or size, as when an admission policy changed
- * it.
+ * Blocks the replacement if a newly created claim lacks the requested StorageClass or size,
+ * as when an admission policy changed it.
  * Otherwise that claim would be replaced again and again.
  */
 export function findAlteredClaim(survey: Survey, spare: Member | undefined): Decision | undefined {

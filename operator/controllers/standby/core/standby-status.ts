@@ -1,6 +1,6 @@
 /**
- * Computes the status of a standby PikaTable: `status.standby`, the conditions `Replicating` and `Promoted`, and the blocker for
- * `Ready`. Pure.
+ * Computes the status of a standby PikaTable: `status.standby`, the conditions `Replicating` and `Promoted`,
+ * and the blocker for `Ready`. Pure.
  * A standby is ready while it serves reads, so the loss of its source changes only `Replicating`.
  */
 
@@ -41,16 +41,16 @@ export function standbyPartOf(
   const reachedTime = reachedMs === undefined ? undefined : new Date(reachedMs).toISOString();
   if (phase === "Promoted")
     return { standby: dropAbsent({ phase, reachedTime, promotedTime: formatMoment(promotedMs) }) };
-  // A newly elected manager does not know the standby's `reachedTime` until the replicator reports, so keep the values from the
-  // previous status.
+  // A newly elected manager does not know the standby's `reachedTime` until the replicator reports,
+  // so keep the values from the previous status.
   if (reachedMs === undefined && standby.reportedMs === undefined) return { standby: { ...before, phase } };
   const updateTime = reachedTime && formatMoment(observation.nowMs);
   return { standby: dropAbsent({ phase, reachedTime, lagSeconds, updateTime }) };
 }
 
 /**
- * Whether `status.standby` was updated within `UPDATE_INTERVAL_MS`, and neither the standby's phase nor the spec has changed
- * since.
+ * Whether `status.standby` was updated within `UPDATE_INTERVAL_MS`,
+ * and neither the standby's phase nor the spec has changed since.
  */
 function isRecent({ live, nowMs }: TableObservation, standby: StandbyStatus): boolean {
   const { standby: before, observedGeneration } = live.status ?? {};

@@ -311,8 +311,8 @@ function aspects({ observation, plan, settings }: StatusInput, health: Health): 
 
 /**
  * Builds the `Updating` condition, which is present while pods are outdated or nodes have yet to apply their options.
- * The stored condition is kept while the state is unknown: if `plan.update` is missing, or if the managers become unavailable
- * during `ApplyingOptions`.
+ * The stored condition is kept while the state is unknown: if `plan.update` is missing,
+ * or if the managers become unavailable during `ApplyingOptions`.
  */
 function judgeUpdate(observation: ClusterObservation, plan: ClusterPlan): Condition | undefined {
   const { live, spec, manager } = observation;

@@ -11,8 +11,8 @@ import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import type { NodeReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
 
 /**
- * The minimum time between two updates of the usage figures. Heartbeats and polls add some delay, so a change can take 30 s to
- * appear.
+ * The minimum time between two updates of the usage figures.
+ * Heartbeats and polls add some delay, so a change can take 30 s to appear.
  */
 const MIN_INTERVAL_MS = 20_000;
 /**

@@ -33,8 +33,8 @@ export function planHeldQuota(
   if (table === undefined || manager.kind === "Unavailable") return undefined;
   const hold = findQuotaHold({ wanted, table, nodes: manager.nodes, confirmation: readConfirmation(live.metadata) });
   if (hold === undefined) return undefined;
-  // Prefer the rounded table size from the status for the message. With the exact size, every write to the table would change the
-  // message.
+  // Prefer the rounded table size from the status for the message.
+  // With the exact size, every write to the table would change the message.
   const { bytes: roundedBytes = 0 } = live.status ?? {};
   const canRound = [roundedBytes, hold.bytes].every((bytes) => evictsMost(bytes, hold.held.maxBytes));
   const message = describeFinding(explainHeldQuota(hold.held, canRound ? roundedBytes : hold.bytes));

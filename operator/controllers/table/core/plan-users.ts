@@ -1,7 +1,7 @@
 /**
  * Plans the passwords, users and quota of a PikaTable to send to the managers, and lists the refused fields. Pure.
- * Invariant: an error elsewhere in the spec never delays a change to a user or a password, because that change may be a
- * revocation.
+ * Invariant: an error elsewhere in the spec never delays a change to a user or a password,
+ * because that change may be a revocation.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -84,8 +84,8 @@ export function planUsers(
  * Plans an update of only the credentials, for when the rest of the spec cannot be applied.
  * Returns up to two requests, to be tried in order:
  * 1. Set the table's password and the desired users.
- * 2. Set the table's password, and only remove the deleted users. This works even if the managers refuse the desired users as too
- *    large.
+ * 2. Set the table's password, and only remove the deleted users.
+ *    This works even if the managers refuse the desired users as too large.
  *
  * Returns no request if the users and the password are up to date.
  */

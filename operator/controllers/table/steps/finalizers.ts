@@ -28,8 +28,8 @@ export const isReleased = (context: TableContext): boolean => isBeingDeleted(con
 export async function updateFinalizer(context: PlannedTable): Promise<StepResult> {
   const { live, spec, cluster, manager } = context.observation;
   if (!cluster || cluster.metadata.deletionTimestamp !== undefined) return;
-  // While no manager answers, assume that the table has data if the PikaTable already has the finalizer, or its status shows
-  // slots.
+  // While no manager answers, assume that the table has data if the PikaTable already has the finalizer,
+  // or its status shows slots.
   const hadData = hasFinalizer(live) || (cluster.status?.epoch !== undefined && live.status?.slots !== undefined);
   const { known, desired } = context.plan;
   const mayHaveData = known !== undefined || desired !== undefined || (manager.kind === "Unavailable" && hadData);

@@ -156,8 +156,8 @@ export function clientsStatusOf(observation: ClusterObservation): ClientsStatus 
     manager.kind === "Leads" &&
     manager.cluster.spec?.nodeConfig?.tlsMode === spec.tls.mode.toLowerCase() &&
     (manager.status.behind?.config.length ?? 0) === 0;
-  // Report the spec's TLS mode once all pods mount the certificate, and the managers confirm that the nodes have applied the
-  // mode.
+  // Report the spec's TLS mode once all pods mount the certificate,
+  // and the managers confirm that the nodes have applied the mode.
   // A new cluster needs no such confirmation, because its nodes serve TLS from the start.
   const isServed = podsOf(observation, "node").every(hasCertificate) && (isSent || before === undefined);
   const mode = isServed || spec.tls.mode === "Disabled" ? spec.tls.mode : (before?.mode ?? "Disabled");

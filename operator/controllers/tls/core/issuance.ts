@@ -9,8 +9,8 @@ export interface Certificate extends KubeObject {
 }
 
 /**
- * The poll interval for cert-manager Certificates. They are not watched, because a watch fails where cert-manager is not
- * installed.
+ * The poll interval for cert-manager Certificates.
+ * They are not watched, because a watch fails where cert-manager is not installed.
  */
 export const ISSUANCE_POLL_MS = 5000;
 

@@ -1,7 +1,7 @@
 /**
  * Checks the PEM in a user's Secret before a process is started with it and crashes. Pure.
- * The text must have complete DER blocks of the expected kind. A certificate's contents, and whether a key matches it, are not
- * checked.
+ * The text must have complete DER blocks of the expected kind.
+ * A certificate's contents, and whether a key matches it, are not checked.
  */
 
 export type PemKind = "certificate" | "private key";

@@ -43,8 +43,8 @@ export function refusalOf(claim: Claim): string | undefined {
 }
 
 /**
- * Returns the new value of the `GROWTH_REFUSED` annotation. Returns undefined if the annotation already has this message, or was
- * written recently.
+ * Returns the new value of the `GROWTH_REFUSED` annotation.
+ * Returns undefined if the annotation already has this message, or was written recently.
  */
 export function markRefusal(claim: Claim, refusal: string, nowMs: number): string | undefined {
   const message = refusal.slice(0, MAX_REFUSAL_LENGTH);

@@ -1,6 +1,6 @@
 /**
- * Builds the condition `VolumeGrowthBlocked`, which lists the nodes that need more disk space but whose volumes cannot grow.
- * Pure.
+ * Builds the condition `VolumeGrowthBlocked`, which lists the nodes that need more disk space
+ * but whose volumes cannot grow. Pure.
  * The message omits usage figures, because each change of them would cause a status write.
  */
 

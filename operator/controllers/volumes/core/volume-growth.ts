@@ -39,8 +39,8 @@ const LEAST_FACTOR = 1.1;
  */
 const FILE_SYSTEM_SHARE = 0.75;
 /**
- * If a node's file system is larger than its claim by more than this factor, the operator assumes that other volumes share that
- * file system.
+ * If a node's file system is larger than its claim by more than this factor,
+ * the operator assumes that other volumes share that file system.
  */
 const SHARED_FACTOR = 2;
 export const EXPANSION_DEADLINE_MINUTES = 10;
@@ -206,8 +206,8 @@ function isOverdue(observation: ClusterObservation, claim: Claim): boolean {
   if (isInfeasible(claim)) return true;
   const mark = pendingMarkOf(claim);
   if (mark === undefined) return isShort(nodeOf(observation, claim));
-  // Use the absolute difference. A start time far in the future comes from a wrong clock, and must not keep the expansion from
-  // becoming overdue.
+  // Use the absolute difference. A start time far in the future comes from a wrong clock,
+  // and must not keep the expansion from becoming overdue.
   return Math.abs(observation.nowMs - Date.parse(mark.time)) > EXPANSION_DEADLINE_MS;
 }
 

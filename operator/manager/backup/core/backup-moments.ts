@@ -58,8 +58,8 @@ export function findFirstCopy(
 }
 
 /**
- * Merges the log positions that the nodes reported. If two nodes report a slot because its leader changed, the later position
- * wins.
+ * Merges the log positions that the nodes reported.
+ * If two nodes report a slot because its leader changed, the later position wins.
  */
 export function joinLogEnds(answers: Iterable<AnswerOf<"positions">>): LogEnds {
   const ends = new Map<TableId, Map<number, SlotPosition & { readonly nowMs: number }>>();

@@ -1,7 +1,7 @@
 /**
  * Replaces the lost majority of a consistent table's slots, at a user's request. Pure.
- * The manager never does this automatically: the survivors may lack acknowledged writes, and the missing voters may still be
- * running.
+ * The manager never does this automatically: the survivors may lack acknowledged writes,
+ * and the missing voters may still be running.
  */
 
 import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";

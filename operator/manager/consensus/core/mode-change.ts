@@ -1,6 +1,6 @@
 /**
- * Changes a table's consistency mode, step by step, to the mode in its spec (docs/formats/metadata.md, "Changing the mode").
- * Pure.
+ * Changes a table's consistency mode, step by step,
+ * to the mode in its spec (docs/formats/metadata.md, "Changing the mode"). Pure.
  * - To become consistent: asynchronous → `joining` → `on`.
  * - To become asynchronous: `on` → `leaving` → asynchronous. `leaving` can also fall back to `on`.
  *

@@ -1,8 +1,8 @@
 /**
  * The manager's side of hand-overs. Pure. The node's side is node/replication/leadership/hand-overs.ts.
  * The manager sets a slot's `successor`, and makes that replica the leader once the old leader has stepped down.
- * - In an asynchronous table, `successor` is never changed or removed within a term, because the leader may already have stepped
- *   down.
+ * - In an asynchronous table, `successor` is never changed or removed within a term,
+ *   because the leader may already have stepped down.
  * - In a consistent table, `successor` only requests an election, and may be removed at any time.
  */
 

@@ -37,8 +37,8 @@ export interface EventStep {
   readonly text: string | ((tally: Tally) => string);
   readonly counts?: Readonly<Record<string, number>>;
   /**
-   * Merges this occurrence into the last event with the same kind, node and `name`, if that event was last updated at most
-   * `withinMs` ago.
+   * Merges this occurrence into the last event with the same kind, node and `name`,
+   * if that event was last updated at most `withinMs` ago.
    */
   readonly joins?: { readonly name: string; readonly withinMs: number };
   /**

@@ -32,8 +32,8 @@ export class TrafficSum {
 }
 
 /**
- * Computes a latency percentile from a histogram. It interpolates within a bucket as Prometheus does, so that the console and the
- * dashboard agree.
+ * Computes a latency percentile from a histogram.
+ * It interpolates within a bucket as Prometheus does, so that the console and the dashboard agree.
  */
 function findPercentileMs(counts: readonly number[], share: number): number {
   let left = share * counts.reduce((sum, count) => sum + count, 0);

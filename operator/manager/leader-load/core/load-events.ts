@@ -1,6 +1,6 @@
 /**
- * Creates an event for each load-based hand-over. Pure. Events are derived from the stored `loadMarks`, so only committed
- * hand-overs appear.
+ * Creates an event for each load-based hand-over. Pure.
+ * Events are derived from the stored `loadMarks`, so only committed hand-overs appear.
  */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";

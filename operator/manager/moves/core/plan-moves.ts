@@ -1,6 +1,6 @@
 /**
- * Plans the moves that satisfy the declared placement and balance the nodes, and lists their blockers
- * (docs/decisions/0032-moves.md). Pure.
+ * Plans the moves that satisfy the declared placement and balance the nodes,
+ * and lists their blockers (docs/decisions/0032-moves.md). Pure.
  * A node that is down gets no replicas, and loses replicas only if the desired state requires it.
  */
 
@@ -24,8 +24,8 @@ export function planMoves(state: ClusterState, view: MoveView): MovePlan {
   const layouts = [...state.assignments].map(
     ([id, slots]) => new TableLayout(fleet, present(state.tables.get(id), "a table"), slots),
   );
-  // Plan the `Together` tables first, because they move as a whole. Single slots of other tables can then even out the remaining
-  // imbalance.
+  // Plan the `Together` tables first, because they move as a whole.
+  // Single slots of other tables can then even out the remaining imbalance.
   layouts.sort((a, b) => b.slotsPerUnit - a.slotsPerUnit || a.record.table.id - b.record.table.id);
   const moves: PlannedMove[] = [];
   const obstacles = layouts.flatMap((layout) => {

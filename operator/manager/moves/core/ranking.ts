@@ -1,6 +1,6 @@
 /**
- * A binary heap of nodes for the move planner, ordered by their load from one table, then by their total load, then by node
- * number.
+ * A binary heap of nodes for the move planner, ordered by their load from one table,
+ * then by their total load, then by node number.
  */
 
 export interface Holdings {

@@ -100,8 +100,8 @@ function emptyTally(): Tally {
 }
 
 /**
- * Adds a slot's size or command rate, `figure`, to the tally. It adds 1 extra, so that slots without a measurement still have a
- * weight.
+ * Adds a slot's size or command rate, `figure`, to the tally.
+ * It adds 1 extra, so that slots without a measurement still have a weight.
  */
 function count(tally: Tally, slot: number, figure = 0): void {
   const weight = figure + 1;

@@ -1,8 +1,8 @@
 /**
  * Tracks the specs and drains that may be outdated after the metadata was restored from a backup. Pure.
  * Most settings are recovered from the nodes' topology, but it contains neither `placement` nor the owner of a drain.
- * Moves that depend on those two wait until they are declared again, or until a user requests a rebalance.
- * See docs/operations/metadata.md.
+ * Moves that depend on those two wait until they are declared again,
+ * or until a user requests a rebalance. See docs/operations/metadata.md.
  */
 
 import type { TableId } from "../../../../node/meta/ids.ts";

@@ -139,8 +139,8 @@ function findNeighbours(state: ClusterState): ReadonlyMap<NodeId, ReadonlySet<No
 }
 
 /**
- * Returns the nodes that hold a degraded slot. A slot is degraded if it has no leader, or if one of its replicas could not take
- * over.
+ * Returns the nodes that hold a degraded slot.
+ * A slot is degraded if it has no leader, or if one of its replicas could not take over.
  * Learners are ignored, because they may still be copying.
  */
 function findWeakNodes(state: ClusterState, observed: Observations): ReadonlySet<NodeId> {

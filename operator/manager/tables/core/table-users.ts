@@ -86,8 +86,8 @@ export function findLoginClash(state: ClusterState, name: string): UsersFault | 
 }
 
 /**
- * Replaces the declared users in `before` with `wanted`. A user from ACL SETUSER is kept unless `wanted` has a user of the same
- * name.
+ * Replaces the declared users in `before` with `wanted`.
+ * A user from ACL SETUSER is kept unless `wanted` has a user of the same name.
  */
 export function declareUsers(
   state: ClusterState,
