@@ -58,7 +58,7 @@ export class ApplicationProcess {
     this.#child.stdin?.write("write\n");
   }
 
-  /** Lets the application continue after the kill. @throws Error if it has already exited, hangs, or exits with an error. */
+  /** Lets the application continue after the leader was killed. @throws Error if it has already exited, hangs, or exits with an error. */
   async runSecondHalf(): Promise<void> {
     if (this.#exit !== undefined) throw new Error(`it ended with ${this.#exit} between the halves`);
     const isOver = () => this.#writeOutcome !== undefined || this.#exit !== undefined;

@@ -10,8 +10,8 @@
  *   --data-scale 0.1      scales the data, but not the memory, of `beyond-memory*`, `abandoned-reads` and `backup`
  *   --cases a,b           selects cases of `large-commands` (such as zunionstore,lrem) or of `kvrocks` (such as mset,lpush)
  *   --keep DIRECTORY      keeps the data of `beyond-memory-keys` and `beyond-memory-30gb` for later runs
- *   --root CHECKOUT       measures another checkout in those two, `large-commands`, `abandoned-reads` and `slow-follower`.
- *                         `queues` compares this checkout with it.
+ *   --root CHECKOUT       measures another checkout in `beyond-memory-keys`, `beyond-memory-30gb`, `large-commands`,
+ *                         `abandoned-reads` and `slow-follower`. `queues` compares this checkout with it.
  *   --move-gb 10, --move-value-bytes 64000, --move-keys 3000000, --move-fields 10000000, --move-string-mib 256
  *                         size the cases of `moves`. A slot size or count of 0 skips its case.
  *   --move-mibps N        overrides the default bandwidth limit in `moves`

@@ -36,7 +36,7 @@ function isWider(line: string, now: ReadonlySet<string>): boolean {
   return Math.max(...found) >= old && (found.length === 1 || Math.min(...found) <= old);
 }
 
-/** Whether the parent object of a newly required field already existed in the release, where it was valid without that field. */
+/** Whether the old release already had the parent of a newly required field. Old manifests may then lack that field. */
 function hadRoom(line: string, before: ReadonlySet<string>): boolean {
   const [, owner = "", path = ""] = /^(.+) needs (\S+)$/.exec(line) ?? [];
   const parent = path.includes(".") ? path.slice(0, path.lastIndexOf(".")) : "";

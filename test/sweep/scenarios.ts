@@ -12,7 +12,7 @@ type Loss = "clusterId" | "secrets" | "volumes" | `data-${string}`;
 export interface Phase {
   readonly name: string;
   act(place: OperatorPlace): Promise<void>;
-  /** Whether the phase has reached a state that further reconciles of an undisturbed operator would not change. */
+  /** Whether the phase is complete, so that an operator that is not killed would change nothing more. */
   isDone(place: OperatorPlace): Promise<boolean>;
   /** The parts of the existing cluster that this phase is expected to destroy permanently. */
   readonly loses?: readonly Loss[];

@@ -33,7 +33,7 @@ function fullNameOf([name = "", subcommand]: readonly string[]): string {
   return CONTAINERS.includes(name.toLowerCase()) ? `${name}|${subcommand}` : name;
 }
 
-/** Checks all stored streams, and that every tree page belongs to one. Values of other types must therefore be stored inline. */
+/** Checks each stored stream. It fails on any page outside the streams, so values of other types must be too small for pages. */
 export function checkStreams(tx: MapTransaction): void {
   const trees = new Set<number>();
   for (const value of tx.records.values()) {

@@ -241,7 +241,7 @@ export class ProcessCluster {
     return await use(redis).finally(() => redis.disconnect());
   }
 
-  /** Calls `use` with a new connection to the node without managers. */
+  /** Calls `use` with a new connection to the node that `startAlone` has started. */
   atAlone<T>(use: (redis: Redis) => Promise<T>): Promise<T> {
     const login = existsSync(this.#passwordFile) ? { password: readFileSync(this.#passwordFile, "utf8") } : {};
     return this.at(ALONE, use, login);

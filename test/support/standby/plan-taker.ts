@@ -65,7 +65,7 @@ export class PlanTaker {
   readonly store: CountingStore;
   readonly scratchDirectory = mkdtempSync(join(tmpdir(), "pika-plans-"));
   standing: Standing = { positions: [], timeMs: 0 };
-  /** The standby's positions and time after each cut that it has applied. */
+  /** The standby's positions and time after each cut, which is a consistent point across all slots. */
   readonly cuts: Standing[] = [];
   /** The slot and the cause of each base copy that a plan has asked for, such as `1 Gap`. */
   copies: string[] = [];

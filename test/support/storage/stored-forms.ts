@@ -13,7 +13,10 @@ export type StoredForm = "short" | "whole" | "split" | "tree";
 export interface StoredForms {
   /** The form of each record, by its key. If a key occurs twice, the record in the later generation and key space wins. */
   readonly forms: Record<string, StoredForm>;
-  /** For each `split` record, how many byte ranges its head reuses from its body. The count is 0 if the head has no changes. */
+  /**
+   * A `split` record is stored as a large body, and a small head with the later edits (docs/formats/keys.md).
+   * This maps each such record to the number of byte ranges that its head takes from the body, or to 0 if it has no edits.
+   */
   readonly headRanges: Record<string, number>;
   readonly bufferCount: number;
 }

@@ -94,7 +94,7 @@ export function findBrokenAnchors(files: readonly TextFile[]): string[] {
   });
 }
 
-/** Lists each heading that a comment quotes after a page's name, but that the page lacks, as `path: citation`. */
+/** Finds comments that name a page and quote a heading that it lacks. Each result has the form `path: citation`. */
 export function findMissingHeadings(files: readonly TextFile[]): string[] {
   const paths = files.map(({ path }) => path);
   const hasHeading = (page: string, heading: string) =>

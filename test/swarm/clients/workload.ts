@@ -23,7 +23,7 @@ export interface Workload {
   append(connection: RespClient, place: Place, value: number): Promise<number | undefined>;
   /** Returns the last number, or 0 for an empty sequence. */
   readLast(connection: RespClient, place: Place): Promise<number>;
-  /** Returns all numbers. It is called only while no client writes. */
+  /** Reads back the numbers of all writes that the key holds. It is called only while no client writes. */
   readAll(connection: RespClient, place: Place): Promise<number[]>;
   /** Whether a tracking client can cache the result of `readLast`. This requires that every write invalidates it. */
   readonly isCacheable?: true;

@@ -69,7 +69,7 @@ export class SwarmCluster {
   readonly manager: ManagerClient;
   /** The setup that was applied last, not counting temporary ones. */
   setup: Setup;
-  /** Extra tables, such as the cache and the standby. They are added to every manifest, and no step targets them. */
+  /** Extra tables, such as one with an eviction policy or a standby table. Every manifest has them, and no step edits them. */
   otherTables: Setup["tables"] = {};
   readonly #program: Program;
   readonly #options: SwarmClusterOptions;

@@ -15,7 +15,7 @@ const MISMATCH_TEXT = "a record from the leader's cache differs from this replic
 export class WarmingWatch {
   /** The count of accepted records by pid, because the metric restarts at 0 in each process. */
   readonly #accepted = new Map<number, number>();
-  /** How many mismatches in each node's log `take` has already returned. */
+  /** For each node, the number of wrong warmed records in its log that have been reported already. */
   readonly #reported = new Map<string, number>();
 
   /** The total of accepted records. This is a lower bound, because a process may accept more between a `take` and its exit. */

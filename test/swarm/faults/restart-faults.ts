@@ -19,8 +19,8 @@ const HOLD_MS = 1500;
 const maxUnavailableOf = ({ cluster }: Setup) => Number(valueAt(cluster, "update.maxUnavailable") ?? 1);
 
 /**
- * Whether two nodes can restart together. With three zones of two nodes each, the two nodes of a zone share no slot that has
- * up to three replicas.
+ * Whether two nodes can restart together. With six nodes in three zones, a slot of up to three replicas has at most one replica
+ * in each zone. Both nodes of a zone can then be down at once.
  */
 function allowsBatches(setup: Setup): boolean {
   const { nodeCount, hasZones } = clusterSettings(setup);
