@@ -144,7 +144,7 @@ export class HeldReplies {
 
   /** Whether at least `minInSyncReplicas` followers have the slot's log up to `index`. */
   #hasFollowers({ table, slot }: Pick<SlotCall, "table" | "slot">, index: number): boolean {
-    return (this.followers?.countFollowersAt({ table: table.id, slot, index }) ?? 0) >= table.minInSync;
+    return (this.followers?.countFollowersAt({ table: table.id, slot, index }) ?? 0) >= table.declaredMinInSync;
   }
 
   /** Suspends the lane until more followers may have connected. Returns false instead if they have been missing for too long. */

@@ -60,6 +60,22 @@ describe.each([0, 1])("for a client of node %i", (node) => {
     },
   );
 
+  test("a write still waits for its follower if the table begins to become consistent meanwhile", async () => {
+    const client = (await start(node, 1)).send("INCR b\r\n");
+    cluster.acknowledge(0);
+    await waitFor(() => cluster.indexOf(0) > 0);
+    await cluster.settle();
+    const { topology } = cluster.harness;
+    const joining = [...topology.value.assignments].map(
+      ([id, slots]) => [id, slots.map((slot) => ({ ...slot, consensus: "joining" as const }))] as const,
+    );
+    topology.replace({ assignments: new Map(joining) });
+    await cluster.settle();
+    expect(client.received).toBe("");
+    cluster.acknowledge(1);
+    await client.expect(":1\r\n");
+  });
+
   test("a failover while the lease is expired fails only the pending replies of the slot that failed over", async () => {
     const client = (await start(node)).send("PING\r\nINCR b\r\nINCR a\r\nEXISTS c\r\nEXISTS {b}1\r\n");
     await cluster.lapse();

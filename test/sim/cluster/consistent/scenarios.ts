@@ -168,7 +168,7 @@ export function chooseConsistentScenario(
     shape: {
       nodes: world.pick(name.startsWith("move") ? [4, 4, 5] : [3, 3, 4, 5]),
       replicas: isAlone ? 1 : 3,
-      minInSyncReplicas: [joiningWithoutLeader, modesAmidDeaths].includes(play) ? world.pick([0, 1]) : 0,
+      minInSyncReplicas: play === joiningWithoutLeader || name.startsWith("modes") ? world.pick([0, 1]) : 0,
       leaders: world.pick(["Spread", "Together"] as const),
       slots: world.pick([2, 2, 4]),
       fsync: world.pick(["always", "everysec", "no"] as const),
