@@ -225,11 +225,12 @@ export class Flusher {
   /**
    * Runs `work`, which writes to the database, while no flush job is running. Later jobs wait until `work` has finished.
    * If the disk is full, it rejects with StoreFull instead of waiting for room.
+   * If `work` fills the disk, the database is reopened later, as after a failed flush.
    */
   async runAlone(work: () => Promise<void>): Promise<void> {
     await this.#exclusively(async () => {
       if (this.isFull) throw new OperatingError("StoreFull", "the disk is full: the database accepts no writes");
-      await work();
+      await work().catch(this.#noteFailedWrite);
     });
   }
 
@@ -238,14 +239,14 @@ export class Flusher {
    * If that fails with StoreFull, the database is reopened later, as after a failed flush.
    */
   async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
-    try {
-      this.#deps.writer.beforeWrite();
-      await this.#deps.store.write(batch, options);
-    } catch (error) {
-      if (codeOf(error) === "StoreFull") this.#noteFull();
-      throw error;
-    }
+    this.#deps.writer.beforeWrite();
+    await this.#deps.store.write(batch, options).catch(this.#noteFailedWrite);
   }
+
+  readonly #noteFailedWrite = (error: unknown): never => {
+    if (codeOf(error) === "StoreFull") this.#noteFull();
+    throw error;
+  };
 
   /**
    * Closes and reopens the database between two flush jobs, so that new options take effect.

@@ -245,6 +245,7 @@ export class Cluster {
     for (const { host, node } of this.machines) {
       if (!node?.takesClients || node.isStopping || !node.agent.isConfirmed) return `${host} is not ready`;
       if (node.agent.current()?.epoch !== state.epoch) return `${host} has an old topology`;
+      if (node.plane?.engine.flusher.isFull) return `${host} has not reopened its database after a full disk`;
       if (node.openCount > 0) return `${host} owes a reply`;
       if (node.peering?.peers().some(({ isLinked }) => !isLinked)) return `${host} lacks a link`;
     }

@@ -37,6 +37,21 @@ test("the incremental deletion of a discarded tree resumes after a crash", async
   await next.close();
 });
 
+test("if only the collector has met a full disk, the next flush succeeds once there is room again", async () => {
+  const harness = await EngineHarness.open();
+  const { engine, store } = harness;
+  const tree = await harness.run((tx) => writeTree(tx, 10));
+  await engine.flusher.flushAll();
+  await harness.run((tx) => tx.discardTree(tree));
+  await engine.flusher.flushAll();
+  store.faults.capacityBytes = 0;
+  await expect(engine.garbage.runRound()).rejects.toMatchObject({ code: "StoreFull" });
+  delete store.faults.capacityBytes;
+  await harness.run((tx) => writeTree(tx, 1));
+  await expect(engine.flusher.flushAll()).resolves.toBeUndefined();
+  await harness.close();
+});
+
 test("pages of a tree that is discarded before its flush never reach the database", async () => {
   const harness = await EngineHarness.open();
   const tree = await harness.run((tx) => writeTree(tx, 6000));
