@@ -8,7 +8,7 @@ const ROOT = join(import.meta.dirname, "..");
 /** Matches a test file that needs a program, root or Linux. Such a file has a guard, or starts redis-server. */
 const NEEDS_TOOLS = /\.(runIf|skipIf)\(|\b(RedisServer|startRedis)\b|\/side-by-side\.ts"/;
 
-/** The files that need no tools, but take too long for `make test`. Add a file if it takes more than about two seconds of CPU. */
+/** The files that need no tools, but take too long for `make test`. Add a file if it takes more than about two seconds. */
 const SLOW = readFileSync(join(ROOT, "test/slow-files.txt"), "utf8").trim().split("\n");
 
 /** A file belongs to the first project whose predicate accepts it. */

@@ -21,7 +21,7 @@ export class CommandCoverage implements Reporter {
     if (lists.includes(undefined)) throw new Error("a test file has not reported the commands that it executed");
     const names = lists.map((list) => new Set(list)).reduce((left, own) => left.intersection(own));
     if (names.size === 0) return;
-    process.stdout.write(`\nFAILED no quick test executes these commands without an error: ${[...names].join(" ")}\n`);
+    process.stdout.write(`\nFAILED no quick test executes these commands: ${[...names].join(" ")}\n`);
     process.exitCode = 1;
   }
 }

@@ -1,11 +1,14 @@
 /**
  * Records which commands the unit tests execute in their own process, so that a new command cannot stay untested.
- * A command counts once it has run without an error reply. Fuzz tests do not count, because they check no command's result.
+ * A command counts once its `execute` has run without an error reply, or once the dispatcher has run it for a client. The second
+ * rule covers scripts, which have their own path, and the commands whose only reply is an error, such as REPLICAOF.
+ * Fuzz tests do not count, because they check no command's result.
  * command-coverage.ts judges the names at the end of a run.
  */
 
 import { afterAll, TestRunner } from "vitest";
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
+import { Dispatcher } from "../../../node/clients/dispatch/dispatcher.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import type { ReplyWriter } from "../../../node/resp/reply.ts";
 
@@ -40,6 +43,15 @@ function watch(command: { readonly name: string; execute: (...args: never[]) => 
 }
 
 for (const command of [...dataCommands, ...sessionCommands]) watch(command);
+
+const { run } = Dispatcher.prototype;
+Dispatcher.prototype.run = function (client, argv) {
+  const result = run.call(this, client, argv);
+  // `plan` is undefined after a command that was refused or only queued.
+  if (isCounting && this.plan && result !== "retry" && result !== "whenEmpty")
+    unexecuted.delete(this.plan.command.name);
+  return result;
+};
 
 /** Call it before each test file. */
 export function recordCommands(): void {
