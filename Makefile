@@ -57,7 +57,8 @@ test: check ## run the checks and the quick tests of every part; needs no root a
 .PHONY: test-all
 test-all: export CI := true
 test-all: test-tools test build ## run those, and the tests with Redis, etcd, a browser and Kubernetes (Linux, root)
-	$(VITEST) --project slow --maxWorkers $(WORKERS)
+	@# These random tests try only a share of their cases here. The nightly part `properties` tries all of them.
+	TEST_BUDGET=0.3 $(VITEST) --project slow --maxWorkers $(WORKERS)
 	$(VITEST) --project kube --maxWorkers $(WAITING_WORKERS)
 	$(VITEST) --project e2e --maxWorkers $(WORKERS)
 	@# Nothing may run beside these: even at the lowest priority, a busy core makes them twice as slow.

@@ -11,9 +11,23 @@ const NEEDS_TOOLS = /\.(runIf|skipIf)\(|\b(RedisServer|startRedis)\b|\/side-by-s
 /** The files that need no tools, but take too long for `make test`. Add a file if it takes more than about two seconds. */
 const SLOW = readFileSync(join(ROOT, "test/slow-files.txt"), "utf8").trim().split("\n");
 
+/**
+ * The files that the nightly part `repetitions` runs instead of CI. They repeat at length what a quicker test in CI also checks.
+ * Move a file here only if its feature keeps such a test.
+ */
+export const REPETITIONS: readonly string[] = [
+  "administrator/seeds",
+  ...["backup-s3", "catch-up", "copy-levels", "flipped-bits", "memory"].map((name) => `e2e/${name}`),
+  ...["retired-nodes", "runbooks", "swarm"].map((name) => `e2e/${name}`),
+  "kube/chart",
+  "node/commands/many-arguments",
+  "sim/ordered-keys",
+].map((name) => `test/${name}.test.ts`);
+
 /** A file belongs to the first project whose predicate accepts it. */
 const PROJECTS = {
   long: matches(
+    ...REPETITIONS,
     "test/{sweep,stops,prometheus,image,flux,cloud,object-stores}/**",
     "test/{migration/migration,programs/logins,standby/standby}.test.ts",
     "test/releases/{older-releases,archived-upgrade}.test.ts",
@@ -23,7 +37,7 @@ const PROJECTS = {
   kube: matches("test/kube/**"),
   // The cluster of real processes that `make test` runs. It needs no tools.
   local: matches("test/e2e/local-cluster.test.ts"),
-  e2e: matches("test/e2e/**", "test/administrator/seeds.test.ts"),
+  e2e: matches("test/e2e/**"),
   slow: (file: string) => SLOW.includes(file) || NEEDS_TOOLS.test(readFileSync(join(ROOT, file), "utf8")),
   quick: () => true,
 } satisfies Record<string, (file: string) => boolean>;
@@ -37,7 +51,8 @@ function matches(...patterns: readonly string[]): (file: string) => boolean {
 export function listTestFiles(): ReadonlyMap<ProjectName, string[]> {
   const names = Object.keys(PROJECTS) as ProjectName[];
   const files = globSync("test/**/*.test.ts", { cwd: ROOT, exclude: ["**/node_modules"] }).sort();
-  const missing = SLOW.filter((file) => !files.includes(file));
-  if (missing.length > 0) throw new Error(`test/slow-files.txt names files that do not exist: ${missing.join(", ")}`);
+  const missing = [...SLOW, ...REPETITIONS].filter((file) => !files.includes(file));
+  if (missing.length > 0)
+    throw new Error(`test/slow-files.txt or test/suites.ts names missing files: ${missing.join(", ")}`);
   return Map.groupBy(files, (file) => names.find((name) => PROJECTS[name](file)) ?? "quick");
 }

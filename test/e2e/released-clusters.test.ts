@@ -1,4 +1,4 @@
 import { describeReleasedCluster } from "../releases/released-clusters.ts";
-import { outerReleasesWith } from "../releases/releases.ts";
+import { NEWEST_RELEASE } from "../releases/releases.ts";
 
-for (const release of outerReleasesWith("cluster-stopped.tar.br")) describeReleasedCluster(release);
+describeReleasedCluster(NEWEST_RELEASE);

@@ -1,4 +1,4 @@
-/** Runs one short seed of `make swarm`, so that CI notices if the swarm breaks between nightly runs. */
+/** Runs one fixed seed of `make swarm` with its hardest faults, and tests the checker for linearizability. */
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -21,7 +21,7 @@ test.runIf(hasEtcd() && canRun("a seed of the swarm", findSealLack()))(
   "tables keep their guarantees through a lost machine and a total power cut, and a restore equals its source",
   { timeout: 400_000 },
   async () => {
-    // Skip the phase that watches the leaders of a quiet cluster, because it takes too long for CI.
+    // Skip the phase that watches the leaders of a quiet cluster, because it takes long.
     const plan = { ...drawPlan(1, parseForced(FORCED)), hasRest: false };
     const options: SwarmOptions = { plan, program: describeProgram(PIKA), checker: buildChecker(), patienceMs: 60_000 };
     const { code, output } = await runSealed(join(import.meta.dirname, "../swarm/sealed-seed.ts"), options);

@@ -57,7 +57,7 @@ test("each part is a target of make, and a part of that target", () => {
 });
 
 test("CI or the nightly run covers every test file", () => {
-  const inCi = read("Makefile").match(/(?<=^\t\$\(VITEST\) ).*/gm) ?? [];
+  const inCi = read("Makefile").match(/(?<=^\t(\w+=\S+ )?\$\(VITEST\) ).*/gm) ?? [];
   const atNight = Object.values(PARTS)
     .map((part) => part(DRAW))
     .flatMap(([target, part = ""]) => (target === "test-long" ? PARTS_BY_TARGET[target][part.slice(5)]?.args : []));

@@ -51,6 +51,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "large-processes": () => ["bench", "PART=many-nodes"],
   properties: (draw) => long("properties", `TEST_BUDGET=${draw.length}`)(draw),
   stalls: long("properties", "TEST_STALLS=1"),
+  repetitions: () => ["test-long", "PART=repetitions"],
   coverage: () => ["test-long", "PART=coverage"],
   "differential-7.0": compared("7.0"),
   "differential-7.4": compared("7.4"),

@@ -1,5 +1,7 @@
 /** The values of PART for `make test-long`, `make sim` and `make bench`, each with the command that it runs. */
 
+import { REPETITIONS } from "../suites.ts";
+
 export interface Part {
   /** The part's line in the help text: its purpose, and examples of its variables or flags. */
   readonly about: string;
@@ -28,6 +30,10 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   properties: {
     about: "the unit tests with other random cases: TEST_SEED=1234 TEST_BUDGET=20",
     args: [VITEST, "run", "--project=quick", "--project=slow", "--maxWorkers=2"],
+  },
+  repetitions: {
+    about: "the longer tests of features that have a quicker one in CI",
+    args: [VITEST, "run", "--maxWorkers=2", ...REPETITIONS],
   },
   coverage: script("nightly/coverage.ts", "the share of each folder's code that the unit tests execute"),
   differential: script(

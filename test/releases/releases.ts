@@ -8,7 +8,7 @@ export const RELEASES: readonly string[] = ["a8365fb", "40b0731", "9e146d74", "b
 
 export const NEWEST_RELEASE: string = RELEASES.at(-1) as string;
 
-/** The oldest and the newest release that have this file. CI opens their clusters, archives and standbys. */
+/** The oldest and the newest release that have this file. CI opens their data directories, archives and standbys. */
 export function outerReleasesWith(name: string): readonly string[] {
   return releasesWith(name).filter((release) => !middleReleasesWith(name).includes(release));
 }
