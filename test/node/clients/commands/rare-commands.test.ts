@@ -28,14 +28,37 @@ test.each([
   ["CLUSTER RESET", errorOf(/edit its manifest/)],
   ["CLUSTER LINKS", []],
   ["COMMAND GETKEYSANDFLAGS GET k", [["k", ["RO", "access"]]]],
-  ["CONFIG HELP", expect.arrayContaining([expect.stringMatching(/^GET /)])],
-  ["PKCLUSTER HELP", expect.arrayContaining([expect.stringMatching(/^MYID/)])],
-  ["PUBSUB HELP", expect.arrayContaining([expect.stringMatching(/^NUMPAT/)])],
-  ["SLOWLOG HELP", expect.arrayContaining([expect.stringMatching(/^LEN/)])],
+  ["LOLWUT", expect.stringMatching(/ver/)],
+  ["MEMORY MALLOC-STATS", expect.any(String)],
+  ["MEMORY PURGE", "OK"],
+  ["MEMORY STATS", expect.arrayContaining(["total.allocated"])],
+  ["MODULE LOAD a.so", errorOf(/module/i)],
+  ["MODULE LOADEX a.so", errorOf(/module/i)],
+  ["MODULE UNLOAD a", errorOf(/module/i)],
+  ["CLIENT REPLY ON", "OK"],
+  ["SCRIPT DEBUG NO", "OK"],
+  ["QUIT", "OK"],
   ["PUNSUBSCRIBE a*", ["punsubscribe", "a*", 0]],
 ])("%s", async (line, reply) => {
   const { client } = await connect();
   expect(await client.call(line)).toEqual(reply);
+});
+
+test.each([
+  ["CONFIG", "GET"],
+  ["FUNCTION", "LOAD"],
+  ["LATENCY", "HISTOGRAM"],
+  ["MEMORY", "USAGE"],
+  ["MODULE", "LIST"],
+  ["PKCLUSTER", "MYID"],
+  ["PUBSUB", "NUMPAT"],
+  ["SCRIPT", "EXISTS"],
+  ["SLOWLOG", "LEN"],
+  ["XGROUP", "CREATE"],
+  ["XINFO", "STREAM"],
+])("%s HELP describes %s", async (name, subcommand) => {
+  const { client } = await connect();
+  expect(await client.call(`${name} HELP`)).toContainEqual(expect.stringMatching(`^${subcommand}`));
 });
 
 test("COMMAND describes as many commands as COMMAND COUNT says", async () => {
@@ -58,6 +81,7 @@ test("a Standalone table's Sentinel describes itself, and refuses changes", asyn
   const { cluster, client } = await connect();
   cluster.changeTable("default", { clientRouting: "Standalone" });
   expect(await client.call("SENTINEL MYID")).toBe(await client.call("PKCLUSTER MYID"));
+  expect(await client.call("SENTINEL HELP")).toContainEqual(expect.stringMatching(/^CKQUORUM/));
   expect(await client.call("SENTINEL CKQUORUM default")).toMatch(/^OK 3 /);
   expect(await client.call("SENTINEL SLAVES default")).toEqual(await client.call("SENTINEL REPLICAS default"));
   for (const line of [
@@ -85,4 +109,13 @@ test("PIKA EXPIRING counts the keys with an expiry, and COMPACT keeps them", asy
   const client = (await openNodes()).client(0);
   await client.pipeline("SET a 1 EX 1000", "SET b 1 EX 1000", "SET c 1");
   expect(await client.pipeline("PIKA EXPIRING", "COMPACT", "DBSIZE")).toEqual([2, "OK", 3]);
+});
+
+test("PIKA LOGS changes with a write, and PKRESTORE COPY is refused outside a restore", async () => {
+  const client = (await openNodes()).client(0);
+  const before = await client.call("PIKA LOGS");
+  expect(await client.pipeline("GET a", "PIKA LOGS")).toEqual([null, before]);
+  await client.call("SET a 1");
+  expect(await client.call("PIKA LOGS")).not.toEqual(before);
+  expect(await client.call("PKRESTORE COPY CHUNK x")).toEqual(errorOf(/takes no copies/));
 });
