@@ -32,9 +32,6 @@ test.each([
   ["MEMORY MALLOC-STATS", expect.any(String)],
   ["MEMORY PURGE", "OK"],
   ["MEMORY STATS", expect.arrayContaining(["total.allocated"])],
-  ["MODULE LOAD a.so", errorOf(/module/i)],
-  ["MODULE LOADEX a.so", errorOf(/module/i)],
-  ["MODULE UNLOAD a", errorOf(/module/i)],
   ["CLIENT REPLY ON", "OK"],
   ["SCRIPT DEBUG NO", "OK"],
   ["QUIT", "OK"],
@@ -59,6 +56,13 @@ test.each([
 ])("%s HELP describes %s", async (name, subcommand) => {
   const { client } = await connect();
   expect(await client.call(`${name} HELP`)).toContainEqual(expect.stringMatching(`^${subcommand}`));
+});
+
+test("not even the administrator can load or unload a module", async () => {
+  const { client } = await connect();
+  expect(await client.call("AUTH admin root")).toBe("OK");
+  for (const line of ["LOAD a.so", "LOADEX a.so", "UNLOAD a"])
+    expect(await client.call(`MODULE ${line}`), line).toEqual(errorOf(/^ERR .*module/i));
 });
 
 test("COMMAND describes as many commands as COMMAND COUNT says", async () => {
