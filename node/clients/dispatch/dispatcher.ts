@@ -1,6 +1,6 @@
 /**
  * Decides what happens to each client command. It is one of these:
- * - refused with an error, usually by a check of admission.ts;
+ * - refused with an error, usually by a check of command-checks.ts;
  * - queued by MULTI;
  * - run as a session command, such as AUTH or INFO;
  * - sent to its slot as a call. The connection's lane (calls/lane.ts) keeps such calls in order.
@@ -52,7 +52,7 @@ import { redirectionFor } from "../commands/cluster/announced-addresses.ts";
 import type { Session } from "../commands/session.ts";
 import { HIGH_WATER_BYTES } from "../connection/output-limits.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
-import { Admission, flushesNothing } from "./admission.ts";
+import { CommandChecks, flushesNothing } from "./command-checks.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { DepartureGate } from "./departure-gate.ts";
 import { asksForFrequency, OBJECT_FREQ, PIKA_FREQ } from "./object-freq.ts";
@@ -86,7 +86,7 @@ export class Dispatcher {
   readonly #turn: Turn;
   readonly #pause: ClientPause;
   readonly #observers: Observers;
-  readonly #admission: Admission;
+  readonly #checks: CommandChecks;
   readonly #scripts: ScriptGate;
   readonly #deps: DispatcherDeps;
 
@@ -98,7 +98,7 @@ export class Dispatcher {
     this.departures = deps.departures;
     this.#observers = deps.observers;
     this.#scripts = new ScriptGate(deps.calls.scripting);
-    this.#admission = new Admission({ ...deps, running: deps.calls.scripting.running, scripts: this.#scripts });
+    this.#checks = new CommandChecks({ ...deps, running: deps.calls.scripting.running, scripts: this.#scripts });
     this.plans = new Map(deps.registry.all.map((command) => [command, new CommandPlan(command)]));
   }
 
@@ -127,7 +127,7 @@ export class Dispatcher {
     const isFrequencyAsked = found === OBJECT_FREQ && asksForFrequency(client);
     client.lastCommand = plan.command.name;
     if (!session.access.table.exists) session.findTable();
-    const refusal = this.#admission.findRefusal(client, plan, argv);
+    const refusal = this.#checks.findRefusal(client, plan, argv);
     if (refusal === "whenEmpty") return refusal;
     if (refusal !== undefined)
       return refusal.abortsExec ? this.#refuseAny(client, argv, refusal.error) : this.#refuse(client, refusal.error);
@@ -140,7 +140,7 @@ export class Dispatcher {
       reply.simple("QUEUED");
       return "done";
     }
-    if (this.#admission.mustWait(client, plan, argv)) return "retry";
+    if (this.#checks.mustWait(client, plan, argv)) return "retry";
     if (isFrequencyAsked) return this.#runData(client, PIKA_FREQ, argv.derive("PIKA", "FREQ", argv.view(2)));
     const { command } = plan;
     return command.scope === "data" ? this.#runData(client, command, argv) : this.#runSession(client, plan, argv);
@@ -157,7 +157,7 @@ export class Dispatcher {
 
   /** Returns whether CLIENT PAUSE delays the client's command. If so, the client is woken when the pause ends. */
   isPaused(client: Client, isWrite: boolean): boolean {
-    return this.#admission.isPaused(client, isWrite);
+    return this.#checks.isPaused(client, isWrite);
   }
 
   /**

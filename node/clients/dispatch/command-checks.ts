@@ -34,7 +34,7 @@ export interface CommandRefusal {
   readonly abortsExec: boolean;
 }
 
-export interface AdmissionDeps {
+export interface CommandChecksDeps {
   readonly users: UserGate;
   readonly running: RunningScripts;
   readonly scripts: ScriptGate;
@@ -42,10 +42,10 @@ export interface AdmissionDeps {
   readonly departures: DepartureGate;
 }
 
-export class Admission {
-  readonly #deps: AdmissionDeps;
+export class CommandChecks {
+  readonly #deps: CommandChecksDeps;
 
-  constructor(deps: AdmissionDeps) {
+  constructor(deps: CommandChecksDeps) {
     this.#deps = deps;
   }
 
