@@ -92,18 +92,19 @@ export class DatabaseHost {
     this.#totals = this.#measureSstFiles(tuning, most);
     const fitting = fitOpenFiles(tuning, this.#totals, most);
     if (fitting !== most) {
-      this.close();
+      void this.close();
       this.#openWith(location, tuning, fitting);
     }
     return fitting;
   }
 
-  close(): void {
+  /** Closes the database before it returns. The promise resolves once write-back has closed its file too. */
+  close(): Promise<void> {
     const { database, compactor, readAhead, writeBack, location } = this.#opened;
     this.#open = undefined;
     compactor.stop();
     readAhead?.stop();
-    writeBack.stop();
+    const stopped = writeBack.stop();
     for (const id of this.#iterators.keys()) this.closeIterator(id);
     for (const { transaction } of this.#snapshots.values()) transaction.abort();
     this.#snapshots.clear();
@@ -112,6 +113,7 @@ export class DatabaseHost {
     } catch {
       forceClose(database, location);
     }
+    return stopped;
   }
 
   write(chunks: Chunks, mayBeSplit: boolean): Promise<void> {

@@ -10,7 +10,7 @@
 import { statSync } from "node:fs";
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { type Clock, every, type Timer } from "../../base/clock.ts";
+import { type Clock, every, type RepeatingTimer } from "../../base/clock.ts";
 
 export const POLL_MS = 25;
 /** Polling ends after this long without a flush, a compaction or a call of `wake`. */
@@ -39,7 +39,7 @@ export interface WriteBackDeps {
 
 export class WriteBack {
   readonly #deps: WriteBackDeps;
-  #timer: Timer | undefined;
+  #timer: RepeatingTimer | undefined;
   /** The newest files, with their sizes at their last sync. */
   #syncedBytes = new Map<string, number>();
   #nextListingMs = 0;
@@ -56,9 +56,11 @@ export class WriteBack {
     this.#timer ??= every(clock, POLL_MS, () => this.#poll());
   }
 
-  stop(): void {
-    this.#timer?.cancel();
+  /** Resolves when no file is open any more. A thread that ended during a sync would keep the volume from being unmounted. */
+  async stop(): Promise<void> {
+    const timer = this.#timer;
     this.#timer = undefined;
+    await timer?.stop();
   }
 
   async #poll(): Promise<void> {
@@ -66,13 +68,14 @@ export class WriteBack {
     if (isWriting()) {
       await this.#syncGrownFiles().catch(() => {});
       this.#activeMs = clock.monotonicMs();
-    } else if (clock.monotonicMs() >= this.#activeMs + IDLE_MS) this.stop();
+    } else if (clock.monotonicMs() >= this.#activeMs + IDLE_MS) void this.stop();
   }
 
   async #syncGrownFiles(): Promise<void> {
     const { clock, files } = this.#deps;
     if (clock.monotonicMs() >= this.#nextListingMs) await this.#watchNewestFiles();
     for (const [name, syncedBytes] of this.#syncedBytes) {
+      if (this.#timer === undefined) return;
       try {
         const sizeBytes = files.sizeOf(name);
         if (sizeBytes - syncedBytes < STEP_BYTES) continue;

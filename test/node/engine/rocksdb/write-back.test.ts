@@ -57,6 +57,20 @@ test("an idle database is not listed, and polling rests until the next write", a
   expect(await poll()).toEqual(["000007.sst"]);
 });
 
+test("stop waits for the sync in flight, and starts no other", async () => {
+  const { state, poll, writeBack } = start({ "000007.sst": STEP_BYTES, "000008.sst": STEP_BYTES });
+  const hanging = Promise.withResolvers<void>();
+  state.finishSync = () => hanging.promise;
+  expect(await poll()).toEqual(["000007.sst"]);
+  let isStopped = false;
+  void writeBack.stop().then(() => {
+    isStopped = true;
+  });
+  expect([await poll(3), isStopped]).toEqual([[], false]);
+  hanging.resolve();
+  expect([await poll(3), isStopped]).toEqual([[], true]);
+});
+
 test("a sync that hangs is not joined by another", async () => {
   const { sizes, state, poll } = start({ "000007.sst": STEP_BYTES, "000008.sst": STEP_BYTES });
   const hanging = Promise.withResolvers<void>();
