@@ -82,7 +82,8 @@ test("an import reports an oversized key if the target's protocol error always a
   ]);
   const closing = new WeakSet<object>();
   const url = await startProxy(target, (command, connection) => {
-    if (closing.has(connection)) return "cut";
+    // Redis executes nothing that follows a protocol error.
+    if (closing.has(connection)) return "drop";
     if (command.every((part) => part.length < 2 * MIB)) return command;
     closing.add(connection);
     return ["EVAL", "return redis.error_reply('ERR Protocol error: invalid bulk length')", "0"];

@@ -68,8 +68,9 @@ export async function startTable(options: LiveNodeOptions = {}): Promise<TestEnd
 /**
  * Returns the command that the proxy forwards instead of `command`.
  * With "cut", the proxy forwards the original, and closes the client's connection before the reply.
+ * With "drop", it forwards nothing, and closes the connection after the replies to the earlier commands.
  */
-export type Rewrite = (command: readonly string[]) => readonly string[] | "cut";
+export type Rewrite = (command: readonly string[]) => readonly string[] | "cut" | "drop";
 
 /** Starts a proxy for the server `to`, and returns its URL. `rewrite` can use `connection` to tell the proxy's clients apart. */
 export async function startProxy(
@@ -84,6 +85,7 @@ export async function startProxy(
         if (client.destroyed) return;
         const command = (reply as Buffer[]).map((part) => part.toString("latin1"));
         const rewritten = rewrite(command, client);
+        if (rewritten === "drop") return void upstream.end();
         const parts = rewritten === "cut" ? command : rewritten;
         upstream.write(
           `*${parts.length}\r\n${parts.map((part) => `$${part.length}\r\n${part}\r\n`).join("")}`,
