@@ -8,6 +8,8 @@ VITEST := $(NODE) node_modules/vitest/vitest.mjs run
 RUN_PART := $(NODE) test/parts/run.ts
 # One worker for each of CI's two cores: tests with real processes have leases and deadlines, which a starved process misses.
 WORKERS := 2
+# The slow unit tests wait for about a third of their time.
+SLOW_WORKERS := 3
 # Tests of the operator wait for the API server most of the time.
 WAITING_WORKERS := 5
 # The Helm of the test tools, else the one on the PATH.
@@ -58,7 +60,7 @@ test: check ## run the checks and the quick tests of every part; needs no root a
 test-all: export CI := true
 test-all: test-tools test build ## run those, and the tests with Redis, etcd, a browser and Kubernetes (Linux, root)
 	@# These random tests try only a share of their cases here. The nightly part `properties` tries all of them.
-	TEST_BUDGET=0.3 $(VITEST) --project slow --maxWorkers $(WORKERS)
+	TEST_BUDGET=0.3 $(VITEST) --project slow --maxWorkers $(SLOW_WORKERS)
 	$(VITEST) --project kube --maxWorkers $(WAITING_WORKERS)
 	$(VITEST) --project e2e --maxWorkers $(WORKERS)
 	@# Nothing may run beside these: even at the lowest priority, a busy core makes them twice as slow.
