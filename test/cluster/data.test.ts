@@ -339,9 +339,14 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
       expect(after.clusterID).toBe(before.clusterID);
       expect(after.epoch).toBeGreaterThanOrEqual(before.epoch ?? 1);
       expect(await redis("get", "kept")).toBe("before");
-      // The new member must count towards the quorum: with another member down, the managers can still write to etcd.
-      await place.kubectl(["delete", "pod", "demo-etcd-0"]);
-      await place.ready("demo");
+    });
+
+    test("the new member counts towards the quorum, so a table is created while another hangs", IN_ORDER, async () => {
+      await place.wait("three members", areReady);
+      using _frozen = await own().freezePod(`${place.name}/demo-etcd-0`);
+      const spec = { clusterRef: { name: "demo" }, slots: 1, replicas: 2 };
+      await place.apply({ apiVersion: API, kind: "PikaTable", metadata: { name: "quorum" }, spec });
+      await place.until("quorum", { status: "True" }, "pikatables");
     });
 
     test("two members that are killed together during a change resume from their volumes", IN_ORDER, async () => {

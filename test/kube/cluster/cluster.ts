@@ -308,6 +308,17 @@ export class Cluster {
     for (const pid of found) process.kill(pid, "SIGKILL");
   }
 
+  /** Stops every process in the pod, given as `namespace/name`, until the result is disposed of. */
+  async freezePod(pod: string): Promise<Disposable> {
+    const found = await this.#programsIn([pod]);
+    if (found.length === 0) throw new Error(`${pod} has no processes`);
+    const signalAll = (signal: NodeJS.Signals): void => {
+      for (const pid of found) process.kill(pid, signal);
+    };
+    signalAll("SIGSTOP");
+    return { [Symbol.dispose]: () => signalAll("SIGCONT") };
+  }
+
   /**
    * Sends SIGKILL to every process in the pods except `pause`. The kubelet then restarts the containers.
    * @param pods each as `namespace/name`.
