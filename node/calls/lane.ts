@@ -22,7 +22,7 @@ import type { CallWorld } from "./call-world.ts";
 import type { RouteTable } from "./core/route.ts";
 import { WriteThrottle } from "./core/write-throttle.ts";
 import { SendWindow } from "./forwarding/send-window.ts";
-import type { Pace } from "./local-slots.ts";
+import type { Attempt, Pace } from "./local-slots.ts";
 import { type CallLane, type CallState, type FirstAttempt, OpenCall } from "./open-call.ts";
 import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
 import { OVERTAKEN } from "./replies/refusals.ts";
@@ -174,7 +174,7 @@ export class Lane implements CallLane, Pace {
   call(call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     if (this.#head !== undefined && (this.#waitingCount > 0 || !this.#mayBegin(call))) return this.enqueue(call);
     if (needsFollowers(call)) return this.#append(createOpenCall(call, this, "due"));
-    const attempt = this.world.local.attempt(call, this, reply);
+    const attempt = this.attemptLocally(call, reply);
     if (attempt === "done") {
       if (this.mayForward) this.dependency = dependencyOf(call);
       if (call.isWrite) this.noteWrite(this.world.routes.epoch);
@@ -182,6 +182,14 @@ export class Lane implements CallLane, Pace {
     }
     if (attempt === "elsewhere" && !this.mayForward && !this.holds(call)) return undefined;
     return this.#append(createOpenCall(call, this, attempt));
+  }
+
+  attemptLocally(call: SlotCall, reply: ReplyWriter): Attempt {
+    const { local, routes } = this.world;
+    // A replica can begin to serve before the route table shows it. A call that ran on it then would overtake the calls that
+    // are still on their way to the former leader, and invariant 2 would not notice. So the call follows them.
+    if (this.window.count > 0 && call.kind !== "task" && !routes.isLocal(call.table.id, call.slot)) return "elsewhere";
+    return local.attempt(call, this, reply);
   }
 
   /** Whether an unfinished call may still write to the slot. A read that bypasses the lane would overtake that write. */

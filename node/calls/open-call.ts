@@ -74,6 +74,8 @@ export interface CallLane extends Pace {
   readonly onlyCall: OpenCall | undefined;
   waitDeadlineMs: number;
   enqueue(call: SlotCall): OpenCall;
+  /** Tries to execute the call on this node, unless it could overtake the lane's forwarded calls. */
+  attemptLocally(call: SlotCall, reply: ReplyWriter): Attempt;
   isOldest(open: OpenCall): boolean;
   /**
    * Whether a forwarded call should wait on this node until its slot can be served.
@@ -225,16 +227,14 @@ export class OpenCall implements AskedCall, SharedRead {
     let attempt = "done" as Attempt;
     const bytes = render(this.lane.world.memory, this.call.protocol, (reply) => {
       attempt =
-        this.#loads === undefined
-          ? this.lane.world.local.attempt(this.call, this.lane, reply)
-          : this.#attemptWith(this.#loads, reply);
+        this.#loads === undefined ? this.lane.attemptLocally(this.call, reply) : this.#attemptWith(this.#loads, reply);
     });
     if (attempt === "done") this.onExecuted([bytes]);
     else this.#follow(attempt);
   }
 
   #attemptWith(loads: CallLoads, reply: ReplyWriter): Attempt {
-    return loads.attempt(() => this.lane.world.local.attempt(this.call, this.lane, reply));
+    return loads.attempt(() => this.lane.attemptLocally(this.call, reply));
   }
 
   /**

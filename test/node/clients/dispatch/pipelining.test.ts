@@ -199,6 +199,22 @@ describe("pipelines get the replies of sequential execution under leader changes
   });
 });
 
+test("a write does not overtake a forwarded one if the node begins to lead before its topology says so", async () => {
+  const cluster = await openMovingSlots();
+  const own = cluster.harness;
+  const client = await own.client();
+  const release = own.links.hold("requests");
+  const first = client.ask("APPEND", "c", "1");
+  await waitFor(() => own.node(0).calls.forwardingClient.inFlightCount === 1);
+  own.topology.lag(0);
+  cluster.move(1, 0);
+  const second = client.ask("APPEND", "c", "2");
+  await cluster.settle();
+  release();
+  own.topology.catchUp(0);
+  expect([await first, await second, await client.ask("GET", "c")]).toEqual([1, 2, "12"]);
+});
+
 test.each([
   ["PUBLISH", ["PUBLISH news 1"]],
   ["a transaction that publishes", ["MULTI", "PUBLISH news 1", "EXEC"]],
