@@ -174,6 +174,13 @@ function withoutReadCounters(value: unknown): unknown {
   return value.map((one, i) => (value[i - 1] === "entries-read" ? null : withoutReadCounters(one)));
 }
 
+/** Our nodes store a score of −0 as 0 (docs/reference/redis-compatibility.md). */
+function withUnsignedZeros(value: readonly unknown[]): readonly unknown[] {
+  const [type, entries] = value;
+  if (type !== "zset") return value;
+  return [type, (entries as string[]).map((one, i) => (i % 2 === 1 && one === "-0" ? "0" : one))];
+}
+
 test.each(seeds({ first: 1, count: 1 }))(
   "a randomly mutated payload is either refused or restored to the same value as in Redis, seed %i",
   async (seed) => {
@@ -212,7 +219,7 @@ test.each(seeds({ first: 1, count: 1 }))(
       const isComparable = version <= 10 && body[0] !== 12 && body[0] !== 17;
       const sent = isComparable ? seal(body, version) : ((await ours("DUMP", "k")) as string);
       expect(await theirs("RESTORE", "k", "0", sent, "REPLACE"), shown).toBe("OK");
-      const expected = await readValue(theirs, "k");
+      const expected = withUnsignedZeros(await readValue(theirs, "k"));
       expect(withoutReadCounters(await readValue(ours, "k")), shown).toEqual(withoutReadCounters(expected));
       if (expected[0] !== "stream") continue;
       expect(await theirs("RESTORE", "k", "0", (await ours("DUMP", "k")) as string, "REPLACE"), shown).toBe("OK");

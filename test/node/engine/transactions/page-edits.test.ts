@@ -10,6 +10,7 @@ import { DESCRIPTOR_BYTES } from "../../../../node/engine/trees/tree-pages.ts";
 import { applyOperation, compareWithModel, operation, SlotModel } from "../../../contract/transaction.contract.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { EngineHarness, TINY_CACHE_BYTES } from "../../../support/storage/engine-harness.ts";
+import { waitFor } from "../../../support/wait-for.ts";
 
 /**
  * Opens an engine that holds back its frozen records until a flush is requested explicitly.
@@ -61,10 +62,12 @@ test("a rollback undoes in-place page edits, both in the cache and in what is re
         }
         await harness.run((tx) => compareWithModel(tx, model));
       }
-      // The first flush writes the frozen records, and the second one writes the later changes.
-      await harness.engine.flusher.flushAll();
-      await harness.engine.flusher.flushAll();
-      expect(harness.engine.stats.dirtyBytes).toBe(0);
+      // After a FLUSHALL, the background removal of its keys makes further changes, which need further flushes.
+      const isClean = async () => {
+        await harness.engine.flusher.flushAll();
+        return harness.engine.stats.dirtyBytes === 0;
+      };
+      await waitFor(isClean, { what: "no dirty bytes" });
       const restarted = await harness.crash();
       await restarted.run((tx) => compareWithModel(tx, model));
       await restarted.close();
