@@ -3,7 +3,7 @@
 import type { PikaProcess } from "../../support/processes/pika-process.ts";
 import type { Dice } from "../../swarm/plan/dice.ts";
 import { demandMirror, demandSuccess, findMissingConsent, type StartFacts, Violation } from "../invariants.ts";
-import { DATABASES, familyOf, isWorkKey, keyOf, listSome, selectKeys } from "../keys.ts";
+import { BRIEF, DATABASES, databaseOf, familyOf, isWorkKey, keyOf, listSome, selectKeys } from "../keys.ts";
 import { Route } from "../route.ts";
 import { RIGHTS } from "../setup.ts";
 import type { Job, Step, World } from "../world.ts";
@@ -60,7 +60,17 @@ function mustBegin(world: World, { route, stateFile, deletesExtra, overwrites }:
   const { source } = earlier.route;
   const isSameSource = source.place === route.source.place && source.database === route.source.database;
   const isUntouched = place.touchedStep <= earlier.stoppedStep && earlier.foreign.size === 0;
-  return earlier.state === "stopped" && isSameSource && isUntouched && hasSource && measureShared(route) > 0.9;
+  const looksAlike = measureShared(route) > 0.9 && !hasManyBriefKeys(route);
+  return earlier.state === "stopped" && isSameSource && isUntouched && hasSource && looksAlike;
+}
+
+/**
+ * Whether the import stopped when it had copied many short-lived keys, but not yet their deletion.
+ * The source then lacks much of the target's sample, and the import rightly suspects that the source has lost data.
+ */
+function hasManyBriefKeys(route: Route): boolean {
+  const briefKeys = route.target.place.listed.filter((name) => route.covers(name) && familyOf(name) === BRIEF);
+  return 3 * briefKeys.length > route.keysOf("target").length;
 }
 
 async function begin(world: World, dice: Dice, request: Request): Promise<void> {
@@ -152,8 +162,10 @@ function repeat(world: World, dice: Dice, { route, stateFile, deletesExtra }: Jo
 export async function finish(world: World, job: Job): Promise<void> {
   const { route, process, foreign, changed } = job;
   const { source, target } = route;
+  // A source whose user may not SELECT offers only database 0, so the target's other databases keep their keys.
+  const isOffered = (name: string) => !route.isWhole || source.user !== "no-select" || databaseOf(name) === 0;
   const readTarget = async () =>
-    selectKeys(await target.place.read(), (name) => route.covers(name) && route.isAtRest(name));
+    selectKeys(await target.place.read(), (name) => route.covers(name) && isOffered(name) && route.isAtRest(name));
   const before = foreign.size > 0 ? await readTarget() : undefined;
   source.place.writer?.beginWatch();
   const code = await world.run(`pika import finish --state-file ${job.stateFile}`);
