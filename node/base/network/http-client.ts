@@ -37,7 +37,12 @@ const MAX_IDLE_CONNECTIONS = 8;
 const NO_CREDENTIALS = "https: needs the cluster's CA: give --inner-tls-dir or --ca-file";
 const NOT_PLAIN = "the cluster uses TLS: use https://";
 
-const AGENT_OPTIONS = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS };
+/**
+ * How long an idle connection is kept at most. Only an agent with such a limit heeds the shorter one in a server's `Keep-Alive`
+ * header, and closes the connection first. Otherwise a request fails if the server closes the connection at the same moment.
+ */
+const IDLE_MS = 60_000;
+const AGENT_OPTIONS = { keepAlive: true, maxFreeSockets: MAX_IDLE_CONNECTIONS, timeout: IDLE_MS };
 
 export class HttpClient {
   readonly #clock: Clock;

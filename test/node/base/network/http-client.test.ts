@@ -1,6 +1,7 @@
+import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { HttpClient } from "../../../../node/base/network/http-client.ts";
 
@@ -60,4 +61,19 @@ describe("the HTTP client", () => {
       message: expect.stringContaining("ECONNREFUSED"),
     });
   });
+});
+
+test("the client closes an idle connection before the time limit that the server has announced", async () => {
+  const own = createServer({ keepAliveTimeout: 2000, keepAliveTimeoutBuffer: 20_000 }, (_, outgoing) => outgoing.end());
+  await once(own.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void own.close());
+  const closer = new Promise((resolve) => {
+    own.on("connection", (socket) => socket.on("end", () => resolve("client")).on("close", () => resolve("server")));
+  });
+  await client.send({
+    method: "GET",
+    url: `http://127.0.0.1:${(own.address() as AddressInfo).port}`,
+    timeoutMs: 30_000,
+  });
+  expect(await closer).toBe("client");
 });
