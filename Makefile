@@ -8,7 +8,7 @@ VITEST := $(NODE) node_modules/vitest/vitest.mjs run
 RUN_PART := $(NODE) test/parts/run.ts
 # One worker for each of CI's two cores: tests with real processes have leases and deadlines, which a starved process misses.
 WORKERS := 2
-# The slow unit tests wait for about a third of their time.
+# Many of the slow unit tests mostly wait.
 SLOW_WORKERS := 3
 # Tests of the operator wait for the API server most of the time.
 WAITING_WORKERS := 5
