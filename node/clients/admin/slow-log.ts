@@ -5,7 +5,6 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
-import { copyUnpooled } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { REDACTED, secretsOf } from "../auth/secret-arguments.ts";
@@ -54,7 +53,7 @@ export class SlowLog {
       id: this.#nextId++,
       timeSeconds: Math.floor(this.#clock.wallMs() / 1000),
       durationMicros: Math.round(1000 * elapsedMs),
-      args: shorten(command).map(copyUnpooled),
+      args: shorten(command),
       address: client.address,
       clientName: client.session.identity.name,
     };
@@ -116,14 +115,14 @@ function sizeOf({ args, clientName }: SlowEntry): number {
 }
 
 /** Returns the arguments to log, at most 32. For an EXEC, each queued command is appended as one argument. */
-function shorten({ argv, queued = [] }: SlowCommand): Buffer[] {
+function shorten({ argv, queued = [] }: SlowCommand): string[] {
   const count = argv.count + queued.length;
   const shown = count > MAX_ARGUMENTS ? MAX_ARGUMENTS - 1 : count;
   const shownAt = redact(argv);
-  const args = Array.from({ length: shown }, (_, i) =>
-    i < argv.count ? headOf(shownAt(i)) : headOf(lineOf(queued[i - argv.count] as Argv)),
-  );
-  if (shown < count) args.push(Buffer.from(`... (${count - shown} more arguments)`));
+  const args: string[] = [];
+  for (let i = 0; i < shown; i++)
+    args.push(headOf(i < argv.count ? shownAt(i) : lineOf(queued[i - argv.count] as Argv)));
+  if (shown < count) args.push(`... (${count - shown} more arguments)`);
   return args;
 }
 
@@ -133,10 +132,10 @@ function redact(argv: Argv): (index: number) => Buffer {
   return (index) => (isSecret(index) ? Buffer.from(REDACTED) : argv.view(index));
 }
 
-function headOf(part: Buffer): Buffer {
+function headOf(part: Buffer): string {
   const rest = part.length - MAX_ARGUMENT_BYTES;
-  const head = part.subarray(0, MAX_ARGUMENT_BYTES);
-  return rest > 0 ? Buffer.concat([head, Buffer.from(`... (${rest} more bytes)`)]) : head;
+  const head = part.toString("latin1", 0, MAX_ARGUMENT_BYTES);
+  return rest > 0 ? `${head}... (${rest} more bytes)` : head;
 }
 
 /** Joins a command's arguments with spaces, after truncating them and redacting passwords. */

@@ -116,8 +116,8 @@ export interface SlowEntry {
   /** Seconds since 1970. */
   readonly timeSeconds: number;
   readonly durationMicros: number;
-  /** The arguments, shortened. */
-  readonly args: readonly Buffer[];
+  /** The shortened arguments in latin1. An overloaded node logs most commands, and strings cost it far less than buffers. */
+  readonly args: readonly string[];
   readonly address: string;
   readonly clientName: string;
 }

@@ -77,7 +77,7 @@ export class NodeAnswers {
       id: entry.id,
       atMs: 1000 * entry.timeSeconds,
       durationMicros: entry.durationMicros,
-      args: entry.args.map(escapeBytes),
+      args: entry.args.map((arg) => escapeBytes(Buffer.from(arg, "latin1"))),
       client: entry.address,
       clientName: escapeBytes(Buffer.from(entry.clientName.slice(0, MAX_CLIENT_NAME_BYTES), "latin1")),
     }));

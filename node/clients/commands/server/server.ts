@@ -73,7 +73,7 @@ function slowLogGet(session: Session, argv: Argv, reply: ReplyWriter): void {
     reply.integer(entry.timeSeconds);
     reply.integer(entry.durationMicros);
     reply.array(entry.args.length);
-    for (const arg of entry.args) reply.bulk(arg);
+    for (const arg of entry.args) reply.bulk(Buffer.from(arg, "latin1"));
     reply.bulkText(entry.address);
     reply.bulkText(entry.clientName);
   }

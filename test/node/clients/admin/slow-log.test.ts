@@ -89,10 +89,19 @@ it("the slow logs of all tables share a memory limit, and the largest log loses 
   expect(sizeBytes).toBeLessThan(16 * 1024 * 1024);
 });
 
-it("a slow log entry copies its arguments, so that it retains no slab of Node's buffer pool", () => {
+it("a slow log entry copies its arguments, so that it retains no input buffer", () => {
   const log = new SlowLog(new VirtualClock());
   const client = { address: "a:1", session: { identity: { name: "" } } } as Client;
-  log.add(client, { table: tableId(1), argv: Argv.of("GET", "small") }, 1);
-  const args = log.listOf(tableId(1), 1)[0]?.args ?? [];
-  expect(args.map((arg) => `${arg} ${arg.buffer.byteLength}`)).toEqual(["GET 3", "small 5"]);
+  const argv = Argv.of("GET", "small");
+  log.add(client, { table: tableId(1), argv }, 1);
+  argv.view(1).fill(0);
+  expect(log.listOf(tableId(1), 1)[0]?.args).toEqual(["GET", "small"]);
+});
+
+it("SLOWLOG returns binary arguments unchanged, and cuts them after 128 bytes", async () => {
+  const client = await (await openHarness({ nodeCount: 1, server: { slowLogMicros: 0 } })).client();
+  const bytes = String.fromCharCode(...Array.from({ length: 130 }, (_, i) => 255 - i));
+  await client.send(command("SET", "k", bytes)).expect("+OK\r\n");
+  const [entry] = (await client.call("SLOWLOG GET 1")) as unknown[][];
+  expect(entry?.[3]).toEqual(["SET", "k", `${bytes.slice(0, 128)}... (2 more bytes)`]);
 });
