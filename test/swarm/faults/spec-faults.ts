@@ -3,7 +3,7 @@
 import { CONFIRM_EVICTION } from "../../../operator/api/v1alpha1/table/eviction-guard.ts";
 import { INTERRUPTED, type Situation, type TablePromise, UNDISTURBED } from "../checks/promises.ts";
 import { askOnce } from "../clients/ask-once.ts";
-import { applyEdit, type Edit, tableSettings } from "../plan/setup.ts";
+import { applyEdit, type Edit, type Setup, tableSettings } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 
 /**
@@ -15,6 +15,7 @@ const SLIPPED_BYTES = 20;
 const FOLLOWER_LAG_MS = 1500;
 
 const onlyTarget = ({ isTarget }: Situation): TablePromise => (isTarget ? INTERRUPTED : UNDISTURBED);
+const allowsSizeLimit = (setup: Setup, table: string): boolean => !tableSettings(setup, table).isApproximate;
 
 /** Returns edits that `pika apply` must reject, because each breaks a documented rule. */
 function listInvalidEdits(table: string): Edit[] {
@@ -86,6 +87,7 @@ export const SPEC_FAULTS = {
   },
   /** The table's quota is set below its size, without eviction. */
   "full-quota": {
+    isPossible: allowsSizeLimit,
     promise: onlyTarget,
     errors: ["OOM"],
     async begin({ cluster, step, fail }) {
@@ -100,6 +102,7 @@ export const SPEC_FAULTS = {
    * refuse the edit, because it has no confirmation.
    */
   "quota-slip": {
+    isPossible: allowsSizeLimit,
     promise: () => UNDISTURBED,
     async begin({ cluster, step: { table }, expect, note, fail }) {
       if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0)

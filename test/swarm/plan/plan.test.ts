@@ -55,6 +55,14 @@ test("some seeds hand slots over after a restart, which warms a cache, and other
   expect(PLANS.map(({ setup }) => valueAt(setup.cluster, "nodes.config.handOverCache"))).toContain("cold");
 });
 
+test.each(["full-quota", "quota-slip"])("the fault %s hits only tables that may have a size limit", (fault) => {
+  const hit = Array.from({ length: 40 }, (_, seed) => drawPlan(seed, parseForced(fault))).flatMap(({ setup, steps }) =>
+    steps.filter((step) => step.fault === fault).map(({ table }) => valueAt(setup.tables[table], "keyCount")),
+  );
+  expect(hit.length).toBeGreaterThan(0);
+  expect(hit).not.toContain("Approximate");
+});
+
 test("any twelve consecutive seeds have each of a cloud's limits", () => {
   for (let first = 0; first + 12 <= PLANS.length; first++) {
     const faults = PLANS.slice(first, first + 12).flatMap(({ steps }) => steps.map(({ fault }) => fault));
