@@ -103,3 +103,12 @@ test("a new volume removes those that a run has left, but none that is in use", 
   expect([existsSync(left), existsSync(used.path)]).toEqual([false, true]);
   await expect(used.limit({ iops: 1, megabytesPerSecond: 100, latencyMs: 0 })).rejects.toThrow("may not be slower");
 });
+
+test("a loopback link adds no IPv6 address to its namespace", async () => {
+  const script = `const { LoopbackLink } = await import("${new URL("../support/cloud/loopback-link.ts", import.meta.url)}");
+    const link = await LoopbackLink.create();
+    process.stdout.write((await import("node:child_process")).execFileSync("ip", ["-6", "address"]));
+    await link.remove();`;
+  const addresses = await runTool(["unshare", "--net", process.execPath, "--input-type=module", "--eval", script]);
+  expect(addresses).not.toContain("inet6");
+});

@@ -3,7 +3,7 @@
  * packets from the loopback device through a `Wire` and back. The test must run in its own network namespace.
  */
 
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { configure, requireCloudTools, runTool } from "./tools.ts";
 import { FAR_DEVICE, type LinkLimits, Wire } from "./wire.ts";
 
@@ -17,6 +17,7 @@ const NEAR_DEVICE = "near";
 const [OUTBOUND_MARK, INBOUND_MARK] = [1, 2];
 const LOOPBACK_MTU_BYTES = 65_536;
 const ETHERNET_MTU_BYTES = 1500;
+const NO_IPV6_FOR_NEW_DEVICES = "/proc/sys/net/ipv6/conf/default/disable_ipv6";
 
 export class LoopbackLink {
   readonly wire: Wire;
@@ -34,6 +35,8 @@ export class LoopbackLink {
     if (readFileSync("/proc/self/net/route", "utf8").trim().includes("\n")) {
       throw new Error("a loopback link changes its network namespace, which must have no route: use unshare --net");
     }
+    // If the link's devices had link-local IPv6 addresses, `getaddrinfo` would resolve no name to an IPv4 address.
+    if (existsSync(NO_IPV6_FOR_NEW_DEVICES)) writeFileSync(NO_IPV6_FOR_NEW_DEVICES, "1");
     const wire = await Wire.create(NEAR_DEVICE, { isLocal: true });
     await configure(["env"], [`link set ${NEAR_DEVICE} up`, `link set ${FAR_DEVICE} up`]);
     // A packet that returns from the wire is routed again, and the kernel would drop its loopback address as spoofed.
