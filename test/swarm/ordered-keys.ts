@@ -108,6 +108,15 @@ class Table implements Testbed {
     }
   }
 
+  async readTerms(): Promise<string> {
+    const { reply } = await this.request([["PIKA", "LOGS"]]);
+    if (!Array.isArray(reply)) throw new Error(`wrong reply: ${JSON.stringify(reply)} for PIKA LOGS`);
+    return (reply as number[][])
+      .map(([slot, term]) => `${slot}/${term}`)
+      .sort()
+      .join(" ");
+  }
+
   sendAside(commands: Commands): void {
     void this.#send(this.world.pick(NODES), commands);
   }

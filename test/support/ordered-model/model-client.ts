@@ -106,7 +106,15 @@ export class ModelClient {
     const isWrapped = canWrap && walk.isWrapped !== (world.random.nextBelow(30) === 0);
     // A SCAN inside a transaction cannot look up its cursor on another node, so the iteration may restart and repeat keys.
     if (isWrapped !== walk.isWrapped) walk.isInOrder = false;
-    await this.run(scope, [walk.next(scope, count)], isWrapped ? world.pick(["MULTI", "script"]) : "alone");
+    const step = walk.next(scope, count);
+    // The same happens if the manager hands the slot over between two calls, which it may do without any fault.
+    if (isWrapped && walk.isInOrder && this.#cluster.readTerms) {
+      walk.terms ??= await this.#cluster.readTerms();
+      step.beforeJudging = async () => {
+        walk.isInOrder &&= walk.terms === (await this.#cluster.readTerms?.());
+      };
+    }
+    await this.run(scope, [step], isWrapped ? world.pick(["MULTI", "script"]) : "alone");
   }
 
   scope(fixed: Partial<Pick<Scope, "database" | "home" | "isInTransaction">> = {}): Scope {
@@ -145,6 +153,7 @@ export class ModelClient {
     const replies = wrapping === "alone" ? [reply] : reply;
     if (!Array.isArray(replies)) throw new Error(`wrong reply: ${show(reply)}, for ${request}`);
     for (const [i, step] of steps.entries()) {
+      if (step.beforeJudging) await step.beforeJudging();
       try {
         this.#judge(step, replies[i] as Decoded, span);
       } catch (error) {

@@ -146,6 +146,8 @@ export class Walk {
    * That requires a complete ordered index when the iteration starts, and no fault or cursor restart since.
    */
   isInOrder: boolean;
+  /** The result of `Testbed.readTerms` before the first call. It is read only if the calls are sent inside a transaction. */
+  terms: string | undefined;
   /** The number of faults that have happened during the iteration. */
   faultCount = 0;
   readonly #filter: Filter;

@@ -6,6 +6,8 @@ import type { World } from "./testbed.ts";
 
 export interface Step {
   readonly command: readonly string[];
+  /** Runs after the reply has arrived, and before `judge`. */
+  beforeJudging?: () => Promise<void>;
   /** Checks the reply, and applies a write to the model. @throws Error whose message begins with the name of the failed check. */
   judge(reply: Decoded, span: Span): void;
   /** Marks every key that the write may have changed as unknown. Called if the write's outcome is unknown. Absent for reads. */

@@ -31,6 +31,11 @@ export interface Testbed {
   settle(): Promise<void>;
   /** Sends a pipeline to any node, and returns the last reply. The reply is undefined if the connection broke. */
   request(commands: Commands): Promise<{ readonly node: string; readonly reply: Decoded | undefined }>;
+  /**
+   * Returns a text that changes whenever a slot gets a new leader. Only a cluster that may still balance its leaders after `settle`
+   * needs this method.
+   */
+  readTerms?(): Promise<string>;
   /** Sends a pipeline in the background on another connection, and ignores its replies. */
   sendAside(commands: Commands): void;
 }
