@@ -21,7 +21,7 @@ import {
 import { mkdir, open, unlink } from "node:fs/promises";
 import { codeOf } from "../base/errors.ts";
 import { makeDirectory } from "../base/files/directories.ts";
-import { type BlockingCall, type DiskCalls, UNWATCHED_CALLS } from "../base/files/disk-calls.ts";
+import { type DiskCalls, runBlocking, UNWATCHED_CALLS } from "../base/files/disk-calls.ts";
 import { type FileSystemSpace, measureFileSystem } from "../base/files/file-system-space.ts";
 import { syncDirectory, syncDirectoryInBackground } from "../base/files/whole-file.ts";
 
@@ -73,15 +73,6 @@ export interface FileSystem {
 }
 
 const OPEN_FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
-
-function runBlocking<T>(calls: DiskCalls, call: BlockingCall, run: () => T): T {
-  calls.begin(call);
-  try {
-    return run();
-  } finally {
-    calls.end();
-  }
-}
 
 class NodeLogFile implements LogFile {
   readonly #fd: number;

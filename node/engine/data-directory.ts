@@ -52,6 +52,7 @@ import { join } from "node:path";
 import { assert } from "../base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { makeDirectory } from "../base/files/directories.ts";
+import { type DiskCalls, runBlocking, UNWATCHED_CALLS } from "../base/files/disk-calls.ts";
 import { readTextIfPresent } from "../base/files/read-file.ts";
 import { replaceFile, syncDirectory } from "../base/files/whole-file.ts";
 import { isFields, parseJson } from "../base/plain-data.ts";
@@ -115,6 +116,8 @@ export interface DataDirectoryOptions {
 
 export class DataDirectory {
   readonly path: string;
+  /** Observes the calls that may block a running node. Otherwise its peers would take a stalled disk for a long command. */
+  calls: DiskCalls = UNWATCHED_CALLS;
   #identity: DataIdentity;
   #isHeld = true;
 
@@ -196,8 +199,7 @@ export class DataDirectory {
    * If the process crashes during the switch, the next start finishes it.
    */
   async switchDatabase(engine: StorageEngine): Promise<void> {
-    syncDirectory(this.nextDatabasePath);
-    syncDirectory(this.path);
+    for (const path of [this.nextDatabasePath, this.path]) runBlocking(this.calls, "other", () => syncDirectory(path));
     this.#replaceIdentity({ ...this.#identity, engine, isSwitching: true });
     await rm(this.databasePath, { recursive: true, force: true });
     this.#finishSwitch();
@@ -210,17 +212,19 @@ export class DataDirectory {
   }
 
   #finishSwitch(): void {
-    if (existsSync(this.nextDatabasePath)) {
-      rmSync(this.databasePath, { recursive: true, force: true });
-      renameSync(this.nextDatabasePath, this.databasePath);
-    }
-    syncDirectory(this.path);
+    runBlocking(this.calls, "other", () => {
+      if (existsSync(this.nextDatabasePath)) {
+        rmSync(this.databasePath, { recursive: true, force: true });
+        renameSync(this.nextDatabasePath, this.databasePath);
+      }
+      syncDirectory(this.path);
+    });
     const { isSwitching: _, ...identity } = this.#identity;
     this.#replaceIdentity(identity);
   }
 
   #replaceIdentity(identity: DataIdentity): void {
-    writeIdentity(this.path, identity);
+    runBlocking(this.calls, "other", () => writeIdentity(this.path, identity));
     this.#identity = identity;
   }
 

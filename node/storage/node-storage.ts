@@ -72,6 +72,7 @@ export class NodeStorage {
     const openTables = openTablesWithin(options.limits.memory.indexBytes);
     this.#disk = new DiskUse(directory.path, clock, { openTables, log });
     this.meter = new DiskMeter({ ...deps, readCounters: createCounterReader(directory.path), signals: process });
+    directory.calls = this.meter;
     this.damage = new DamageWatch(deps);
     this.check = new DataCheck(1000 * options.dataCheckSeconds, {
       directory: directory.path,

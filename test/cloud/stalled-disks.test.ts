@@ -1,5 +1,7 @@
 /** Tests a leader whose disk system calls hang, while a client writes through another node over one connection. */
 
+import { realpathSync } from "node:fs";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
@@ -56,6 +58,27 @@ test.each(Object.keys(TABLES).flatMap((kind) => ["everysec", "always", "no"].map
     expect(findings).toEqual([`The disk of ${leader} is slow`]);
     const { successCount } = writer;
     for (const key of KEYS) expect(Number(await redis.get(key))).toBeGreaterThanOrEqual(successCount);
+  },
+);
+
+test.each(Object.keys(TABLES))(
+  "writes resume when the leader's disk stalls as it creates its database: %s",
+  async (kind) => {
+    const { cluster } = await startInCloud({ volume: "gp3" });
+    const [leader, other] = ["node-0", "node-1"];
+    // The first flush creates the database, and records its engine in this file.
+    const path = join(realpathSync(cluster.dataOf(leader)), "identity.json.new");
+    const resume = await stallDiskCalls(cluster.member(leader).process.pid, { path });
+    onTestFinished(resume);
+    await cluster.create({ ...TABLES[kind] }, DEFAULT_FAILOVER);
+    const redis = cluster.client(other);
+    const writer = Repeater.start(100, () => Promise.all(KEYS.map((key) => redis.incr(key))));
+    await waitFor(async () => (await cluster.leadsOf(leader)) === 0, { timeoutMs: 25_000, what: "a failover" });
+    const { successCount } = writer;
+    await waitFor(() => writer.successCount > successCount);
+    const pauseMs = writer.takeLongestGapMs();
+    printFigures({ pauseMs });
+    expect(pauseMs).toBeLessThan(RESUMED_MS);
   },
 );
 

@@ -12,3 +12,13 @@ export interface DiskCalls {
 }
 
 export const UNWATCHED_CALLS: DiskCalls = { begin() {}, end() {}, watch: (_, call) => call };
+
+/** Runs a blocking call to the disk, and reports its start and its end. */
+export function runBlocking<T>(calls: DiskCalls, call: BlockingCall, run: () => T): T {
+  calls.begin(call);
+  try {
+    return run();
+  } finally {
+    calls.end();
+  }
+}

@@ -14,6 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { UNWATCHED_CALLS } from "../../../node/base/files/disk-calls.ts";
 import { DataDirectory, setAsideRetired } from "../../../node/engine/data-directory.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
 import { canRun } from "../../support/not-run.ts";
@@ -26,6 +27,27 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 const cluster = "c".repeat(32) as ClusterId;
 const fresh = () => join(root, String(count++), "node");
 const coded = (code: string) => expect.objectContaining({ code });
+
+test("a change of the identity or of the engine is reported as blocking calls to the disk, which do not nest", async () => {
+  const directory = DataDirectory.open({ path: fresh(), cluster });
+  const readIdentity = () => readFileSync(join(directory.path, "identity.json"), "utf8");
+  let reported = readIdentity();
+  const events: string[] = [];
+  directory.calls = {
+    ...UNWATCHED_CALLS,
+    begin: () => events.push(readIdentity() === reported ? "begin" : "unreported change"),
+    end: () => {
+      reported = readIdentity();
+      events.push("end");
+    },
+  };
+  mkdirSync(directory.nextDatabasePath);
+  await directory.switchDatabase("RocksDB");
+  directory.noteFormat("longRecords");
+  expect(reported).toBe(readIdentity());
+  expect(events.join(" ")).toMatch(/^(begin end ?)+$/);
+  directory.release();
+});
 
 test("the first start creates the node's identity, and later starts reuse it", () => {
   const path = fresh();

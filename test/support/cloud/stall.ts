@@ -13,16 +13,18 @@ export interface StallOptions {
   readonly maxSeconds?: number;
   /** Whether reads stall too, even those that the page cache would serve. By default, only fsync and fdatasync stall. */
   readonly holdsReads?: boolean;
+  /** If set, only the calls for this file stall. */
+  readonly path?: string;
 }
 
 /** Stalls the disk syscalls of process `pid`. Once the stall is in effect, resolves to a function that ends it. */
 export async function stallDiskCalls(
   pid: number,
-  { maxSeconds = 60, holdsReads = false }: StallOptions = {},
+  { maxSeconds = 60, holdsReads = false, path }: StallOptions = {},
 ): Promise<() => Promise<void>> {
   const calls = holdsReads ? "fsync,fdatasync,pread64" : "fsync,fdatasync";
   const strace = ["strace", "--quiet=all", "--follow-forks", `--attach=${pid}`, "--output=/dev/null"];
-  const stall = [`--trace=${calls}`, `--inject=${calls}:delay_enter=${maxSeconds}s`];
+  const stall = [`--trace=${calls}`, `--inject=${calls}:delay_enter=${maxSeconds}s`, ...(path ? ["-P", path] : [])];
   const tracer = spawn("timeout", [`${maxSeconds}`, ...strace, ...stall], { stdio: ["ignore", "ignore", "inherit"] });
   const ended = once(tracer, "close");
   const resume = async () => {
