@@ -57,7 +57,7 @@ test("some seeds hand slots over after a restart, which warms a cache, and other
 
 test.each(["full-quota", "quota-slip"])("the fault %s hits only tables that may have a size limit", (fault) => {
   const hit = Array.from({ length: 40 }, (_, seed) => drawPlan(seed, parseForced(fault))).flatMap(({ setup, steps }) =>
-    steps.filter((step) => step.fault === fault).map(({ table }) => valueAt(setup.tables[table], "keyCount")),
+    steps.filter((step) => step.fault === fault).map(({ table }) => setup.tables[table]?.keyCount),
   );
   expect(hit.length).toBeGreaterThan(0);
   expect(hit).not.toContain("Approximate");
