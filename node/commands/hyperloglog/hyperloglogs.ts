@@ -134,7 +134,7 @@ export const hyperLogLogCommands = defineCommands(
       flags: ["readonly"],
       keys: allKeys(READ_AND_CACHE),
       execute: inSteps(makeRanks, executePfcount),
-      traits: ["pausedAsWrite"],
+      traits: ["pausedAsWrite", "visitsKeys"],
       docs: "2.8.9 | O(N) for N keys | Estimates the number of distinct elements in the union of HyperLogLogs; never changes a value.",
     },
     {
@@ -143,6 +143,7 @@ export const hyperLogLogCommands = defineCommands(
       flags: ["write", "denyoom"],
       keys: joinKeys(oneKey(READ_AND_INSERT), allKeys(READ, 2)),
       execute: inSteps(makeRanks, executePfmerge),
+      traits: ["visitsKeys"],
       events: (run) => run.change("$", "pfadd", run.at(1)),
       misses: missesAllKeys,
       docs: "2.8.9 | O(N) for N keys | Adds all that other HyperLogLogs have counted to one.",

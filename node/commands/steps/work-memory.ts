@@ -21,18 +21,20 @@ export const UNMEASURED_BYTES = 4 * 1024 * 1024;
 export const GROWTH_BYTES = 2 * UNMEASURED_BYTES;
 
 /**
- * The V8 heap that a command uses per key, measured with 300,000 keys. `written` is for commands such as MSET and DEL, which only
+ * The V8 heap that a command uses per key, measured with 150,000 keys or more. `written` is for commands such as MSET and DEL, which only
  * write each key. `held` is for commands such as MSETNX and SUNIONSTORE, which hold all their keys at once.
+ * `visited` is for commands with the trait `visitsKeys`.
  */
-const KEY_OBJECT_BYTES = { written: 480, held: 1100 };
+const KEY_OBJECT_BYTES = { written: 480, held: 1100, visited: 240 };
 /** The limit on the heap for the keys of one call. It leaves a margin, because V8 kills the process at its heap limit. */
 export const MAX_KEY_OBJECT_BYTES = Math.floor(0.7 * getHeapStatistics().heap_size_limit);
 
 /** Estimates the heap that a command holds for its keys until it ends, excluding the keys' own bytes. */
-export function countKeyObjectBytes({ keys, fanOut, isWrite, program }: DataCommand, argv: Argv): number {
+export function countKeyObjectBytes({ keys, fanOut, isWrite, program, traits }: DataCommand, argv: Argv): number {
   // Count a script as one key, because its KEYS are only passed to it. Each write that it makes is counted separately.
   const count = program === undefined ? countKeys(keys, argv) : 1;
-  if (count > 1 && fanOut === undefined) return KEY_OBJECT_BYTES.held * count;
+  if (count > 1 && fanOut === undefined)
+    return KEY_OBJECT_BYTES[traits.includes("visitsKeys") ? "visited" : "held"] * count;
   return isWrite ? KEY_OBJECT_BYTES.written * count : 0;
 }
 

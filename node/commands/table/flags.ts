@@ -39,6 +39,8 @@ export type CommandTrait =
   | "uncountedLookups"
   /** The command only inspects a key, which does not count as a use for eviction. */
   | "noTouch"
+  /** The command keeps nothing of a key when it goes on to the next, so many keys need little memory. */
+  | "visitsKeys"
   /** A read that no follower answers, even after READONLY. */
   | "leaderOnly"
   /**

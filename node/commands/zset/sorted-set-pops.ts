@@ -215,6 +215,7 @@ export const sortedSetPopCommands = defineCommands("sorted-set", [
     flags: ["write", "movablekeys"],
     keys: numberedKeys(READ_AND_DELETE, 1),
     execute: executeZmpop,
+    traits: ["visitsKeys"],
     events: popEvents("z", (argv) => `zpop${endOf(argv, 1)}`),
     effects: numberedPopEffects,
     docs: "7.0.0 | O(K)+O(M*log(N)) where K is the number of keys, N the size of the set and M of members taken | Takes members from an end of the first sorted set that has any.",
