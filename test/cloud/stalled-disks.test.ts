@@ -4,6 +4,7 @@ import { realpathSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
+import { LONG_RECORD_BYTES } from "../../node/engine/long-records/head.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
 import { ProgramCopy } from "../releases/program-copy.ts";
 import { drawColdKey, fillColdKeys, Repeater, SMALL_CACHE } from "../support/cloud/disk-load.ts";
@@ -61,26 +62,23 @@ test.each(Object.keys(TABLES).flatMap((kind) => ["everysec", "always", "no"].map
   },
 );
 
-test.each(Object.keys(TABLES))(
-  "writes resume when the leader's disk stalls as it creates its database: %s",
-  async (kind) => {
-    const { cluster } = await startInCloud({ volume: "gp3" });
-    const [leader, other] = ["node-0", "node-1"];
-    // The first flush creates the database, and records its engine in this file.
-    const path = join(realpathSync(cluster.dataOf(leader)), "identity.json.new");
-    const resume = await stallDiskCalls(cluster.member(leader).process.pid, { path });
-    onTestFinished(resume);
-    await cluster.create({ ...TABLES[kind] }, DEFAULT_FAILOVER);
-    const redis = cluster.client(other);
-    const writer = Repeater.start(100, () => Promise.all(KEYS.map((key) => redis.incr(key))));
-    await waitFor(async () => (await cluster.leadsOf(leader)) === 0, { timeoutMs: 25_000, what: "a failover" });
-    const { successCount } = writer;
-    await waitFor(() => writer.successCount > successCount);
-    const pauseMs = writer.takeLongestGapMs();
-    printFigures({ pauseMs });
-    expect(pauseMs).toBeLessThan(RESUMED_MS);
-  },
-);
+test.each(Object.keys(TABLES))("writes resume when the leader's disk stalls on its identity file: %s", async (kind) => {
+  const { cluster } = await startInCloud({ volume: "gp3" });
+  await cluster.create({ ...TABLES[kind] }, DEFAULT_FAILOVER);
+  const [leader = "", other = ""] = await cluster.byLeads();
+  const path = join(realpathSync(cluster.dataOf(leader)), "identity.json.new");
+  onTestFinished(await stallDiskCalls(cluster.member(leader).process.pid, { path }));
+  const redis = cluster.client(other);
+  // A node replaces that file when it creates its database, and again when it flushes its first long record.
+  await redis.set("long", "x".repeat(LONG_RECORD_BYTES));
+  const writer = Repeater.start(100, () => Promise.all(KEYS.map((key) => redis.incr(key))));
+  await waitFor(async () => (await cluster.leadsOf(leader)) === 0, { timeoutMs: 25_000, what: "a failover" });
+  const { successCount } = writer;
+  await waitFor(() => writer.successCount > successCount);
+  const pauseMs = writer.takeLongestGapMs();
+  printFigures({ pauseMs });
+  expect(pauseMs).toBeLessThan(RESUMED_MS);
+});
 
 test.each(Object.keys(TABLES).flatMap((kind) => ["blocking", "background"].map((reads) => [kind, reads] as const)))(
   "cold reads resume when the leader's reads stall: %s, %s reads",
