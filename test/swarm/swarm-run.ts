@@ -214,8 +214,10 @@ export class SwarmRun {
     errand?.send();
     if (errand) await delay(clock, scene.dice.between(0, ERRAND_LEAD_MS));
     await fault.begin(scene);
+    const arrivals = step.edit ? this.#listArrivals(scene.victim) : [];
     await this.#standby?.disturb(scene);
     await delay(clock, step.lengthMs);
+    onVictim.push(...(await arrivals));
     const serving = this.#tables.filter((table) => promiseInStep(table, facts).mustServe);
     const faultMs = clock.monotonicMs();
     await this.verdict.expect("service during the fault", () =>
@@ -277,6 +279,16 @@ export class SwarmRun {
       const assignment = await this.cluster.readAssignment(name).catch(() => undefined);
       if (assignment !== undefined) seen.add(assignment);
     } while (seen.size <= afterChanges && !(await Promise.race([applied, delay(clock, PHASE_POLL_MS)])));
+  }
+
+  /**
+   * Lists the tables that have a replica on the victim now. An edit of one table can make the manager move other tables there.
+   * Returns none if the fault keeps the managers from answering.
+   */
+  async #listArrivals(victim: string): Promise<string[]> {
+    const { cluster } = this;
+    const holders = await cluster.findHolders().catch(() => undefined);
+    return this.#tables.filter((table) => holders?.get(tableSettings(cluster.setup, table).name)?.all.includes(victim));
   }
 
   async #setScene(

@@ -33,7 +33,7 @@ export interface StepFacts {
   readonly step: Step;
   /** The setup before the step's edit. */
   readonly setup: Setup;
-  /** The tables that had a replica on the victim when the step began. */
+  /** The tables that had a replica on the victim when the step began, or when its fault interrupted an edit. */
   readonly onVictim: readonly string[];
   /** Whether the overloaded test machine starved a process of CPU during the step. */
   readonly isStarved: boolean;
