@@ -21,9 +21,10 @@ export const UNMEASURED_BYTES = 4 * 1024 * 1024;
 export const GROWTH_BYTES = 2 * UNMEASURED_BYTES;
 
 /**
- * The V8 heap that a command uses per key, measured with 150,000 keys or more. `written` is for commands such as MSET and DEL, which only
- * write each key. `held` is for commands such as MSETNX and SUNIONSTORE, which hold all their keys at once.
- * `visited` is for commands with the trait `visitsKeys`.
+ * The V8 heap that a command uses per key, measured with 150,000 keys or more.
+ * - `written` is for commands such as MSET and DEL, which only write each key.
+ * - `held` is for commands such as MSETNX and SUNIONSTORE, which hold all their keys at once.
+ * - `visited` is for commands with the trait `visitsKeys`.
  */
 const KEY_OBJECT_BYTES = { written: 480, held: 1100, visited: 240 };
 /** The limit on the heap for the keys of one call. It leaves a margin, because V8 kills the process at its heap limit. */
