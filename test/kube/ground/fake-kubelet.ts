@@ -189,8 +189,9 @@ export class FakeKubelet {
 
   /** Creates a client for a cluster's manager, like the one that the command line tools use. */
   connect(cluster: string, secret: string): ManagerClient {
-    const managers = [this.#managers.get(cluster)?.manager.url ?? ""];
-    return new ManagerClient({ managers, secret: secret.trim(), caller: "test" }, clock);
+    const manager = this.manager(cluster);
+    if (manager === undefined) throw new Error(`no manager of the cluster ${cluster} is running`);
+    return new ManagerClient({ managers: [manager.url], secret: secret.trim(), caller: "test" }, clock);
   }
 
   async #work(): Promise<void> {

@@ -235,11 +235,14 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
     await place.apply([cluster, table("gone", { deletionPolicy: "Delete" })]);
     await place.ready("pikatables", "gone");
     await place.edit("pikaclusters", "demo", { spec: { suspend: true } });
-    await place.until("pikatables", "gone", { type: "Ready", status: "True", reason: "Suspended" });
+    await until("gone", "Ready", "Suspended");
+    // A table is Suspended at once, while the manager may still answer.
+    await place.until("pikaclusters", "demo", { type: "Ready", status: "True", reason: "Suspended" });
+    await waitFor(() => place.kubelet.manager("demo") === undefined);
     const isAtRest = ({ status }: Custom) => (status?.slots as { summary?: string } | undefined)?.summary === "0/4";
     await waitFor(async () => isAtRest(await place.custom("pikatables", "gone")));
-    expect((await place.custom("pikatables", "gone")).metadata.finalizers).toEqual(["pika.io/table"]);
     await remove("gone");
+    expect((await until("gone", "Reconciling", "Suspended")).metadata.finalizers).toEqual(["pika.io/table"]);
     await place.edit("pikaclusters", "demo", { spec: { suspend: false } });
     await waitFor(async () => (await place.list(apiVersion, "pikatables")).length === 0, { timeoutMs: 60_000 });
     expect(await tablesOf()).toEqual([]);

@@ -112,9 +112,18 @@ function slotsOf({ slots: { total, withLeader, underReplicated, migrating = 0 } 
  */
 function slotsUnheard({ live, cluster, manager }: TableObservation): TableStatus["slots"] {
   const { slots } = live.status ?? {};
-  if (!slots || !isSuspended(manager) || cluster?.status?.slots?.withLeader !== 0) return slots;
+  if (!slots || !isSuspended(manager) || !hasStopped(cluster)) return slots;
   const { total = 0 } = slots;
   return { ...slots, withLeader: 0, underReplicated: total, summary: `0/${total}` };
+}
+
+/**
+ * Whether a suspended cluster's status shows that its nodes have stopped.
+ * The count of leaders alone does not show that, because it is also 0 if the managers' last report is older than the first table.
+ */
+function hasStopped(cluster: LiveCluster | undefined): boolean {
+  const { observedGeneration, nodes, slots } = cluster?.status ?? {};
+  return observedGeneration === cluster?.metadata.generation && nodes?.ready === 0 && slots?.withLeader === 0;
 }
 
 function isSuspended(manager: TablesView): manager is Extract<TablesView, { readonly kind: "Unavailable" }> {

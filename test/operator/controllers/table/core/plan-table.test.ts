@@ -228,15 +228,19 @@ test("a table is sent to the manager once, with its password hash and a request 
   expect(plan(rotated).desired?.spec.passwordHashes).toEqual(["hash of q"]);
 });
 
-test("during a suspension, a table's status shows no slot with a leader once the cluster's status shows none", () => {
-  const slotsOf = (suspend: boolean, withLeader: number) => {
+test("during a suspension, a table's status shows no slot with a leader once the cluster's nodes have stopped", () => {
+  const slotsOf = (suspend: boolean, status: object = {}) => {
     const { live: cluster } = observe({ suspend });
-    const slots = { total: 8, withLeader };
+    const stopped = {
+      observedGeneration: cluster.metadata.generation ?? 0,
+      slots: { total: 8, withLeader: 0 },
+      nodes: { ready: 0 },
+    };
     const message = "its PikaCluster is suspended";
     const observation = observeTable(
       {},
       {
-        cluster: { ...cluster, status: { ...cluster.status, slots } },
+        cluster: { ...cluster, status: { ...cluster.status, ...stopped, ...status } },
         manager: suspend
           ? { kind: "Unavailable", reason: "Suspended", message }
           : { kind: "Unavailable", message: "m" },
@@ -246,9 +250,14 @@ test("during a suspension, a table's status shows no slot with a leader once the
     const waiting = { ...observation, live: { ...observation.live, status: { slots: known } } };
     return tableStatusOf(waiting, plan(waiting)).slots;
   };
-  expect(slotsOf(true, 0)).toEqual({ total: 4, withLeader: 0, underReplicated: 4, migrating: 0, summary: "0/4" });
-  expect(slotsOf(true, 8)).toMatchObject({ summary: "4/4" });
-  expect(slotsOf(false, 0)).toMatchObject({ summary: "4/4" });
+  expect(slotsOf(true)).toEqual({ total: 4, withLeader: 0, underReplicated: 4, migrating: 0, summary: "0/4" });
+  expect(slotsOf(true, { slots: { total: 8, withLeader: 8 } })).toMatchObject({ summary: "4/4" });
+  expect(slotsOf(false)).toMatchObject({ summary: "4/4" });
+  // The cluster's counts of slots are older than its first table, and its nodes still run.
+  const slots = { total: 0, withLeader: 0 };
+  expect(slotsOf(true, { slots, nodes: { ready: 3 } })).toMatchObject({ summary: "4/4" });
+  expect(slotsOf(true, { slots, observedGeneration: 0 })).toMatchObject({ summary: "4/4" });
+  expect(slotsOf(true, { slots })).toMatchObject({ summary: "0/4" });
 });
 
 test("a table password with a leading BOM or a trailing blank is used unchanged, and sets PasswordDoubtful", () => {
