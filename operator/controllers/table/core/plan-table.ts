@@ -14,7 +14,7 @@ import { isDeclared } from "../../../api/v1alpha1/table/standby-spec.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { findFieldAbove, withStoredField } from "../../../manager/core/field-levels.ts";
 import { findRestoreFault, findUnsentSource, restoreMarkOf } from "../../backup/core/plan-restore.ts";
-import type { LeadingManager } from "../../core/cluster-observation.ts";
+import type { LeadingManager, LiveCluster } from "../../core/cluster-observation.ts";
 import { isServing, SUSPENDED, type Why } from "../../core/conditions.ts";
 import { healthOfTable } from "../../core/health/health.ts";
 import { judgeReadiness, type Readiness } from "../../core/health/readiness.ts";
@@ -130,13 +130,8 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     const blocker = manager.reason === SUSPENDED ? undefined : waitForManager(manager);
     return { blocker, desired: undefined, known };
   }
-  if (manager.clusterId !== observation.cluster?.status?.clusterID) {
-    const blocker = waitFor(
-      "ManagerUnavailable",
-      "the metadata belong to another cluster: see the status of the PikaCluster",
-    );
-    return { blocker, desired: undefined, known };
-  }
+  const mismatch = findOtherMetadata(observation.cluster, manager.clusterId);
+  if (mismatch) return { blocker: mismatch, desired: undefined, known };
   // Do not create the first table until the managers have the cluster's spec.
   // They would otherwise place the table before all nodes have joined, and start the new cluster at feature level 1.
   if (manager.isUndeclared && manager.tables.length === 0) {
@@ -231,6 +226,12 @@ export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status"
  */
 export function waitForManager({ reason, message }: Extract<TablesView, { readonly kind: "Unavailable" }>): Blocker {
   return reason === SUSPENDED ? waitFor(reason, message) : retry("ManagerUnavailable", message);
+}
+
+/** Returns a blocker if `clusterId`, which the managers report, is not the id of `cluster`. */
+export function findOtherMetadata(cluster: LiveCluster | undefined, clusterId: string): Blocker | undefined {
+  if (clusterId === cluster?.status?.clusterID) return undefined;
+  return waitFor("ManagerUnavailable", "the metadata belong to another cluster: see the status of the PikaCluster");
 }
 
 /**

@@ -7,7 +7,7 @@ import { type Blocker, POLL_MS } from "../../core/task.ts";
 import { findForbiddenClusters } from "../../forbidden.ts";
 import type { StepResult } from "../../step-runner.ts";
 import { clusterKeyOf, type ParsedTable } from "../context.ts";
-import { waitForManager } from "../core/plan-table.ts";
+import { findOtherMetadata, waitForManager } from "../core/plan-table.ts";
 import { findSuccessor } from "../core/successor.ts";
 import { type LiveTable, tableNameOf } from "../core/table-observation.ts";
 import { setFinalizer } from "../finalizer.ts";
@@ -34,6 +34,9 @@ async function deleteData(context: ParsedTable, cluster: LiveCluster): Promise<B
   const view = await pollManagers(context, cluster);
   if (!runtime.isLeading) return "postponed";
   if (view.kind === "Unavailable") return view.isBrief ? "postponed" : waitForManager(view);
+  // Another cluster's metadata do not list the table, although its data still exist.
+  const mismatch = findOtherMetadata(cluster, view.clusterId);
+  if (mismatch) return mismatch;
   const { namespace = "", name = "", uid = "", generation } = live.metadata;
   const known = view.tables.find((table) => table.name === tableNameOf(live));
   if (known?.owner !== uid) return undefined;

@@ -248,6 +248,20 @@ describe("a table that is being deleted with its data", () => {
     expect(it.now()?.metadata.finalizers).toEqual([]);
   });
 
+  test("keeps its finalizer while the managers serve another cluster's metadata", async () => {
+    const it = scene(ending);
+    const cluster = it.clusters.byKey("team/demo") as LiveCluster;
+    it.clusters.put({ ...cluster, status: { ...cluster.status, clusterID: "another" } });
+    await it.step();
+    expect(it.now()?.metadata.finalizers).toEqual([TABLE_FINALIZER]);
+    expect(it.said()).toEqual([expect.stringContaining("the metadata belong to another cluster")]);
+    it.clusters.put(cluster);
+    it.known.push(mine(it));
+    await it.step();
+    expect(it.reported).toEqual([expect.stringMatching(/^delete orders/)]);
+    expect(it.now()?.metadata.finalizers).toEqual([]);
+  });
+
   test("keeps its data if the policy changes to Retain while the operator waits for the managers", async () => {
     const it = scene(ending);
     it.known.push(mine(it));
