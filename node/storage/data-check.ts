@@ -67,6 +67,8 @@ export class DataCheck implements Service {
   #progress: Progress = { startedMs: 0, finishedMs: 0 };
   #savedMs = 0;
   #running: Promise<void> = Promise.resolve();
+  /** All calls of `stop` share this write. A second one could truncate the file after a caller has been told that all work ended. */
+  #finalSave: Promise<void> | undefined;
 
   constructor(periodMs: number, deps: DataCheckDeps) {
     this.periodMs = periodMs;
@@ -86,7 +88,8 @@ export class DataCheck implements Service {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
-    if (this.#progress.position !== undefined) await this.#save();
+    if (this.#progress.position !== undefined) this.#finalSave ??= this.#save();
+    await this.#finalSave;
   }
 
   async #run(): Promise<void> {

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -51,6 +51,19 @@ test("the background data check resumes where it stopped after a restart", async
   const second = await start(directory, WEEK_MS);
   await waitFor(() => second.service.finishedMs > 0);
   expect([...first.steps, ...second.steps]).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+});
+
+test("the data check saves its position only once if it is stopped repeatedly", async () => {
+  const directory = newDirectory();
+  const { service, steps } = await start(directory, WEEK_MS, (step) => {
+    if (step === 3) void service.stop();
+  });
+  await waitFor(() => steps.length === 4);
+  await service.stop();
+  const file = join(directory, "data-check.json");
+  rmSync(file);
+  await service.stop();
+  expect(existsSync(file)).toBe(false);
 });
 
 test("the data check repeats every period, without exceeding its rate limit", async () => {
