@@ -151,6 +151,21 @@ test("slow uploads, a copied archive and a constant offset of the store's clock 
   }
 });
 
+test("if a slow first upload hides that the store's clock was always behind, a restore needs the table's clock", async () => {
+  const world = await ArchiverWorld.create();
+  world.offsetsMs.store = -20_000;
+  world.store.before = (operation) => operation === "put" && new Promise<void>((end) => world.clock.after(8000, end));
+  world.startArchiver();
+  await writeAndStore(world);
+  world.store.before = () => undefined;
+  await writeAndStore(world);
+  const timeMs = await writeAndStore(world);
+  await writeAndStore(world);
+  // These upload times would be the same if a node's clock had jumped ahead after the first log object.
+  await expect(restoredIndexes(world, { timeMs })).rejects.toMatchObject(REFUSAL);
+  expect(await restoredIndexes(world, { timeMs, clock: "table" })).toEqual(indexesAt(world, timeMs));
+});
+
 test("however the clocks jump, a successful restore includes every write from before the requested time", async () => {
   const step = fc.oneof(
     fc.constantFrom("write", "write", "idle", "failOver", "restart"),

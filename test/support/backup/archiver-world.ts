@@ -23,7 +23,7 @@ import type { Channel } from "../../../node/replication/channel.ts";
 import { previousCrcOf } from "../../../node/replication/log-view.ts";
 import { ArchiveEnds } from "../../../node/replication/stop/archive-ends.ts";
 import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
-import { VirtualClock } from "../clocks/virtual-clock.ts";
+import { CompressionClock } from "../clocks/compression-clock.ts";
 import { topologyWith } from "../nodes/scripted-topology.ts";
 import { MemoryLink, type NetworkSide } from "../replication/memory-network.ts";
 import { ReplicaMachine } from "../replication/replica-machine.ts";
@@ -47,7 +47,7 @@ export const ORDERS: TopologyTable = {
 export const FOLDER = tableFolder(CLUSTER, ORDERS);
 const NODES = [0, 1, 2];
 const STEP_MS = 50;
-/** A timeout that never expires. Virtual time advances quickly while compression takes real time, so real timeouts would fire. */
+/** A timeout that never expires, because the test decides how long the archiver may take to stop. */
 const NEVER_MS = 1000 * DAY_MS;
 const DEADLINE_MS = 40_000;
 
@@ -63,7 +63,7 @@ export interface RunningArchiver {
 }
 
 export class ArchiverWorld {
-  readonly clock = new VirtualClock();
+  readonly clock = new CompressionClock();
   readonly store = new MemoryObjectStore();
   /** How far each wall clock is ahead of `clock`, which has the true time. */
   readonly offsetsMs = { nodes: [0, 0, 0], archiver: 0, store: 0 };

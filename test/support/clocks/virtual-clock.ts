@@ -52,10 +52,10 @@ export class VirtualClock implements Clock {
   /** Like `advance`, but after each timer lets the callbacks of resolved promises run. */
   async advanceAsync(byMs: number): Promise<void> {
     const endMs = this.#monotonicMs + byMs;
-    await settle();
+    await this.settle();
     for (let next = this.#due(endMs); next; next = this.#due(endMs)) {
       this.#fire(next);
-      await settle();
+      await this.settle();
     }
     this.#monotonicMs = endMs;
   }
@@ -64,6 +64,11 @@ export class VirtualClock implements Clock {
   step(): void {
     const next = this.#pending.first;
     if (next) this.#fire(next);
+  }
+
+  /** Waits for the work that must end before `advanceAsync` moves the time. */
+  protected settle(): Promise<void> {
+    return settle();
   }
 
   #due(endMs: number): Pending | undefined {
