@@ -26,6 +26,7 @@ const KEYS = numberedKeys("key:", 2000);
 const SET_KEYS: Commands = KEYS.map((key) => ["SET", key, "value"]);
 const ORDERED = { table: { orderedKeys: true } };
 const records = (generation: number) => recordRange({ generation, keyspace: 0 }, 0);
+const nameOfRecord = (key: Buffer) => key.toString("latin1", recordKeyOffset(key));
 
 /** Starts a node that has the data of `commands` on its disk, and nothing in its cache. */
 async function startWith(commands: Commands, options: LiveNodeOptions = {}) {
@@ -166,21 +167,27 @@ test("a damaged slot does not keep the others from building their indexes", asyn
 });
 
 test("active expiry and eviction sampling continue past damaged records", async () => {
+  // Each key has its own expiry. With EX, the speed of the machine would decide which keys expire first.
+  const firstExpiryMs = Date.now() + 3_600_000;
   const node = await startWith(
-    KEYS.map((key) => ["SET", key, "value", "EX", "3600"]),
+    KEYS.map((key, at) => ["SET", key, "value", "PXAT", String(firstExpiryMs + at)]),
     { slots: 2 },
   );
-  await node.damage(0, records, { from: 100, count: 100 });
+  const lost = (await node.damage(0, records, { from: 100, count: 100 })).map(nameOfRecord);
   await node.damage(1, (generation) => expiryRange(generation, 1));
   const space = node.spaceOf(0);
-  for (const among of ["all", "soonest"] as const) {
+  const sampleAmong = async (among: "all" | "soonest") => {
     const found = new Set<string>();
     for (let i = 0; i < 40; i++) {
       const request = { count: 50, among, nowMs: 0, random: i / 40 };
       for (const { key } of await node.engine.sampler.sample(space, request)) found.add(key);
     }
-    expect(found.size).toBeGreaterThan(among === "all" ? 500 : 30);
-  }
+    return found;
+  };
+  expect((await sampleAmong("all")).size).toBeGreaterThan(500);
+  const soonest = await sampleAmong("soonest");
+  expect(soonest.size).toBeGreaterThan(30);
+  expect(KEYS.findIndex((key) => lost.includes(key))).toBeLessThan(KEYS.findLastIndex((key) => soonest.has(key)));
   for (const slot of [0, 1]) node.spaceOf(slot).advanceTime(Date.now() + 7_200_000);
   await waitFor(() => space.keyCount === 100, { what: "all intact records to expire" });
 });
@@ -202,7 +209,7 @@ test("an export and an import copy every readable key, and report the damaged ke
     ...(await node.damage(1, records, { from: 300, count: 20 })),
     ...(await node.damage(1, records, { from: 280, count: 10 })),
     ...(await node.damage(2, records, { count: 7 })),
-  ].map((key) => key.toString("latin1", recordKeyOffset(key)));
+  ].map(nameOfRecord);
   const path = join(makeFolder(), "dump.rdb");
   const [restored, imported] = await Promise.all([startTable(), startRedis()]);
   const runs = [await exportFile(node.url, path), await importBetween(node.url, imported.url)];
