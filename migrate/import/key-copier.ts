@@ -83,7 +83,8 @@ export class KeyCopier {
    * or if it changes while it is read (`Changed`).
    */
   copy(task: KeyTask): Promise<CopyOutcome> {
-    return this.#plan.whyByType === undefined ? this.#dumps.copy(task) : this.#copyByType(task);
+    const isByDump = this.#plan.whyByType === undefined;
+    return this.#writer.attempt(task, () => (isByDump ? this.#dumps.copy(task) : this.#copyByType(task)));
   }
 
   /** Returns whether the target has the key, and its copy is complete. */

@@ -117,7 +117,11 @@ export class FileKeys {
   }
 
   /** Copies one key from the file to the target. `task.key` must be one of the Buffer objects that the last `read` returned. */
-  async copy(task: KeyTask): Promise<CopyOutcome> {
+  copy(task: KeyTask): Promise<CopyOutcome> {
+    return this.#writer.attempt(task, () => this.#copyRecord(task));
+  }
+
+  async #copyRecord(task: KeyTask): Promise<CopyOutcome> {
     const record = present(this.#records.get(task.key), "a record for each key of the page");
     const { layout, expiresAtMs, refusal, sizeBytes } = record;
     if (expiresAtMs !== undefined && expiresAtMs <= this.#deps.clock.wallMs()) return "gone";

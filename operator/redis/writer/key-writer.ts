@@ -91,6 +91,8 @@ export class KeyWriter {
   readonly #deps: KeyWriterDeps;
   readonly #oversized: OversizedPieces;
   readonly #takesWallTimes: boolean;
+  /** The keys, as latin1 strings, that are being written in pieces, or whose failed attempt may have left pieces in the target. */
+  readonly #unfinished = new Set<string>();
 
   constructor(channel: Channel, plan: TargetPlan, deps: KeyWriterDeps) {
     this.#channel = channel;
@@ -100,6 +102,22 @@ export class KeyWriter {
     const { product } = plan.target;
     this.#takesWallTimes =
       product === "Pika cluster" || (["Redis", "Valkey"].includes(product) && isAtLeast(plan.target, 5));
+  }
+
+  /**
+   * Runs `copy`, which is one attempt to copy the task's key. Then it deletes the pieces that an earlier attempt has left.
+   * Those remain if this attempt writes the value whole, for example because the target has memory again, or finds the key gone.
+   */
+  attempt(task: KeyTask, copy: () => Promise<CopyOutcome>): Promise<CopyOutcome> {
+    const { key } = task;
+    if (!this.#isUnfinished(key)) return copy();
+    return copy().then(async (outcome) => {
+      if (!this.#isUnfinished(key)) return outcome;
+      task.mayBeWritten ||= outcome === "copied";
+      if (outcome === "gone" && (await this.#isPartial(key))) await this.remove(key);
+      else await this.removePieces(key);
+      return outcome;
+    });
   }
 
   /** Whether the key exists in the target, and is not a partial copy. */
@@ -133,6 +151,7 @@ export class KeyWriter {
     // Ignore an error reply to DEL. If the ACL denies access to the work key, this user cannot have created it, so there is
     // nothing to delete.
     if (marker !== key) await unlessRefused(call(this.#channel, ["DEL", marker]));
+    this.#unfinished.delete(key.toString("latin1"));
   }
 
   /**
@@ -234,6 +253,10 @@ export class KeyWriter {
     });
   }
 
+  #isUnfinished(key: Buffer): boolean {
+    return this.#unfinished.size > 0 && this.#unfinished.has(key.toString("latin1"));
+  }
+
   #needsPieces(key: Buffer): boolean {
     return this.#isTooLong(key) || this.#oversized.needsPieces(key);
   }
@@ -269,8 +292,10 @@ export class KeyWriter {
       throw new OperatingError("Refused", "this Pika would lose what follows the key's last zero byte");
     }
     if (!isReplacing && (await this.isInTarget(key))) return task.mayBeWritten ? "copied" : "kept";
+    const name = key.toString("latin1");
+    this.#unfinished.add(name);
     const writer = await this.build(key, value);
-    return await discardingOnFailure(writer, async () => {
+    const outcome = await discardingOnFailure<CopyOutcome>(writer, async () => {
       const expiry = await value.readExpiry();
       const leftMs = this.#leftMs(expiry);
       if (leftMs === 0 || (await writer.isGone())) {
@@ -283,6 +308,8 @@ export class KeyWriter {
       };
       return (await writer.finish({ leftMs, atMs: this.#wallMs(expiry), isReplacing, onNaming })) ? "copied" : "kept";
     });
+    this.#unfinished.delete(name);
+    return outcome;
   }
 
   /**
