@@ -15,6 +15,9 @@ import { hostileCommand, transactionCommand } from "../support/random-commands/h
 const CLIENTS = 4;
 const BATCHES = 40;
 const BATCH_COMMANDS = 25;
+/** The replay needs a log of more entries than this. If a seed has drawn few valid writes, the clients send further batches. */
+const MIN_ENTRIES = 100;
+const MAX_BATCHES = 3 * BATCHES;
 
 let node: LiveNode | undefined;
 afterEach(() => node?.stop());
@@ -26,7 +29,7 @@ async function attack(live: LiveNode, protocol: 2 | 3, seed: number): Promise<vo
   const control = await RespClient.connect(live.port, { protocol: 2 });
   if (protocol === 3) await client.ask("hello", 3);
   const id = Number(await client.ask("client", "id"));
-  for (let batch = 0; batch < BATCHES; batch++) {
+  for (let batch = 0; batch < (live.entryCount > MIN_ENTRIES ? BATCHES : MAX_BATCHES); batch++) {
     const commands = Array.from({ length: random.integer(1, BATCH_COMMANDS) }, () =>
       random.chance(0.12) ? transactionCommand(random) : hostileCommand(random),
     );
@@ -51,7 +54,7 @@ for (const seed of seeds({ first: 1, count: 4 })) {
     const live = node;
     await Promise.all(Array.from({ length: CLIENTS }, (_, i) => attack(live, protocol, 1000 * seed + i)));
     expect(live.complaints).toEqual([]);
-    expect(live.entryCount).toBeGreaterThan(100);
+    expect(live.entryCount).toBeGreaterThan(MIN_ENTRIES);
     const { live: own, replayed } = await live.digests();
     expect(replayed).toEqual(own);
     expect(live.complaints).toEqual([]);
