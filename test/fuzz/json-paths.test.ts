@@ -113,7 +113,8 @@ test.each(seeds({ first: 1, count: 1 }))(
       const tree = parseRegex(quote(flags === "" ? body : `(?${flags})${body}`));
       if (tree instanceof RegexFault) throw new Error(`${body}: ${tree.reason}`);
       const matcher = new RegexMatcher(tree);
-      const references = [new RegExp(body, `${flags}u`), new RegExp(`(?:${body})(?![^])`, `${flags}uy`)];
+      // Both references are sticky, because V8's own search misses `/[^a]$/u` in "b😀".
+      const references = [`[^]*?(?:${body})`, `(?:${body})(?![^])`].map((source) => new RegExp(source, `${flags}uy`));
       for (let i = 0; i < 6; i++) {
         const subject = repeat(random, 6, () => pick(random, LETTERS));
         const found = [false, true].map((isWhole) =>
