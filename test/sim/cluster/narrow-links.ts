@@ -158,8 +158,9 @@ async function writeQuiet(
 ): Promise<void> {
   const { world } = cluster;
   const table = placeOf(node, name, 0).table.id;
+  // A leader whose lease has lapsed on the crowded link counts too, because its clients wait.
   const led = KEYS.flatMap((_, slot) => node.plane?.replicas.find(table, slot) ?? []).filter(
-    ({ isServing }) => isServing,
+    ({ role }) => role === "leader",
   );
   const log = world.pick(led);
   const limitMs = world.nowMs - startMs < LEARNING_MS ? MAX_WAIT_MS.learning : MAX_WAIT_MS.later;
