@@ -30,6 +30,7 @@ import type { StoreEntry, StoreIterator, StoreRange } from "../store/store.ts";
 import type { Expirer } from "./expirer.ts";
 import { sizeOfPage, storedPagesRange } from "./size-check.ts";
 import type { SweepStep } from "./sweep-budget.ts";
+import type { SweepCredit } from "./sweep-credit.ts";
 
 /** The limits of one read. It is short, because iterators share a thread with the flushes' batches. */
 const STEP_RECORDS = 1024;
@@ -47,6 +48,7 @@ export interface SweepDeps extends BackgroundDeps {
 
 interface SweepOptions {
   readonly pace: Pace;
+  readonly credit: SweepCredit;
   readonly readAheadBytes?: number | undefined;
 }
 
@@ -65,6 +67,7 @@ export class SlotSweep {
   isFinished = false;
   readonly #deps: SweepDeps;
   readonly #pace: Pace;
+  readonly #credit: SweepCredit;
   readonly #generation: Generation;
   readonly #approximation: Approximation | undefined;
   readonly #parts: Part[];
@@ -74,11 +77,12 @@ export class SlotSweep {
   #left: readonly StoreEntry[] = [];
 
   /** The sweep must be closed. */
-  constructor(space: SlotSpace, { pace, readAheadBytes }: SweepOptions, deps: SweepDeps) {
+  constructor(space: SlotSpace, { pace, credit, readAheadBytes }: SweepOptions, deps: SweepDeps) {
     this.space = space;
     this.fromMs = space.nowMs;
     this.#deps = deps;
     this.#pace = pace;
+    this.#credit = credit;
     this.#generation = space.generation;
     this.#approximation = space.approximation;
     const ranges = [keyspacesRange(space.generation, 0, 1), keyspacesRange(space.generation, 1, KEYSPACES)];
@@ -107,7 +111,9 @@ export class SlotSweep {
     const { entries, settleCount } = await this.#readNext(part);
     const due = part.hasPages ? this.#countPages(entries) : this.#inspect(entries);
     const readBytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    return { readCount: entries.length, readBytes, expiredCount: await this.#remove(due, settleCount) };
+    const isUrgent = due.length > 0 && this.#credit.pay(due, entries.length);
+    const expiredCount = await this.#remove(due, settleCount, isUrgent);
+    return { readCount: entries.length, readBytes, expiredCount, isUrgent };
   }
 
   async close(): Promise<void> {
@@ -200,10 +206,10 @@ export class SlotSweep {
   }
 
   /** Removes due records, which were read at the slot's `settleCount`. Returns their number. */
-  async #remove(found: readonly StoreEntry[], settleCount: number): Promise<number> {
+  async #remove(found: readonly StoreEntry[], settleCount: number, isUrgent = false): Promise<number> {
     if (found.length === 0 || this.isStale) return 0;
     const { space } = this;
-    await this.#deps.relief();
+    if (!isUrgent) await this.#deps.relief();
     const scanned = settleCount === space.settleCount ? { due: found, settleCount } : await this.#reread(found);
     if (this.isStale) return 0;
     const keys = scanned.due.map(({ key, value }) => {

@@ -3,6 +3,7 @@
  *
  * Invariants
  * 1. Sweeps run, or wait for the disk, at most half of the time. An *urgent* sweep is exempt: writes read the disk until it ends.
+ *    A single step is urgent too if new keys have paid for its removals (sweep-credit.ts).
  * 2. They read at most RECORDS_PER_MS, unless they find expired records. Otherwise garbage could arrive faster than it is found.
  */
 

@@ -17,6 +17,7 @@ import { isStoreDamage, type RangeSlice } from "../store/store.ts";
 import { ExpiryLag } from "./expiry-lag.ts";
 import { SlotSweep, type SweepDeps } from "./slot-sweep.ts";
 import { chooseReadAhead, SweepBudget, type SweepStep } from "./sweep-budget.ts";
+import { SweepCredit } from "./sweep-credit.ts";
 
 const POLL_MS = 100;
 /** How often the slots are checked while no sweep ends. */
@@ -56,6 +57,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   readCount = 0;
   readonly lag: ExpiryLag;
   readonly #budget = new SweepBudget(POLL_MS);
+  readonly #credit = new SweepCredit();
   readonly #swept = new WeakMap<SlotSpace, Swept>();
   /** The exact slots of tables that have needed sweeps lately. */
   readonly #overloaded = new Map<SlotSpace, { readonly expiredPerMs: number; readonly untilMs: number }>();
@@ -81,11 +83,13 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
     if (running === undefined) return false;
     const { space } = running.sweep;
     this.pace.chargeTo(space.table);
+    this.#earnCredit();
     let goesOn = false;
     try {
       const step = running.uncounted ? await this.#countDue(running, running.uncounted) : await running.sweep.step();
       this.readCount += running.uncounted ? 0 : step.readCount;
-      this.#budget.charge({ ...step, isUrgent: isUrgent(space) }, startMs, this.deps.clock.monotonicMs());
+      const endMs = this.deps.clock.monotonicMs();
+      this.#budget.charge({ ...step, isUrgent: step.isUrgent || isUrgent(space) }, startMs, endMs);
       goesOn = this.#review(running);
     } catch (error) {
       this.#sweptOf(space).nextMs = startMs + (isStoreDamage(error) ? DAMAGE_PAUSE_MS : PAUSE_MS);
@@ -100,6 +104,12 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 
   /** A failed step has closed its own sweep, and the others are not affected. */
   protected forgetProgress(): void {}
+
+  #earnCredit(): void {
+    let addedCount = this.deps.expirer.expiredCount;
+    for (const { keyCount } of this.deps.spaces()) addedCount += keyCount;
+    this.#credit.earn(addedCount, this.deps.cache.dirty.limitBytes);
+  }
 
   /** Starts a sweep in each table that has none, on the slot that has waited longest. */
   #choose(nowMs: number): void {
@@ -130,7 +140,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 
   #begin(space: SlotSpace): Running {
     const readAheadBytes = isUrgent(space) ? chooseReadAhead(space.sizeBytes, this.#running.length + 1) : undefined;
-    const sweep = new SlotSweep(space, { pace: this.pace, readAheadBytes }, this.deps);
+    const sweep = new SlotSweep(space, { pace: this.pace, credit: this.#credit, readAheadBytes }, this.deps);
     const lagMs = this.lagMsOf(space);
     if (space.approximation !== undefined) return { sweep, lagMs, uncounted: undefined };
     const fromMs = Math.max(Math.min(space.nextExpiryMs, space.searchedExpiryMs), this.#sweptOf(space).upToMs + 1);

@@ -5,8 +5,8 @@ import { replace, SIZES, SweptSlot, sizeOf } from "../../../support/storage/swep
 const LIVE_COUNT = 1000;
 
 /** Opens a slot with exact key counts and an empty cache. Its `dueCount` keys with the prefix `due` have just expired. */
-async function openBehind(dueCount: number, sizeBytes: number = SIZES.short): Promise<SweptSlot> {
-  const slot = await SweptSlot.open();
+async function openBehind(dueCount: number, sizeBytes: number = SIZES.short, engine = {}): Promise<SweptSlot> {
+  const slot = await SweptSlot.open({ engine });
   await slot.fill("live", LIVE_COUNT);
   await slot.fill("due", dueCount, { sizeBytes, expireAtMs: slot.harness.nowMs + 1000 });
   await slot.restart();
@@ -113,6 +113,31 @@ test("an overloaded table gets no point reads in a slot that is not late yet, un
   expect(await countExpiredAfter(13_000)).toBe(300);
   expect(await countExpiredAfter(11_000)).toBe(301);
   expect(await countExpiredAfter(3000)).toBe(302);
+});
+
+test.each([
+  { writes: "new keys", prefix: "new", outcome: "goes on", earlyCount: 1000 },
+  { writes: "overwrites", prefix: "live", outcome: "waits", earlyCount: 0 },
+])("while the flusher is behind with $writes, a sweep $outcome", async ({ prefix, outcome, earlyCount }) => {
+  const slot = await openBehind(1000, SIZES.short, { cacheBytes: 2 ** 23, dirtyLimitBytes: 2 ** 21 });
+  const { sweeper, expirer, flusher } = slot.engine;
+  await slot.sweep(9900);
+  slot.pass(1000);
+  await sweeper.runRound(1);
+  const [disk, waited] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
+  slot.harness.store.faults.beforeWrite = () => disk.promise;
+  await slot.fill(prefix, 1000, { sizeBytes: 1200 });
+  expect(flusher.writeDelayMs()).toBeGreaterThan(0);
+  const relief = flusher.relief.bind(flusher);
+  flusher.relief = () => {
+    waited.resolve("waits");
+    return relief();
+  };
+  const swept = slot.sweep(1000).then(() => "goes on");
+  const early = [await Promise.race([swept, waited.promise]), expirer.expiredCount];
+  disk.resolve();
+  await swept;
+  expect([...early, expirer.expiredCount]).toEqual([outcome, earlyCount, 1000]);
 });
 
 test("DEBUG SET-ACTIVE-EXPIRE 0 stops sweeps too", async () => {
