@@ -46,7 +46,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: import
-          image: registry.example.com/pika:0.7.0
+          image: registry.example.com/pika:0.8.0
           # For TLS, write rediss://, mount the CA, and add --source-ca-file or --target-ca-file.
           args:
             - import
