@@ -1,10 +1,15 @@
 /** Feature levels. A cluster uses a format or feature only once all of its processes support that level. */
 
+import { PREVIOUS_RELEASE, THIS_RELEASE } from "../base/transitions.ts";
+
 /**
  * The highest feature level that this release supports. A level covers the formats of log entries, metadata and messages.
  * The cluster's level rises to it once every process supports it (operator/manager/level-raiser.ts).
  */
-export const MAX_FEATURE_LEVEL = 7;
+export const MAX_FEATURE_LEVEL: number = THIS_RELEASE.featureLevel;
+
+/** The lowest feature level at which this release runs a cluster. Stored data may be of any earlier level. */
+export const MIN_FEATURE_LEVEL: number = PREVIOUS_RELEASE.featureLevel;
 
 /** The level that brought leases, failover, hand-overs, `minInSyncReplicas` and version 2 of the assignment. */
 export const FAILOVER_LEVEL = 2;
@@ -33,6 +38,7 @@ const RELEASE_OF_LEVEL: Readonly<Record<number, string>> = {
   5: "0.5.0",
   6: "0.6.0",
   7: "0.7.0",
+  8: "0.8.0",
 };
 
 /** The oldest release that can run a cluster at this level. Undefined for a level that this program does not know. */

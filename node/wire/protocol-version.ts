@@ -31,6 +31,7 @@ const HISTORY = [
   { version: 9, change: "StandbyRetime, StandbyRetimed" },
   { version: 10, change: "PopOffer, PopAnswer; CancelReads" },
   { version: 11, change: "a heartbeat's reply names the streams that are behind; WarmRecords, WarmAnswer" },
+  { version: 12, change: "no change to the messages" },
 ] as const;
 
 /** From this version on, each forwarded command carries the number of its client's lane. */
