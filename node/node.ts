@@ -32,7 +32,7 @@ import { collectInSteps } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
 import { SocketMemory } from "./limits/socket-memory.ts";
-import { awaitsRole, hashKeyOf, holdsOnlyReplica } from "./member/known-topology.ts";
+import { awaitsRole, hashKeyOf, holdsOnlyReplica, levelOf } from "./member/known-topology.ts";
 import { Member } from "./member/member.ts";
 import { describeSelf, nameOf } from "./member/node-description.ts";
 import { readTopologyFile } from "./member/topology-file.ts";
@@ -322,7 +322,7 @@ class PikaNode implements RunningNode {
           this.#member?.peering?.replication.archiveEnds.findFormerSeed(table) !== undefined,
         hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,
         isApproximate: (table) => topology()?.tables.get(table)?.keyCount === "Approximate",
-        level: () => topology()?.featureLevel ?? 1,
+        level: () => levelOf(topology()),
       },
       {
         clock: this.#clock,
@@ -365,7 +365,7 @@ class PikaNode implements RunningNode {
         log: this.#log,
         sweeper,
         signal,
-        level: () => topology()?.featureLevel ?? 1,
+        level: () => levelOf(topology()),
         canBeReplaced: () => isMember && !keepsDamaged && !holdsOnlyReplica(topology(), directory.identity.node),
         stop: onStop,
         peers: () => this.#member?.peerDisks,

@@ -2,6 +2,7 @@
 
 import type { HashKey } from "../base/bytes/hash.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
+import { MIN_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 
@@ -15,6 +16,14 @@ export function topologyOf(source: TopologySource): Promise<void> {
     resolve();
   });
   return promise;
+}
+
+/**
+ * Returns the feature level at which the node writes.
+ * A member without a topology assumes the lowest level, because its cluster may be held there for a rollback.
+ */
+export function levelOf(topology: Topology | undefined): number {
+  return topology?.featureLevel ?? MIN_FEATURE_LEVEL;
 }
 
 /** Returns the hash key made from the table's `hashSeed`, or undefined if the table is unknown. */

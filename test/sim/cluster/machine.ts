@@ -8,7 +8,7 @@ import { messageOf } from "../../../node/base/errors.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { Calls } from "../../../node/calls/calls.ts";
 import type { DataPlane, DataPlaneOptions } from "../../../node/data-plane.ts";
-import { awaitsRole, hashKeyOf, topologyOf } from "../../../node/member/known-topology.ts";
+import { awaitsRole, hashKeyOf, levelOf, topologyOf } from "../../../node/member/known-topology.ts";
 import { LeadershipCalls } from "../../../node/member/leadership-calls.ts";
 import { ManagerAgent } from "../../../node/member/manager-agent.ts";
 import { NodeReporter } from "../../../node/member/node-report.ts";
@@ -218,7 +218,7 @@ export class NodeProcess {
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
         hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,
         isApproximate: (table) => topology()?.tables.get(table)?.keyCount === "Approximate",
-        level: () => topology()?.featureLevel ?? 1,
+        level: () => levelOf(topology()),
         ...around.shape.planeOptions,
         ...around.planeOptions,
       },

@@ -17,6 +17,7 @@ import { Prng } from "../../../node/base/prng.ts";
 import { readU64, viewOf } from "../../../node/binlog/entry.ts";
 import { backupReportSchema, type TableBackup, type WantedBackup } from "../../../node/meta/api/backup-api.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { ArchiveSource } from "../../../node/replication/archive-source.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
@@ -78,9 +79,9 @@ export class ArchiverWorld {
   table: TopologyTable | undefined = ORDERS;
   leader = 0;
   epoch = 1;
-  featureLevel = 3;
+  featureLevel = MAX_FEATURE_LEVEL;
   /** The feature level of the log entries that the nodes write. */
-  entryLevel = 1;
+  entryLevel = MAX_FEATURE_LEVEL;
   readonly #prng: Prng;
   readonly #ends = NODES.map(() => new ArchiveEnds({ clock: this.clock, logger: silentLogger }));
   readonly #sources = this.machines.map(

@@ -229,7 +229,7 @@ export class PeerNode implements PeerLinkEvents {
 
 export function topologyOf(peers: readonly { readonly number: number; readonly port: number }[], epoch = 1): Topology {
   const nodes = new Map(peers.map(({ number, port }) => [nodeIdOf(number), topologyNode(number, { peerPort: port })]));
-  return topologyWith({ epoch, nodes, featureLevel: 1 });
+  return topologyWith({ epoch, nodes });
 }
 
 /** Returns handlers that immediately reply to each forwarded command with the result of `answer`. */

@@ -15,6 +15,7 @@ import { delay } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { type NodeId, replicaId, tableId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { CopyLimits, SlotAssignment, Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import { Replication } from "../../../node/replication/replication.ts";
@@ -47,7 +48,7 @@ export interface ScriptOptions {
   readonly isPair?: boolean;
   readonly slotCount?: number;
   readonly segmentBytes?: number;
-  /** The limits for copying replicas. Setting them raises the cluster's feature level from 1 to 2. */
+  /** The limits for copying replicas. */
   readonly copyLimits?: CopyLimits;
   readonly table?: TopologyTable;
 }
@@ -122,7 +123,7 @@ export class ScriptedReplicas {
       nodes: new Map([1, 2, 3].map((number) => [nodeIdOf(number), topologyNode(number)])),
       tables: new Map(table && [[TABLE, table]]),
       assignments: new Map([[TABLE, this.assignments]]),
-      featureLevel: this.copyLimits === undefined ? 1 : 2,
+      featureLevel: MAX_FEATURE_LEVEL,
       copyLimits: this.copyLimits,
     });
   }
@@ -145,9 +146,8 @@ export class ScriptedReplicas {
   async startNode(node: number): Promise<void> {
     const known = this.#persisted[node];
     if (!this.areManagersUp && known === undefined) return;
-    const { featureLevel } = this.topology;
     const { segmentBytes } = this.#options;
-    await this.machine(node).start({ level: () => featureLevel, ...(segmentBytes && { segmentBytes }) });
+    await this.machine(node).start({ ...(segmentBytes && { segmentBytes }) });
     this.#watch(node);
     this.onStart(this.machine(node));
     const isRestart = known !== undefined;

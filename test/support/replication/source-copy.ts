@@ -21,7 +21,7 @@ export interface SourceCopy {
  * The slot's term is 90, and its time is earlier than that of any test's clock.
  */
 export async function makeSource({ database = 0, hasIndex = false } = {}): Promise<SourceCopy> {
-  const options = { level: () => 3, hasOrderedKeys: () => hasIndex };
+  const options = { hasOrderedKeys: () => hasIndex };
   const node = await new TestDataPlane(new TestDisk(), options, 1_000_000).lead(1);
   await node.replica(0).becomeLeader(90);
   node.database = database;

@@ -7,6 +7,7 @@ import { CommandRegistry, loggedCommands } from "../../../node/commands/registry
 import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { DataPlane, type DataPlaneDeps, type DataPlaneOptions } from "../../../node/data-plane.ts";
 import type { ReplicaId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import type { Outcome } from "../../../node/shard/executor.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
@@ -69,7 +70,7 @@ export function createDataPlane(
       watermarkBytes: 0,
       hashKeyOf: () => ({ k0: 1, k1: 2 }),
       hasPeers: () => false,
-      level: () => 1,
+      level: () => MAX_FEATURE_LEVEL,
       ...options,
     },
     {

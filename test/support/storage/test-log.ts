@@ -7,6 +7,7 @@ import type { SlotPositionRecord } from "../../../node/binlog/local-record.ts";
 import type { SlotLog } from "../../../node/binlog/log-index.ts";
 import type { StoredSlot } from "../../../node/binlog/recovery.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { hashLayout } from "../../../node/meta/slot.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { testMemory } from "../limits/test-memory.ts";
@@ -54,7 +55,11 @@ export class TestLog {
 export function appendSet(log: Binlog, slot: number, value: string | number | Buffer): SlotLog {
   const slotLog = log.slot(TABLE, slot, REPLICA);
   slotLog.leadTerm = Math.max(1, slotLog.leadTerm);
-  log.writer.append(slotLog, { nowMs: 1_700_000_000_000, seed: 0, level: 1 }, Argv.of("SET", "key", value));
+  log.writer.append(
+    slotLog,
+    { nowMs: 1_700_000_000_000, seed: 0, level: MAX_FEATURE_LEVEL },
+    Argv.of("SET", "key", value),
+  );
   return slotLog;
 }
 
