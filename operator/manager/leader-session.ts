@@ -363,7 +363,7 @@ export class LeaderSession {
   async putTable(name: string, request: PutTableRequest): Promise<ApiReply> {
     this.found.noteDeclaration(name);
     const input = { name, request, nowMs: this.#deps.clock.wallMs(), hashSeed: this.#deps.randomHex(8) };
-    const reply = await this.#putDesired((state) => putTable(this.#level.raiseFor(state, request), input));
+    const reply = await this.#putDesired((state) => putTable(state, input));
     const id = reply.status === 200 ? findTable(this.#loaded, name)?.table.id : undefined;
     if (id !== undefined) this.heldQuotas.record(id, request.heldQuota);
     return reply;

@@ -10,7 +10,7 @@ import { type ClusterPlacement, DEFAULT_PLACEMENT } from "../../../node/meta/api
 import type { StoredStandby } from "../../../node/meta/api/standby-api.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { FAILOVER_LEVEL, MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { DiskSpeed } from "../../../node/meta/reports/disk-speed.ts";
 import { FIT, type Unfitness } from "../../../node/meta/reports/fitness.ts";
 import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
@@ -195,13 +195,13 @@ export interface ObservedPosition {
   readonly elected?: number;
 }
 
-/** The state of a cluster that has just been made. */
+/** The state of a cluster that has just been made. Its first spec raises the feature level (level-raiser.ts). */
 export function emptyState(clusterId: ClusterId): ClusterState {
   return {
     clusterId,
     epoch: 0,
     counters: { nextTableId: 1, nextReplicaId: 1 },
-    settings: { featureLevel: 1, desired: undefined },
+    settings: { featureLevel: MIN_FEATURE_LEVEL, desired: undefined },
     nodes: new Map(),
     tables: new Map(),
     assignments: new Map(),

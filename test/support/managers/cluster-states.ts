@@ -2,8 +2,10 @@
 
 import type { RegisterRequest, TableSpec } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, emptyState, type ObservedPosition } from "../../../operator/manager/core/cluster-state.ts";
 import { putCluster, putTable } from "../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../operator/manager/core/feature-level.ts";
 import type { PlanContext } from "../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../operator/manager/core/registration.ts";
 import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
@@ -20,7 +22,7 @@ export function registerRequest(number: number, over: Partial<RegisterRequest> =
     announcePort: 9221,
     zone: "",
     programVersion: "0.1.0",
-    maxFeatureLevel: 1,
+    maxFeatureLevel: MAX_FEATURE_LEVEL,
     knownEpoch: 0,
     replicas: [],
     ...over,
@@ -40,7 +42,7 @@ export function tableSpec(over: Partial<TableSpec> = {}): TableSpec {
 
 /** Returns a cluster state with one registered node for each entry of `zones`, and a spec that asks for that many nodes. */
 export function clusterWith(zones: readonly string[]): ClusterState {
-  let state = emptyState(CLUSTER);
+  let state = withLevel(emptyState(CLUSTER), MAX_FEATURE_LEVEL);
   const put = putCluster(state, {
     owner: "o",
     generation: 1,

@@ -7,7 +7,6 @@ import { REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { ThreadReport } from "../../../node/meta/reports/thread-report.ts";
 import type { ClusterState } from "../../../operator/manager/core/cluster-state.ts";
-import { withLevel } from "../../../operator/manager/core/feature-level.ts";
 import { changeSlots, findSlots, leaderNodeOf } from "../../../operator/manager/core/slot-changes.ts";
 import { spreadLeaders } from "../../../operator/manager/failover/core/leader-spread.ts";
 import { READING_MS } from "../../../operator/manager/leader-load/core/load-history.ts";
@@ -38,7 +37,7 @@ export class LoadedCluster {
    * @param loadOf returns the percentage of its leader's command thread that a slot uses at a given time.
    */
   constructor({ nodeCount, slotCount, replicas }: ModelSize, loadOf: (slot: number, nowMs: number) => number) {
-    const placed = withLevel(placedCluster(new Array(nodeCount).fill(""), [{ slots: slotCount, replicas }]), 4);
+    const placed = placedCluster(new Array(nodeCount).fill(""), [{ slots: slotCount, replicas }]);
     const nodes = [...placed.nodes.keys()];
     const all = findSlots(placed, () => true);
     this.#state = changeSlots(placed, all, ({ index, slot }) => ({

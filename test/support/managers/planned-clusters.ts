@@ -2,7 +2,6 @@
 
 import type { TableSpec } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterState } from "../../../operator/manager/core/cluster-state.ts";
-import { withLevel } from "../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../operator/manager/core/registration.ts";
 import { changeSlots } from "../../../operator/manager/core/slot-changes.ts";
@@ -21,10 +20,7 @@ export const ALL_WELL: MoveView = {
 };
 
 export function placedCluster(zones: readonly string[], tables: readonly Partial<TableSpec>[]): ClusterState {
-  const declared = tables.reduce(
-    (state: ClusterState, spec, i) => withTable(state, `t${i}`, spec),
-    withLevel(clusterWith(zones), 2),
-  );
+  const declared = tables.reduce((state: ClusterState, spec, i) => withTable(state, `t${i}`, spec), clusterWith(zones));
   return planState(declared, planContext({ nowMs: 1e6 }));
 }
 

@@ -7,6 +7,7 @@ import { present } from "../../../node/base/assert.ts";
 import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
 import { DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { leaderNodeOf, type PlacedSlot } from "../../../operator/manager/core/slot-changes.ts";
 import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
@@ -48,7 +49,7 @@ export class PromptNodes {
   async start(): Promise<void> {
     this.#session = await createLoneSession(this.store, {
       clock: this.#clock,
-      managerLevels: () => [2],
+      managerLevels: () => [MAX_FEATURE_LEVEL],
       probeLiveness: async () => "running",
     });
     await this.session.load(CLUSTER);
@@ -64,7 +65,7 @@ export class PromptNodes {
     await this.session.putCluster({ owner: "o", generation: nodes, spec });
     for (let number = this.#nodes.length; number < nodes; number++) {
       this.#nodes.push(nodeIdOf(number));
-      await this.session.register(registerRequest(number, { maxFeatureLevel: 2 }));
+      await this.session.register(registerRequest(number));
     }
     Object.assign(this.written, { bytes: 0, transactions: 0, wholes: 0 });
   }

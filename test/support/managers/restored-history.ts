@@ -8,6 +8,7 @@
 import type { Prng } from "../../../node/base/prng.ts";
 import type { RegisterReply, ReplicaPosition, TopologyReply } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterId, NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { decodeTopology, encodeTopology } from "../../../node/meta/topology/codec.ts";
 import { applyDelta } from "../../../node/meta/topology/delta.ts";
 import { keepDisplaced, listDisplaced } from "../../../node/meta/topology/displaced-tables.ts";
@@ -70,7 +71,7 @@ export class RestoredHistory {
         clock: this.clock,
         randomHex: (sizeBytes) => this.hex(sizeBytes),
         probeLiveness: async () => "silent",
-        managerLevels: () => [1],
+        managerLevels: () => [MAX_FEATURE_LEVEL],
       },
       { selfId: this.hex(16), heartbeatMs: 200, grantMs: 1000, aliveMs: 1000 },
     );

@@ -1,4 +1,4 @@
-/** Wraps `ScriptedNodes` at feature level 3 with the manager API calls and the archiver reports for backup and restore. */
+/** Wraps `ScriptedNodes` with the manager API calls and the archiver reports for backup and restore. */
 
 import { present } from "../../../node/base/assert.ts";
 import {

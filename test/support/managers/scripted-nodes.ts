@@ -16,6 +16,7 @@ import type { CopyReport } from "../../../node/meta/api/moves-api.ts";
 import type { WarmingOrder, WarmingReport } from "../../../node/meta/api/warming-api.ts";
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import { BOUND_MS, isBarred } from "../../../node/meta/lease-rules.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { FitnessReports } from "../../../node/meta/reports/fitness.ts";
 import type { ReplayBacklog } from "../../../node/meta/reports/replay-backlog.ts";
 import type { ThreadReport } from "../../../node/meta/reports/thread-report.ts";
@@ -104,25 +105,22 @@ export class ScriptedNodes {
   readonly #nodes: ScriptedNode[] = [];
   #session: LeaderSession | undefined;
   #machines: readonly string[] = [];
-  #machinesLevel = 3;
 
   /** Starts a cluster with `count` nodes and one table `t`, of 16 slots by default. All replicas are in sync. */
   static start(count: number, table: Partial<TableSpec> = {}, cluster: Partial<ClusterSpec> = {}) {
     return ScriptedNodes.#start(new ScriptedNodes(), { count, table, cluster });
   }
 
-  /** Like `start`, but with one node on each of the named machines, and at feature level 3 or above. */
-  static onMachines(machines: readonly string[], table: Partial<TableSpec> = {}, level = 3) {
+  /** Like `start`, but with one node on each of the named machines. */
+  static onMachines(machines: readonly string[], table: Partial<TableSpec> = {}) {
     const play = new ScriptedNodes();
-    play.#machinesLevel = level;
     play.#machines = machines;
     return ScriptedNodes.#start(play, { count: machines.length, table, cluster: {} });
   }
 
-  /** Starts a manager at feature level 3 that has the cluster's spec, but no nodes and no tables. */
+  /** Starts a manager that has the cluster's spec, but no nodes and no tables. */
   static async withoutNodes(cluster: Pick<ClusterSpec, "nodes"> & Partial<ClusterSpec>) {
     const play = new ScriptedNodes();
-    play.#machines = ["a"];
     await play.elect();
     await play.session.putCluster({ owner: "o", generation: 1, spec: { adminPasswordHashes: [], ...cluster } });
     return play;
@@ -142,10 +140,6 @@ export class ScriptedNodes {
     for (let number = 0; number < count; number++) await play.join();
     await play.pass(4000);
     return play;
-  }
-
-  get #level(): number {
-    return this.#machines.length > 0 ? this.#machinesLevel : 2;
   }
 
   get session(): LeaderSession {
@@ -187,7 +181,7 @@ export class ScriptedNodes {
     this.#session?.close();
     this.#session = await createLoneSession(this.#store, {
       clock: this.clock,
-      managerLevels: () => [this.#level],
+      managerLevels: () => [MAX_FEATURE_LEVEL],
       probeLiveness: async ({ id }) => this.#nodes.find(({ nodeId }) => nodeId === id)?.pulse ?? "gone",
       findStall: async ({ id }) => this.#nodes.find(({ nodeId, pulse }) => nodeId === id && pulse === "busy")?.stall,
     });
@@ -213,9 +207,7 @@ export class ScriptedNodes {
       await this.elect();
       for (const [number, node] of this.#nodes.entries()) {
         const replicas = this.#positions(node, later);
-        await this.session.register(
-          registerRequest(number, { maxFeatureLevel: this.#level, knownEpoch: later.epoch, replicas }),
-        );
+        await this.session.register(registerRequest(number, { knownEpoch: later.epoch, replicas }));
       }
       await this.session.takeTopology({ topology: encodeTopology(toTopology(later, [])) });
     };
@@ -226,14 +218,13 @@ export class ScriptedNodes {
     const number = this.#nodes.length;
     const machine = this.#machines[number];
     this.#nodes.push(Object.assign(new ScriptedNode(number), { machine }));
-    await this.session.register(registerRequest(number, { name, machine, maxFeatureLevel: this.#level }));
+    await this.session.register(registerRequest(number, { name, machine }));
   }
 
   async restart(number: number, startId = "6".repeat(32)): Promise<void> {
     const node = Object.assign(this.node(number), { startId, isStarting: true, orders: [] });
     await this.session.register(
       registerRequest(number, {
-        maxFeatureLevel: this.#level,
         machine: node.machine,
         startId: node.startId,
         replicas: this.#positions(node),

@@ -10,6 +10,7 @@ import { silentLogger } from "../../../node/base/log.ts";
 import type { Prng } from "../../../node/base/prng.ts";
 import type { RegisterReply, ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { decodeTopology } from "../../../node/meta/topology/codec.ts";
 import { applyDelta } from "../../../node/meta/topology/delta.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
@@ -67,7 +68,7 @@ export class SimulatedManager {
     const id = randomHexOf(world.random, 16);
     const url = setup.url ?? `http://m-${id.slice(0, 4)}:9230`;
     this.#election = new Election(
-      { self: { id, url, maxFeatureLevel: 1 }, leaseTtlMs: LEASE_TTL_MS },
+      { self: { id, url, maxFeatureLevel: MAX_FEATURE_LEVEL }, leaseTtlMs: LEASE_TTL_MS },
       {
         store,
         keys,
@@ -138,7 +139,7 @@ export class SimulatedManager {
         isLeading: () => this.#election.isLeading && this.session === session,
         managerUrls: () => this.#election.managers.map((manager) => manager.url),
         probeLiveness: async () => "silent",
-        managerLevels: () => [1],
+        managerLevels: () => [MAX_FEATURE_LEVEL],
         onFailed: (reason) => {
           if (this.session === session) this.#election.resign(reason);
         },

@@ -15,7 +15,7 @@ const refusal = (code: string, path: string, words: string) => ({
 
 /** Starts two nodes that support the feature level `level`, with the table `t`. */
 async function startAt(level: number, table: object = {}): Promise<ScriptedBackup> {
-  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, ...table }, level));
+  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, ...table }));
   expect([cluster.status.featureLevel, cluster.table().isReady]).toEqual([level, true]);
   return cluster;
 }

@@ -67,7 +67,7 @@ test("a finished table restore is not undone by an older copy of the metadata or
 });
 
 test("a restored table remembers its source backup after `spec.restore` is removed, and refuses a restore from another backup", async () => {
-  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, restore: true }, 4));
+  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, restore: true }));
   const put = (backup: string) => cluster.putTable("t", { restore: true }, { table: "t", backup });
   await put("frist");
   await put("first");

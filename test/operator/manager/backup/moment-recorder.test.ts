@@ -13,7 +13,7 @@ const X = { id: "1", name: "x" };
 
 /** Starts two nodes at feature level 4. Each node reports its `index` as its log position, and node 1's clock is behind. */
 async function start(spec = {}) {
-  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2 }, 4));
+  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2 }));
   const { play } = cluster;
   const silent = new Set<number>();
   const ended = new AbortController();

@@ -11,8 +11,8 @@ import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const SOURCE = { clusterId: "f".repeat(32), id: 7, slots: 2, hashSeed: "0123456789abcdef" };
 
-async function start(table: Partial<TableSpec>, level = 5): Promise<ScriptedBackup> {
-  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 2 }, level));
+async function start(table: Partial<TableSpec>): Promise<ScriptedBackup> {
+  const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 2 }));
   await cluster.putTable("clone", { restore: true, ...table }, { table: "t" });
   await cluster.play.pass(1000);
   return cluster;

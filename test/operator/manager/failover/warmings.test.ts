@@ -23,7 +23,7 @@ const KINDS: [string, Partial<TableSpec>][] = [
 
 /** Starts three nodes whose cache warmings run until the test ends them. Node 0 leads some slots. */
 async function start(table: Partial<TableSpec> = {}) {
-  const play = await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 8, replicas: 3, ...table }, 4);
+  const play = await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 8, replicas: 3, ...table });
   play.stepMs = 500;
   for (const number of NODES) play.node(number).warming = RUNNING;
   await play.pass(STEADY_MS);

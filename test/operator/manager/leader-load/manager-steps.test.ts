@@ -14,8 +14,8 @@ const HEARTBEAT_MS = 1667;
 const STEP_MS = WINDOW_MS + 50_000;
 
 /** Starts three nodes. The first node leads two busy slots. */
-async function start(table: Partial<TableSpec> = {}, level = 4) {
-  const play = await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 8, replicas: 3, ...table }, level);
+async function start(table: Partial<TableSpec> = {}) {
+  const play = await ScriptedNodes.onMachines(["a", "b", "c"], { slots: 8, replicas: 3, ...table });
   play.stepMs = HEARTBEAT_MS;
   const hot = play.slots.flatMap((slot, i) => (leaderNodeOf(slot) === play.node(0).nodeId ? i : [])).slice(0, 2);
   play.percentOf = (slot) => (hot.includes(slot) ? 35 : 0);
@@ -57,7 +57,7 @@ test.each([
 );
 
 test("Together tables move as a whole, and balancing by slot count does not undo balancing by load", async () => {
-  const play = await ScriptedNodes.onMachines(["a", "b"], { slots: 16, leaders: "Together" }, 4);
+  const play = await ScriptedNodes.onMachines(["a", "b"], { slots: 16, leaders: "Together" });
   play.stepMs = HEARTBEAT_MS;
   for (const name of ["u", "v"])
     await play.session.putTable(name, {
@@ -89,14 +89,13 @@ test("a peer that answers late once a minute does not restart the load measureme
 });
 
 describe("no leader is moved because of load", () => {
-  test("at feature level 3, with `rebalance: Manual`, or if every other node is unfit or has had its leaders evicted", async () => {
-    const held = await start({}, 3);
+  test("with `rebalance: Manual`, or if every other node is unfit or has had its leaders evicted", async () => {
     const manual = await start();
     await putCluster(manual.play, "Manual");
     const alone = await start();
     await alone.play.post("/v1/nodes/demo-nodes-1/hand-over");
     alone.play.node(2).health = { disk: { state: "Full", sizeBytes: 1e10, availableBytes: 1e8 } };
-    for (const { play, areApart } of [held, manual, alone]) {
+    for (const { play, areApart } of [manual, alone]) {
       await play.pass(STEP_MS);
       expect([areApart(), play.state.settings.loadMarks]).toEqual([false, undefined]);
     }

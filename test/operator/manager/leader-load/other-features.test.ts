@@ -53,7 +53,7 @@ const DISTURBANCES: Record<string, (play: ScriptedNodes, taker: string) => Promi
 test.each(Object.entries(DISTURBANCES))(
   "load balancing settles with the busy slots on different leaders, despite a disturbance: %s",
   async (_, disturb) => {
-    const play = await ScriptedNodes.onMachines([..."abcabc"], { slots: 4, replicas: 3 }, 4);
+    const play = await ScriptedNodes.onMachines([..."abcabc"], { slots: 4, replicas: 3 });
     play.stepMs = HEARTBEAT_MS;
     for (const [name, table] of Object.entries(TABLES))
       await play.session.putTable(name, { owner: "o", generation: 1, spec: tableSpec({ replicas: 3, ...table }) });

@@ -474,7 +474,7 @@ test.each([
   ["gets a new disk, with three replicas", ["a", "b", "c", "d"], 3, "demo-nodes-2"],
   ["dies together with another node on its machine", ["a", "b", "c", "c", "d"], 2, undefined],
 ])("replacing a dead node never reports a blocked move: the node %s", async (_, machines, replicas, successor) => {
-  const play = await ScriptedNodes.onMachines(machines, { replicas }, 4);
+  const play = await ScriptedNodes.onMachines(machines, { replicas });
   const failover = { mode: "Automatic", detectionSeconds: 2, replaceAfterSeconds: 10 } as const;
   const spec = { nodes: machines.length, adminPasswordHashes: [], failover };
   await play.session.putCluster({ owner: "o", generation: 2, spec });

@@ -2,14 +2,12 @@ import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
-import { type ClusterState, emptyState, withMoves } from "../../../../operator/manager/core/cluster-state.ts";
+import { type ClusterState, withMoves } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
-import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import type { FailoverView } from "../../../../operator/manager/failover/core/failover.ts";
 import { findStateEvents } from "../../../../operator/manager/insight/core/state-events.ts";
-import { LevelRaiser } from "../../../../operator/manager/level-raiser.ts";
 import { drainNode } from "../../../../operator/manager/moves/core/node-steps.ts";
 import { NodeReplacer } from "../../../../operator/manager/replacement/node-replacer.ts";
 import { clusterWith, planContext, registerRequest, withTable } from "../../../support/managers/cluster-states.ts";
@@ -35,7 +33,7 @@ class Scene {
   });
 
   constructor(replicas = 3) {
-    const cluster = withLevel(clusterWith(["", "", "", "", ""]), 4);
+    const cluster = clusterWith(["", "", "", "", ""]);
     this.state = planState(withTable(cluster, "t", { slots: 10, replicas }), planContext());
     this.declare(60);
   }
@@ -231,17 +229,4 @@ describe("manual drains and automatic replacement", () => {
     scene.silent.clear();
     expect(scene.pass(1).fail(0).pass(61).draining).toEqual([REPLACED]);
   });
-});
-
-test("`replaceAfterSeconds` needs feature level 4: an existing cluster below it refuses the field, and a new cluster is raised", () => {
-  const request = requestOf(60);
-  const old = withLevel(clusterWith([""]), 3);
-  expect(putCluster(old, request)).toMatchObject({
-    fault: { neededLevel: 4, path: "spec.failover.replaceAfterSeconds" },
-  });
-  const raiser = new LevelRaiser({ managerLevels: () => [4], archiverLevel: () => 4, isHealthy: () => true });
-  const levels = [old, emptyState(old.clusterId)].map(
-    (state) => raiser.raiseForCluster(state, request).settings.featureLevel,
-  );
-  expect(levels).toEqual([3, 4]);
 });

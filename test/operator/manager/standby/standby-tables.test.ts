@@ -41,8 +41,8 @@ const SHORTFALL = { reason: "StoreUnreachable", message: "the archive did not an
 
 /** A cluster with the ordinary table `t`. The tests use the name `s` for the standby table. */
 class Standby extends ScriptedBackup {
-  static async cluster(level = 4): Promise<Standby> {
-    const cluster = new Standby(await ScriptedNodes.onMachines(["a", "b"], { slots: 2 }, level));
+  static async cluster(): Promise<Standby> {
+    const cluster = new Standby(await ScriptedNodes.onMachines(["a", "b"], { slots: 2 }));
     await cluster.configure({});
     return cluster;
   }
@@ -130,7 +130,7 @@ test.each([
 ] as const)(
   "a standby with keyCount %s refuses a source with %s, and takes one of its own kind",
   async (own, other, text) => {
-    const cluster = await Standby.cluster(7);
+    const cluster = await Standby.cluster();
     await cluster.put({}, own ? { keyCount: own } : {});
     await cluster.notify({ source: { ...SOURCE, keyCount: other } });
     const problem = { reason: "ShapeMismatch", message: expect.stringContaining(`spec.keyCount: ${text}`) };
@@ -142,8 +142,6 @@ test.each([
 );
 
 test("a spec change that a standby does not support is refused with the path of the field", async () => {
-  const old = await Standby.cluster(3);
-  expect(await old.put()).toMatchObject({ error: { path: "spec.replicaOf", neededLevel: 4 } });
   const cluster = await Standby.following();
   expect(await cluster.putTable("t", { replicaOf: REPLICA_OF })).toMatchObject(refusal("Immutable", "spec.replicaOf"));
   expect(await cluster.putTable("s", { slots: 4 })).toMatchObject(refusal("Immutable", "spec.replicaOf"));
