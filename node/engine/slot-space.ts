@@ -142,8 +142,6 @@ export class SlotSpace {
   holdUntilTick = 0;
   /** No stored record is due before this time, in milliseconds since 1970. It is 0 while unknown. */
   nextExpiryMs: number;
-  /** The expirer leaves the stored records that are due after this time to the next sweep (cleanup/sweeper.ts). */
-  searchLimitMs = Number.POSITIVE_INFINITY;
   /**
    * The value that `nextExpiryMs` had when the expirer's current search began, or Infinity between searches.
    * The search resets `nextExpiryMs`, so that it can detect entries that are flushed meanwhile.
@@ -304,7 +302,6 @@ export class SlotSpace {
     this.sizeBytes = 0;
     this.approximation &&= new Approximation(EMPTY_APPROXIMATION);
     this.isSizeVerified ||= this.approximation !== undefined;
-    this.searchLimitMs = Number.POSITIVE_INFINITY;
     this.deadBytes &&= new DeadBytes();
     this.isComplete = true;
     this.isTracked = true;
@@ -340,7 +337,6 @@ export class SlotSpace {
     this.isTracked = false;
     this.approximation = flushed.approximation && new Approximation(flushed.approximation);
     this.nextExpiryMs = flushed.approximation?.earliestExpiryMs ?? 0;
-    this.searchLimitMs = Number.POSITIVE_INFINITY;
     this.dirtyExpiryMs = Number.POSITIVE_INFINITY;
     this.staleExpiryKeys = new KeyPack();
     this.unseenPages = new KeyPack();

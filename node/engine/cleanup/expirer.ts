@@ -2,6 +2,7 @@
  * Active expiry: removes expired records in the background, a few at a time.
  * It finds flushed records through the database's expiry index, and unflushed records in the slot's dirty lists.
  * Sweeps (sweeper.ts) find flushed records without the index, and have them removed here too.
+ * The read queue (reads/read-queue.ts) limits the share of the disk that the point reads for uncached records get.
  *
  * Invariants
  * - A record is removed only if its expiry is at or before the slot's `nowMs`. All later commands already treat it as absent.
@@ -15,6 +16,7 @@
  *   Keys that were already due at the last search are removed without that pause.
  */
 
+import { assert } from "../../base/assert.ts";
 import { copyUnpooled } from "../../base/bytes/bytes.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import type { Pace } from "../../base/time/pace.ts";
@@ -54,8 +56,6 @@ const GROUP_ENTRIES = 32;
 const RETRY_MS = 500;
 /** The most fields that are removed from one hash before the expirer moves on to the next hash. */
 const TURN_FIELDS = 2048;
-/** The weight of one turn in the moving average of `readsPerMs`. */
-const RATE_WEIGHT = 1 / 4;
 
 /** The handler for hashes with expired fields. Its methods are called while no transaction is open. */
 export interface ExpiredFields {
@@ -113,8 +113,6 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * On a follower, it counts only the fields of hashes that were removed because all their fields had expired.
    */
   expiredFieldCount = 0;
-  /** How many uncached records the expirer has lately removed per ms while it was busy. It is Infinity until then. */
-  readsPerMs = Number.POSITIVE_INFINITY;
   fields: ExpiredFields | undefined;
   /** Whether expired keys are removed in the background. DEBUG SET-ACTIVE-EXPIRE turns this on and off. */
   isEnabled = true;
@@ -126,8 +124,6 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   readonly #turns: SlotTurns;
   readonly #header = new View("header");
   readonly #whole = new View();
-  /** The records that the current turn had to load. */
-  #loadCount = 0;
   /** Slots with fields that could not be removed, and when to search them again, in monotonic ms. */
   readonly #postponed = new Map<SlotSpace, number>();
   /** Slots whose cursor has passed a record that could not be read, and when to search them again. */
@@ -158,8 +154,6 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   }
 
   protected async turn(): Promise<boolean> {
-    const startMs = this.deps.clock.monotonicMs();
-    this.#loadCount = 0;
     if (this.#postponed.size > 0) this.#resume(this.#postponed);
     if (this.#damaged.size > 0) this.#resume(this.#damaged);
     const spaces = this.#takeDueSlots();
@@ -174,14 +168,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     } finally {
       for (const space of spaces) space.searchedExpiryMs = Number.POSITIVE_INFINITY;
     }
-    if (this.#loadCount >= GROUP_ENTRIES)
-      this.#noteRate(this.#loadCount / Math.max(1, this.deps.clock.monotonicMs() - startMs));
     return spaces.length > 0;
-  }
-
-  #noteRate(readsPerMs: number): void {
-    const last = Number.isFinite(this.readsPerMs) ? this.readsPerMs : readsPerMs;
-    this.readsPerMs = last + RATE_WEIGHT * (readsPerMs - last);
   }
 
   #takeDueSlots(): SlotSpace[] {
@@ -235,6 +222,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   }
 
   #beginSearch(space: SlotSpace): Search {
+    assert(space.approximation === undefined, "only an exact slot has an expiry index");
     const { generation } = space;
     const nowMs = searchEndMs(space);
     space.searchedExpiryMs = space.nextExpiryMs;
@@ -289,7 +277,6 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
         }
         const remainder: Remainder = { missed: [], loads: [], hashes };
         for (const key of group) this.#visit(search, key, remainder);
-        if (search.reads.length > 0) this.#loadCount += remainder.loads.length;
         if (remainder.loads.length > 0) await Promise.all(remainder.loads).catch(ignoreDamage);
         group = remainder.missed;
       }
@@ -323,6 +310,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * If the record must be loaded first, or only some of its fields have expired, the work is added to `remainder` instead.
    */
   #visit({ space, reads, scanned }: Search, indexKey: Buffer, remainder: Remainder): void {
+    assert(space.lastingCount === 0, "no record is removed during a lasting transaction");
     const tx = this.deps.begin(space, space.nowMs, 0);
     let finding: Finding = "missed";
     try {
@@ -383,6 +371,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const timeMs = expiryKeyTime(indexKey);
     if (timeMs !== recordDueMs(buf, start) && timeMs !== recordEndMs(buf, start)) return "stale";
     if (!isRecordExpired(buf, start, nowMs)) return "fields";
+    assert(timeMs <= nowMs, "a record is removed only through an index entry that is due");
     this.#isEntryDropped = timeMs === recordDueMs(buf, start);
     const isEmptied = endsWithLastField(buf, start);
     if (isEmptied) this.expiredFieldCount += this.fields?.countStored(buf, start) ?? 0;
@@ -408,8 +397,8 @@ function searchAgain(space: SlotSpace): void {
 }
 
 /** Returns the time up to which the slot's expiry index is searched. It is -1 for an approximate slot, which has no index. */
-function searchEndMs({ approximation, nowMs, searchLimitMs }: SlotSpace, upToMs = nowMs): number {
-  return approximation === undefined ? Math.min(nowMs, searchLimitMs, upToMs) : -1;
+function searchEndMs({ approximation, nowMs }: SlotSpace, upToMs = nowMs): number {
+  return approximation === undefined ? Math.min(nowMs, upToMs) : -1;
 }
 
 function hasDue(space: SlotSpace, upToMs = space.nowMs): boolean {

@@ -2,13 +2,16 @@
  * One sweep of a slot: reads its stored records and heads in order, and has the expired ones removed without another read.
  * In an approximate slot, it also surveys the records (counts/approximation.ts), and counts them if needed (counts/recount.ts).
  *
+ *   exact slot:        counting ─► reading ◄─► retrying        Counting ends the sweep if too few records are due.
+ *   approximate slot:  opening ──►    └─► ended
+ *
  * Invariants
  * 1. A record that was read is trusted only until the slot's next flush, and a cached record always wins.
  * 2. A count reads one snapshot. Any other sweep reopens its iterator after each flush, and so keeps no old files on the disk.
  * 3. A sweep ends without a result if the slot is dropped, emptied, replaced or rolled back.
  */
 
-import { present } from "../../base/assert.ts";
+import { assert, present, unreachable } from "../../base/assert.ts";
 import type { Pace } from "../../base/time/pace.ts";
 import { type BackgroundDeps, keyBehind } from "../background-rounds.ts";
 import { type Approximation, isGuardedRecord, isLongRecord, RecordSurvey } from "../counts/approximation.ts";
@@ -26,6 +29,7 @@ import { saltOf } from "../format/keyspace-salt.ts";
 import { endsWithLastField, isRecordExpired, recordDueMs } from "../format/record-format.ts";
 import { wholeRecordBytes } from "../long-records/head.ts";
 import type { SlotSpace } from "../slot-space.ts";
+import { sliceKey } from "../store/range-slice.ts";
 import type { StoreEntry, StoreIterator, StoreRange } from "../store/store.ts";
 import type { Expirer } from "./expirer.ts";
 import { sizeOfPage, storedPagesRange } from "./size-check.ts";
@@ -35,6 +39,12 @@ import type { SweepCredit } from "./sweep-credit.ts";
 /** The limits of one read. It is short, because iterators share a thread with the flushes' batches. */
 const STEP_RECORDS = 1024;
 const STEP_BYTES = 1024 * 1024;
+/** A sweep costs as much as one point read for each this many bytes on a cloud's disk, and for each this many records in CPU. */
+const POINT_READ = { sizeBytes: 42_000, records: 64 };
+/** The entries of the expiry index that one step counts. */
+const COUNTED_ENTRIES = 4096;
+const NO_KEY = { buf: Buffer.alloc(0), start: 0, end: 0 };
+const EMPTY_STEP: SweepStep = { readCount: 0, readBytes: 0, expiredCount: 0 };
 
 export interface SweepDeps extends BackgroundDeps {
   readonly expirer: Expirer;
@@ -49,8 +59,23 @@ export interface SweepDeps extends BackgroundDeps {
 interface SweepOptions {
   readonly pace: Pace;
   readonly credit: SweepCredit;
+  /** The slot's time up to which an earlier sweep has removed its expired records. */
+  readonly sweptUpToMs: number;
   readonly readAheadBytes?: number | undefined;
 }
+
+/** `needless`: point reads cost less than the sweep. `stale`: the slot's records were replaced (invariant 3). */
+export type SweepOutcome = "finished" | "needless" | "stale";
+
+type Phase =
+  /** Counts the due entries of the expiry index from `gte` on. The sweep pays if there are `missingCount` more. */
+  | { readonly kind: "counting"; readonly gte: Buffer; readonly missingCount: number }
+  /** Starts the survey of an approximate slot. */
+  | { readonly kind: "opening"; readonly approximation: Approximation }
+  | { readonly kind: "reading" }
+  /** Repeats the removal of `due`, which a lasting transaction has interrupted. */
+  | { readonly kind: "retrying"; readonly due: readonly StoreEntry[] }
+  | { readonly kind: "ended"; readonly outcome: SweepOutcome };
 
 /** A key range that is left to read. `settleCount` is the slot's when the iterator was opened. */
 interface Part {
@@ -63,8 +88,6 @@ export class SlotSweep {
   readonly space: SlotSpace;
   /** The slot's time at the start. A finished sweep has seen every stored record that had expired by then. */
   readonly fromMs: number;
-  expiredCount = 0;
-  isFinished = false;
   readonly #deps: SweepDeps;
   readonly #pace: Pace;
   readonly #credit: SweepCredit;
@@ -73,11 +96,10 @@ export class SlotSweep {
   readonly #parts: Part[];
   #survey: RecordSurvey | undefined;
   #recount: Recount | undefined;
-  /** Due records that could not be removed yet, because a lasting transaction was open. */
-  #left: readonly StoreEntry[] = [];
+  #phase: Phase;
 
   /** The sweep must be closed. */
-  constructor(space: SlotSpace, { pace, credit, readAheadBytes }: SweepOptions, deps: SweepDeps) {
+  constructor(space: SlotSpace, { pace, credit, sweptUpToMs, readAheadBytes }: SweepOptions, deps: SweepDeps) {
     this.space = space;
     this.fromMs = space.nowMs;
     this.#deps = deps;
@@ -88,24 +110,65 @@ export class SlotSweep {
     const ranges = [keyspacesRange(space.generation, 0, 1), keyspacesRange(space.generation, 1, KEYSPACES)];
     if (space.databases === undefined && space.approximation === undefined) ranges.pop();
     this.#parts = ranges.map((range) => ({ range: { ...range, readAheadBytes }, hasPages: false, reader: undefined }));
+    this.#phase = firstPhase(space, sweptUpToMs);
   }
 
-  get isStale(): boolean {
+  /** Undefined while the sweep has further steps. */
+  get outcome(): SweepOutcome | undefined {
+    if (this.#isStale) return "stale";
+    return this.#phase.kind === "ended" ? this.#phase.outcome : undefined;
+  }
+
+  get #isStale(): boolean {
     const { space } = this;
     return space.isDropped || space.generation !== this.#generation || space.approximation !== this.#approximation;
   }
 
-  /** Reads the next records, and removes the expired ones. Rejects with the store's errors. */
+  /** Does the next step of the current phase. Rejects with the store's errors. */
   async step(): Promise<SweepStep> {
-    const nothing = { readCount: 0, readBytes: 0, expiredCount: 0 };
-    if (this.#approximation !== undefined && this.#survey === undefined) await this.#beginSurvey(this.#approximation);
+    const phase = this.#phase;
+    assert(phase.kind !== "ended", "a sweep has no steps after its end");
     // A lasting transaction forbids removals. It may also have a copy of the slot's counts, and would undo their correction.
-    if (this.isStale || this.space.lastingCount > 0) return nothing;
-    if (this.#left.length > 0) return { ...nothing, expiredCount: await this.#remove(this.#left, -1) };
+    if (this.#isStale || this.space.lastingCount > 0) return EMPTY_STEP;
+    switch (phase.kind) {
+      case "counting":
+        this.#phase = await this.#countDue(phase.gte, phase.missingCount);
+        return EMPTY_STEP;
+      case "opening":
+        await this.#beginSurvey(phase.approximation);
+        this.#phase = { kind: "reading" };
+        return await this.step();
+      case "reading":
+        return await this.#sweepNext();
+      case "retrying":
+        return { ...EMPTY_STEP, expiredCount: await this.#remove(phase.due, -1) };
+      default:
+        return unreachable(phase);
+    }
+  }
+
+  /** Counts further due entries of the expiry index, and returns the next phase. */
+  async #countDue(gte: Buffer, missingCount: number): Promise<Phase> {
+    const { reads, store } = this.#deps;
+    const lt = expiryKey(this.#generation, { expireAtMs: this.fromMs + 1, hash: 0 }, NO_KEY);
+    const limit = Math.min(COUNTED_ENTRIES, missingCount);
+    const read = { gte, lt, limit, maxBytes: 64 * COUNTED_ENTRIES, isReverse: false };
+    const slice = present((await reads.awaitRange("expiry", store.readRanges([read])))[0], "the slice of a range");
+    if (slice.count >= missingCount) return { kind: "reading" };
+    if (slice.isEnd) return { kind: "ended", outcome: "needless" };
+    return {
+      kind: "counting",
+      gte: keyBehind(sliceKey(slice, slice.count - 1)),
+      missingCount: missingCount - slice.count,
+    };
+  }
+
+  /** Reads the next records, and removes the expired ones. */
+  async #sweepNext(): Promise<SweepStep> {
     const [part] = this.#parts;
     if (part === undefined) {
       this.#finish();
-      return nothing;
+      return EMPTY_STEP;
     }
     if (this.#recount !== undefined && this.#deps.isDiskLow()) this.#recount = undefined;
     const { entries, settleCount } = await this.#readNext(part);
@@ -127,7 +190,7 @@ export class SlotSweep {
       this.#survey = approximation.survey = new RecordSurvey();
       // Records outside key space 0 that are flushed later enter the survey then.
       if (this.space.flushed.databases === undefined) this.#parts.pop();
-      if (!this.isStale && mayRecount(this.space) && !this.#deps.isDiskLow()) await this.#openSnapshot();
+      if (!this.#isStale && mayRecount(this.space) && !this.#deps.isDiskLow()) await this.#openSnapshot();
     };
     // The garbage collector deletes pages outside the slot's flushes, so a count of the pages must exclude it too.
     const isQuiet = this.space.frozen === undefined && this.space.flushed.isSizeVerified === true;
@@ -137,6 +200,10 @@ export class SlotSweep {
   async #openSnapshot(): Promise<void> {
     const { store } = this.#deps;
     const { flushed, settleCount } = this.space;
+    assert(
+      this.#parts.every(({ reader }) => reader === undefined),
+      "a count reads nothing outside its snapshot",
+    );
     this.#recount = new Recount(flushed);
     if (flushed.isSizeVerified !== true) {
       this.#recount.pageBytes = 0;
@@ -207,19 +274,18 @@ export class SlotSweep {
 
   /** Removes due records, which were read at the slot's `settleCount`. Returns their number. */
   async #remove(found: readonly StoreEntry[], settleCount: number, isUrgent = false): Promise<number> {
-    if (found.length === 0 || this.isStale) return 0;
+    if (found.length === 0 || this.#isStale) return 0;
     const { space } = this;
     if (!isUrgent) await this.#deps.relief();
     const scanned = settleCount === space.settleCount ? { due: found, settleCount } : await this.#reread(found);
-    if (this.isStale) return 0;
+    if (this.#isStale) return 0;
     const keys = scanned.due.map(({ key, value }) => {
       const name = { buf: key, start: recordKeyOffset(key), end: key.length };
       return expiryKey(this.#generation, { expireAtMs: recordDueMs(value, 0), hash: saltedHashOf(key) }, name);
     });
     const values = scanned.due.map(({ value }) => value);
     const isDone = await this.#deps.expirer.removeScanned(space, { ...scanned, keys, values }, this.#pace);
-    this.#left = isDone ? [] : found;
-    if (isDone) this.expiredCount += keys.length;
+    this.#phase = isDone ? { kind: "reading" } : { kind: "retrying", due: found };
     return isDone ? keys.length : 0;
   }
 
@@ -241,13 +307,22 @@ export class SlotSweep {
 
   #finish(): void {
     const { space } = this;
-    this.isFinished = true;
+    assert(!this.#isStale && space.lastingCount === 0, "a sweep's result applies only to the slot that it has read");
+    this.#phase = { kind: "ended", outcome: "finished" };
     if (this.#approximation === undefined || this.#survey === undefined) return;
     this.#approximation.adopt(this.#survey);
     space.nextExpiryMs = this.#survey.earliestExpiryMs;
     this.#recount?.correct(space);
     if (space.appliedIndex > 0) this.#deps.cache.dirty.enqueue(space);
   }
+}
+
+function firstPhase(space: SlotSpace, sweptUpToMs: number): Phase {
+  const { approximation, generation, sizeBytes, keyCount } = space;
+  if (approximation !== undefined) return { kind: "opening", approximation };
+  const expireAtMs = Math.max(Math.min(space.nextExpiryMs, space.searchedExpiryMs), sweptUpToMs + 1);
+  const missingCount = Math.max(1, Math.ceil(sizeBytes / POINT_READ.sizeBytes + keyCount / POINT_READ.records));
+  return { kind: "counting", gte: expiryKey(generation, { expireAtMs, hash: 0 }, NO_KEY), missingCount };
 }
 
 function saltedHashOf(key: Buffer): number {

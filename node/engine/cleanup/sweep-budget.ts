@@ -7,6 +7,7 @@
  * 2. They read at most RECORDS_PER_MS, unless they find expired records. Otherwise garbage could arrive faster than it is found.
  */
 
+import { assert } from "../../base/assert.ts";
 import { LONG_RECORD_BYTES } from "../long-records/head.ts";
 
 const RECORDS_PER_MS = 32;
@@ -56,6 +57,7 @@ export class SweepBudget {
   }
 
   charge({ readCount, readBytes, expiredCount, isUrgent }: SweepStep, startMs: number, endMs: number): void {
+    assert(this.hasRoom(startMs), "a step begins only while the budget has room");
     const wastedShare = 1 - (RECORDS_PER_EXPIRED * expiredCount) / Math.max(1, readCount);
     const records = Math.max(LEAST_RECORDS, wastedShare * Math.max(readCount, readBytes / RECORD_BYTES));
     const costMs = Math.max(records / RECORDS_PER_MS, isUrgent ? 0 : REST_FACTOR * (endMs - startMs));

@@ -9,6 +9,7 @@
  * 3. If a stored record has a body, `hasBodies` is set. A blind write then deletes its key's body, whether or not it exists.
  */
 
+import { assert } from "../../base/assert.ts";
 import { RecordFilter } from "../cache/record-filter.ts";
 import { hasFieldExpiries, isRecordTree } from "../format/record-format.ts";
 import type { StoredApproximation } from "../format/slot-record.ts";
@@ -105,12 +106,14 @@ export class Approximation {
   }
 
   noteBlindWrite(sizeBytes: number): void {
+    assert(this.#filter !== undefined, "no write is blind until all guarded records are known");
     this.blindCount++;
     this.blindBytes += sizeBytes;
   }
 
   /** Notes that a sweep has corrected the counts for this many blind writes. */
   noteCounted(count: number): void {
+    assert(count > 0 && count <= this.blindCount, "a sweep corrects only blind writes that are still uncounted");
     this.blindBytes = Math.floor(this.blindBytes * (1 - count / this.blindCount));
     this.blindCount -= count;
   }
@@ -126,6 +129,7 @@ export class Approximation {
     if (!this.mayReplace(hash)) return;
     this.#filter?.add(0, hash);
     this.#filterRoom--;
+    assert(!this.mayReplace(hash), "a guarded record is never replaced blindly");
   }
 
   /** Replaces what is known about the stored records with the result of a finished sweep. */

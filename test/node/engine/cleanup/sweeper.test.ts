@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { SLOT } from "../../../support/storage/engine-harness.ts";
 import { replace, SIZES, SweptSlot, sizeOf } from "../../../support/storage/swept-slot.ts";
 
 const LIVE_COUNT = 1000;
@@ -70,49 +69,26 @@ test("a key that is written and flushed while its expired record is being read s
   expect(slot.engine.diskReadCount, "the key was not cached").toBe(readCount + 1);
 });
 
-test.each([
-  { reads: "could not keep up", readsPerMs: 0.001, removedCount: 0 },
-  { reads: "can keep up", readsPerMs: 1, removedCount: 5 },
-])(
-  "after a sweep, the expirer removes $removedCount due keys if its reads $reads",
-  async ({ readsPerMs, removedCount }) => {
-    const slot = await openBehind(300);
-    const { expirer } = slot.engine;
-    await slot.fill("later", 5, { expireAtMs: slot.harness.nowMs + 12_000 });
-    await slot.engine.flusher.flushAll();
-    expirer.readsPerMs = readsPerMs;
-    await slot.sweep(13_000);
-    await expirer.runRound();
-    expect(expirer.expiredCount).toBe(300 + removedCount);
-    // The sweeper's next check finds too few expired keys for a sweep, so it leaves them to the expirer.
-    await slot.sweep(11_000);
-    await expirer.runRound();
-    expect([expirer.expiredCount, slot.engine.sweeper.readCount]).toEqual([305, LIVE_COUNT + 305]);
-  },
-);
+test("after a sweep, the expirer removes the next due keys without waiting for another sweep", async () => {
+  const slot = await openBehind(300);
+  const { expirer, sweeper } = slot.engine;
+  await slot.fill("later", 5, { expireAtMs: slot.harness.nowMs + 12_000 });
+  await slot.engine.flusher.flushAll();
+  await slot.sweep(13_000);
+  expect(expirer.expiredCount).toBe(300);
+  await expirer.runRound();
+  expect([expirer.expiredCount, sweeper.readCount]).toEqual([305, LIVE_COUNT + 305]);
+});
 
-test("an overloaded table gets no point reads in a slot that is not late yet, until that slot proves to be light", async () => {
-  const slot = await SweptSlot.open();
-  await slot.fill("due", 300, { expireAtMs: slot.harness.nowMs + 1000 });
-  const openOther = () => slot.engine.openSlot({ ...SLOT, slot: 1 }, 1);
-  const written = openOther();
-  for (const [i, afterMs] of [12_000, 26_000, ...Array(300).fill(1e6)].entries())
-    await slot.harness.runOn(written, (tx) => replace(tx, `key${i}`, { expireAtMs: slot.harness.nowMs + afterMs }));
-  await slot.restart();
-  const [{ harness, engine }, other] = [slot, openOther()];
-  for (const space of [slot.space, other]) space.advanceTime(harness.nowMs);
-  await engine.expirer.runRound();
-  engine.expirer.readsPerMs = 0.001;
-  const countExpiredAfter = async (ms: number) => {
-    await slot.sweep(ms);
-    other.advanceTime(harness.nowMs);
-    await engine.sweeper.runRound();
-    await engine.expirer.runRound();
-    return engine.expirer.expiredCount;
-  };
-  expect(await countExpiredAfter(13_000)).toBe(300);
-  expect(await countExpiredAfter(11_000)).toBe(301);
-  expect(await countExpiredAfter(3000)).toBe(302);
+test("a sweep is given up once the expirer has caught up", async () => {
+  const slot = await openBehind(3000);
+  const { expirer, sweeper } = slot.engine;
+  slot.pass(11_000);
+  await sweeper.runRound(2);
+  expect(sweeper.readCount).toBe(1024);
+  await expirer.runRound();
+  await slot.sweep(5000);
+  expect([expirer.expiredCount, sweeper.readCount]).toEqual([3000, 2048]);
 });
 
 test.each([
