@@ -179,7 +179,6 @@ export class DataPlane implements Service {
       measureSystem: deps.measureSystem,
       memory: deps.memory,
       log: this.#gate,
-      level: options.level,
       raiseVersion: deps.raiseVersion,
       onDamage: deps.onDamage,
       fatal,

@@ -23,11 +23,8 @@ export const KIND_RAFT_STATE = 2;
 const KIND_CONFIG = 3;
 export const KIND_NOOP = 4;
 
-/**
- * Identifies the HDEL entries that a leader logs to remove expired hash fields, as opposed to a client's HDEL.
- * Such an entry has `seed` as its random seed. From the feature level `level` on, every leader marks them this way.
- */
-export const EXPIRY_MARK = { seed: 0xffff_ffff, level: 5 } as const;
+/** The random seed of the HDEL entries that a leader logs to remove expired hash fields, as opposed to a client's HDEL. */
+export const FIELD_EXPIRY_SEED = 0xffff_ffff;
 
 const U32 = 0x1_0000_0000;
 /**

@@ -81,8 +81,6 @@ export class TableView {
   declaredMinInSync = 0;
   /** Whether the table is consistent: its replicas elect their leaders, and replies wait for the commit. */
   isConsistent = false;
-  /** The cluster's feature level. */
-  featureLevel = 1;
   /** Whether the table is being restored. Only the restore's connections may then use its data. */
   isRestoring = false;
   /** Whether the table refuses the writes of clients. */
@@ -146,7 +144,6 @@ export class Tables {
       view.isRestoring = false;
       view.isReadOnly = false;
       view.standby = undefined;
-      view.featureLevel = topology.featureLevel;
     }
     const isAnyStandalone = topology.tables.values().some(({ clientRouting }) => clientRouting === "Standalone");
     for (const table of topology.tables.values()) {
@@ -171,7 +168,6 @@ export class Tables {
       view.isConsistent = isConsistent(topology, table.id);
       view.declaredMinInSync = table.minInSyncReplicas ?? 0;
       view.minInSync = view.isConsistent ? 0 : view.declaredMinInSync;
-      view.featureLevel = topology.featureLevel;
       this.#byId.set(table.id, view);
       this.#byName.set(table.name, view);
       if (!view.isOpen) this.#lockedCount++;

@@ -20,7 +20,6 @@ import { codeOf } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
 import type { WorkKind } from "../base/time/work-kinds.ts";
-import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import type { WorkingMemory } from "../resp/working-memory.ts";
 import type { BackgroundDeps } from "./background-rounds.ts";
 import type { DirtyList } from "./cache/dirty-list.ts";
@@ -178,7 +177,7 @@ export class Engine {
     const dirty = new DirtyTracker(slab);
     const cache = new RecordCache(options, { slab, dirty, spaces: this.#byGeneration });
     this.#onDamage = (error) => deps.onDamage?.(error);
-    this.writer = new RecordWriter({ level: deps.level ?? (() => MAX_FEATURE_LEVEL), raiseVersion: deps.raiseVersion });
+    this.writer = new RecordWriter({ raiseVersion: deps.raiseVersion });
     const readFailed = (error: unknown): void => {
       if (deps.onUnwritable === undefined || !isStoreDamage(error)) deps.fatal(error);
     };

@@ -15,8 +15,7 @@ import type { Logger } from "../base/log.ts";
 import { SerialQueue } from "../base/serial-queue.ts";
 import { type ChangeUsersReply, changeUsersReplySchema, type UserChange } from "../meta/api/users-api.ts";
 import type { TableId } from "../meta/ids.ts";
-import { levelTooLowText } from "../meta/protocol-version.ts";
-import { type TableUser, USERS_LEVEL } from "../meta/tables/table-users.ts";
+import type { TableUser } from "../meta/tables/table-users.ts";
 import { createUserStore, userRefusal } from "../meta/tables/user-changes.ts";
 import { MAX_WAITING_CHANGES, USER_CHANGE_TIMEOUT_MS, type UserStore } from "../meta/tables/user-store.ts";
 import type { ManagerAgent } from "./manager-agent.ts";
@@ -77,13 +76,11 @@ export class RelayedUsers implements Service {
 
   async #enqueue(name: string, change: UserChange): Promise<number> {
     const { agent, clock } = this.#deps;
-    const topology = agent.current();
-    const table = topology?.tables.values().find((one) => one.name === name)?.id;
-    if (topology === undefined || table === undefined) throw userRefusal("the table was deleted");
-    if (topology.featureLevel < USERS_LEVEL) {
-      const command = change.action === "set" ? "acl|setuser" : "acl|deluser";
-      throw userRefusal(levelTooLowText(command, USERS_LEVEL).replace(/^ERR /, ""));
-    }
+    const table = agent
+      .current()
+      ?.tables.values()
+      .find((one) => one.name === name)?.id;
+    if (table === undefined) throw userRefusal("the table was deleted");
     const queue = this.#queues.get(table) ?? { changes: new SerialQueue(), length: 0 };
     if (queue.length >= MAX_WAITING_CHANGES) throw userRefusal("too many changes of users are waiting: try again");
     const untilMs = clock.monotonicMs() + USER_CHANGE_TIMEOUT_MS;

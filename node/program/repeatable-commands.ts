@@ -15,6 +15,7 @@ import { openStoredKey, restoreCommandOf, type StoredRecord, treeBytesOf } from 
 import { readPages } from "../commands/multi-slot/staged-pages.ts";
 import { descriptorsOffset, recordPayloadStart, recordType } from "../engine/format/record-format.ts";
 import { DESCRIPTOR_BYTES } from "../engine/trees/tree-pages.ts";
+import { hasReplayRule } from "../meta/replay-rules.ts";
 import { INTERNAL_DATABASE } from "../meta/tables/databases.ts";
 import { decodeLibrary } from "../scripts/catalog.ts";
 import { LIBRARIES } from "../scripts/function-store.ts";
@@ -43,12 +44,6 @@ interface Stage {
  */
 const MAX_VALUE_BYTES = 16 * 1024 * 1024;
 const REPEAT_SOURCE = "repeat the RENAME, COPY or STORE command that wrote this large value";
-/**
- * From this feature level on, a logged DEL of the key that stores function libraries always means that they were flushed.
- * Releases up to 0.5.0 also log that DEL for the first FUNCTION LOAD after a flush.
- * Translating such a DEL to FUNCTION FLUSH would destroy libraries that were loaded later.
- */
-const EXACT_FLUSH_LEVEL = 6;
 const MAYBE_FLUSH = "if this write was a FUNCTION RESTORE with FLUSH, send FUNCTION FLUSH first";
 const RELOAD_LIBRARIES = "the replica had function libraries: check FUNCTION LIST, and load any that are missing";
 
@@ -78,7 +73,8 @@ export class RepeatableCommands {
       if (command.database !== INTERNAL_DATABASE) return command;
       if (name === "putpages") this.#addPiece(command);
       if (!writesLibraries(command)) return [];
-      if (name === "del" && level < EXACT_FLUSH_LEVEL && writesLibraries(commands[at + 1]))
+      // This DEL may belong to a FUNCTION LOAD. Translating it to FUNCTION FLUSH would destroy libraries that were loaded later.
+      if (name === "del" && !hasReplayRule(level, "exactFunctionFlush") && writesLibraries(commands[at + 1]))
         return { text: MAYBE_FLUSH };
       return translateLibraryWrite(name, command);
     });

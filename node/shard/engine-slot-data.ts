@@ -10,7 +10,7 @@ import type { RecordNeed } from "../engine/transaction.ts";
 import type { OverlayTransaction } from "../engine/transactions/overlay-transaction.ts";
 import type { ValueDraft } from "../engine/transactions/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/transactions/value-snapshot.ts";
-import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
+import { hasReplayRule } from "../meta/replay-rules.ts";
 import { INTERNAL_DATABASE } from "../meta/tables/databases.ts";
 import type { LastingTransaction, SlotData, SlotState, TransactionStamp } from "./slot-data.ts";
 
@@ -123,7 +123,8 @@ export class EngineSlotData implements SlotData {
 
   commit(state: SlotState): void {
     const hasChanged = this.tx.commit();
-    if (state.term !== this.space.appliedTerm && (this.#level >= FAILOVER_LEVEL || this.termEnds)) this.space.endTerm();
+    if (state.term !== this.space.appliedTerm && (hasReplayRule(this.#level, "termEnds") || this.termEnds))
+      this.space.endTerm();
     this.space.setApplied(state.index, state.term, state.crc);
     this.space.advanceTime(state.nowMs);
     if (!hasChanged) this.#engine.noteApplied(this.space);

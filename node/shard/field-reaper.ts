@@ -11,7 +11,7 @@ import { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { readU48 } from "../base/bytes/bytes.ts";
 import { readVarint } from "../base/bytes/varint.ts";
-import { EXPIRY_MARK } from "../binlog/entry.ts";
+import { FIELD_EXPIRY_SEED } from "../binlog/entry.ts";
 import { Hash } from "../datatypes/collections/hash.ts";
 import type { ExpiredFields } from "../engine/cleanup/expirer.ts";
 import { isRecordTree, recordPayloadStart } from "../engine/format/record-format.ts";
@@ -131,7 +131,7 @@ export class FieldReaper implements ExpiredFields {
         node.events.run(shard.table, command, { argv, ...context });
       },
       append: () => {
-        if (node.stamp.level >= EXPIRY_MARK.level) node.stamp.seed = EXPIRY_MARK.seed;
+        node.stamp.seed = FIELD_EXPIRY_SEED;
         const { index } = shard.log;
         node.log.writer.append(shard.log, node.stamp, argv);
         shard.housekeeping.count("fieldExpiries", index);

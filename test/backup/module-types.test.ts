@@ -3,7 +3,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { levelTooLowText } from "../../node/meta/protocol-version.ts";
 import { compare } from "../support/backup/compare-bench.ts";
 import {
   importBetween,
@@ -137,8 +136,8 @@ test.each([
   expect(await target.send(READS)).toEqual(await source.send(READS));
 });
 
-test("an import reports JSON and Bloom keys as not copied if the target is a plain Redis or a table below feature level 4", async () => {
-  const [source, redis, old] = await Promise.all([startFilled(), startRedis(), startOther({ level: () => 3 })]);
+test("an import reports JSON and Bloom keys as not copied if the target is a plain Redis", async () => {
+  const [source, redis] = await Promise.all([startFilled(), startRedis()]);
   const types = new Set<number | undefined>();
   const watched = await startProxy(redis, (command) => {
     if (command[0] === "RESTORE") types.add(command[3]?.charCodeAt(0));
@@ -152,14 +151,6 @@ test("an import reports JSON and Bloom keys as not copied if the target is a pla
     `"large filter": a table's Bloom filter has a layout that only another table reads`,
   ]);
   expect([run.result, types.has(7), await redis.ask("DBSIZE")]).toEqual([false, false, 0]);
-  // The node itself refuses only RESTORE, because its topology stays at the highest feature level.
-  // The proxy therefore refuses the JSON and Bloom commands.
-  const refusing = await startProxy(old, ([name = "", ...rest]) =>
-    /^(JSON|BF)\./.test(name) ? ["EVAL", "return {err = ARGV[1]}", "0", levelTooLowText(name, 4)] : [name, ...rest],
-  );
-  const held = await importBetween(source.url, `${refusing}/1`);
-  expect(notCopied(held.text)).toEqual(NAMES.map(() => expect.stringContaining("feature level 4")));
-  expect([held.result, await old.ask("DBSIZE")]).toEqual([false, 0]);
 });
 
 test("an RDB export writes JSON documents in encoding version 3, and reports Bloom filters as not copied", async () => {

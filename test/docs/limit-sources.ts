@@ -41,12 +41,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "UNAUTHENTICATED_LIMITS.bulkBytes",
     "output: LINGER_MS * MAX_LINGER_COUNT",
   ],
-  "arguments of a command": [
-    "decoder: ARGUMENT_BYTES",
-    "LEAST_ARGUMENT_LIMIT",
-    "MANY_ARGUMENTS_LEVEL",
-    "UNAUTHENTICATED_LIMITS.argumentCount",
-  ],
+  "arguments of a command": ["decoder: ARGUMENT_BYTES", "LEAST_ARGUMENT_LIMIT", "UNAUTHENTICATED_LIMITS.argumentCount"],
   "inline command": ["FULL_LIMITS.inlineBytes"],
   "`client-query-buffer-limit`": ["memory: MAX_COMMAND_BYTES"],
   "for the memory to read it": ["admission: LARGE_BYTES", "admission: ROOM_WAIT_MS", "admission: MAX_WAIT_MS"],
@@ -174,21 +169,12 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "BITOP's sources": ["MAX_OPERAND_BYTES"],
   "| LCS |": ["lcs: MAX_CELLS", "lcs: Math.floor(Math.sqrt(MAX_CELLS)) - 1"],
   "unpacked value of a RESTORE": ["MAX_RESTORED_BYTES"],
-  "gives to another slot": [
-    "segment: MAX_BODY_BYTES",
-    "segment: MAX_BODY_BYTES - MAX_ENTRY_BYTES",
-    "STAGED_PAGES_LEVEL",
-  ],
+  "gives to another slot": ["segment: MAX_BODY_BYTES", "segment: MAX_BODY_BYTES - MAX_ENTRY_BYTES"],
   "| binlog entry": ["segment: MAX_BODY_BYTES", "segment: MAX_BODY_BYTES - MAX_ENTRY_BYTES"],
   "pages that a list": ["PAGE_NUMBER_END"],
   "size of a [Bloom": ["MAX_FILTER_BYTES", "MAX_SUB_FILTERS"],
   "parameters of a Bloom": ["chain: MAX_CAPACITY", "MAX_EXPANSION", "MIN_ERROR_RATE", "MAX_ERROR_RATE"],
-  "a [JSON document]": [
-    "json/limits: MAX_DOCUMENT_BYTES",
-    "json/limits: MAX_DEPTH",
-    "json/limits: MAX_NUMBER_BYTES",
-    "JSON_CORRECTIONS_LEVEL",
-  ],
+  "a [JSON document]": ["json/limits: MAX_DOCUMENT_BYTES", "json/limits: MAX_DEPTH", "json/limits: MAX_NUMBER_BYTES"],
   "JSON text that": ["MAX_REPLY_TEXT_BYTES"],
   "arguments of JSON.GET": ["json-get: MAX_PATHS", "meter: MAX_MATCHES", "MAX_LAYOUT_BYTES"],
   "scans in its matches": ["json/limits: MAX_SCANNED_BYTES"],
@@ -269,7 +255,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
 
   // Commands that block the node
   "trimming stops at": ["stream-trimming: DEFAULT_LIMIT"],
-  "writing the binlog entry": ["STAGED_PAGES_LEVEL"],
 
   // When a node is blocked
   "keeps its peer links": ["busy-peers: MAX_STALL_MS"],

@@ -4,13 +4,14 @@ import { Argv } from "../../../node/base/argv.ts";
 import {
   ENTRY_HEADER_BYTES,
   EntryHeader,
-  EXPIRY_MARK,
+  FIELD_EXPIRY_SEED,
   KIND_COMMANDS,
   readCommand,
   readHeader,
   viewOf,
 } from "../../../node/binlog/entry.ts";
 import { isGrouped } from "../../../node/binlog/group-link.ts";
+import { hasReplayRule } from "../../../node/meta/replay-rules.ts";
 import { readBackwards } from "../../archive/backward-log.ts";
 import { type LogPosition, runContains } from "../../archive/core/chain.ts";
 import type { MomentPlace } from "../../archive/core/named-place.ts";
@@ -51,12 +52,12 @@ export function hasCommands(_: Buffer, { kind }: EntryHeader): boolean {
 /**
  * Whether the log entry is a client's write.
  * An HDEL with which the leader removes expired hash fields does not count. Even a read-only table logs those.
- * From feature level 5 on, EXPIRY_MARK identifies them. Below that level, any entry that is just one HDEL is taken for an expiry.
+ * FIELD_EXPIRY_SEED identifies them. In a log from before that seed, any entry that is just one HDEL is taken for an expiry.
  */
 export function isNoExpiry(buf: Buffer, header: EntryHeader): boolean {
   if (!hasCommands(buf, header)) return false;
   if (header.count !== 1 || isGrouped(buf)) return true;
-  if (header.level >= EXPIRY_MARK.level && header.seed !== EXPIRY_MARK.seed) return true;
+  if (hasReplayRule(header.level, "markedFieldExpiries") && header.seed !== FIELD_EXPIRY_SEED) return true;
   const argv = new Argv();
   const end = readCommand({ buf }, { at: ENTRY_HEADER_BYTES, end: buf.length }, argv);
   return end < 0 || argv.text(0) !== "HDEL";

@@ -19,7 +19,6 @@ import { type KeyByKey, type KeyPart, splitKeyByKey } from "../../commands/multi
 import { commandNamed } from "../../commands/registry.ts";
 import { mayBlock } from "../../commands/table/command.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
-import { AFTER_REDIS_7_0_LEVEL } from "../../commands/table/levels.ts";
 import { slotOf } from "../../meta/slot.ts";
 import { isErrorReply, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
 import type { CallWorld } from "../call-world.ts";
@@ -213,8 +212,7 @@ export class SpreadWait {
     const { epoch } = world.routes;
     const takes = ready.map((key) => this.#callOf(key, split.take(key, false)));
     const { note } = split;
-    const isNoted = note !== undefined && this.#what.table.featureLevel >= AFTER_REDIS_7_0_LEVEL;
-    const notes = isNoted
+    const notes = note
       ? keys.filter((_, i) => found[i]?.count === 0).map((key) => noteCall(this.#what, note(key)))
       : [];
     const replies = (await new Parts(world).ask([...takes, ...notes])).slice(0, takes.length);

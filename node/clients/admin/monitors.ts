@@ -16,7 +16,6 @@ import type { Topic } from "../../calls/bus.ts";
 import type { Calls } from "../../calls/calls.ts";
 import { NO_TABLE, type TableView } from "../../calls/tables.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
-import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { type MonitorInterest, type MonitorLine, type MonitorMessage, monitorCodec } from "../../wire/bus/monitor.ts";
 import type { Client } from "../client.ts";
 import type { SessionMonitor, Switched } from "../commands/connection/tracking-port.ts";
@@ -153,7 +152,6 @@ export class Monitors {
   }
 
   #begin(session: ClientSession): Switched {
-    if (session.access.table.featureLevel < NEW_COMMANDS_LEVEL) return levelTooLowText("monitor", NEW_COMMANDS_LEVEL);
     this.#own.set(session, this.#deps.clients.find(session.id) as Client);
     this.announce();
     return this.#deps.calls.bus.hasPeers ? this.#announced.then(() => undefined) : undefined;

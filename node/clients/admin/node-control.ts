@@ -7,7 +7,6 @@ import { delay } from "../../base/clock.ts";
 import type { Calls } from "../../calls/calls.ts";
 import type { WaitLimits } from "../../calls/multi-slot/replica-waits.ts";
 import { commandNamed } from "../../commands/registry.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import type { NodeTime } from "../../shard/time/node-time.ts";
@@ -108,19 +107,13 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
   const { access } = session;
   if (!access.isAuthenticated || !access.table.exists) return NO_KEYS;
   const { calls, clock } = deps;
-  const count = async (name: string) => {
-    const argv = Argv.of(...name.split("|"));
-    const reply = await calls.ask(
-      calls.split.callOf({ table: access.table, command: commandNamed(name), argv, protocol: 2 }),
-    );
-    return isErrorReply(reply) ? [] : [...reply.toString("latin1").matchAll(/:(\d+)/g)].map(([, text]) => Number(text));
-  };
-  // Older feature levels have no PIKA KEYSPACE, so two commands are used there. Either way, the integers in the replies form one
-  // pair per database: the number of keys, then the number of keys with an expiry.
+  const argv = Argv.of("pika", "keyspace");
+  const call = calls.split.callOf({ table: access.table, command: commandNamed("pika|keyspace"), argv, protocol: 2 });
+  // The integers in the reply form one pair per database: the number of keys, then the number of keys with an expiry.
   // In an approximate table, the number of slots with inexact counts follows.
-  const names = access.table.featureLevel < NEW_COMMANDS_LEVEL ? ["dbsize", "pika|expiring"] : ["pika|keyspace"];
-  const counted = Promise.all(names.map(count)).then((replies) => {
-    const numbers = replies[0]?.length ? replies.flat() : [];
+  const counted = calls.ask(call).then((reply) => {
+    const integers = isErrorReply(reply) ? [] : [...reply.toString("latin1").matchAll(/:(\d+)/g)];
+    const numbers = integers.map(([, text]) => Number(text));
     const countsOf = (database: number) => ({
       all: numbers[2 * database] ?? 0,
       expiring: numbers[2 * database + 1] ?? 0,

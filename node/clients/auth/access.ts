@@ -15,7 +15,6 @@ import { Argv, type ScriptCaller } from "../../base/argv.ts";
 import { ADMIN_USER, DEFAULT_TABLE, matchesAny, type Tables, type TableView } from "../../calls/tables.ts";
 import { readDatabase } from "../../commands/keys/databases.ts";
 import type { Command } from "../../commands/table/command.ts";
-import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { hasCombinedMarker, splitPassword } from "../../meta/tables/combined-password.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { Login } from "../commands/connection/connection.ts";
@@ -292,9 +291,6 @@ export class Access implements SessionAccess {
     if (!/^-?\d+$/.test(word)) return { tableName: word, database: 0 };
     const database = readDatabase(Argv.of(word), 0);
     if (typeof database === "string") return database;
-    if (database !== 0 && this.table.exists && this.table.featureLevel < NEW_COMMANDS_LEVEL) {
-      return levelTooLowText(`select ${database}`, NEW_COMMANDS_LEVEL);
-    }
     return { tableName: database === 0 && from === 0 ? this.homeName : this.table.name, database };
   }
 

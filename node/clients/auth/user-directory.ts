@@ -11,8 +11,7 @@ import { messageOf } from "../../base/errors.ts";
 import { ADMIN_USER, DEFAULT_TABLE, type Tables, type TableView } from "../../calls/tables.ts";
 import { applyUserRules, MAX_CHANGE_LENGTH } from "../../meta/acl/rules.ts";
 import { SEPARATORS } from "../../meta/acl/selector.ts";
-import { levelTooLowText } from "../../meta/protocol-version.ts";
-import { loginOf, USERS_LEVEL } from "../../meta/tables/table-users.ts";
+import { loginOf } from "../../meta/tables/table-users.ts";
 import { MAX_USER_WORDS, type UserStore } from "../../meta/tables/user-store.ts";
 import type { AclLogEntry, SessionAcl, UserDescription } from "../commands/acl/acl-port.ts";
 import type { Access } from "./access.ts";
@@ -148,7 +147,7 @@ export class UserDirectory implements SessionAcl {
       const example = loginOf(access.isAdmin ? "<table>" : access.homeName, "<name>");
       return `ERR the name of a user must be its full login, ${example}, with no '_' in <name>`;
     }
-    return place.table.featureLevel < USERS_LEVEL ? levelTooLowText("acl|setuser", USERS_LEVEL) : place;
+    return place;
   }
 }
 

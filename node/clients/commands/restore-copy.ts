@@ -6,7 +6,6 @@ import { decodeJson } from "../../base/decode.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { seedSourceSchema } from "../../meta/api/backup-api.ts";
 import { countSchema } from "../../meta/schemas.ts";
-import { RESTORE_COPY_LEVEL } from "../../meta/tables/restore-copies.ts";
 import type { SessionRestore } from "./restore-port.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "./session-rows.ts";
 
@@ -59,18 +58,14 @@ const executeCopy: Execute = (session, argv) =>
     },
   );
 
-export const restoreCopyCommands = defineSessionCommands(
-  "server",
-  [
-    {
-      name: "pkrestore|copy",
-      arity: 4,
-      flags: ["nomulti", ...ANY_TIME],
-      execute: executeCopy,
-      traits: ["changesUsers"],
-      categories: ["dangerous"],
-      docs: "1.0.0 | O(N) in the argument's size | Pika's: a step in which the restore of spec.restore sends a whole slot.",
-    },
-  ],
-  RESTORE_COPY_LEVEL,
-);
+export const restoreCopyCommands = defineSessionCommands("server", [
+  {
+    name: "pkrestore|copy",
+    arity: 4,
+    flags: ["nomulti", ...ANY_TIME],
+    execute: executeCopy,
+    traits: ["changesUsers"],
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(N) in the argument's size | Pika's: a step in which the restore of spec.restore sends a whole slot.",
+  },
+]);

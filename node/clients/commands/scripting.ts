@@ -5,7 +5,6 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { LaterReply } from "../../commands/table/command.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { answerHelp } from "./help-reply.ts";
 import type { FunctionStatistics } from "./scripting-port.ts";
@@ -92,8 +91,6 @@ const functionHelp = answerHelp("FUNCTION", [
 ]);
 
 export const scriptingCommands = [
-  // Unlike the other subcommands, SCRIPT FLUSH is available at every feature level.
-  // Releases without Lua scripting already accepted it.
   ...defineSessionCommands("scripting", [
     {
       name: "script|flush",
@@ -103,71 +100,65 @@ export const scriptingCommands = [
       traits: ["counted"],
       docs: "2.6.0 | O(1) | Makes all nodes forget the scripts of the table.",
     },
+    {
+      name: "script|load",
+      arity: 3,
+      flags: ["stale"],
+      execute: load,
+      traits: ["counted"],
+      docs: "2.6.0 | O(N) for N bytes of code | Gives a script to all nodes, and returns its SHA-1.",
+    },
+    {
+      name: "script|exists",
+      arity: -3,
+      flags: [],
+      execute: exists,
+      docs: "2.6.0 | O(N) for N scripts | Says which of the scripts any node has for the table.",
+    },
+    {
+      name: "script|kill",
+      arity: 2,
+      flags: ["allowBusy"],
+      execute: kill("eval"),
+      docs: "2.6.0 | O(1) | Ends the running script of the table, unless it has written.",
+    },
+    {
+      name: "script|debug",
+      arity: 3,
+      flags: [],
+      execute: debug,
+      docs: "3.2.0 | O(1) | Takes NO only: there is no debugger.",
+    },
+    {
+      name: "script|help",
+      arity: 2,
+      flags: ANY_TIME,
+      execute: scriptHelp,
+      traits: ["inScripts"],
+      docs: "5.0.0 | O(1) | Lists the subcommands.",
+    },
+    {
+      name: "function|kill",
+      arity: 2,
+      flags: ["allowBusy"],
+      execute: kill("function"),
+      docs: "7.0.0 | O(1) | Ends the running function of the table, unless it has written.",
+    },
+    {
+      name: "function|stats",
+      arity: 2,
+      flags: ["allowBusy"],
+      execute: stats,
+      traits: ["usesData"],
+      docs: "7.0.0 | O(N) for N bytes of code | Shows the running function, and counts libraries and functions.",
+    },
+    {
+      name: "function|help",
+      arity: 2,
+      flags: ANY_TIME,
+      execute: functionHelp,
+      traits: ["inScripts"],
+      docs: "7.0.0 | O(1) | Lists the subcommands.",
+    },
   ]),
-  ...defineSessionCommands(
-    "scripting",
-    [
-      {
-        name: "script|load",
-        arity: 3,
-        flags: ["stale"],
-        execute: load,
-        traits: ["counted"],
-        docs: "2.6.0 | O(N) for N bytes of code | Gives a script to all nodes, and returns its SHA-1.",
-      },
-      {
-        name: "script|exists",
-        arity: -3,
-        flags: [],
-        execute: exists,
-        docs: "2.6.0 | O(N) for N scripts | Says which of the scripts any node has for the table.",
-      },
-      {
-        name: "script|kill",
-        arity: 2,
-        flags: ["allowBusy"],
-        execute: kill("eval"),
-        docs: "2.6.0 | O(1) | Ends the running script of the table, unless it has written.",
-      },
-      {
-        name: "script|debug",
-        arity: 3,
-        flags: [],
-        execute: debug,
-        docs: "3.2.0 | O(1) | Takes NO only: there is no debugger.",
-      },
-      {
-        name: "script|help",
-        arity: 2,
-        flags: ANY_TIME,
-        execute: scriptHelp,
-        traits: ["inScripts"],
-        docs: "5.0.0 | O(1) | Lists the subcommands.",
-      },
-      {
-        name: "function|kill",
-        arity: 2,
-        flags: ["allowBusy"],
-        execute: kill("function"),
-        docs: "7.0.0 | O(1) | Ends the running function of the table, unless it has written.",
-      },
-      {
-        name: "function|stats",
-        arity: 2,
-        flags: ["allowBusy"],
-        execute: stats,
-        traits: ["usesData"],
-        docs: "7.0.0 | O(N) for N bytes of code | Shows the running function, and counts libraries and functions.",
-      },
-      {
-        name: "function|help",
-        arity: 2,
-        flags: ANY_TIME,
-        execute: functionHelp,
-        traits: ["inScripts"],
-        docs: "7.0.0 | O(1) | Lists the subcommands.",
-      },
-    ],
-    NEW_COMMANDS_LEVEL,
-  ),
 ];

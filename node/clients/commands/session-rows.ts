@@ -19,13 +19,9 @@ export interface SessionRow extends Row<Execute> {
 /** The flags of a command that Redis also allows while it is loading, and on a stale replica. */
 export const ANY_TIME: readonly ReadFlag[] = ["loading", "stale"];
 
-/** Turns rows into session commands of one group. `level` is the feature level that they require. */
-export function defineSessionCommands(
-  group: SessionCommand["group"],
-  rows: readonly SessionRow[],
-  level = 1,
-): SessionCommands {
-  return rows.map((row) => createRecord(row, { scope: "session", group, level }));
+/** Turns rows into session commands of one group. */
+export function defineSessionCommands(group: SessionCommand["group"], rows: readonly SessionRow[]): SessionCommands {
+  return rows.map((row) => createRecord(row, { scope: "session", group }));
 }
 
 export const answerOk: Execute = (_session, _argv, reply) => reply.ok();

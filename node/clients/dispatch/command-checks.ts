@@ -9,8 +9,6 @@ import { FILLING, RESTORING } from "../../calls/replies/refusals.ts";
 import type { RunningScripts } from "../../calls/scripts/running-scripts.ts";
 import type { Command } from "../../commands/table/command.ts";
 import { needsAdministrator } from "../../commands/table/permit.ts";
-import { levelTooLowText, MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
-import { LEAST_ARGUMENT_LIMIT } from "../../resp/decoder.ts";
 import { ERRORS, noPermissionText } from "../../resp/error-texts.ts";
 import type { UserGate } from "../auth/user-gate.ts";
 import type { Client } from "../client.ts";
@@ -19,14 +17,9 @@ import type { CommandPlan } from "./command-plan.ts";
 import type { DepartureGate } from "./departure-gate.ts";
 import type { ClientPause } from "./pause.ts";
 import { isShutOut, usesData } from "./restore-gate.ts";
-import { FLUSH_OF_NOTHING, type ScriptGate } from "./script-gate.ts";
+import type { ScriptGate } from "./script-gate.ts";
 
 const ONLY_FOR_SUBSCRIBERS = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
-/**
- * The feature level from which a command may have more than LEAST_ARGUMENT_LIMIT arguments.
- * Older nodes refuse such a command, so a restore could not replay it on them.
- */
-const MANY_ARGUMENTS_LEVEL = 5;
 
 export interface CommandRefusal {
   readonly error: string;
@@ -67,10 +60,6 @@ export class CommandChecks {
       (user !== undefined && plain(this.#deps.users.refusalOf(client, user, { command, argv }))) ||
       // A client without a user sends a command that is only for the administrator.
       (user === undefined && command.isAdmin && !access.mayAdminister && plain(refusalAsAdmin(command, argv))) ||
-      // Some node of the cluster may be too old for the command.
-      (table.featureLevel < MAX_FEATURE_LEVEL &&
-        !flushesNothing(command, table.featureLevel) &&
-        plain(refusalByLevel(command, argv, table.featureLevel))) ||
       // A subscriber on RESP2 may send only a few commands.
       (session.isSubscribed && session.protocol === 2 && plain(refusalOfSubscriber(command))) ||
       // The table is closed for a restore.
@@ -117,11 +106,6 @@ export class CommandChecks {
   }
 }
 
-/** Whether the command is a FUNCTION FLUSH at a feature level that has no functions. FLUSH_OF_NOTHING runs in its place. */
-export function flushesNothing(command: Command<Session>, featureLevel: number): boolean {
-  return command.level > featureLevel && command.name === FLUSH_OF_NOTHING.name;
-}
-
 function plain(error: string | undefined): CommandRefusal | undefined {
   return error === undefined ? undefined : { error, abortsExec: false };
 }
@@ -137,17 +121,6 @@ function refusalBeforeLogin(access: Client["session"]["access"], command: Comman
 
 function refusalAsAdmin(command: Command<Session>, argv: Argv): string | undefined {
   return needsAdministrator(command, argv) ? noPermissionText(command.name) : undefined;
-}
-
-/** Returns an error text if the command, or one of its options, needs a higher feature level than the cluster has. */
-function refusalByLevel(command: Command<Session>, argv: Argv, featureLevel: number): string | undefined {
-  if (command.level > featureLevel) return levelTooLowText(command.name, command.level);
-  if (argv.count > LEAST_ARGUMENT_LIMIT && featureLevel < MANY_ARGUMENTS_LEVEL) {
-    return levelTooLowText(`${command.name} with more than ${LEAST_ARGUMENT_LIMIT} arguments`, MANY_ARGUMENTS_LEVEL);
-  }
-  const option = command.scope === "data" ? command.laterOption : undefined;
-  const isEarly = option !== undefined && option.level > featureLevel && option.isUsed(argv);
-  return isEarly ? levelTooLowText(option.name, option.level) : undefined;
 }
 
 function refusalOfSubscriber({ traits, isExec, name }: Command<Session>): string | undefined {

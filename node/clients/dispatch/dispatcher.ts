@@ -41,7 +41,6 @@ import {
   slotOfCommand,
 } from "../../commands/table/key-slots.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { redisSlotOf } from "../../meta/slot.ts";
 import type { Decoder } from "../../resp/decoder.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
@@ -52,7 +51,7 @@ import { redirectionFor } from "../commands/cluster/announced-addresses.ts";
 import type { Session } from "../commands/session.ts";
 import { HIGH_WATER_BYTES } from "../connection/output-limits.ts";
 import type { PendingReply } from "../state/reply-queue.ts";
-import { CommandChecks, flushesNothing } from "./command-checks.ts";
+import { CommandChecks } from "./command-checks.ts";
 import { CommandPlan } from "./command-plan.ts";
 import type { DepartureGate } from "./departure-gate.ts";
 import { asksForFrequency, OBJECT_FREQ, PIKA_FREQ } from "./object-freq.ts";
@@ -62,7 +61,7 @@ import { peekPipeline } from "./pipeline-peek.ts";
 import { hasRoomForCall, mayRunEarly } from "./pipelining.ts";
 import { passQuota } from "./quota-gate.ts";
 import { refusalAsWrite } from "./read-only-gate.ts";
-import { FLUSH_OF_NOTHING, ScriptGate } from "./script-gate.ts";
+import { ScriptGate } from "./script-gate.ts";
 import { hangUpWhenSpread } from "./spread-meanwhile.ts";
 
 export interface DispatcherDeps {
@@ -122,7 +121,7 @@ export class Dispatcher {
       this.plan = undefined;
       return this.#refuseAny(client, argv, found);
     }
-    let plan = this.plan?.command === found ? this.plan : (this.plans.get(found) as CommandPlan);
+    const plan = this.plan?.command === found ? this.plan : (this.plans.get(found) as CommandPlan);
     this.plan = plan;
     const isFrequencyAsked = found === OBJECT_FREQ && asksForFrequency(client);
     client.lastCommand = plan.command.name;
@@ -131,7 +130,6 @@ export class Dispatcher {
     if (refusal === "whenEmpty") return refusal;
     if (refusal !== undefined)
       return refusal.abortsExec ? this.#refuseAny(client, argv, refusal.error) : this.#refuse(client, refusal.error);
-    if (flushesNothing(found, session.access.table.featureLevel)) plan = new CommandPlan(FLUSH_OF_NOTHING);
     if (session.transaction.isOpen && !plan.command.isTransactionControl) {
       const error = refusalAsWrite(client, found) ?? session.transaction.queue(plan, argv);
       if (error !== undefined) return this.#refuse(client, error);
@@ -202,9 +200,7 @@ export class Dispatcher {
         const refusal = refusalAsWrite(client, command);
         if (refusal !== undefined) return this.#refuse(client, refusal);
         if (canSplit(command, slot)) return this.#runSplit(client, command, argv);
-        if (goesKeyByKey(command) && table.featureLevel >= NEW_COMMANDS_LEVEL) {
-          return this.#runKeyByKey(client, command, argv);
-        }
+        if (goesKeyByKey(command)) return this.#runKeyByKey(client, command, argv);
         return this.#refuse(client, ERRORS.crossSlot);
       }
       slot = 0;

@@ -21,6 +21,6 @@ const scanning = new WeakSet<Client>();
 export function asksForFrequency(client: Client): boolean {
   if (client.lastCommand === "scan") scanning.add(client);
   else if (client.lastCommand !== OBJECT_FREQ.name) scanning.delete(client);
-  const { featureLevel, quota } = client.session.access.table;
-  return featureLevel >= PIKA_FREQ.level && (scanning.has(client) || quota?.evictionPolicy?.endsWith("lfu") === true);
+  const { quota } = client.session.access.table;
+  return scanning.has(client) || quota?.evictionPolicy?.endsWith("lfu") === true;
 }

@@ -16,7 +16,7 @@ import { type Clock, delay } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
 import { noTableText } from "../../calls/replies/refusals.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
-import { BACKUP_LEVEL, formatReasonTag, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
+import { formatReasonTag, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
 import type { RestoredSlots } from "../../shard/standby/restored-copy.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
@@ -149,8 +149,6 @@ export class RestoreGate {
     if (!table.exists) return { error: noTableText(table.name) };
     if (this.#relay === undefined)
       return { error: "NOTSUPPORTED PKRESTORE is not supported by a node without managers" };
-    if (table.featureLevel < BACKUP_LEVEL)
-      return { error: `NOTSUPPORTED PKRESTORE is not supported below feature level ${BACKUP_LEVEL}` };
     const isKnown = table.isRestoring && (action === "state" || (action === "begin" && !this.#unconfirmed.has(table)));
     if (action === "begin" && !isKnown) this.#unconfirmed.add(table);
     const result = isKnown ? { state: "restoring" as const } : await this.#ask(this.#relay, step);

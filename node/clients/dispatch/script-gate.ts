@@ -7,18 +7,10 @@ import type { Argv } from "../../base/argv.ts";
 import { codeOf } from "../../base/errors.ts";
 import type { Scripting } from "../../calls/scripts/scripting.ts";
 import type { TableView } from "../../calls/tables.ts";
-import type { Command, SessionCommand } from "../../commands/table/command.ts";
-import { createRecord } from "../../commands/table/command-rows.ts";
+import type { Command } from "../../commands/table/command.ts";
 import { readScriptFlags } from "../../scripts/shebang.ts";
 import type { Client } from "../client.ts";
 import type { Session } from "../commands/session.ts";
-import { answerOk } from "../commands/session-rows.ts";
-
-/** Replaces FUNCTION FLUSH while the feature level is too low for functions. It just answers OK, since no functions can exist. */
-export const FLUSH_OF_NOTHING: SessionCommand<Session> = createRecord(
-  { name: "function|flush", arity: -2, flags: [], execute: answerOk, docs: "7.0.0 | O(1) | Answers OK." },
-  { scope: "session", group: "scripting" },
-);
 
 export class ScriptGate {
   readonly #scripting: Scripting;

@@ -195,7 +195,7 @@ export class Transaction implements SessionTransaction {
   #refusal(plan: CommandPlan, argv: Argv): string | undefined {
     if (plan.command.flags.includes("nomulti")) return ERRORS.notInTransaction;
     // Enforce the transaction's size limit only once the queued commands exceed two thirds of `commandLimit`.
-    // Below that, one more command of any size is accepted, as earlier releases did.
+    // Below that, one more command of any size is accepted.
     const isNearlyFull = this.#queuedBytes > (2 * commandLimit.bytes) / 3;
     if (isNearlyFull && this.#queuedBytes + argv.sizeBytes() > transactionLimitBytes())
       return tooLargeText(`${transactionLimitBytes()} bytes`);

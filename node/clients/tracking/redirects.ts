@@ -19,10 +19,7 @@ import type { RedirectTarget } from "../commands/connection/tracking-port.ts";
 import { type Invalidation, pushInvalidation } from "./invalidation.ts";
 
 const FOUND = Buffer.of(1);
-/**
- * A flag in the `names` of a `find` message. It means that the client asking for REDIRECT is not the administrator.
- * Nodes before 0.4.0 neither send nor read it.
- */
+/** A flag in the `names` of a `find` message. It means that the client asking for REDIRECT is not the administrator. */
 const BY_TABLE = "table";
 
 export interface RedirectsDeps {

@@ -4,7 +4,6 @@ import type { Argv } from "../../base/argv.ts";
 import type { TableView } from "../../calls/tables.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
-import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Client } from "../client.ts";
 import {
@@ -152,7 +151,6 @@ export class Trackers {
 
   #enable(session: ClientSession, options: TrackingOptions, target: RedirectTarget | undefined): Switched {
     const { table } = session.access;
-    if (table.featureLevel < NEW_COMMANDS_LEVEL) return levelTooLowText("client|tracking", NEW_COMMANDS_LEVEL);
     const prefixes = options.isBroadcast && options.prefixes.length === 0 ? [""] : options.prefixes;
     if (!this.#hasRoomFor(table, prefixes)) return TOO_MANY_PREFIXES;
     if (options.isBroadcast && !session.visitor.hasRoomFor(this.#visitsOf(session, prefixes))) return TOO_MANY_VISITS;

@@ -8,7 +8,6 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { BitCombination } from "../../datatypes/string/bit-combination.ts";
 import { copyFromString, MAX_STRING_BYTES, overwriteString, stringSize } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
 import { missesSources, storeEvents, when, written } from "../events/event-rules.ts";
@@ -102,70 +101,66 @@ const BITFIELD_ACCESS = byArguments((argv) => {
   return at === argv.count ? READ : READ_AND_UPDATE;
 });
 
-export const bitmapCommands = defineCommands(
-  "bitmap",
-  [
-    {
-      name: "setbit",
-      arity: 4,
-      flags: ["write", "denyoom"],
-      keys: oneKey(READ_AND_UPDATE),
-      execute: executeSetbit,
-      events: when(written, "$", "setbit"),
-      docs: "2.2.0 | O(1) | Sets or clears one bit of a string and returns the bit before; fills a gap with zero bytes.",
-    },
-    {
-      name: "getbit",
-      arity: 3,
-      flags: ["readonly", "fast"],
-      keys: oneKey(READ),
-      execute: executeGetbit,
-      docs: "2.2.0 | O(1) | Returns one bit of a string; 0 behind its end.",
-    },
-    {
-      name: "bitcount",
-      arity: -2,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: executeBitcount,
-      docs: "2.6.0 | O(N) where N is the length of the range without its holes | Counts the set bits of a string or of a range of it.",
-    },
-    {
-      name: "bitpos",
-      arity: -3,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: executeBitpos,
-      docs: "2.8.7 | O(N) where N is the length of the range without its holes | Finds the first set or clear bit of a string or of a range of it.",
-    },
-    {
-      name: "bitop",
-      arity: -4,
-      flags: ["write", "denyoom"],
-      keys: joinKeys(oneKey(OVERWRITE, 2), allKeys(READ, 3)),
-      execute: inSteps(() => new LiveRecord(), executeBitop),
-      events: storeEvents("$", "set"),
-      misses: missesSources,
-      docs: "2.6.0 | O(N) where N is the length of the strings without their holes; with them for NOT | Stores the bitwise AND, OR or XOR of strings, or the NOT of one.",
-    },
-    {
-      name: "bitfield",
-      arity: -2,
-      flags: ["write", "denyoom"],
-      keys: oneKey(BITFIELD_ACCESS),
-      execute: executeBitfield,
-      events: when(written, "$", "setbit"),
-      misses: (run) => (run.hasWritten ? [] : [run.at(1)]),
-      docs: "3.2.0 | O(1) for each field | Reads, sets and increments integers of any width at any bit offset of a string.",
-    },
-    {
-      name: "bitfield_ro",
-      arity: -2,
-      flags: ["readonly", "fast"],
-      keys: oneKey(READ),
-      execute: executeBitfieldRo,
-      docs: "6.0.0 | O(1) for each field | Reads integers of any width at any bit offset of a string.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const bitmapCommands = defineCommands("bitmap", [
+  {
+    name: "setbit",
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: oneKey(READ_AND_UPDATE),
+    execute: executeSetbit,
+    events: when(written, "$", "setbit"),
+    docs: "2.2.0 | O(1) | Sets or clears one bit of a string and returns the bit before; fills a gap with zero bytes.",
+  },
+  {
+    name: "getbit",
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: executeGetbit,
+    docs: "2.2.0 | O(1) | Returns one bit of a string; 0 behind its end.",
+  },
+  {
+    name: "bitcount",
+    arity: -2,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: executeBitcount,
+    docs: "2.6.0 | O(N) where N is the length of the range without its holes | Counts the set bits of a string or of a range of it.",
+  },
+  {
+    name: "bitpos",
+    arity: -3,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: executeBitpos,
+    docs: "2.8.7 | O(N) where N is the length of the range without its holes | Finds the first set or clear bit of a string or of a range of it.",
+  },
+  {
+    name: "bitop",
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(OVERWRITE, 2), allKeys(READ, 3)),
+    execute: inSteps(() => new LiveRecord(), executeBitop),
+    events: storeEvents("$", "set"),
+    misses: missesSources,
+    docs: "2.6.0 | O(N) where N is the length of the strings without their holes; with them for NOT | Stores the bitwise AND, OR or XOR of strings, or the NOT of one.",
+  },
+  {
+    name: "bitfield",
+    arity: -2,
+    flags: ["write", "denyoom"],
+    keys: oneKey(BITFIELD_ACCESS),
+    execute: executeBitfield,
+    events: when(written, "$", "setbit"),
+    misses: (run) => (run.hasWritten ? [] : [run.at(1)]),
+    docs: "3.2.0 | O(1) for each field | Reads, sets and increments integers of any width at any bit offset of a string.",
+  },
+  {
+    name: "bitfield_ro",
+    arity: -2,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: executeBitfieldRo,
+    docs: "6.0.0 | O(1) for each field | Reads integers of any width at any bit offset of a string.",
+  },
+]);

@@ -11,7 +11,6 @@
 import type { Argv } from "../../base/argv.ts";
 import { List } from "../../datatypes/collections/list.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
 import { countReadable } from "../stream/stream-reads.ts";
@@ -85,5 +84,5 @@ export const readyCommand: DataCommand = createRecord(
     },
     docs: "7.0.0 | O(log N) | Tells how much a pop or a read of streams would find in a key.",
   },
-  { scope: "data", group: "generic", level: NEW_COMMANDS_LEVEL },
+  { scope: "data", group: "generic" },
 );

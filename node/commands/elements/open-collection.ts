@@ -1,7 +1,7 @@
 /** Opens a command's key as a list, hash, set or sorted set, and replies WRONGTYPE if the key has another type. */
 
 import type { Collection } from "../../datatypes/collections/collection.ts";
-import { WRITE_BUFFER_LEVEL } from "../../engine/trees/buffer-page.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isLongWrite } from "../steps/write-slices.ts";
 import type { DataContext } from "../table/command.ts";
@@ -24,7 +24,7 @@ export function openCollection(context: DataContext, collection: Collection, ind
 /** Like `openCollection`, for a command that adds or changes elements. Also enables the tree's write buffers if they are allowed. */
 export function openToPut(context: DataContext, collection: Collection): boolean {
   if (!openCollection(context, collection)) return false;
-  if (levelOf(context) >= WRITE_BUFFER_LEVEL && context.isReordered !== true) collection.allowBuffers();
+  if (context.isReordered !== true && hasReplayRule(levelOf(context), "writeBuffers")) collection.allowBuffers();
   return true;
 }
 

@@ -9,7 +9,6 @@ import { metersBetween, pointOfScore } from "../../datatypes/geo/point.ts";
 import { ScoredMembers } from "../../datatypes/zset/scored-members.ts";
 import { NO_BYTES, Shortlist } from "../../datatypes/zset/shortlist.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { openCollection, openToReplace } from "../elements/open-collection.ts";
 import { missesFirstKey, missesSources, storeEvents } from "../events/event-rules.ts";
@@ -116,63 +115,59 @@ function makeSearch(head: SearchForm["head"], stores: SearchForm["stores"]): Dat
   return inSteps(makeTools, (context, tools) => executeWrite(context, { head, stores }, tools));
 }
 
-export const geoSearchCommands = defineCommands(
-  "geo",
-  [
-    {
-      name: "geosearch",
-      arity: -7,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: makeSearch("none", "never"),
-      docs: "6.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a circle or a box.",
-    },
-    {
-      name: "geosearchstore",
-      arity: -8,
-      flags: ["write", "denyoom"],
-      keys: joinKeys(oneKey(OVERWRITE), oneKey(READ, 2)),
-      execute: makeSearch("none", "first"),
-      events: storeEvents("z", "geosearchstore"),
-      misses: missesSources,
-      docs: "6.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Stores the members within a circle or a box, with their places or their distances.",
-    },
-    {
-      name: "georadius",
-      arity: -6,
-      flags: ["write", "denyoom"],
-      keys: radiusKeys("point"),
-      execute: makeSearch("point", "option"),
-      events: storeEvents("z", "georadiusstore"),
-      misses: missesFirstKey,
-      docs: "3.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds or stores the members within a distance of a point.",
-    },
-    {
-      name: "georadius_ro",
-      arity: -6,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: makeSearch("point", "never"),
-      docs: "3.2.10 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a distance of a point.",
-    },
-    {
-      name: "georadiusbymember",
-      arity: -5,
-      flags: ["write", "denyoom"],
-      keys: radiusKeys("member"),
-      execute: makeSearch("member", "option"),
-      events: storeEvents("z", "georadiusstore"),
-      misses: missesFirstKey,
-      docs: "3.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds or stores the members within a distance of a member.",
-    },
-    {
-      name: "georadiusbymember_ro",
-      arity: -5,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: makeSearch("member", "never"),
-      docs: "3.2.10 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a distance of a member.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const geoSearchCommands = defineCommands("geo", [
+  {
+    name: "geosearch",
+    arity: -7,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeSearch("none", "never"),
+    docs: "6.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a circle or a box.",
+  },
+  {
+    name: "geosearchstore",
+    arity: -8,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(OVERWRITE), oneKey(READ, 2)),
+    execute: makeSearch("none", "first"),
+    events: storeEvents("z", "geosearchstore"),
+    misses: missesSources,
+    docs: "6.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Stores the members within a circle or a box, with their places or their distances.",
+  },
+  {
+    name: "georadius",
+    arity: -6,
+    flags: ["write", "denyoom"],
+    keys: radiusKeys("point"),
+    execute: makeSearch("point", "option"),
+    events: storeEvents("z", "georadiusstore"),
+    misses: missesFirstKey,
+    docs: "3.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds or stores the members within a distance of a point.",
+  },
+  {
+    name: "georadius_ro",
+    arity: -6,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeSearch("point", "never"),
+    docs: "3.2.10 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a distance of a point.",
+  },
+  {
+    name: "georadiusbymember",
+    arity: -5,
+    flags: ["write", "denyoom"],
+    keys: radiusKeys("member"),
+    execute: makeSearch("member", "option"),
+    events: storeEvents("z", "georadiusstore"),
+    misses: missesFirstKey,
+    docs: "3.2.0 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds or stores the members within a distance of a member.",
+  },
+  {
+    name: "georadiusbymember_ro",
+    arity: -5,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: makeSearch("member", "never"),
+    docs: "3.2.10 | O(log(N)+M+R*log(R)) where N is the size of the set, M the number of members near the area and R of the result | Finds the members within a distance of a member.",
+  },
+]);

@@ -4,7 +4,6 @@ import type { Argv } from "../../base/argv.ts";
 import { type GeoPoint, geohashOf, metersBetween, pointOfScore, scoreOfPoint } from "../../datatypes/geo/point.ts";
 import { missFrom, visitAhead } from "../../datatypes/lookahead.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
 import { openCollection, openToPut } from "../elements/open-collection.ts";
@@ -132,45 +131,41 @@ const GEOADD_SLICING: ElementSlicing = {
 };
 
 export const geoCommands: readonly DataCommand[] = [
-  ...defineCommands(
-    "geo",
-    [
-      {
-        name: "geoadd",
-        arity: -5,
-        flags: ["write", "denyoom"],
-        keys: oneKey(UPDATE),
-        execute: executeGeoadd,
-        slicing: GEOADD_SLICING,
-        events: when(written, "z", "zadd"),
-        docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Adds members at a longitude and latitude to a sorted set, or moves them.",
-      },
-      {
-        name: "geopos",
-        arity: -2,
-        flags: ["readonly"],
-        keys: oneKey(READ),
-        execute: executeGeopos,
-        docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the longitudes and latitudes of members.",
-      },
-      {
-        name: "geohash",
-        arity: -2,
-        flags: ["readonly"],
-        keys: oneKey(READ),
-        execute: executeGeohash,
-        docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the places of members as geohash strings.",
-      },
-      {
-        name: "geodist",
-        arity: -4,
-        flags: ["readonly"],
-        keys: oneKey(READ),
-        execute: executeGeodist,
-        docs: "3.2.0 | O(log(N)) where N is the size of the set | The distance between two members.",
-      },
-    ],
-    NEW_COMMANDS_LEVEL,
-  ),
+  ...defineCommands("geo", [
+    {
+      name: "geoadd",
+      arity: -5,
+      flags: ["write", "denyoom"],
+      keys: oneKey(UPDATE),
+      execute: executeGeoadd,
+      slicing: GEOADD_SLICING,
+      events: when(written, "z", "zadd"),
+      docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Adds members at a longitude and latitude to a sorted set, or moves them.",
+    },
+    {
+      name: "geopos",
+      arity: -2,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeGeopos,
+      docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the longitudes and latitudes of members.",
+    },
+    {
+      name: "geohash",
+      arity: -2,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeGeohash,
+      docs: "3.2.0 | O(M*log(N)) where N is the size of the set and M the number of members given | Reads the places of members as geohash strings.",
+    },
+    {
+      name: "geodist",
+      arity: -4,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: executeGeodist,
+      docs: "3.2.0 | O(log(N)) where N is the size of the set | The distance between two members.",
+    },
+  ]),
   ...geoSearchCommands,
 ];

@@ -18,7 +18,6 @@ import {
 } from "../../datatypes/expiry.ts";
 import { forEachAhead } from "../../datatypes/lookahead.ts";
 import type { FieldChange, Transaction } from "../../engine/transaction.ts";
-import { FIELD_EXPIRY_LEVEL } from "../../meta/field-expiry.ts";
 import { openCollection, openToPut } from "../elements/open-collection.ts";
 import type { EventRule } from "../events/key-events.ts";
 import { inSteps } from "../steps/in-steps.ts";
@@ -243,57 +242,53 @@ function ttlRow(name: string, unit: TimeUnit, docs: CommandDocs): DataRow {
 
 const EACH = "O(N) where N is the number of fields";
 
-export const fieldExpiryCommands = defineCommands(
-  "hash",
-  [
-    expireRow("hexpire", SECONDS, `7.4.0 | ${EACH} | Makes fields expire in so many seconds.`),
-    expireRow("hpexpire", MILLISECONDS, `7.4.0 | ${EACH} | Makes fields expire in so many milliseconds.`),
-    expireRow("hexpireat", UNIX_SECONDS, `7.4.0 | ${EACH} | Makes fields expire at a Unix time in seconds.`),
-    expireRow("hpexpireat", UNIX_MILLISECONDS, `7.4.0 | ${EACH} | Makes fields expire at a Unix time in milliseconds.`),
-    ttlRow("httl", SECONDS, `7.4.0 | ${EACH} | The seconds until fields expire.`),
-    ttlRow("hpttl", MILLISECONDS, `7.4.0 | ${EACH} | The milliseconds until fields expire.`),
-    ttlRow("hexpiretime", UNIX_SECONDS, `7.4.0 | ${EACH} | When fields expire, as Unix times in seconds.`),
-    ttlRow("hpexpiretime", UNIX_MILLISECONDS, `7.4.0 | ${EACH} | When fields expire, as Unix times in milliseconds.`),
-    {
-      name: "hpersist",
-      arity: -5,
-      flags: ["write", "fast"],
-      keys: oneKey(UPDATE),
-      execute: inSteps(makeHash, executeHpersist),
-      events: fieldEvents,
-      docs: `7.4.0 | ${EACH} | Removes the expiries of fields.`,
-    },
-    {
-      name: "hgetdel",
-      arity: -5,
-      flags: ["write", "fast"],
-      keys: oneKey(READ_AND_DELETE),
-      execute: inSteps(makeHash, executeHgetdel),
-      events: fieldEvents,
-      docs: `8.0.0 | ${EACH} | Reads the values of fields and removes them.`,
-    },
-    {
-      name: "hgetex",
-      arity: -5,
-      flags: ["write", "fast"],
-      keys: oneKey(READ_AND_UPDATE),
-      execute: inSteps(makeHash, executeHgetex, {
-        pinTime: (argv, nowMs) => pinOptionTime(argv, HGETEX_SYNTAX, nowMs),
-      }),
-      events: fieldEvents,
-      docs: `8.0.0 | ${EACH} | Reads the values of fields, and sets or removes their expiries.`,
-    },
-    {
-      name: "hsetex",
-      arity: -6,
-      flags: ["write", "denyoom", "fast"],
-      keys: oneKey(UPDATE),
-      execute: inSteps(makeHash, executeHsetex, {
-        pinTime: (argv, nowMs) => pinOptionTime(argv, HSETEX_SYNTAX, nowMs),
-      }),
-      events: fieldEvents,
-      docs: `8.0.0 | ${EACH} | Gives fields their values and an expiry.`,
-    },
-  ],
-  FIELD_EXPIRY_LEVEL,
-);
+export const fieldExpiryCommands = defineCommands("hash", [
+  expireRow("hexpire", SECONDS, `7.4.0 | ${EACH} | Makes fields expire in so many seconds.`),
+  expireRow("hpexpire", MILLISECONDS, `7.4.0 | ${EACH} | Makes fields expire in so many milliseconds.`),
+  expireRow("hexpireat", UNIX_SECONDS, `7.4.0 | ${EACH} | Makes fields expire at a Unix time in seconds.`),
+  expireRow("hpexpireat", UNIX_MILLISECONDS, `7.4.0 | ${EACH} | Makes fields expire at a Unix time in milliseconds.`),
+  ttlRow("httl", SECONDS, `7.4.0 | ${EACH} | The seconds until fields expire.`),
+  ttlRow("hpttl", MILLISECONDS, `7.4.0 | ${EACH} | The milliseconds until fields expire.`),
+  ttlRow("hexpiretime", UNIX_SECONDS, `7.4.0 | ${EACH} | When fields expire, as Unix times in seconds.`),
+  ttlRow("hpexpiretime", UNIX_MILLISECONDS, `7.4.0 | ${EACH} | When fields expire, as Unix times in milliseconds.`),
+  {
+    name: "hpersist",
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE),
+    execute: inSteps(makeHash, executeHpersist),
+    events: fieldEvents,
+    docs: `7.4.0 | ${EACH} | Removes the expiries of fields.`,
+  },
+  {
+    name: "hgetdel",
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: oneKey(READ_AND_DELETE),
+    execute: inSteps(makeHash, executeHgetdel),
+    events: fieldEvents,
+    docs: `8.0.0 | ${EACH} | Reads the values of fields and removes them.`,
+  },
+  {
+    name: "hgetex",
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: oneKey(READ_AND_UPDATE),
+    execute: inSteps(makeHash, executeHgetex, {
+      pinTime: (argv, nowMs) => pinOptionTime(argv, HGETEX_SYNTAX, nowMs),
+    }),
+    events: fieldEvents,
+    docs: `8.0.0 | ${EACH} | Reads the values of fields, and sets or removes their expiries.`,
+  },
+  {
+    name: "hsetex",
+    arity: -6,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(UPDATE),
+    execute: inSteps(makeHash, executeHsetex, {
+      pinTime: (argv, nowMs) => pinOptionTime(argv, HSETEX_SYNTAX, nowMs),
+    }),
+    events: fieldEvents,
+    docs: `8.0.0 | ${EACH} | Gives fields their values and an expiry.`,
+  },
+]);

@@ -1,7 +1,6 @@
 /** Pika's HSCANX, PKHSCANRANGE and PKHRSCANRANGE: fields of a hash in byte order. Each call reads the whole hash. */
 
 import { Hash } from "../../datatypes/collections/hash.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { createPage, isInRange, type RangeSyntax, readNameRange, replyPage } from "../elements/name-range.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { gather } from "../steps/gathering.ts";
@@ -36,33 +35,29 @@ function executeHashRange(context: DataContext, syntax: RangeSyntax): void {
   replyPage(reply, { page, limit: range.limit }, () => reply.bulk(payload.buf, payload.start, payload.end));
 }
 
-export const hashRangeCommands = defineCommands(
-  "hash",
-  [
-    {
-      name: "hscanx",
-      arity: -3,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: (context) => executeHashRange(context, "hscanx"),
-      docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads fields and values in byte order, from a field on.",
-    },
-    {
-      name: "pkhscanrange",
-      arity: -4,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: (context) => executeHashRange(context, "forward"),
-      docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in byte order.",
-    },
-    {
-      name: "pkhrscanrange",
-      arity: -4,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: (context) => executeHashRange(context, "hashReverse"),
-      docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in reverse byte order.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const hashRangeCommands = defineCommands("hash", [
+  {
+    name: "hscanx",
+    arity: -3,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: (context) => executeHashRange(context, "hscanx"),
+    docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads fields and values in byte order, from a field on.",
+  },
+  {
+    name: "pkhscanrange",
+    arity: -4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: (context) => executeHashRange(context, "forward"),
+    docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in byte order.",
+  },
+  {
+    name: "pkhrscanrange",
+    arity: -4,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: (context) => executeHashRange(context, "hashReverse"),
+    docs: "1.0.0 | O(N) for each call, where N is the number of fields of the hash | Pika's: reads the fields and values between two fields, in reverse byte order.",
+  },
+]);

@@ -11,7 +11,6 @@ import { estimateCount, RankHistogram } from "../../datatypes/hyperloglog/estima
 import { HyperLogLog } from "../../datatypes/hyperloglog/hyperloglog.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { counted, missesAllKeys, when } from "../events/event-rules.ts";
 import { inSteps } from "../steps/in-steps.ts";
@@ -116,38 +115,34 @@ function* executePfmerge(context: DataContext, ranks: Uint8Array): Steps {
   context.reply.ok();
 }
 
-export const hyperLogLogCommands = defineCommands(
-  "hyperloglog",
-  [
-    {
-      name: "pfadd",
-      arity: -2,
-      flags: ["write", "denyoom", "fast"],
-      keys: oneKey(INSERT),
-      execute: executePfadd,
-      events: when(counted, "$", "pfadd"),
-      docs: "2.8.9 | O(1) for each element | Adds elements to a HyperLogLog; creates the key if it does not exist.",
-    },
-    {
-      name: "pfcount",
-      arity: -2,
-      flags: ["readonly"],
-      keys: allKeys(READ_AND_CACHE),
-      execute: inSteps(makeRanks, executePfcount),
-      traits: ["pausedAsWrite", "visitsKeys"],
-      docs: "2.8.9 | O(N) for N keys | Estimates the number of distinct elements in the union of HyperLogLogs; never changes a value.",
-    },
-    {
-      name: "pfmerge",
-      arity: -2,
-      flags: ["write", "denyoom"],
-      keys: joinKeys(oneKey(READ_AND_INSERT), allKeys(READ, 2)),
-      execute: inSteps(makeRanks, executePfmerge),
-      traits: ["visitsKeys"],
-      events: (run) => run.change("$", "pfadd", run.at(1)),
-      misses: missesAllKeys,
-      docs: "2.8.9 | O(N) for N keys | Adds all that other HyperLogLogs have counted to one.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const hyperLogLogCommands = defineCommands("hyperloglog", [
+  {
+    name: "pfadd",
+    arity: -2,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(INSERT),
+    execute: executePfadd,
+    events: when(counted, "$", "pfadd"),
+    docs: "2.8.9 | O(1) for each element | Adds elements to a HyperLogLog; creates the key if it does not exist.",
+  },
+  {
+    name: "pfcount",
+    arity: -2,
+    flags: ["readonly"],
+    keys: allKeys(READ_AND_CACHE),
+    execute: inSteps(makeRanks, executePfcount),
+    traits: ["pausedAsWrite", "visitsKeys"],
+    docs: "2.8.9 | O(N) for N keys | Estimates the number of distinct elements in the union of HyperLogLogs; never changes a value.",
+  },
+  {
+    name: "pfmerge",
+    arity: -2,
+    flags: ["write", "denyoom"],
+    keys: joinKeys(oneKey(READ_AND_INSERT), allKeys(READ, 2)),
+    execute: inSteps(makeRanks, executePfmerge),
+    traits: ["visitsKeys"],
+    events: (run) => run.change("$", "pfadd", run.at(1)),
+    misses: missesAllKeys,
+    docs: "2.8.9 | O(N) for N keys | Adds all that other HyperLogLogs have counted to one.",
+  },
+]);

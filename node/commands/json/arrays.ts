@@ -2,7 +2,6 @@
 
 import type { Steps } from "../../base/steps.ts";
 import { findElement, searchElements } from "../../datatypes/json/elements.ts";
-import { hasCorrections, JSON_CORRECTIONS_LEVEL } from "../../datatypes/json/levels.ts";
 import { MAX_DEPTH, MAX_DOCUMENT_BYTES } from "../../datatypes/json/limits.ts";
 import { countChildrenOf } from "../../datatypes/json/paths/find-matches.ts";
 import { Meter, workLimitOf } from "../../datatypes/json/paths/meter.ts";
@@ -11,7 +10,7 @@ import type { CompactJson } from "../../datatypes/json/text/compact.ts";
 import { JsonFault, TOO_DEEP } from "../../datatypes/json/text/fault.ts";
 import { TextBuilder } from "../../datatypes/json/text-builder.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
-import { levelTooLowText } from "../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
 import type { DataContext } from "../table/command.ts";
@@ -133,8 +132,7 @@ function readPopFormat(context: DataContext): ReplyFormat | undefined {
   const { argv, reply } = context;
   const format = formatAt(argv, 3);
   if (format === undefined || format === "STRING") return refuse(context, wrongFormatText("STRINGS"));
-  if (!hasCorrections(levelOf(context)))
-    return refuse(context, levelTooLowText("json.arrpop format", JSON_CORRECTIONS_LEVEL));
+  if (!hasReplayRule(levelOf(context), "jsonCorrections")) return refuse(context, ERRORS.syntax);
   // FORMAT needs RESP3, so refuse a RESP2 client, and keep the refused command out of the log.
   // The log does not record the client's protocol, so a replay could not repeat the refusal and would pop.
   return reply.protocol === 2 && leaveUnlogged(context) ? refuse(context, needsResp3Text(format)) : format;

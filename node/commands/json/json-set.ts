@@ -8,7 +8,6 @@
 import { Argv } from "../../base/argv.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { readDocument, replaceDocument, writeDocument } from "../../datatypes/json/document.ts";
-import { hasCorrections } from "../../datatypes/json/levels.ts";
 import { MAX_DEPTH } from "../../datatypes/json/limits.ts";
 import { findInsertions, findMatches } from "../../datatypes/json/paths/find-matches.ts";
 import { PARSE_COST } from "../../datatypes/json/paths/parse-path.ts";
@@ -18,6 +17,7 @@ import type { CompactJson } from "../../datatypes/json/text/compact.ts";
 import { JsonFault } from "../../datatypes/json/text/fault.ts";
 import { FLOAT_TYPES, type FloatType, roundFloatArrays } from "../../datatypes/json/text/float-arrays.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { isWord, optionWord } from "../argument-reader.ts";
 import { viewsOf } from "../multi-slot/slot-effects.ts";
@@ -131,7 +131,7 @@ function* assign(context: DataContext, text: Buffer, assignment: Assignment): St
     isTooDeep = insertion.parent.depth + 1 + value.depth > MAX_DEPTH;
     if (!isTooDeep) edits.push(appendMember(insertion.parent, insertion.name, value.text));
   }
-  if (isTooDeep && !hasCorrections(levelOf(context))) return JSON_ERRORS.tooDeep;
+  if (isTooDeep && !hasReplayRule(levelOf(context), "jsonCorrections")) return JSON_ERRORS.tooDeep;
   if (edits.length === 0) return NOT_ASSIGNED;
   const edited = yield* spliceToStore(reply, text, edits);
   return edited === undefined ? JSON_ERRORS.tooLarge : { text: edited, isComplete: !isTooDeep };
@@ -151,7 +151,7 @@ export function* executeJsonMset(context: DataContext, record: LiveRecord): Step
   const { argv, reply, tx } = context;
   if (argv.count % 3 !== 1) return reply.error(wrongArityText("json.mset"));
   const writes = new Map<string, PendingWrite>();
-  const maySkip = hasCorrections(levelOf(context));
+  const maySkip = hasReplayRule(levelOf(context), "jsonCorrections");
   const budget = new PathBudget(reply);
   let isComplete = true;
   let unmeasuredBytes = 0;

@@ -2,7 +2,6 @@
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { replaceDocument, writeDocument } from "../../datatypes/json/document.ts";
-import { hasCorrections } from "../../datatypes/json/levels.ts";
 import { MAX_DEPTH } from "../../datatypes/json/limits.ts";
 import { mergePatch } from "../../datatypes/json/merge-patch.ts";
 import { findInsertions, type Match } from "../../datatypes/json/paths/find-matches.ts";
@@ -12,6 +11,7 @@ import type { CompactJson } from "../../datatypes/json/text/compact.ts";
 import { type JsonFault, TOO_DEEP } from "../../datatypes/json/text/fault.ts";
 import { MemberNames } from "../../datatypes/json/text/member-names.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import type { DataContext } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
 import { findEditTarget, openTarget, refuse, refuseMissingPath } from "./each-match.ts";
@@ -39,7 +39,7 @@ export function* executeMerge(context: DataContext, { record, names }: MergeTool
   const { text, matches } = found;
   if (matches.length === 0 && (!target.path.isDefinite || endsWithIndex(target.path))) return refuseMissingPath(target);
   const fitting = yield* keepFitting(matches, patch);
-  const isCorrected = hasCorrections(levelOf(context));
+  const isCorrected = hasReplayRule(levelOf(context), "jsonCorrections");
   if (fitting.length < matches.length && !isCorrected) return refuse(context, JSON_ERRORS.tooDeep);
   const edits = yield* matches.length > 0
     ? mergePatch({ text, matches: fitting }, patch.text, names)

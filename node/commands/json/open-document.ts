@@ -4,14 +4,12 @@
  */
 
 import type { Steps } from "../../base/steps.ts";
-import { hasCorrections, JSON_CORRECTIONS_LEVEL } from "../../datatypes/json/levels.ts";
 import { parsePath } from "../../datatypes/json/paths/parse-path.ts";
 import { type JsonPath, PathFault } from "../../datatypes/json/paths/path.ts";
 import { type CompactJson, compactJson } from "../../datatypes/json/text/compact.ts";
 import { JsonFault } from "../../datatypes/json/text/fault.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
 import { RECORD_JSON } from "../../engine/format/record-format.ts";
-import { levelTooLowText } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { DataContext } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
@@ -26,17 +24,14 @@ const LEGACY_ROOT = parsePath(Buffer.from("."), { start: 0, end: 1 }) as JsonPat
 export function readPathArgument(context: DataContext, index: number): JsonPath | undefined {
   const path = index < context.argv.count ? parsePathArgument(context, index) : LEGACY_ROOT;
   if (!(path instanceof PathFault)) return path;
-  const needsLevel =
-    !hasCorrections(levelOf(context)) &&
-    !(parsePathArgument(context, index, JSON_CORRECTIONS_LEVEL) instanceof PathFault);
-  context.reply.error(needsLevel ? levelTooLowText("this JSON path syntax", JSON_CORRECTIONS_LEVEL) : faultText(path));
+  context.reply.error(faultText(path));
   return undefined;
 }
 
 /** Parses the path in argument `index`. Unlike `readPathArgument`, it returns a fault instead of replying with an error. */
-export function parsePathArgument(context: DataContext, index: number, level = levelOf(context)): JsonPath | PathFault {
+export function parsePathArgument(context: DataContext, index: number): JsonPath | PathFault {
   const { argv } = context;
-  return parsePath(argv.buf, { start: argv.start(index), end: argv.end(index) }, level);
+  return parsePath(argv.buf, { start: argv.start(index), end: argv.end(index) }, levelOf(context));
 }
 
 /**

@@ -2,7 +2,6 @@
 
 import { isPauseDue, PAUSE_BYTES, type Steps } from "../../base/steps.ts";
 import { type Arithmetic, OVERFLOW, raise } from "../../datatypes/json/arithmetic.ts";
-import { hasCorrections } from "../../datatypes/json/levels.ts";
 import type { Match } from "../../datatypes/json/paths/find-matches.ts";
 import { kindAt } from "../../datatypes/json/paths/scanner.ts";
 import { replaceValue } from "../../datatypes/json/splice.ts";
@@ -15,6 +14,7 @@ import {
   readWideNumber,
 } from "../../datatypes/json/text/numbers.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { DataContext } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
@@ -46,7 +46,7 @@ export function calculating(arithmetic: Arithmetic): (context: DataContext, reco
     const argument = target && (yield* readJsonArgument(context, 3));
     if (target === undefined || argument === undefined) return;
     if (kindAt(argument.text, 0) !== "number") return refuse(context, NOT_A_NUMBER);
-    const isCorrected = hasCorrections(levelOf(context));
+    const isCorrected = hasReplayRule(levelOf(context), "jsonCorrections");
     const read = isCorrected ? readWideNumber : readNumber;
     const operand = read(argument.text, 0, argument.text.length);
     const operation: Operation<JsonNumber> = {

@@ -3,7 +3,6 @@
 import type { Argv } from "../../base/argv.ts";
 import { giveValue } from "../../datatypes/move-value.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
@@ -149,47 +148,37 @@ export const databaseCommands: readonly DataCommand[] = [
       categories: ["keyspace", "dangerous"],
       docs: "1.0.0 | O(1) for each slot | Deletes all keys of all databases of the table.",
     },
+    {
+      name: "pika|keyspace",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: NO_KEYS,
+      execute: executeKeyspace,
+      ...SUMS_OF_LEADERS,
+      docs: "7.0.0 | O(1) for each slot | Returns the number of keys, and of keys with an expiry, for each of the 16 databases. With keyCount Approximate, the number of slots whose counts may be too high follows.",
+    },
+    {
+      name: "swapdb",
+      arity: 3,
+      flags: ["write", "fast"],
+      keys: WHOLE_TABLE,
+      execute: executeSwapdb,
+      ...OK_OF_LEADERS,
+      events: NO_EVENTS,
+      categories: ["keyspace", "dangerous"],
+      docs: "4.0.0 | O(1) for each slot | Exchanges the keys of two databases of the table.",
+    },
   ]),
-  ...defineCommands(
-    "server",
-    [
-      {
-        name: "pika|keyspace",
-        arity: 2,
-        flags: ["readonly", "fast"],
-        keys: NO_KEYS,
-        execute: executeKeyspace,
-        ...SUMS_OF_LEADERS,
-        docs: "7.0.0 | O(1) for each slot | Returns the number of keys, and of keys with an expiry, for each of the 16 databases. With keyCount Approximate, the number of slots whose counts may be too high follows.",
-      },
-      {
-        name: "swapdb",
-        arity: 3,
-        flags: ["write", "fast"],
-        keys: WHOLE_TABLE,
-        execute: executeSwapdb,
-        ...OK_OF_LEADERS,
-        events: NO_EVENTS,
-        categories: ["keyspace", "dangerous"],
-        docs: "4.0.0 | O(1) for each slot | Exchanges the keys of two databases of the table.",
-      },
-    ],
-    NEW_COMMANDS_LEVEL,
-  ),
-  ...defineCommands(
-    "generic",
-    [
-      {
-        name: "move",
-        arity: 3,
-        flags: ["write", "fast"],
-        keys: oneKey(READ_AND_UPDATE),
-        execute: executeMove,
-        events: transferEvents("move"),
-        traits: ["acrossDatabases"],
-        docs: "1.0.0 | O(1) | Moves a key to another database of the table.",
-      },
-    ],
-    NEW_COMMANDS_LEVEL,
-  ),
+  ...defineCommands("generic", [
+    {
+      name: "move",
+      arity: 3,
+      flags: ["write", "fast"],
+      keys: oneKey(READ_AND_UPDATE),
+      execute: executeMove,
+      events: transferEvents("move"),
+      traits: ["acrossDatabases"],
+      docs: "1.0.0 | O(1) | Moves a key to another database of the table.",
+    },
+  ]),
 ];

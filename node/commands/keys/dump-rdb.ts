@@ -17,7 +17,7 @@ import { List } from "../../datatypes/collections/list.ts";
 import { RedisSet } from "../../datatypes/collections/set.ts";
 import { COLLECTION_ENCODINGS, RdbElement } from "../../datatypes/dump/rdb-elements.ts";
 import { ModuleReader } from "../../datatypes/dump/rdb-modules.ts";
-import { type RdbReader, RefusedPayload, refuseUnless } from "../../datatypes/dump/rdb-reader.ts";
+import { type RdbReader, refuseUnless } from "../../datatypes/dump/rdb-reader.ts";
 import { readRdbStream, STREAM_VERSIONS } from "../../datatypes/dump/rdb-stream-reader.ts";
 import { writeRdbStream } from "../../datatypes/dump/rdb-stream-writer.ts";
 import { RDB_VERSION } from "../../datatypes/dump/rdb-versions.ts";
@@ -36,8 +36,8 @@ import {
   RECORD_ZSET,
 } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
-import { FIELD_EXPIRY_LEVEL, FIELD_EXPIRY_RDB_VERSION } from "../../meta/field-expiry.ts";
-import { levelTooLowText, MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
+import { FIELD_EXPIRY_RDB_VERSION } from "../../meta/field-expiry.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { MODULE_TYPES, moduleTypeOf } from "./module-types.ts";
 import {
   type CheckedCollection,
@@ -54,11 +54,12 @@ export interface DumpedKey {
   readonly record: LiveRecord;
   /** Whether DUMP and RESTORE include each stream consumer's active time, which is the time of its last successful read or claim. */
   readonly hasActiveTimes?: boolean;
-  /** The feature level at which a RESTORE runs. Defaults to the highest level. */
-  readonly level?: number | undefined;
   /** Maps a hash field's stored expiry to the expiry to dump. It must preserve the order of expiries, or always return 0 (never). */
   readonly retimeField?: (expireAtMs: number) => number;
 }
+
+/** The key of a RESTORE, with the feature level of its log entry. */
+type RestoredKey = DumpedKey & RestoreTarget & { readonly level: number };
 
 /** Stores a validated value under the key, replacing any old value. @param expireAtMs 0 for never. */
 export type StoreValue = (expireAtMs: number) => Steps;
@@ -154,11 +155,6 @@ export function* dumpAsRdb(key: DumpedKey): Steps<Buffer> {
   return yield* writer.finishInSteps(RDB_VERSION);
 }
 
-/** Returns the feature level needed to RESTORE this value, or 0 if any level that accepts Redis's format will do. */
-export function restoreLevelOf(record: LiveRecord): number {
-  return record.firstFieldExpiryMs !== 0 ? FIELD_EXPIRY_LEVEL : (moduleTypeOf(record)?.level ?? 0);
-}
-
 function* dumpCollection({ tx, argv, record }: DumpedKey): Steps<RdbWriter> {
   const { collection, rdbType, write } = present(FORMS[record.type], "a way to dump a stored type")();
   const writer = new RdbWriter(rdbType);
@@ -207,7 +203,7 @@ function* dumpString(tx: Transaction, record: LiveRecord): Steps<RdbWriter> {
 }
 
 /** Validates the next value in `reader` without changing anything. Returns a function that stores it. @throws RefusedPayload */
-export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, reader: RdbReader): Steps<StoreValue> {
+export function* checkRdbValue(key: RestoredKey, rdbType: number, reader: RdbReader): Steps<StoreValue> {
   const { tx, argv, record } = key;
   if (rdbType === RDB_TYPE.string) {
     const { buf, start, end } = reader.string();
@@ -232,9 +228,7 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
   const checked = yield* checkElements(tx, { encoding, reader }, isLarge);
   const fill = isLarge ? yield* sortLarge(key, checked) : undefined;
   const { hasExpiries, endMs } = checked;
-  if (hasExpiries && (key.level ?? FIELD_EXPIRY_LEVEL) < FIELD_EXPIRY_LEVEL) {
-    throw new RefusedPayload(levelTooLowText("restore", FIELD_EXPIRY_LEVEL));
-  }
+  refuseUnless(!hasExpiries || hasReplayRule(key.level, "restoreFieldExpiries"));
   return function* (expireAtMs) {
     // If all fields of a restored hash have expired, delete the key. Otherwise store all fields, even the expired ones, so that
     // the stored value does not depend on the time.
@@ -245,7 +239,7 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
     const { collection, add } = form;
     const element = new RdbElement();
     collection.openEmpty(tx, argv, KEY_INDEX);
-    collection.useLevel(key.level ?? MAX_FEATURE_LEVEL);
+    collection.useLevel(key.level);
     collection.record.expireAtMs = expireAtMs;
     yield* fill?.(collection) ?? encoding.walk(reader, element, () => add(element));
     form.finishAdding?.();
@@ -256,10 +250,9 @@ export function* checkRdbValue(key: DumpedKey & RestoreTarget, rdbType: number, 
   };
 }
 
-function* checkModuleValue({ tx, record, level }: DumpedKey, reader: ModuleReader): Steps<StoreValue> {
+function* checkModuleValue({ tx, record, level }: RestoredKey, reader: ModuleReader): Steps<StoreValue> {
   const type = MODULE_TYPES.find(({ payloadNames }) => payloadNames.includes(reader.id.name));
-  refuseUnless(type !== undefined);
-  if ((level ?? type.level) < type.level) throw new RefusedPayload(levelTooLowText("restore", type.level));
+  refuseUnless(type !== undefined && hasReplayRule(level, "restoreModuleTypes"));
   const store = yield* type.check(reader);
   return (expireAtMs) => {
     record.expireAtMs = expireAtMs;

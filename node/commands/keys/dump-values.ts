@@ -1,27 +1,24 @@
 /**
- * DUMP and RESTORE in this project's own, older payload format (the "first format").
+ * RESTORE of this project's own, older payload format (the "first format").
  * Its elements are encoded like those of inline values (docs/formats/keys.md).
  * RESTORE validates the whole payload before it writes, because a command that fails must change nothing.
  */
 
 import type { Argv } from "../../base/argv.ts";
-import type { ByteWriter } from "../../base/bytes/byte-writer.ts";
 import type { Collection } from "../../datatypes/collections/collection.ts";
 import { Hash } from "../../datatypes/collections/hash.ts";
 import { List } from "../../datatypes/collections/list.ts";
 import { RedisSet } from "../../datatypes/collections/set.ts";
 import type { DumpReader } from "../../datatypes/dump/dump-format.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { stringSize, visitString, writeString } from "../../datatypes/string/string.ts";
-import { readScore, SCORE_BYTES, writeScore } from "../../datatypes/zset/score.ts";
+import { writeString } from "../../datatypes/string/string.ts";
+import { readScore, SCORE_BYTES } from "../../datatypes/zset/score.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_HASH, RECORD_LIST, RECORD_SET, RECORD_STRING, RECORD_ZSET } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
 
-/** How the values of one type are dumped and restored. */
+/** How the values of one type are checked and restored. */
 interface ValueDump {
-  /** Serializes the value of the command's key into `writer`. The key must exist. */
-  dump(tx: Transaction, argv: Argv, writer: ByteWriter): void;
   /** Whether the rest of the payload is a value of this type. */
   isValid(reader: DumpReader): boolean;
   /**
@@ -39,16 +36,11 @@ interface RestoreSource {
   readonly level: number;
 }
 
-/** The index of the key argument in both DUMP and RESTORE. */
+/** The index of RESTORE's key argument. */
 const KEY_INDEX = 1;
 const record = new LiveRecord();
-const scoreBytes = Buffer.alloc(SCORE_BYTES);
 
 const stringDump: ValueDump = {
-  dump(tx, argv, writer) {
-    record.findArgument(tx, argv, KEY_INDEX);
-    visitString(tx, { record, start: 0, end: stringSize(record) }, (buf, start, end) => writer.raw(buf, start, end));
-  },
   isValid: () => true,
   restore(tx, argv, { reader, expireAtMs }) {
     reader.take(reader.remaining);
@@ -58,30 +50,17 @@ const stringDump: ValueDump = {
   },
 };
 
-/** How one type of collection writes its elements to a payload, and adds elements from a payload. */
+/** How one type of collection checks and adds the elements of a payload. */
 interface ElementDump<C extends Collection> {
   readonly collection: C;
-  /** Moves to each element in turn and calls `visit`. */
-  readonly walk: (collection: C, visit: () => void) => void;
-  readonly write: (collection: C, writer: ByteWriter) => void;
   /** Skips one element of the payload. Returns false if the element is malformed. */
   readonly skip: (reader: DumpReader) => boolean;
   readonly add: (collection: C, reader: DumpReader) => void;
 }
 
-function walkSeekable(collection: { seek(index: number): void; next(): boolean }, visit: () => void): void {
-  collection.seek(0);
-  while (collection.next()) visit();
-}
-
 function makeCollectionDump<C extends Collection>(elements: ElementDump<C>): ValueDump {
   const { collection } = elements;
   return {
-    dump(tx, argv, writer) {
-      collection.open(tx, argv, KEY_INDEX);
-      writer.varint(collection.count());
-      elements.walk(collection, () => elements.write(collection, writer));
-    },
     isValid(reader) {
       const count = reader.takeCount();
       for (let i = 0; i < count; i++) if (!elements.skip(reader)) return false;
@@ -100,13 +79,6 @@ function makeCollectionDump<C extends Collection>(elements: ElementDump<C>): Val
 
 const listDump = makeCollectionDump<List>({
   collection: new List(),
-  walk(list, visit) {
-    list.visitForward(0, () => {
-      visit();
-      return true;
-    });
-  },
-  write: ({ element }, writer) => writer.bytes(element.buf, element.start, element.end),
   skip: (reader) => reader.takeSized(),
   add(list, reader) {
     reader.takeSized();
@@ -116,11 +88,6 @@ const listDump = makeCollectionDump<List>({
 
 const hashDump = makeCollectionDump<Hash>({
   collection: new Hash(),
-  walk: walkSeekable,
-  write({ element, value }, writer) {
-    writer.bytes(element.buf, element.start, element.end);
-    writer.bytes(value.buf, value.start, value.end);
-  },
   skip: (reader) => reader.takeSized() && reader.takeSized(),
   add(hash, reader) {
     reader.takeSized();
@@ -132,8 +99,6 @@ const hashDump = makeCollectionDump<Hash>({
 
 const setDump = makeCollectionDump<RedisSet>({
   collection: new RedisSet(),
-  walk: walkSeekable,
-  write: ({ element }, writer) => writer.bytes(element.buf, element.start, element.end),
   skip: (reader) => reader.takeSized(),
   add(set, reader) {
     reader.takeSized();
@@ -143,12 +108,6 @@ const setDump = makeCollectionDump<RedisSet>({
 
 const zsetDump = makeCollectionDump<Zset>({
   collection: new Zset(),
-  walk: walkSeekable,
-  write(zset, writer) {
-    writeScore(scoreBytes, 0, zset.score);
-    writer.raw(scoreBytes, 0, SCORE_BYTES);
-    writer.bytes(zset.element.buf, zset.element.start, zset.element.end);
-  },
   skip: (reader) =>
     reader.take(SCORE_BYTES) && !Number.isNaN(readScore(reader.buf, reader.start)) && reader.takeSized(),
   add(zset, reader) {
@@ -170,6 +129,6 @@ const DUMPS: Readonly<Record<number, ValueDump>> = {
 };
 
 /** Returns the `ValueDump` for a record type, or undefined if this format does not support the type. */
-export function valueDumpOf(type: number): ValueDump | undefined {
+export function firstFormatOf(type: number): ValueDump | undefined {
   return DUMPS[type];
 }

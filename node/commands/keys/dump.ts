@@ -1,24 +1,18 @@
 /**
  * DUMP and RESTORE: they convert between values and payloads that other tables,
  * other clusters and Redis accept (docs/formats/dump.md).
- * There are two formats: Redis's (dump-rdb.ts), and this project's own, older "first format" (dump-values.ts).
+ * DUMP writes Redis's format (dump-rdb.ts). RESTORE also reads this project's own, older "first format" (dump-values.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
 import { RDB_FOOTER_BYTES, readRdbVersionInSteps } from "../../base/bytes/rdb-payload.ts";
 import { PAUSE_BYTES, type Steps } from "../../base/steps.ts";
-import { DumpReader, encodeDump } from "../../datatypes/dump/dump-format.ts";
+import { DumpReader } from "../../datatypes/dump/dump-format.ts";
 import { RdbReader, RefusedPayload } from "../../datatypes/dump/rdb-reader.ts";
-import {
-  isKnownRdbVersion,
-  isLaterRdbVersion,
-  LATER_VERSIONS_LEVEL,
-  readRdbType,
-} from "../../datatypes/dump/rdb-versions.ts";
+import { isKnownRdbVersion, isLaterRdbVersion, readRdbType } from "../../datatypes/dump/rdb-versions.ts";
 import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { VISIT_LEVEL } from "../../datatypes/stream/visits.ts";
-import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
 import type { EventRule } from "../events/key-events.ts";
@@ -31,7 +25,7 @@ import { oneKey } from "../table/keys.ts";
 import { levelOf } from "../table/levels.ts";
 import { checkRdbValue, dumpAsRdb, type StoreValue } from "./dump-rdb.ts";
 import { createSizeGuard } from "./dump-room.ts";
-import { valueDumpOf } from "./dump-values.ts";
+import { firstFormatOf } from "./dump-values.ts";
 
 const REPLACE = optionWord("REPLACE");
 const ABSTTL = optionWord("ABSTTL");
@@ -40,25 +34,13 @@ const FREQ = optionWord("FREQ");
 const PAYLOAD_INDEX = 3;
 const MAX_FREQUENCY = 255;
 
-/** Whether all nodes can restore Redis's format. A node of version 0.1.0 can neither serve nor replay such a RESTORE. */
-function isRdbKnownToAll({ stamp }: DataContext): boolean {
-  return stamp === undefined || stamp.level >= NEW_COMMANDS_LEVEL;
-}
-
 function* executeDump(context: DataContext, record: LiveRecord): Steps {
   const { argv, reply, tx } = context;
   if (!record.findArgument(tx, argv, 1)) {
     reply.nil();
     return;
   }
-  // Use this project's older DUMP format only until all nodes can restore Redis's.
-  // Streams and field expiries always need Redis's format. They can exist here at a low feature level if this leader has not yet
-  // learned that the level has risen.
-  const value = isRdbKnownToAll(context) || record.firstFieldExpiryMs !== 0 ? undefined : valueDumpOf(record.type);
-  const payload =
-    value === undefined
-      ? yield* dumpAsRdb({ tx, argv, record, hasActiveTimes: reply.isRedis74 })
-      : encodeDump(record.type, (writer) => value.dump(tx, argv, writer));
+  const payload = yield* dumpAsRdb({ tx, argv, record, hasActiveTimes: reply.isRedis74 });
   reply.bulkBegin(payload.length, 0);
   for (let at = 0; at < payload.length; at += PAUSE_BYTES) {
     if (at > 0) yield;
@@ -139,7 +121,7 @@ function* checkPayload(context: DataContext, record: LiveRecord): Steps<StoreVal
   const { argv, tx } = context;
   const reader = DumpReader.open(argv.buf, argv.start(PAYLOAD_INDEX), argv.end(PAYLOAD_INDEX));
   if (reader === undefined) return yield* checkRdbPayload(context, record);
-  const value = valueDumpOf(reader.type);
+  const value = firstFormatOf(reader.type);
   if (value === undefined || !value.isValid(reader)) return ERRORS.badDumpData;
   reader.rewind();
   return function* (expireAtMs) {
@@ -154,14 +136,13 @@ function* checkRdbPayload(context: DataContext, record: LiveRecord): Steps<Store
   const end = argv.end(PAYLOAD_INDEX);
   const version = yield* readRdbVersionInSteps(argv.buf, start, end);
   if (version === undefined || !isKnownRdbVersion(version)) return ERRORS.badDump;
-  if (!isRdbKnownToAll(context)) return levelTooLowText("restore", NEW_COMMANDS_LEVEL);
-  if (isLaterRdbVersion(version) && levelOf(context) < LATER_VERSIONS_LEVEL)
-    return levelTooLowText(`restore of RDB version ${version}`, LATER_VERSIONS_LEVEL);
+  const level = levelOf(context);
+  if (!hasReplayRule(level, "restoreRedisFormat")) return ERRORS.badDump;
+  if (isLaterRdbVersion(version) && !hasReplayRule(level, "restoreLaterVersions")) return ERRORS.badDump;
   const admit = createSizeGuard(end - start, reply);
   const reader = new RdbReader({ buf: argv.buf, start, end: end - RDB_FOOTER_BYTES }, admit);
   try {
-    const level = context.stamp?.level;
-    const hasActiveTimes = (level ?? VISIT_LEVEL) >= VISIT_LEVEL;
+    const hasActiveTimes = hasReplayRule(level, "consumerVisits");
     const key = { tx, argv, record, level, hasActiveTimes, checkRoom: roomCheckOf(context) };
     return yield* checkRdbValue(key, readRdbType(reader, version), reader);
   } catch (thrown) {

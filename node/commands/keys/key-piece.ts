@@ -14,7 +14,6 @@ import type { Argv } from "../../base/argv.ts";
 import { matchesGlob } from "../../datatypes/glob.ts";
 import { noteExpired } from "../../datatypes/record.ts";
 import type { Transaction } from "../../engine/transaction.ts";
-import { ORDERED_KEYS_LEVEL } from "../../meta/tables/split-keys.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { headerNumber, lineEnd } from "../../resp/reply-scan.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
@@ -132,5 +131,5 @@ export const keyPieceCommand: DataCommand = createRecord(
     execute,
     docs: "7.0.0 | O(log N) plus the keys that it looks at | Reads the next keys of a search from the ordered index.",
   },
-  { scope: "data", group: "generic", level: ORDERED_KEYS_LEVEL },
+  { scope: "data", group: "generic" },
 );

@@ -7,7 +7,6 @@
 import type { Argv } from "../../base/argv.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { NO_BYTES } from "../../datatypes/zset/shortlist.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { createPage, isInRange, type NameRange, readNameRange, replyPage } from "../elements/name-range.ts";
 import { replyString } from "../string/string-reply.ts";
 import type { DataContext } from "../table/command.ts";
@@ -57,39 +56,35 @@ function executeKeyRange({ argv, reply, tx }: DataContext): void {
 
 const OVER_TABLE: CommandExtras = { fanOut: { over: "leaders", join: "keyRange" } };
 
-export const keyRangeCommands = defineCommands(
-  "generic",
-  [
-    {
-      name: "scanx",
-      arity: -3,
-      flags: ["readonly"],
-      keys: NO_KEYS,
-      execute: executeKeyRange,
-      ...OVER_TABLE,
-      categories: ["dangerous"],
-      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type in byte order, from a key on.",
-    },
-    {
-      name: "pkscanrange",
-      arity: -4,
-      flags: ["readonly"],
-      keys: NO_KEYS,
-      execute: executeKeyRange,
-      ...OVER_TABLE,
-      categories: ["dangerous"],
-      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type between two keys, in byte order.",
-    },
-    {
-      name: "pkrscanrange",
-      arity: -4,
-      flags: ["readonly"],
-      keys: NO_KEYS,
-      execute: executeKeyRange,
-      ...OVER_TABLE,
-      categories: ["dangerous"],
-      docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type between two keys, in reverse byte order.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const keyRangeCommands = defineCommands("generic", [
+  {
+    name: "scanx",
+    arity: -3,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    execute: executeKeyRange,
+    ...OVER_TABLE,
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type in byte order, from a key on.",
+  },
+  {
+    name: "pkscanrange",
+    arity: -4,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    execute: executeKeyRange,
+    ...OVER_TABLE,
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type between two keys, in byte order.",
+  },
+  {
+    name: "pkrscanrange",
+    arity: -4,
+    flags: ["readonly"],
+    keys: NO_KEYS,
+    execute: executeKeyRange,
+    ...OVER_TABLE,
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(N) for each call, where N is the number of all keys of the table. With ordered keys, a seek for each slot plus the keys that it passes | Pika's: reads the keys of a type between two keys, in reverse byte order.",
+  },
+]);

@@ -1,6 +1,5 @@
 /** PIKA LOGS. Comparing two of its replies shows whether a table was written to in between (docs/formats/import-state.md). */
 
-import { LOG_COUNTS_LEVEL } from "../../meta/protocol-version.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { NO_KEYS } from "../table/keys.ts";
@@ -17,19 +16,15 @@ function executeLogs({ reply, tx: { slot }, logCountsOf }: DataContext): void {
   for (const number of row) reply.integer(number);
 }
 
-export const logCountCommands: readonly DataCommand[] = defineCommands(
-  "server",
-  [
-    {
-      name: "pika|logs",
-      arity: 2,
-      flags: ["readonly", "fast"],
-      keys: NO_KEYS,
-      execute: executeLogs,
-      fanOut: { over: "leaders", join: "rows" },
-      traits: ["leaderOnly"],
-      docs: "7.0.0 | O(1) for each slot | Returns for each slot its number, term and last log index, and how many entries its leader has made for no-ops, expired fields and evictions.",
-    },
-  ],
-  LOG_COUNTS_LEVEL,
-);
+export const logCountCommands: readonly DataCommand[] = defineCommands("server", [
+  {
+    name: "pika|logs",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: NO_KEYS,
+    execute: executeLogs,
+    fanOut: { over: "leaders", join: "rows" },
+    traits: ["leaderOnly"],
+    docs: "7.0.0 | O(1) for each slot | Returns for each slot its number, term and last log index, and how many entries its leader has made for no-ops, expired fields and evictions.",
+  },
+]);

@@ -17,7 +17,7 @@ import type { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize } from "../../datatypes/string/string.ts";
 import { type BytesType, RECORD_BLOOM, RECORD_JSON } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
-import { BLOOM_TYPE_NAME, JSON_TYPE_NAME, MODULE_TYPES_LEVEL } from "../../meta/module-types.ts";
+import { BLOOM_TYPE_NAME, JSON_TYPE_NAME } from "../../meta/module-types.ts";
 
 export interface ModuleType {
   readonly type: BytesType;
@@ -25,8 +25,6 @@ export interface ModuleType {
   readonly name: string;
   /** RESTORE passes a payload to `check` if its module name is one of these. */
   readonly payloadNames: readonly string[];
-  /** The feature level from which a log entry may create such a value. */
-  readonly level: number;
   /** Estimates the size of the value's DUMP payload from its record alone. */
   readonly payloadBytes: (record: LiveRecord) => number;
   /** Writes the live value as a payload, without the footer. */
@@ -43,7 +41,6 @@ export const MODULE_TYPES: readonly ModuleType[] = [
     type: RECORD_JSON,
     name: JSON_TYPE_NAME,
     payloadNames: [JSON_TYPE_NAME],
-    level: MODULE_TYPES_LEVEL,
     payloadBytes: stringSize,
     dump: dumpDocument,
     check: checkDocumentPayload,
@@ -52,7 +49,6 @@ export const MODULE_TYPES: readonly ModuleType[] = [
     type: RECORD_BLOOM,
     name: BLOOM_TYPE_NAME,
     payloadNames: [FILTER_MODULE.name, BLOOM_TYPE_NAME],
-    level: MODULE_TYPES_LEVEL,
     payloadBytes: estimateFilterPayloadBytes,
     dump: dumpFilter,
     check: checkFilterPayload,

@@ -97,23 +97,17 @@ export const objectCommands: readonly DataCommand[] = [
       traits: ["noTouch"],
       docs: "4.0.0 | O(1) | Answers as PIKA FREQ directly after a SCAN, and with an LFU policy. Otherwise it answers that frequencies are not tracked.",
     },
+    {
+      name: "pika|freq",
+      arity: 3,
+      flags: ["readonly"],
+      keys: oneKey(INSPECT, 2),
+      execute: executeSampledFreq,
+      misses: missesNothing,
+      traits: ["noTouch", "leaderOnly"],
+      docs: "7.0.0 | O(1) | Returns how often a key was used lately, on a logarithmic scale from 0 to 255.",
+    },
   ]),
-  ...defineCommands(
-    "generic",
-    [
-      {
-        name: "pika|freq",
-        arity: 3,
-        flags: ["readonly"],
-        keys: oneKey(INSPECT, 2),
-        execute: executeSampledFreq,
-        misses: missesNothing,
-        traits: ["noTouch", "leaderOnly"],
-        docs: "7.0.0 | O(1) | Returns how often a key was used lately, on a logarithmic scale from 0 to 255.",
-      },
-    ],
-    3,
-  ),
   ...defineCommands("server", [
     {
       name: "debug|object",

@@ -13,7 +13,6 @@
 import type { Argv } from "../../base/argv.ts";
 import { assert, present } from "../../base/assert.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
-import { PATTERN_DELETE_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { readClampedInteger } from "../argument-reader.ts";
@@ -33,7 +32,7 @@ const UNKNOWN_TYPE =
   "ERR invalid DB for 'pkpatternmatchdel': the type must be one that TYPE returns, such as string or hash";
 const BAD_MAX = `${ERRORS.notInteger}: max must be from 1 to ${MAX_DELETED_KEYS}`;
 const FIRST_KEY = 2;
-const FACTS = { scope: "data", group: "generic", level: PATTERN_DELETE_LEVEL } as const;
+const FACTS = { scope: "data", group: "generic" } as const;
 const DEL = present(
   keyCommands.find(({ name }) => name === "del"),
   "the command del",
@@ -98,12 +97,8 @@ const typeFilter: DataCommand = createRecord(
 );
 
 function deleteOfType(run: CommandRunner, argv: Argv, reply: ReplyWriter): void {
-  const mark = reply.length;
   run.call(typeFilter, argv, reply);
   const keys = selected.splice(0);
-  // `typeFilter` writes no reply when it succeeds, so a reply is an error, which is passed on.
-  // That happens while this node has not yet learned the cluster's feature level.
-  if (reply.length > mark) return;
   if (keys.length === 0) reply.integer(0);
   else assert(run.call(DEL, argv.derive("DEL", ...keys), reply), "the keys of DELOFTYPE are in its slot");
 }
@@ -121,21 +116,17 @@ export const deleteOfTypeCommand: DataCommand = createRecord(
   FACTS,
 );
 
-export const patternDeleteCommands = defineCommands(
-  "generic",
-  [
-    {
-      name: "pkpatternmatchdel",
-      arity: -2,
-      flags: ["write", "nomulti"],
-      keys: WHOLE_TABLE,
-      execute: refuseInSlot,
-      fanOut: { over: "matches" },
-      events: NO_EVENTS,
-      traits: ["deletesAnyKey"],
-      categories: ["dangerous"],
-      docs: "1.0.0 | O(N) for all calls until it returns 0, where N is the number of keys of the table. With ordered keys, a few seeks for each slot plus the keys that have the prefix | Pika's: deletes up to 100 keys that match a pattern.",
-    },
-  ],
-  PATTERN_DELETE_LEVEL,
-);
+export const patternDeleteCommands = defineCommands("generic", [
+  {
+    name: "pkpatternmatchdel",
+    arity: -2,
+    flags: ["write", "nomulti"],
+    keys: WHOLE_TABLE,
+    execute: refuseInSlot,
+    fanOut: { over: "matches" },
+    events: NO_EVENTS,
+    traits: ["deletesAnyKey"],
+    categories: ["dangerous"],
+    docs: "1.0.0 | O(N) for all calls until it returns 0, where N is the number of keys of the table. With ordered keys, a few seeks for each slot plus the keys that have the prefix | Pika's: deletes up to 100 keys that match a pattern.",
+  },
+]);

@@ -6,7 +6,7 @@ import { copyValue, moveValue } from "../../datatypes/move-value.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { storesBytes } from "../../engine/format/record-format.ts";
 import { storedBytesOfByteTree } from "../../engine/trees/tree-pages.ts";
-import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isSameArgument, isWord, optionWord } from "../argument-reader.ts";
 import { missesFirstKey, transferEvents } from "../events/event-rules.ts";
@@ -16,6 +16,7 @@ import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { CREATE, OVERWRITE, READ, READ_AND_DELETE } from "../table/key-access.ts";
 import { joinKeys, oneKey } from "../table/keys.ts";
+import { levelOf } from "../table/levels.ts";
 import { readDatabase } from "./databases.ts";
 import { treeBytesOf } from "./stored-key.ts";
 
@@ -60,7 +61,7 @@ function readCopyOptions(argv: Argv, from: number, level: number): { isReplacing
     else if (isWord(argv, i, DB) && i + 1 < argv.count) {
       const database = readDatabase(argv, ++i);
       if (typeof database === "string") return database;
-      if (database !== 0 && level < NEW_COMMANDS_LEVEL) return levelTooLowText("copy db", NEW_COMMANDS_LEVEL);
+      if (database !== 0 && !hasReplayRule(level, "copyToDatabase")) return ERRORS.syntax;
       to = database;
     } else return ERRORS.syntax;
   }
@@ -73,13 +74,10 @@ function storedBytesOf(record: LiveRecord): number {
   return hasByteTree ? storedBytesOfByteTree(record.buf, record.payloadStart) : treeBytesOf(record);
 }
 
-function* executeCopy(
-  { argv, reply, tx, stamp, forgetPolls }: DataContext,
-  { source, target }: ReturnType<typeof makeRecords>,
-): Steps {
+function* executeCopy(context: DataContext, { source, target }: ReturnType<typeof makeRecords>): Steps {
+  const { argv, reply, tx, forgetPolls } = context;
   const from = tx.database;
-  // Use the log entry's feature level. An EXEC logged at level 1 can contain a refused COPY … DB, which a replay must refuse too.
-  const options = readCopyOptions(argv, from, stamp?.level ?? NEW_COMMANDS_LEVEL);
+  const options = readCopyOptions(argv, from, levelOf(context));
   if (typeof options === "string") {
     reply.error(options);
     return;

@@ -3,12 +3,12 @@
  * them into the tree one by one. The sort also finds duplicates.
  *
  * This gives different pages, and a different slot size, than single inserts do.
- * All replicas must store the same pages, so only log entries of the feature level FULL_PAGES_LEVEL or higher use this path.
+ * All replicas must store the same pages, so only log entries with the replay rule `fullPages` use this path.
  */
 
 import { assert, present } from "../../base/assert.ts";
 import type { Steps } from "../../base/steps.ts";
-import { type ByteRange, type Collection, FULL_PAGES_LEVEL } from "../../datatypes/collections/collection.ts";
+import type { ByteRange, Collection } from "../../datatypes/collections/collection.ts";
 import { orderByHash } from "../../datatypes/collections/hash-order.ts";
 import type { ValuedElements } from "../../datatypes/collections/hashed-tree.ts";
 import { KeyedCollection } from "../../datatypes/collections/keyed-collection.ts";
@@ -18,10 +18,11 @@ import { ScoredMembers } from "../../datatypes/zset/scored-members.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_ZSET } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 
 /**
  * RESTORE uses `sortLarge` for a collection with at least this many elements. Such a collection is always stored as a tree.
- * This value is part of the feature level FULL_PAGES_LEVEL, so changing it needs a new level.
+ * This value is part of the replay rule `fullPages`, so changing it needs a new rule.
  */
 const MIN_COUNT = 1024;
 /** The memory overhead per element of a set or hash: first for the sort, and later for the sorted order and the pages. */
@@ -55,8 +56,8 @@ export type FillCollection = (collection: Collection) => Steps;
  * False for lists, which need no sort, and for packed encodings such as listpack, which hold only small values.
  * @throws RefusedPayload
  */
-export function isRestoredAsLarge({ encoding, reader }: PayloadCollection, level: number = FULL_PAGES_LEVEL): boolean {
-  return level >= FULL_PAGES_LEVEL && encoding.readOne !== undefined && reader.fork().length() >= MIN_COUNT;
+export function isRestoredAsLarge({ encoding, reader }: PayloadCollection, level: number): boolean {
+  return hasReplayRule(level, "fullPages") && encoding.readOne !== undefined && reader.fork().length() >= MIN_COUNT;
 }
 
 /** Sorts the elements, and returns a function that stores them. @throws RefusedPayload if a name occurs twice. */

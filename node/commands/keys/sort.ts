@@ -17,7 +17,6 @@ import type { PositionRange } from "../../datatypes/zset/bounds.ts";
 import { NO_BYTES, Shortlist, type ShortlistRow } from "../../datatypes/zset/shortlist.ts";
 import { Zset } from "../../datatypes/zset/zset.ts";
 import { RECORD_SET, RECORD_ZSET } from "../../engine/format/record-format.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { parseDouble } from "../argument-reader.ts";
 import { openCollection, openToReplace } from "../elements/open-collection.ts";
 import { storeEvents } from "../events/event-rules.ts";
@@ -273,30 +272,26 @@ function makeSort(mayStore: boolean): DataCommand["execute"] {
 /** SORT emits `keymiss` for its source and for the keys that its patterns read, but not for its destination. */
 const sortMisses: MissRule = (run) => run.stories.filter((story) => story === run.at(1) || !run.keys().includes(story));
 
-export const sortCommands = defineCommands(
-  "generic",
-  [
-    {
-      name: "sort",
-      arity: -2,
-      flags: ["write", "denyoom"],
-      keys: SORT_KEYS,
-      execute: makeSort(true),
-      events: storeEvents("l", "sortstore"),
-      misses: sortMisses,
-      categories: ["set", "sortedset", "list", "dangerous"],
-      docs: "1.0.0 | O(N*log(M)) where N is the number of elements and M of those up to the end of LIMIT | Returns or stores the elements of a list, set or sorted set, sorted by themselves or by other keys.",
-    },
-    {
-      name: "sort_ro",
-      arity: -2,
-      flags: ["readonly"],
-      keys: SORT_RO_KEYS,
-      execute: makeSort(false),
-      misses: sortMisses,
-      categories: ["set", "sortedset", "list", "dangerous"],
-      docs: "7.0.0 | O(N*log(M)) where N is the number of elements and M of those up to the end of LIMIT | Returns the elements of a list, set or sorted set, sorted by themselves or by other keys.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const sortCommands = defineCommands("generic", [
+  {
+    name: "sort",
+    arity: -2,
+    flags: ["write", "denyoom"],
+    keys: SORT_KEYS,
+    execute: makeSort(true),
+    events: storeEvents("l", "sortstore"),
+    misses: sortMisses,
+    categories: ["set", "sortedset", "list", "dangerous"],
+    docs: "1.0.0 | O(N*log(M)) where N is the number of elements and M of those up to the end of LIMIT | Returns or stores the elements of a list, set or sorted set, sorted by themselves or by other keys.",
+  },
+  {
+    name: "sort_ro",
+    arity: -2,
+    flags: ["readonly"],
+    keys: SORT_RO_KEYS,
+    execute: makeSort(false),
+    misses: sortMisses,
+    categories: ["set", "sortedset", "list", "dangerous"],
+    docs: "7.0.0 | O(N*log(M)) where N is the number of elements and M of those up to the end of LIMIT | Returns the elements of a list, set or sorted set, sorted by themselves or by other keys.",
+  },
+]);

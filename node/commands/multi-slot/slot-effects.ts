@@ -14,14 +14,12 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { descriptorsOffset } from "../../engine/format/record-format.ts";
 import type { TrialChange } from "../../engine/transactions/trial-transaction.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
-import { levelTooLowText } from "../../meta/protocol-version.ts";
-import { dumpAsRdb, restoreLevelOf } from "../keys/dump-rdb.ts";
+import { dumpAsRdb } from "../keys/dump-rdb.ts";
 import { moduleTypeOf } from "../keys/module-types.ts";
 import { finishUnlessLong } from "../steps/in-steps.ts";
-import { refuseWork, requireMemory } from "../steps/work-memory.ts";
+import { requireMemory } from "../steps/work-memory.ts";
 import type { EffectRule, Trial } from "../table/command.ts";
 import { PagedValue, PIECE_BYTES, pageBytesOf } from "./paged-value.ts";
-import { STAGED_PAGES_LEVEL } from "./staged-pages.ts";
 
 /** The offsets of the element count and of the size in a tree descriptor (docs/formats/keys.md). */
 const COUNT_OFFSET = 16;
@@ -62,14 +60,13 @@ export function findEffects(trial: Trial): Effects {
  * A deleted key gets a DEL, and any other key a RESTORE. One large value may be logged as pages instead (`paged`).
  */
 export function* replaceValues(trial: Omit<Trial, "mark">): Steps<Effects> {
-  const mayPage = (trial.stamp?.level ?? STAGED_PAGES_LEVEL) >= STAGED_PAGES_LEVEL;
   const commands: Argv[] = [];
   let paged: PagedValue | undefined;
   for (const change of trial.tx.changes) {
     const { value } = change;
     // Transfer at most one value per command as pages. Each slot has only one stage to receive pages, so two commands that each
     // needed two stages could deadlock.
-    if (mayPage && paged === undefined && value !== undefined && pageBytesOf(value) >= PIECE_BYTES) {
+    if (paged === undefined && value !== undefined && pageBytesOf(value) >= PIECE_BYTES) {
       paged = new PagedValue(trial.tx, { ...change, value });
     } else commands.push(yield* replaceValue(trial, change));
   }
@@ -77,17 +74,13 @@ export function* replaceValues(trial: Omit<Trial, "mark">): Steps<Effects> {
 }
 
 function* replaceValue(trial: Omit<Trial, "mark">, { database, key }: TrialChange): Steps<Argv> {
-  const { command, argv, tx, reply, stamp } = trial;
+  const { command, argv, tx, reply } = trial;
   const record = new LiveRecord();
   const removal = argv.derive("DEL", key);
   // Use the changed key's database. With COPY … DB, it is not the database that the client has selected.
   removal.database = database;
   tx.database = database;
   if (!record.findArgument(tx, removal, 1)) return removal;
-  // Refuse the command if the RESTORE would fail because the value needs a higher feature level.
-  // That can happen briefly on a new leader that has not yet learned that the cluster's level has risen.
-  const level = restoreLevelOf(record);
-  if (level > (stamp?.level ?? level)) refuseWork(reply, levelTooLowText(command.name, level));
   requireMemory(reply, command.name, COPIES * estimateBytes(record));
   const { expireAtMs } = record;
   return removal.derive(

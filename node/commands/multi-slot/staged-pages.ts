@@ -33,7 +33,6 @@ import { defineCommands } from "../table/command-rows.ts";
 import { OVERWRITE, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 
-export const STAGED_PAGES_LEVEL = 5;
 /** The key of the stage for a command that runs in steps. This stage spans many log entries, and each slot has only one. */
 export const RUN_STAGE = Buffer.from("stage:run");
 /** The key of the stage for a transaction. This stage never outlives the transaction's log entry. */
@@ -125,27 +124,23 @@ function executeSetPages({ argv, reply, tx, forgetPolls }: DataContext): void {
   reply.ok();
 }
 
-export const stagedPagesCommands = defineCommands(
-  "generic",
-  [
-    {
-      name: "putpages",
-      arity: 5,
-      flags: ["write"],
-      keys: oneKey(UPDATE),
-      execute: executePutPages,
-      events: NO_EVENTS,
-      docs: "7.0.0 | O(N) where N is the number of pages | Adds pages to a stage.",
-    },
-    {
-      name: "setpages",
-      arity: 5,
-      flags: ["write"],
-      keys: oneKey(OVERWRITE),
-      execute: executeSetPages,
-      events: NO_EVENTS,
-      docs: "7.0.0 | O(1) | Makes the pages of a stage the value of a key.",
-    },
-  ],
-  STAGED_PAGES_LEVEL,
-);
+export const stagedPagesCommands = defineCommands("generic", [
+  {
+    name: "putpages",
+    arity: 5,
+    flags: ["write"],
+    keys: oneKey(UPDATE),
+    execute: executePutPages,
+    events: NO_EVENTS,
+    docs: "7.0.0 | O(N) where N is the number of pages | Adds pages to a stage.",
+  },
+  {
+    name: "setpages",
+    arity: 5,
+    flags: ["write"],
+    keys: oneKey(OVERWRITE),
+    execute: executeSetPages,
+    events: NO_EVENTS,
+    docs: "7.0.0 | O(1) | Makes the pages of a stage the value of a key.",
+  },
+]);

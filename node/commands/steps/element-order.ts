@@ -12,7 +12,7 @@ import { Argv } from "../../base/argv.ts";
 import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import { radixSortIndexes } from "../../base/radix-sort.ts";
 import { finishSteps, isPauseDueAfterCopy, type Steps } from "../../base/steps.ts";
-import { FULL_PAGES_LEVEL } from "../../datatypes/collections/collection.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
 import { levelOf } from "../table/levels.ts";
@@ -21,7 +21,7 @@ import { UNMEASURED_BYTES } from "./work-memory.ts";
 /**
  * A write is reordered only if it has more arguments than this.
  * This constant and the next two affect the stored pages.
- * They are part of FULL_PAGES_LEVEL, so changing them needs a new feature level.
+ * They are part of the replay rule `fullPages`, so changing them needs a new rule.
  */
 const MAX_UNORDERED_ARGUMENTS = 2048;
 /** Elements are sorted in separate windows of this size, which bounds the sort's memory. */
@@ -57,7 +57,7 @@ export function findElements(slicing: ElementSlicing, argv: Argv): Elements | un
 
 /** Whether a log entry of this feature level applies the elements in the order of `orderElements`. */
 export function isReordered({ argv, slicing }: Elements, level: number): boolean {
-  return slicing.nameOffset !== undefined && argv.count > MAX_UNORDERED_ARGUMENTS && level >= FULL_PAGES_LEVEL;
+  return slicing.nameOffset !== undefined && argv.count > MAX_UNORDERED_ARGUMENTS && hasReplayRule(level, "fullPages");
 }
 
 /** Returns the index of each element's first argument, in the order in which the elements are to be applied. */

@@ -65,7 +65,7 @@ export interface WriteSlices {
 /**
  * Whether a write has more than LONG_WRITE_ARGUMENTS arguments or LONG_WRITE_BYTES bytes.
  * The answer affects how the value is stored, because a long write never converts a tree back to an inline value.
- * So both limits are part of the feature level LONG_RECORDS_LEVEL, and changing them needs a new level.
+ * So both limits are part of the replay rule `longInlineCollections`, and changing them needs a new rule.
  */
 export function isLongWrite(argv: Argv): boolean {
   return argv.count > LONG_WRITE_ARGUMENTS || argv.sizeBytes() > LONG_WRITE_BYTES;

@@ -8,9 +8,8 @@ import { missFrom, visitAhead } from "../../datatypes/lookahead.ts";
 import type { Pending, StreamGroup } from "../../datatypes/stream/consumer-group.ts";
 import type { StreamId } from "../../datatypes/stream/id.ts";
 import { Stream } from "../../datatypes/stream/stream.ts";
-import { VISIT_LEVEL } from "../../datatypes/stream/visits.ts";
 import { View } from "../../engine/transaction.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger, readInteger } from "../argument-reader.ts";
 import { missesFirstKey } from "../events/event-rules.ts";
@@ -90,7 +89,7 @@ class Claims {
    */
   finish(group: StreamGroup): void {
     const context = this.#context;
-    if (this.#owner === undefined && levelOf(context) >= VISIT_LEVEL) {
+    if (this.#owner === undefined && hasReplayRule(levelOf(context), "consumerVisits")) {
       const isIdle =
         !stream.hasEditedGroups && !showsEmptyVisit(context, group, { keyIndex: 1, nameIndex: CONSUMER_INDEX });
       if (!(isIdle && leaveUnlogged(context))) visit(context, group, { nameIndex: CONSUMER_INDEX, outcome: "empty" });
@@ -230,31 +229,27 @@ function executeXautoclaim(context: DataContext): string | void {
   claims.finish(group);
 }
 
-export const streamClaimCommands = defineCommands(
-  "stream",
-  [
-    {
-      name: "xclaim",
-      arity: -6,
-      flags: ["write", "fast"],
-      keys: oneKey(UPDATE),
-      execute: withErrorText(executeXclaim),
-      traits: ["addsConsumer"],
-      events: consumerEvents,
-      misses: missesFirstKey,
-      docs: "5.0.0 | O(log(N)) for each id, where N is the number of entries and pending entries | Gives pending entries to another consumer.",
-    },
-    {
-      name: "xautoclaim",
-      arity: -6,
-      flags: ["write", "fast"],
-      keys: oneKey(DELETE_FROM),
-      execute: withErrorText(executeXautoclaim),
-      traits: ["addsConsumer"],
-      events: consumerEvents,
-      misses: missesFirstKey,
-      docs: "6.2.0 | O(C*log(N)) where C is the count and N the number of entries and pending entries | Gives a consumer the next pending entries that have been idle for long enough.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const streamClaimCommands = defineCommands("stream", [
+  {
+    name: "xclaim",
+    arity: -6,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE),
+    execute: withErrorText(executeXclaim),
+    traits: ["addsConsumer"],
+    events: consumerEvents,
+    misses: missesFirstKey,
+    docs: "5.0.0 | O(log(N)) for each id, where N is the number of entries and pending entries | Gives pending entries to another consumer.",
+  },
+  {
+    name: "xautoclaim",
+    arity: -6,
+    flags: ["write", "fast"],
+    keys: oneKey(DELETE_FROM),
+    execute: withErrorText(executeXautoclaim),
+    traits: ["addsConsumer"],
+    events: consumerEvents,
+    misses: missesFirstKey,
+    docs: "6.2.0 | O(C*log(N)) where C is the count and N the number of entries and pending entries | Gives a consumer the next pending entries that have been idle for long enough.",
+  },
+]);

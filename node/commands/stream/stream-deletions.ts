@@ -13,7 +13,6 @@ import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, UPDATE_AND_DELETE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
-import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { INVALID_ID, readStreamIds, withErrorText } from "./stream-arguments.ts";
 import { deletionEvents } from "./stream-events.ts";
 import { type DeletionPolicy, readPolicy } from "./stream-policy.ts";
@@ -110,28 +109,24 @@ function executeDeletion({ argv, reply, tx }: DataContext, hasGroup: boolean): s
   deleter.save();
 }
 
-export const streamDeletionCommands = defineCommands(
-  "stream",
-  [
-    {
-      name: "xdelex",
-      arity: -5,
-      flags: ["write", "fast"],
-      keys: oneKey(DELETE_FROM),
-      execute: withErrorText((context) => executeDeletion(context, false)),
-      events: deletionEvents,
-      docs: "8.2.0 | O(G*log(N)) for each id, where G is the number of groups and N of entries and pending entries | Removes entries from a stream, with a policy for the groups that refer to them.",
-    },
-    {
-      name: "xackdel",
-      arity: -6,
-      flags: ["write", "fast"],
-      keys: oneKey(UPDATE_AND_DELETE),
-      execute: withErrorText((context) => executeDeletion(context, true)),
-      events: deletionEvents,
-      misses: missesFirstKey,
-      docs: "8.2.0 | O(G*log(N)) for each id, where G is the number of groups and N of entries and pending entries | Acknowledges pending entries of a group and removes them from the stream, with a policy for the other groups.",
-    },
-  ],
-  AFTER_REDIS_7_0_LEVEL,
-);
+export const streamDeletionCommands = defineCommands("stream", [
+  {
+    name: "xdelex",
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: oneKey(DELETE_FROM),
+    execute: withErrorText((context) => executeDeletion(context, false)),
+    events: deletionEvents,
+    docs: "8.2.0 | O(G*log(N)) for each id, where G is the number of groups and N of entries and pending entries | Removes entries from a stream, with a policy for the groups that refer to them.",
+  },
+  {
+    name: "xackdel",
+    arity: -6,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE_AND_DELETE),
+    execute: withErrorText((context) => executeDeletion(context, true)),
+    events: deletionEvents,
+    misses: missesFirstKey,
+    docs: "8.2.0 | O(G*log(N)) for each id, where G is the number of groups and N of entries and pending entries | Acknowledges pending entries of a group and removes them from the stream, with a policy for the other groups.",
+  },
+]);

@@ -6,9 +6,11 @@
 import { visitAhead } from "../../datatypes/lookahead.ts";
 import type { Pending, StreamGroup } from "../../datatypes/stream/consumer-group.ts";
 import { readId, type StreamId } from "../../datatypes/stream/id.ts";
-import { advanceGroup, advanceGroupAtLevel2, LAG_LEVEL } from "../../datatypes/stream/lag.ts";
+import { advanceGroup, advanceGroupAtLevel2 } from "../../datatypes/stream/lag.ts";
 import type { Stream } from "../../datatypes/stream/stream.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import type { DataContext } from "../table/command.ts";
+import { levelOf } from "../table/levels.ts";
 import { type Positions, replyEntries, replyEntryOf } from "./stream-reply.ts";
 
 interface Recipient {
@@ -20,13 +22,14 @@ interface Recipient {
 
 /** Replies with the entries at the positions [from, to), which must not be empty. They become pending unless NOACK was given. */
 export function deliverNew(
-  { reply, tx, stamp }: DataContext,
+  context: DataContext,
   { stream, group, owner }: Recipient,
   { from, to, isAcknowledged }: Positions & { readonly isAcknowledged: boolean },
 ): void {
+  const { reply, tx } = context;
   const { entries } = stream;
   const { cursor } = entries;
-  const advance = (stamp?.level ?? LAG_LEVEL) >= LAG_LEVEL ? advanceGroup : advanceGroupAtLevel2;
+  const advance = hasReplayRule(levelOf(context), "streamLag") ? advanceGroup : advanceGroupAtLevel2;
   replyEntries(reply, entries, { from, to });
   let mayBePending = !isAcknowledged;
   for (let rank = from; rank < to; rank++) {

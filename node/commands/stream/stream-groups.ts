@@ -3,7 +3,6 @@
 import type { Argv } from "../../base/argv.ts";
 import { type StreamGroup, UNKNOWN_READ } from "../../datatypes/stream/consumer-group.ts";
 import { Stream } from "../../datatypes/stream/stream.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
 import { always, counted, when } from "../events/event-rules.ts";
@@ -113,54 +112,50 @@ function executeDelconsumer(context: DataContext): string | void {
   stream.saveGroups();
 }
 
-export const streamGroupCommands = defineCommands(
-  "stream",
-  [
-    {
-      name: "xgroup|create",
-      arity: -5,
-      flags: ["write", "denyoom"],
-      keys: oneKey(INSERT, 2),
-      execute: withErrorText(executeCreate),
-      events: when(always, "t", "xgroup-create"),
-      docs: "5.0.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Makes a consumer group.",
-    },
-    {
-      name: "xgroup|setid",
-      arity: -5,
-      flags: ["write"],
-      keys: oneKey(UPDATE, 2),
-      execute: withErrorText(executeSetid),
-      events: when(always, "t", "xgroup-setid"),
-      docs: "5.0.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Sets the id behind which a group reads on.",
-    },
-    {
-      name: "xgroup|destroy",
-      arity: 4,
-      flags: ["write"],
-      keys: oneKey(DELETE_FROM, 2),
-      execute: withErrorText(executeDestroy),
-      events: when(counted, "t", "xgroup-destroy"),
-      docs: "5.0.0 | O(P) where P is the number of the group's pages; O(1) for the only group | Removes a group with its consumers and pending entries.",
-    },
-    {
-      name: "xgroup|createconsumer",
-      arity: 5,
-      flags: ["write", "denyoom"],
-      keys: oneKey(INSERT, 2),
-      execute: withErrorText(executeCreateconsumer),
-      events: consumerEvents,
-      docs: "6.2.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Adds a consumer to a group.",
-    },
-    {
-      name: "xgroup|delconsumer",
-      arity: 5,
-      flags: ["write"],
-      keys: oneKey(DELETE_FROM, 2),
-      execute: withErrorText(executeDelconsumer),
-      events: consumerEvents,
-      docs: "5.0.0 | O(M*log(N)) where N is the number of pending entries and M of the consumer's | Removes a consumer with its pending entries.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const streamGroupCommands = defineCommands("stream", [
+  {
+    name: "xgroup|create",
+    arity: -5,
+    flags: ["write", "denyoom"],
+    keys: oneKey(INSERT, 2),
+    execute: withErrorText(executeCreate),
+    events: when(always, "t", "xgroup-create"),
+    docs: "5.0.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Makes a consumer group.",
+  },
+  {
+    name: "xgroup|setid",
+    arity: -5,
+    flags: ["write"],
+    keys: oneKey(UPDATE, 2),
+    execute: withErrorText(executeSetid),
+    events: when(always, "t", "xgroup-setid"),
+    docs: "5.0.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Sets the id behind which a group reads on.",
+  },
+  {
+    name: "xgroup|destroy",
+    arity: 4,
+    flags: ["write"],
+    keys: oneKey(DELETE_FROM, 2),
+    execute: withErrorText(executeDestroy),
+    events: when(counted, "t", "xgroup-destroy"),
+    docs: "5.0.0 | O(P) where P is the number of the group's pages; O(1) for the only group | Removes a group with its consumers and pending entries.",
+  },
+  {
+    name: "xgroup|createconsumer",
+    arity: 5,
+    flags: ["write", "denyoom"],
+    keys: oneKey(INSERT, 2),
+    execute: withErrorText(executeCreateconsumer),
+    events: consumerEvents,
+    docs: "6.2.0 | O(log(N)) where N is the number of groups, consumers and pending entries | Adds a consumer to a group.",
+  },
+  {
+    name: "xgroup|delconsumer",
+    arity: 5,
+    flags: ["write"],
+    keys: oneKey(DELETE_FROM, 2),
+    execute: withErrorText(executeDelconsumer),
+    events: consumerEvents,
+    docs: "5.0.0 | O(M*log(N)) where N is the number of pending entries and M of the consumer's | Removes a consumer with its pending entries.",
+  },
+]);

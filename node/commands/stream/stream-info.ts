@@ -8,7 +8,6 @@ import { NEVER_ACTIVE, type StreamGroup } from "../../datatypes/stream/consumer-
 import { formatId } from "../../datatypes/stream/id.ts";
 import { progressOf } from "../../datatypes/stream/lag.ts";
 import { Stream } from "../../datatypes/stream/stream.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongSubcommandText } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
@@ -163,35 +162,31 @@ function overStream(execute: (context: DataContext) => string | void): (context:
   });
 }
 
-export const streamInfoCommands = defineCommands(
-  "stream",
-  [
-    {
-      name: "xinfo|stream",
-      arity: -3,
-      flags: ["readonly"],
-      keys: oneKey(READ, 2),
-      execute: overStream(executeStream),
-      traits: ["showsPolls"],
-      docs: "5.0.0 | O(log(N)) where N is the length of the stream; with FULL for each element of the reply | Describes a stream.",
-    },
-    {
-      name: "xinfo|groups",
-      arity: 3,
-      flags: ["readonly"],
-      keys: oneKey(READ, 2),
-      execute: overStream(executeGroups),
-      docs: "5.0.0 | O(log(N)) for each group, where N is the number of pending entries | Lists the groups of a stream.",
-    },
-    {
-      name: "xinfo|consumers",
-      arity: 4,
-      flags: ["readonly"],
-      keys: oneKey(READ, 2),
-      execute: overStream(executeConsumers),
-      traits: ["showsPolls"],
-      docs: "5.0.0 | O(log(N)) for each consumer, where N is the number of pending entries | Lists the consumers of a group.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const streamInfoCommands = defineCommands("stream", [
+  {
+    name: "xinfo|stream",
+    arity: -3,
+    flags: ["readonly"],
+    keys: oneKey(READ, 2),
+    execute: overStream(executeStream),
+    traits: ["showsPolls"],
+    docs: "5.0.0 | O(log(N)) where N is the length of the stream; with FULL for each element of the reply | Describes a stream.",
+  },
+  {
+    name: "xinfo|groups",
+    arity: 3,
+    flags: ["readonly"],
+    keys: oneKey(READ, 2),
+    execute: overStream(executeGroups),
+    docs: "5.0.0 | O(log(N)) for each group, where N is the number of pending entries | Lists the groups of a stream.",
+  },
+  {
+    name: "xinfo|consumers",
+    arity: 4,
+    flags: ["readonly"],
+    keys: oneKey(READ, 2),
+    execute: overStream(executeConsumers),
+    traits: ["showsPolls"],
+    docs: "5.0.0 | O(log(N)) for each consumer, where N is the number of pending entries | Lists the consumers of a group.",
+  },
+]);

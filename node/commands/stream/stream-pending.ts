@@ -5,7 +5,6 @@ import { visitAhead } from "../../datatypes/lookahead.ts";
 import type { StreamGroup } from "../../datatypes/stream/consumer-group.ts";
 import type { StreamId } from "../../datatypes/stream/id.ts";
 import { Stream } from "../../datatypes/stream/stream.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
@@ -123,27 +122,23 @@ function executeXpending(context: DataContext): string | void {
   else replyCounted(reply, () => replySelected(context, group, selection));
 }
 
-export const streamPendingCommands = defineCommands(
-  "stream",
-  [
-    {
-      name: "xack",
-      arity: -4,
-      flags: ["write", "fast"],
-      keys: oneKey(UPDATE),
-      execute: withErrorText(executeXack),
-      events: NO_EVENTS,
-      misses: missesFirstKey,
-      docs: "5.0.0 | O(log(N)) for each id, where N is the number of pending entries | Acknowledges pending entries of a group.",
-    },
-    {
-      name: "xpending",
-      arity: -3,
-      flags: ["readonly"],
-      keys: oneKey(READ),
-      execute: withErrorText(executeXpending),
-      docs: "5.0.0 | O(M*log(N)) where N is the number of pending entries and M of those looked at, or of consumers | Lists or sums up the pending entries of a group.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const streamPendingCommands = defineCommands("stream", [
+  {
+    name: "xack",
+    arity: -4,
+    flags: ["write", "fast"],
+    keys: oneKey(UPDATE),
+    execute: withErrorText(executeXack),
+    events: NO_EVENTS,
+    misses: missesFirstKey,
+    docs: "5.0.0 | O(log(N)) for each id, where N is the number of pending entries | Acknowledges pending entries of a group.",
+  },
+  {
+    name: "xpending",
+    arity: -3,
+    flags: ["readonly"],
+    keys: oneKey(READ),
+    execute: withErrorText(executeXpending),
+    docs: "5.0.0 | O(M*log(N)) where N is the number of pending entries and M of those looked at, or of consumers | Lists or sums up the pending entries of a group.",
+  },
+]);

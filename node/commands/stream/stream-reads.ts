@@ -10,16 +10,15 @@ import { assert, present } from "../../base/assert.ts";
 import type { StreamGroup } from "../../datatypes/stream/consumer-group.ts";
 import { formatId, MAX_ID, type StreamId } from "../../datatypes/stream/id.ts";
 import { Stream } from "../../datatypes/stream/stream.ts";
-import { VISIT_LEVEL } from "../../datatypes/stream/visits.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { replaceTimeout } from "../blocking/blocking-timeout.ts";
 import { missesAllKeys } from "../events/event-rules.ts";
 import { viewsOf } from "../multi-slot/slot-effects.ts";
-import { BLOCK, type DataContext, type EffectRule, type LaterOption } from "../table/command.ts";
+import { BLOCK, type DataContext, type EffectRule } from "../table/command.ts";
 import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
 import { READ, READ_IN_GROUP } from "../table/key-access.ts";
-import { AFTER_REDIS_7_0_LEVEL, levelOf } from "../table/levels.ts";
+import { levelOf } from "../table/levels.ts";
 import { leaveUnlogged } from "../table/unlogged.ts";
 import { INVALID_ID, isSign, noKeyOrGroupText, readStreamId } from "./stream-arguments.ts";
 import { admitConsumer, emptyClaimOf, showsEmptyVisit, visit } from "./stream-consumers.ts";
@@ -134,7 +133,7 @@ function serve(context: DataContext, request: ReadRequest): typeof BLOCK | strin
 }
 
 function notesAttempts(context: DataContext, { groupIndex }: ReadRequest): boolean {
-  return groupIndex > 0 && levelOf(context) >= VISIT_LEVEL;
+  return groupIndex > 0 && hasReplayRule(levelOf(context), "consumerVisits");
 }
 
 /** Opens the stream at `keyIndex` again and returns its group, which must be known to exist. */
@@ -290,43 +289,27 @@ const readGroupsEffects: EffectRule = ({ argv, tx }) => {
   );
 };
 
-const FROM_LAST: LaterOption = {
-  name: "xread +",
-  level: AFTER_REDIS_7_0_LEVEL,
-  isUsed: (argv) => {
-    const request = readRequest(argv, false);
-    if (typeof request === "string") return false;
-    for (let at = request.firstKey + request.keyCount; at < argv.count; at++) if (isSign(argv, at, "+")) return true;
-    return false;
+export const streamReadCommands = defineCommands("stream", [
+  {
+    name: "xread",
+    arity: -4,
+    flags: ["readonly", "blocking", "movablekeys"],
+    keys: streamsKeys(READ, 1),
+    execute: (context) => executeRead(context, false),
+    ...waitOf(false),
+    docs: "5.0.0 | O(log(N)+M) for each stream, where N is its length and M that of the reply | Returns the entries behind an id of each of several streams; waits for one if wanted.",
   },
-};
-
-export const streamReadCommands = defineCommands(
-  "stream",
-  [
-    {
-      name: "xread",
-      arity: -4,
-      flags: ["readonly", "blocking", "movablekeys"],
-      keys: streamsKeys(READ, 1),
-      execute: (context) => executeRead(context, false),
-      ...waitOf(false),
-      laterOption: FROM_LAST,
-      docs: "5.0.0 | O(log(N)+M) for each stream, where N is its length and M that of the reply | Returns the entries behind an id of each of several streams; waits for one if wanted.",
-    },
-    {
-      name: "xreadgroup",
-      arity: -7,
-      flags: ["write", "blocking", "movablekeys"],
-      keys: streamsKeys(READ_IN_GROUP, 4),
-      execute: (context) => executeRead(context, true),
-      ...waitOf(true),
-      traits: ["addsConsumer"],
-      events: consumerEvents,
-      misses: missesAllKeys,
-      effects: readGroupsEffects,
-      docs: "5.0.0 | O(M*log(N)) where M is the number of entries returned and N of entries and pending entries | Gives a consumer entries that are new to its group, or its pending ones again; waits for one if wanted.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+  {
+    name: "xreadgroup",
+    arity: -7,
+    flags: ["write", "blocking", "movablekeys"],
+    keys: streamsKeys(READ_IN_GROUP, 4),
+    execute: (context) => executeRead(context, true),
+    ...waitOf(true),
+    traits: ["addsConsumer"],
+    events: consumerEvents,
+    misses: missesAllKeys,
+    effects: readGroupsEffects,
+    docs: "5.0.0 | O(M*log(N)) where M is the number of entries returned and N of entries and pending entries | Gives a consumer entries that are new to its group, or its pending ones again; waits for one if wanted.",
+  },
+]);

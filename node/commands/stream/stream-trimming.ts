@@ -4,9 +4,9 @@ import type { Argv } from "../../base/argv.ts";
 import type { StreamId } from "../../datatypes/stream/id.ts";
 import { StreamReferences } from "../../datatypes/stream/references.ts";
 import { NODE_ENTRIES, type Stream } from "../../datatypes/stream/stream.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
-import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { INVALID_ID, isSign, readStreamId } from "./stream-arguments.ts";
 import { type DeletionPolicy, readPolicy } from "./stream-policy.ts";
 
@@ -25,12 +25,9 @@ export class Trimming {
   #limit: number | undefined;
   readonly #knowsPolicies: boolean;
 
-  /**
-   * @param level the log entry's feature level. At the level of version 0.2.0, KEEPREF, DELREF and ACKED must be rejected, as
-   * that version does.
-   */
+  /** @param level the log entry's feature level. */
   constructor(level: number) {
-    this.#knowsPolicies = level >= AFTER_REDIS_7_0_LEVEL;
+    this.#knowsPolicies = hasReplayRule(level, "trimPolicies");
   }
 
   get isAsked(): boolean {

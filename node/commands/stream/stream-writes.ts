@@ -4,15 +4,14 @@ import type { Argv } from "../../base/argv.ts";
 import { visitAhead } from "../../datatypes/lookahead.ts";
 import { MAX_ID, makeId, msOfId, parseId, type StreamId } from "../../datatypes/stream/id.ts";
 import { Stream } from "../../datatypes/stream/stream.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS, wrongArityText } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readInteger } from "../argument-reader.ts";
 import { always, counted, when } from "../events/event-rules.ts";
-import type { DataContext, LaterOption } from "../table/command.ts";
+import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
-import { AFTER_REDIS_7_0_LEVEL, levelOf } from "../table/levels.ts";
+import { levelOf } from "../table/levels.ts";
 import { leaveUnlogged } from "../table/unlogged.ts";
 import { INVALID_ID, isSign, readIdText, readStreamId, readStreamIds, withErrorText } from "./stream-arguments.ts";
 import { xaddEvents } from "./stream-events.ts";
@@ -177,55 +176,41 @@ function executeXsetid(context: DataContext): string | void {
   reply.ok();
 }
 
-function policyOption(command: string, read: (argv: Argv, level: number) => Addition | Trimming | string): LaterOption {
-  const isUsed = (argv: Argv): boolean => {
-    const found = read(argv, AFTER_REDIS_7_0_LEVEL);
-    return typeof found !== "string" && (found instanceof Trimming ? found : found.trimming).policy !== undefined;
-  };
-  return { name: `${command} keepref|delref|acked`, level: AFTER_REDIS_7_0_LEVEL, isUsed };
-}
-
-export const streamWriteCommands = defineCommands(
-  "stream",
-  [
-    {
-      name: "xadd",
-      arity: -5,
-      flags: ["write", "denyoom", "fast"],
-      keys: oneKey(UPDATE),
-      execute: withErrorText(executeXadd),
-      laterOption: policyOption("xadd", readAddition),
-      events: xaddEvents,
-      docs: "5.0.0 | O(log(N)) where N is the length of the stream, and the pages that are trimmed | Adds an entry to the end of a stream, and trims the stream if wanted; creates the key if it does not exist.",
-    },
-    {
-      name: "xtrim",
-      arity: -4,
-      flags: ["write"],
-      keys: oneKey(DELETE_FROM),
-      execute: withErrorText(executeXtrim),
-      laterOption: policyOption("xtrim", readTrimming),
-      events: when(counted, "t", "xtrim"),
-      docs: "5.0.0 | O(log(N)+P) where N is the length of the stream and P the number of pages that go | Removes the oldest entries of a stream, down to a length or an id.",
-    },
-    {
-      name: "xdel",
-      arity: -3,
-      flags: ["write", "fast"],
-      keys: oneKey(DELETE_FROM),
-      execute: withErrorText(executeXdel),
-      events: when(counted, "t", "xdel"),
-      docs: "5.0.0 | O(log(N)) for each id, where N is the length of the stream | Removes entries from a stream.",
-    },
-    {
-      name: "xsetid",
-      arity: -3,
-      flags: ["write", "denyoom", "fast"],
-      keys: oneKey(UPDATE),
-      execute: withErrorText(executeXsetid),
-      events: when(always, "t", "xsetid"),
-      docs: "5.0.0 | O(log(N)) where N is the length of the stream | Sets the last id and the counters of a stream.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const streamWriteCommands = defineCommands("stream", [
+  {
+    name: "xadd",
+    arity: -5,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(UPDATE),
+    execute: withErrorText(executeXadd),
+    events: xaddEvents,
+    docs: "5.0.0 | O(log(N)) where N is the length of the stream, and the pages that are trimmed | Adds an entry to the end of a stream, and trims the stream if wanted; creates the key if it does not exist.",
+  },
+  {
+    name: "xtrim",
+    arity: -4,
+    flags: ["write"],
+    keys: oneKey(DELETE_FROM),
+    execute: withErrorText(executeXtrim),
+    events: when(counted, "t", "xtrim"),
+    docs: "5.0.0 | O(log(N)+P) where N is the length of the stream and P the number of pages that go | Removes the oldest entries of a stream, down to a length or an id.",
+  },
+  {
+    name: "xdel",
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: oneKey(DELETE_FROM),
+    execute: withErrorText(executeXdel),
+    events: when(counted, "t", "xdel"),
+    docs: "5.0.0 | O(log(N)) for each id, where N is the length of the stream | Removes entries from a stream.",
+  },
+  {
+    name: "xsetid",
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: oneKey(UPDATE),
+    execute: withErrorText(executeXsetid),
+    events: when(always, "t", "xsetid"),
+    docs: "5.0.0 | O(log(N)) where N is the length of the stream | Sets the last id and the counters of a stream.",
+  },
+]);

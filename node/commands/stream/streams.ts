@@ -5,7 +5,6 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { Stream } from "../../datatypes/stream/stream.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
 import { beginPart } from "../steps/reply-part.ts";
@@ -65,36 +64,32 @@ function executeRange(context: DataContext, isReverse: boolean): string | void {
 }
 
 export const streamCommands: readonly DataCommand[] = [
-  ...defineCommands(
-    "stream",
-    [
-      {
-        name: "xlen",
-        arity: 2,
-        flags: ["readonly", "fast"],
-        keys: oneKey(INSPECT),
-        execute: withErrorText(executeXlen),
-        docs: "5.0.0 | O(1) | Returns the number of entries of a stream.",
-      },
-      {
-        name: "xrange",
-        arity: -4,
-        flags: ["readonly"],
-        keys: oneKey(READ),
-        execute: withErrorText((context) => executeRange(context, false)),
-        docs: "5.0.0 | O(log(N)+M) where N is the length of the stream and M of the reply | Returns the entries of a stream between two ids.",
-      },
-      {
-        name: "xrevrange",
-        arity: -4,
-        flags: ["readonly"],
-        keys: oneKey(READ),
-        execute: withErrorText((context) => executeRange(context, true)),
-        docs: "5.0.0 | O(log(N)+M) where N is the length of the stream and M of the reply | Returns the entries of a stream between two ids, the newest first.",
-      },
-    ],
-    NEW_COMMANDS_LEVEL,
-  ),
+  ...defineCommands("stream", [
+    {
+      name: "xlen",
+      arity: 2,
+      flags: ["readonly", "fast"],
+      keys: oneKey(INSPECT),
+      execute: withErrorText(executeXlen),
+      docs: "5.0.0 | O(1) | Returns the number of entries of a stream.",
+    },
+    {
+      name: "xrange",
+      arity: -4,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: withErrorText((context) => executeRange(context, false)),
+      docs: "5.0.0 | O(log(N)+M) where N is the length of the stream and M of the reply | Returns the entries of a stream between two ids.",
+    },
+    {
+      name: "xrevrange",
+      arity: -4,
+      flags: ["readonly"],
+      keys: oneKey(READ),
+      execute: withErrorText((context) => executeRange(context, true)),
+      docs: "5.0.0 | O(log(N)+M) where N is the length of the stream and M of the reply | Returns the entries of a stream between two ids, the newest first.",
+    },
+  ]),
   ...streamWriteCommands,
   ...streamDeletionCommands,
   ...streamReadCommands,

@@ -6,7 +6,6 @@ import { commonLength, findMatches, type Match, tableBytes } from "../../datatyp
 import { copyFromString, MAX_STRING_BYTES, stringSize } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { Transaction } from "../../engine/transaction.ts";
-import { NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { isWord, optionWord, readClampedInteger } from "../argument-reader.ts";
@@ -118,17 +117,13 @@ function totalLength(matches: readonly Match[]): number {
   return matches.reduce((sum, { length }) => sum + length, 0);
 }
 
-export const lcsCommands = defineCommands(
-  "string",
-  [
-    {
-      name: "lcs",
-      arity: -3,
-      flags: ["readonly"],
-      keys: keyRange(READ, { first: 1, last: 2 }),
-      execute: executeLcs,
-      docs: "7.0.0 | O(N*M) where N and M are the lengths of the strings | Finds the longest common subsequence of two strings.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+export const lcsCommands = defineCommands("string", [
+  {
+    name: "lcs",
+    arity: -3,
+    flags: ["readonly"],
+    keys: keyRange(READ, { first: 1, last: 2 }),
+    execute: executeLcs,
+    docs: "7.0.0 | O(N*M) where N and M are the lengths of the strings | Finds the longest common subsequence of two strings.",
+  },
+]);

@@ -19,7 +19,6 @@ import type { DataCommand, DataContext, EffectRule } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { CREATE, OVERWRITE, READ } from "../table/key-access.ts";
 import { allKeys, keyRange, numberedKeys } from "../table/keys.ts";
-import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { readExpireAt, SetOptions } from "./set-options.ts";
 import { msetexEvents, setPairsEvents } from "./string-events.ts";
 import { stringsAhead } from "./strings-ahead.ts";
@@ -133,23 +132,19 @@ const msetexEffects: EffectRule = ({ argv }) => {
   );
 };
 
-const laterCommands = defineCommands(
-  "string",
-  [
-    {
-      name: "msetex",
-      arity: -4,
-      flags: ["write", "denyoom", "movablekeys"],
-      keys: numberedKeys(OVERWRITE, 1, 2),
-      execute: executeMsetex,
-      events: msetexEvents,
-      effects: msetexEffects,
-      need: "replacement",
-      docs: "8.4.0 | O(N) where N is the number of keys | Sets the string values of several keys at once, with one expiry and condition for all.",
-    },
-  ],
-  AFTER_REDIS_7_0_LEVEL,
-);
+const laterCommands = defineCommands("string", [
+  {
+    name: "msetex",
+    arity: -4,
+    flags: ["write", "denyoom", "movablekeys"],
+    keys: numberedKeys(OVERWRITE, 1, 2),
+    execute: executeMsetex,
+    events: msetexEvents,
+    effects: msetexEffects,
+    need: "replacement",
+    docs: "8.4.0 | O(N) where N is the number of keys | Sets the string values of several keys at once, with one expiry and condition for all.",
+  },
+]);
 
 const firstCommands = defineCommands("string", [
   {

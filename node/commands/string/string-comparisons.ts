@@ -13,7 +13,6 @@ import type { DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { byArguments, DELETE_FROM, READ, READ_AND_DELETE, REMOVE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
-import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { digestInSteps } from "./string-digest.ts";
 import { equalsArgument, meetsCondition, readCondition } from "./value-conditions.ts";
 
@@ -53,37 +52,33 @@ function* executeDigest({ argv, reply, tx }: DataContext, read: LiveRecord): Ste
   else reply.bulkText(yield* digestInSteps(tx, read));
 }
 
-export const stringComparisonCommands = defineCommands(
-  "string",
-  [
-    {
-      name: "delex",
-      arity: -2,
-      flags: ["write", "fast"],
-      // With a condition such as IFEQ, the reply reveals something about the value, so the user also needs read access.
-      keys: oneKey(byArguments((argv) => (argv.count > 2 ? READ_AND_DELETE : REMOVE), DELETE_FROM)),
-      execute: deleting(decideDelex),
-      events: removeEvents,
-      misses: (run) => (run.argv.count === 4 ? missesFirstKey(run) : []),
-      docs: "8.4.0 | O(N) where N is the length of the value that is compared | Deletes a key, if wanted only when its string or that string's digest equals or differs from a given one.",
-    },
-    {
-      name: "delifeq",
-      arity: 3,
-      flags: ["write", "fast"],
-      keys: oneKey(READ_AND_DELETE),
-      execute: deleting(decideDelifeq),
-      events: removeEvents,
-      docs: "9.0.0 | O(N) where N is the length of the value | Valkey's: deletes a key if it holds a given string.",
-    },
-    {
-      name: "digest",
-      arity: 2,
-      flags: ["readonly", "fast"],
-      keys: oneKey(READ),
-      execute: inSteps(() => new LiveRecord(), executeDigest),
-      docs: "8.4.0 | O(N) where N is the length of the value | Returns the XXH3 digest of the string value of a key.",
-    },
-  ],
-  AFTER_REDIS_7_0_LEVEL,
-);
+export const stringComparisonCommands = defineCommands("string", [
+  {
+    name: "delex",
+    arity: -2,
+    flags: ["write", "fast"],
+    // With a condition such as IFEQ, the reply reveals something about the value, so the user also needs read access.
+    keys: oneKey(byArguments((argv) => (argv.count > 2 ? READ_AND_DELETE : REMOVE), DELETE_FROM)),
+    execute: deleting(decideDelex),
+    events: removeEvents,
+    misses: (run) => (run.argv.count === 4 ? missesFirstKey(run) : []),
+    docs: "8.4.0 | O(N) where N is the length of the value that is compared | Deletes a key, if wanted only when its string or that string's digest equals or differs from a given one.",
+  },
+  {
+    name: "delifeq",
+    arity: 3,
+    flags: ["write", "fast"],
+    keys: oneKey(READ_AND_DELETE),
+    execute: deleting(decideDelifeq),
+    events: removeEvents,
+    docs: "9.0.0 | O(N) where N is the length of the value | Valkey's: deletes a key if it holds a given string.",
+  },
+  {
+    name: "digest",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: oneKey(READ),
+    execute: inSteps(() => new LiveRecord(), executeDigest),
+    docs: "8.4.0 | O(N) where N is the length of the value | Returns the XXH3 digest of the string value of a key.",
+  },
+]);

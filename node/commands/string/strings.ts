@@ -9,11 +9,11 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { stringSize, writeString } from "../../datatypes/string/string.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
 import type { RecordNeed } from "../../engine/transaction.ts";
-import { levelTooLowText, NEW_COMMANDS_LEVEL } from "../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import { readClampedInteger } from "../argument-reader.ts";
 import { counted, missesFirstKey, removeEvents, when } from "../events/event-rules.ts";
-import type { DataCommand, DataContext, LaterOption } from "../table/command.ts";
+import type { DataCommand, DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import {
   byArguments,
@@ -25,7 +25,7 @@ import {
   READ_AND_UPDATE,
 } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
-import { AFTER_REDIS_7_0_LEVEL, levelOf } from "../table/levels.ts";
+import { levelOf } from "../table/levels.ts";
 import { readExpireAt, SetOptions } from "./set-options.ts";
 import { stringBatchCommands } from "./string-batches.ts";
 import { stringComparisonCommands } from "./string-comparisons.ts";
@@ -41,12 +41,6 @@ const replaced = new LiveRecord("nothing");
 const options = new SetOptions();
 /** Pika stores times in 32 bits, and refuses any time from this Unix time on. */
 const PIKA_END_SECONDS = 0x7fff_ffff;
-
-const SET_VX: LaterOption = {
-  name: "set vx",
-  level: NEW_COMMANDS_LEVEL,
-  isUsed: (argv) => argv.count > 4 && options.readForSet(argv) && options.expectedIndex > 0,
-};
 
 function executeGet(context: DataContext): void {
   const { argv, reply, tx } = context;
@@ -102,7 +96,7 @@ function needOfSet(argv: Argv): RecordNeed {
 
 function executeSetWithOptions(context: DataContext): void {
   const { argv, reply, tx } = context;
-  if (!options.readForSet(argv) || (options.expectedIndex > 0 && !knowsVx(context))) {
+  if (!options.readForSet(argv) || (options.expectedIndex > 0 && !hasReplayRule(levelOf(context), "setVx"))) {
     reply.error(ERRORS.syntax);
     return;
   }
@@ -145,9 +139,7 @@ function executeSetWithOptions(context: DataContext): void {
 /** Runs a SET with a condition such as IFEQ. Returns an error text, or undefined after it has replied. */
 function setOnCondition(context: DataContext, condition: ValueCondition, expireAtMs: number): string | undefined {
   const { argv, reply, tx } = context;
-  if (levelOf(context) < AFTER_REDIS_7_0_LEVEL) {
-    return levelTooLowText(`set ${argv.text(options.conditionIndex - 1).toLowerCase()}`, AFTER_REDIS_7_0_LEVEL);
-  }
+  if (!hasReplayRule(levelOf(context), "setConditions")) return ERRORS.syntax;
   const exists = record.findArgument(tx, argv, 1);
   if (exists && record.type !== RECORD_STRING) return ERRORS.wrongType;
   const isMet = exists
@@ -159,15 +151,6 @@ function setOnCondition(context: DataContext, condition: ValueCondition, expireA
   else reply.ok();
   if (isMet) storeUntil(context, 2, options.keepTtl ? record.expireAtMs : expireAtMs);
   return undefined;
-}
-
-/**
- * Whether the log entry's feature level supports SET … VX. At lower levels, VX must be a syntax error, as in version 0.1.0.
- * This case occurs because a 0.1.0 node forwards SET without checking its options.
- * Its log can also hold an EXEC in which SET … VX failed, and the replay must fail in the same way.
- */
-function knowsVx({ stamp }: DataContext): boolean {
-  return stamp === undefined || stamp.level >= SET_VX.level;
 }
 
 /**
@@ -313,7 +296,6 @@ export const stringCommands: readonly DataCommand[] = [
       keys: oneKey(SET_ACCESS),
       execute: executeSet,
       slicing: { valueIndex: 2 },
-      laterOption: SET_VX,
       events: setEvents,
       misses: setMisses,
       need: needOfSet,
@@ -396,33 +378,27 @@ export const stringCommands: readonly DataCommand[] = [
       execute: executeStrlen,
       docs: "2.2.0 | O(1) | Returns the length in bytes of the string value of a key.",
     },
+    {
+      name: "pksetexat",
+      arity: 4,
+      flags: ["write", "denyoom"],
+      keys: oneKey(OVERWRITE),
+      execute: executePksetexat,
+      need: "nothing",
+      slicing: { valueIndex: 3 },
+      events: (run) => emitSet(run, Number(run.argv.text(2)) === 0 ? "never" : "last"),
+      docs: "1.0.0 | O(1) | Pika's: sets the string value of a key and the Unix time in seconds at which it expires.",
+    },
+    {
+      name: "delvx",
+      arity: 3,
+      flags: ["write", "fast"],
+      keys: oneKey(READ_AND_DELETE),
+      execute: executeDelvx,
+      events: removeEvents,
+      docs: "1.0.0 | O(N) where N is the length of the value | Pika's: deletes a key if it holds a given string.",
+    },
   ]),
-  ...defineCommands(
-    "string",
-    [
-      {
-        name: "pksetexat",
-        arity: 4,
-        flags: ["write", "denyoom"],
-        keys: oneKey(OVERWRITE),
-        execute: executePksetexat,
-        need: "nothing",
-        slicing: { valueIndex: 3 },
-        events: (run) => emitSet(run, Number(run.argv.text(2)) === 0 ? "never" : "last"),
-        docs: "1.0.0 | O(1) | Pika's: sets the string value of a key and the Unix time in seconds at which it expires.",
-      },
-      {
-        name: "delvx",
-        arity: 3,
-        flags: ["write", "fast"],
-        keys: oneKey(READ_AND_DELETE),
-        execute: executeDelvx,
-        events: removeEvents,
-        docs: "1.0.0 | O(N) where N is the length of the value | Pika's: deletes a key if it holds a given string.",
-      },
-    ],
-    NEW_COMMANDS_LEVEL,
-  ),
   ...stringComparisonCommands,
   ...stringRangeCommands,
   ...stringCounterCommands,

@@ -20,7 +20,6 @@ export type CommandExtras = Pick<
   | "fanOut"
   | "program"
   | "slicing"
-  | "laterOption"
   | "timeoutMs"
   | "withTimeout"
   | "overKey"
@@ -65,15 +64,14 @@ interface ReadFields {
 
 export type DataRow = Row<DataCommand["execute"]> & CommandExtras & (WriteFields | ReadFields);
 
-/** Builds the records for data commands of one group. `level` is the feature level that introduced them. */
-export function defineCommands(group: CommandGroup, rows: readonly DataRow[], level = 1): readonly DataCommand[] {
-  return rows.map((row) => createRecord(row, { scope: "data", group, level }));
+/** Builds the records for data commands of one group. */
+export function defineCommands(group: CommandGroup, rows: readonly DataRow[]): readonly DataCommand[] {
+  return rows.map((row) => createRecord(row, { scope: "data", group }));
 }
 
 interface RowFacts<Scope> {
   readonly scope: Scope;
   readonly group: CommandGroup;
-  readonly level?: number;
 }
 
 /**
@@ -83,7 +81,7 @@ interface RowFacts<Scope> {
  */
 export function createRecord<const Scope extends "data" | "session", Execute>(
   row: Row<Execute> & CommandExtras & Pick<DataCommand, "events">,
-  { scope, group, level = 1 }: RowFacts<Scope>,
+  { scope, group }: RowFacts<Scope>,
 ) {
   const { name, flags, keys = NO_KEYS, traits = [], fanOut, program } = row;
   const [since = "", complexity = "", summary = ""] = row.docs.split(" | ");
@@ -101,7 +99,6 @@ export function createRecord<const Scope extends "data" | "session", Execute>(
     fanOut,
     program,
     slicing: row.slicing,
-    laterOption: row.laterOption,
     timeoutMs: row.timeoutMs,
     withTimeout: row.withTimeout,
     overKey: row.overKey,
@@ -112,7 +109,6 @@ export function createRecord<const Scope extends "data" | "session", Execute>(
     misses: row.misses,
     effects: row.effects,
     group,
-    level,
     since,
     complexity,
     summary,

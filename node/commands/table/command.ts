@@ -127,14 +127,6 @@ export interface CommandRunner {
   afterCommit(run: () => void): void;
 }
 
-/** An option that needs a higher feature level than its command. */
-export interface LaterOption {
-  /** The names of the command and the option, as shown in the error when the feature level is too low. */
-  readonly name: string;
-  readonly level: number;
-  readonly isUsed: (argv: Argv) => boolean;
-}
-
 /** Describes how to slice a write by its elements. Applying them in batches must have the same effect as applying all at once. */
 export interface ElementSlicing {
   /** The number of arguments per element. */
@@ -227,8 +219,6 @@ interface CommandBase {
   readonly flags: readonly CommandFlag[];
   readonly keys: KeySpec;
   readonly group: CommandGroup;
-  /** The lowest feature level of the cluster at which clients may send this command. */
-  readonly level: number;
   readonly since: string;
   readonly summary: string;
   readonly complexity: string;
@@ -268,8 +258,6 @@ export interface Trial {
   /** Holds the command's reply, starting at the offset `mark`. */
   readonly reply: ReplyWriter;
   readonly mark: number;
-  /** The feature level of the log entry. See `DataContext.stamp`. */
-  readonly stamp?: DataContext["stamp"];
 }
 
 /** Returns single-key commands that reproduce the trial's changes. See multi-slot/slot-effects.ts. */
@@ -292,7 +280,6 @@ export interface DataCommand extends CommandBase {
   readonly program?: ((run: CommandRunner, argv: Argv, reply: ReplyWriter) => void) | undefined;
   /** How a large write is cut into small ones. See write-slices.ts. */
   readonly slicing?: Slicing | undefined;
-  readonly laterOption?: LaterOption | undefined;
   /** Returns a blocking command's timeout in ms (0 for no limit), or an error text. */
   readonly timeoutMs?: ((argv: Argv) => number | string) | undefined;
   /** Returns a copy of a valid blocking command with a new timeout. `timeoutMs` must be a positive integer. */

@@ -3,9 +3,6 @@
 import { MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
 import type { DataContext } from "./command.ts";
 
-/** The level of the commands and options that came after Redis 7.0. */
-export const AFTER_REDIS_7_0_LEVEL = 3;
-
 /** Returns the feature level of the log entry that is being made or replayed. Without a stamp, it is the highest level. */
 export function levelOf({ stamp }: Pick<DataContext, "stamp">): number {
   return stamp?.level ?? MAX_FEATURE_LEVEL;

@@ -17,11 +17,10 @@ import { counted, when, written } from "../events/event-rules.ts";
 import type { EventRule } from "../events/key-events.ts";
 import { byNames } from "../steps/element-order.ts";
 import { inSteps } from "../steps/in-steps.ts";
-import type { DataCommand, DataContext, ElementSlicing, LaterOption } from "../table/command.ts";
+import type { DataCommand, DataContext, ElementSlicing } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
 import { DELETE_FROM, INSPECT, READ, READ_AND_UPDATE, UPDATE } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
-import { AFTER_REDIS_7_0_LEVEL } from "../table/levels.ts";
 import { sortedSetAlgebraCommands } from "./sorted-set-algebra.ts";
 import { sortedSetPopCommands } from "./sorted-set-pops.ts";
 import { sortedSetRangeCommands } from "./sorted-set-ranges.ts";
@@ -214,10 +213,6 @@ function hasWithscore(argv: Argv): boolean {
   return argv.count === 4 && isWord(argv, 3, WITHSCORE);
 }
 
-function withscoreOf(command: string): LaterOption {
-  return { name: `${command} withscore`, level: AFTER_REDIS_7_0_LEVEL, isUsed: hasWithscore };
-}
-
 function executeRank(context: DataContext, name: "zrank" | "zrevrank"): void {
   const { argv, reply } = context;
   const hasScore = hasWithscore(argv);
@@ -315,7 +310,6 @@ export const sortedSetCommands: readonly DataCommand[] = [
       flags: ["readonly", "fast"],
       keys: oneKey(READ),
       execute: (context) => executeRank(context, "zrank"),
-      laterOption: withscoreOf("zrank"),
       docs: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the lowest score, and its score if wanted.",
     },
     {
@@ -324,7 +318,6 @@ export const sortedSetCommands: readonly DataCommand[] = [
       flags: ["readonly", "fast"],
       keys: oneKey(READ),
       execute: (context) => executeRank(context, "zrevrank"),
-      laterOption: withscoreOf("zrevrank"),
       docs: "2.0.0 | O(log(N)) where N is the size of the set | The position of a member, counted from the highest score, and its score if wanted.",
     },
     {

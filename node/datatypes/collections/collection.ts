@@ -14,20 +14,11 @@ import { RECORD_LIST, RECORD_ZSET, type RecordType } from "../../engine/format/r
 import type { Transaction } from "../../engine/transaction.ts";
 import { deletePages } from "../../engine/trees/page-walk.ts";
 import { DESCRIPTOR_BYTES, treeCount, treeSizeBytes } from "../../engine/trees/tree-pages.ts";
-import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { LiveRecord, TREE_FORM } from "../record.ts";
 import { Scratch } from "../scratch.ts";
 import type { InlineEntries } from "./inline-entries.ts";
 import { KEYED_FOLD_LIMITS, LIST_FOLD_LIMITS, LONG_INLINE_BYTES } from "./inline-limits.ts";
-
-/**
- * The feature level from which large operations build tree pages in bulk:
- * - A large RESTORE builds its trees sequentially, from sorted elements. So does the removal of a large range of a sorted set.
- * - A write with many elements applies them in hash order.
- *
- * Clients see the same elements either way. It needs a feature level because the stored pages and the slot's size differ.
- */
-export const FULL_PAGES_LEVEL = 5;
 
 const NO_BYTES = Buffer.alloc(0);
 /** Memory for tree descriptors, which must stay unchanged after they are passed to the transaction. */
@@ -81,7 +72,8 @@ export abstract class Collection {
    * progress as a position in the tree. A conversion would invalidate that position, and some fields would be shifted twice.
    */
   allowFolding(): void {
-    this.#mayFold = this.isTree && this.#inline.level >= LONG_RECORDS_LEVEL && this.record.firstFieldExpiryMs === 0;
+    this.#mayFold =
+      this.isTree && this.record.firstFieldExpiryMs === 0 && hasReplayRule(this.#inline.level, "longInlineCollections");
   }
 
   /** Lets writes create write buffers in the tree (engine/trees/buffered-tree.ts). Call it after `open`. */

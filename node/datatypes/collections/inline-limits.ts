@@ -4,10 +4,10 @@
  */
 
 import { SHORT_INLINE_BYTES } from "../../engine/format/record-format.ts";
-import { LONG_RECORDS_LEVEL } from "../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
 
 /**
- * The size limit of an inline collection from feature level LONG_RECORDS_LEVEL on.
+ * The size limit of an inline collection under the replay rule `longInlineCollections`.
  * A collection larger than SHORT_INLINE_BYTES stays inline only if it also has at most LONG_INLINE_COUNT elements.
  */
 export const LONG_INLINE_BYTES = 16_384;
@@ -35,5 +35,5 @@ export const LIST_FOLD_LIMITS: FoldLimits = { count: 160, sizeBytes: 11_264 };
 /** Whether a write of this feature level may grow an inline payload to this count and size. */
 export function fitsInline(level: number, count: number, sizeBytes: number): boolean {
   if (sizeBytes <= SHORT_INLINE_BYTES) return true;
-  return level >= LONG_RECORDS_LEVEL && sizeBytes <= LONG_INLINE_BYTES && count <= LONG_INLINE_COUNT;
+  return hasReplayRule(level, "longInlineCollections") && sizeBytes <= LONG_INLINE_BYTES && count <= LONG_INLINE_COUNT;
 }

@@ -1,6 +1,6 @@
 /**
- * This project's own payload format for DUMP and RESTORE, called the "first format". DUMP writes it at feature level 1, and any
- * node of any cluster accepts it, whatever its hash seed. docs/formats/dump.md has the grammar:
+ * This project's own payload format, called the "first format". DUMP wrote it at feature level 1, so old logs and users' files
+ * hold it, and RESTORE reads it. docs/formats/dump.md has the grammar:
  *
  *   type u8 (as in a record) · value in inline form, of any length · version u16 (1) · CRC-32 u32 of all before it
  *
@@ -8,24 +8,12 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import { ByteWriter } from "../../base/bytes/byte-writer.ts";
 import { crc32 } from "../../base/bytes/crc32.ts";
 
 const VERSION = 1;
 const FOOTER_BYTES = 6;
-const INITIAL_BYTES = 1024;
 /** A varint of a length or count takes at most this many bytes: 2^35 is beyond any payload. */
 const MAX_VARINT_BYTES = 5;
-
-/** Returns a complete payload, whose value is written by `write`. @param type the value's record type. */
-export function encodeDump(type: number, write: (writer: ByteWriter) => void): Buffer {
-  const writer = new ByteWriter(Buffer.allocUnsafe(INITIAL_BYTES));
-  writer.u8(type);
-  write(writer);
-  writer.u16(VERSION);
-  writer.u32(crc32(writer.buf, 0, writer.length));
-  return writer.written();
-}
 
 /**
  * Reads the value in a DUMP payload. Every read is bounds-checked although the checksum is correct,

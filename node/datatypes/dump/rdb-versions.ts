@@ -1,6 +1,6 @@
 /**
  * The RDB versions that RESTORE accepts, and the value types of each version.
- * Accepting more needs a new feature level: the binlog contains RESTORE's payload, and every replica must be able to read it.
+ * Accepting more needs a new replay rule: the binlog contains RESTORE's payload, and every replica must be able to read it.
  */
 
 import { RDB_TYPE } from "../../base/bytes/rdb-payload.ts";
@@ -20,8 +20,6 @@ export const VALKEY_VERSION = 80;
  * A new version never changes the layout of an existing type.
  */
 export const NEWEST_VERSIONS = { redis: 17, valkey: 81 };
-/** The feature level from which RESTORE takes the versions after Redis 8.8 and Valkey 9.1. */
-export const LATER_VERSIONS_LEVEL = 5;
 
 function isOfValkey(version: number): boolean {
   return version >= VALKEY_VERSION;
@@ -31,7 +29,7 @@ export function isKnownRdbVersion(version: number): boolean {
   return version <= NEWEST_VERSIONS[isOfValkey(version) ? "valkey" : "redis"];
 }
 
-/** Whether this RDB version is newer than those of Redis 8.8 and Valkey 9.1. RESTORE then needs LATER_VERSIONS_LEVEL. */
+/** Whether this RDB version is newer than those of Redis 8.8 and Valkey 9.1. */
 export function isLaterRdbVersion(version: number): boolean {
   return version > (isOfValkey(version) ? VALKEY_VERSION : REDIS_8_8_VERSION);
 }

@@ -2,16 +2,13 @@
  * Computes a consumer group's read counter (`entries-read`) and its lag, by the rules of Redis 8 and Valkey:
  * redis.io/docs/latest/commands/xinfo-groups. Both can be unknown after XDEL has left a gap in the stream.
  *
- * Older rules, those of Redis 7.0 and of feature levels below LAG_LEVEL, do not count entries that were removed unread.
+ * Older rules, those of Redis 7.0 and of log entries without the replay rule `streamLag`, do not count entries that were removed unread.
  * A counter that was stored under those rules would stay too low for ever, so it is corrected from the group's position.
  */
 
 import { type StreamGroup, UNKNOWN_READ } from "./consumer-group.ts";
 import type { StreamId } from "./id.ts";
 import type { Stream } from "./stream.ts";
-
-/** The feature level from which XREADGROUP updates a group's `entries-read` by the rules of Redis 8. */
-export const LAG_LEVEL = 3;
 
 /**
  * Records that the group has read its next entry, `id`, which is at position `rank` in the stream.
@@ -23,7 +20,7 @@ export function advanceGroup(stream: Stream, group: StreamGroup, { id, rank }: {
   group.lastId = id;
 }
 
-/** `advanceGroup` as version 0.2.0 implements it, for log entries below LAG_LEVEL. Changing it would make replicas diverge. */
+/** `advanceGroup` for log entries without the replay rule `streamLag`. Changing it would make replicas diverge. */
 export function advanceGroupAtLevel2(stream: Stream, group: StreamGroup, { id }: { id: StreamId }): void {
   if (group.entriesRead !== UNKNOWN_READ && !hasGapFrom(stream, id)) group.entriesRead++;
   else if (stream.entriesAdded !== 0n) group.entriesRead = countAddedUpTo(stream, id);

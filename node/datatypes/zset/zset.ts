@@ -12,7 +12,8 @@ import type { Steps } from "../../base/steps.ts";
 import { RECORD_ZSET } from "../../engine/format/record-format.ts";
 import { isPrefetching, prefetchAll } from "../../engine/transactions/prefetch.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
-import { ByteRange, Collection, FULL_PAGES_LEVEL } from "../collections/collection.ts";
+import { hasReplayRule } from "../../meta/replay-rules.ts";
+import { ByteRange, Collection } from "../collections/collection.ts";
 import { type HashOrder, orderByHash } from "../collections/hash-order.ts";
 import { HashedTree, type ValuedElements } from "../collections/hashed-tree.ts";
 import { forEachAhead } from "../lookahead.ts";
@@ -24,7 +25,7 @@ import type { ScoredMembers } from "./scored-members.ts";
 /**
  * These decide whether a range removal deletes members one by one, or copies the remaining members to a new member tree.
  * Deleting one member costs about as much as copying REMOVAL_BYTES. Fewer than REBUILD_MIN_COUNT are always deleted one by one.
- * Both values are part of FULL_PAGES_LEVEL, so changing them needs a new feature level.
+ * Both values are part of the replay rule `fullPages`, so changing them needs a new rule.
  */
 const REMOVAL_BYTES = 512;
 const REBUILD_MIN_COUNT = 256;
@@ -170,7 +171,7 @@ export class Zset extends Collection {
       this.#inline.removeRange(from, to);
       return;
     }
-    const isRebuilt = level >= FULL_PAGES_LEVEL && this.#isCheaperToRebuild(to - from);
+    const isRebuilt = hasReplayRule(level, "fullPages") && this.#isCheaperToRebuild(to - from);
     yield* isRebuilt ? this.#keepMembersOutside(from, to) : this.#removeMembers(from, to);
     if (isPrefetching()) yield* prefetchAll([this.#scores], (scores) => scores.readInnerPages(from, to));
     this.#scores.removeRange(from, to);

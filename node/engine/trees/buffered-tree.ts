@@ -28,7 +28,7 @@ import { WriteBuffer } from "./write-buffer.ts";
 const HASH_BYTES = 4;
 
 /**
- * The sizes at which a tree starts to use write buffers. They are part of the format of feature level WRITE_BUFFER_LEVEL.
+ * The sizes at which a tree starts to use write buffers. They are part of the replay rule `writeBuffers`.
  * A smaller tree's leaves are mostly cached and dirty anyway, so writing to them directly is cheaper.
  */
 export interface BufferThresholds {

@@ -280,7 +280,6 @@ export class SteppedRun extends SlotRun {
       argv: this.argv,
       tx: trial,
       reply: this.#reply,
-      stamp,
     });
     const effects = paged === undefined ? commands : [yield* this.#logPieces(paged), ...commands];
     for (const { written } of trial.trees) written.clear();

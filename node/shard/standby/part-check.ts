@@ -92,7 +92,7 @@ export class PartCheck {
   #checkCommand(): void {
     const { argv } = this.#scratch;
     const command = this.#deps.resolve(argv);
-    if (typeof command === "string" || command.scope !== "data" || command.level > this.#deps.level()) {
+    if (typeof command === "string" || command.scope !== "data") {
       const name = JSON.stringify(argv.view(0).toString("latin1", 0, SHOWN_NAME_LENGTH));
       throw this.#refuse("EntryTooNew", `has the command ${name}, which this node cannot execute: ${UPGRADE}`);
     }

@@ -41,7 +41,6 @@ import { lookups } from "../../datatypes/record.ts";
 import { MISS, type Transaction } from "../../engine/transaction.ts";
 import { isProbing } from "../../engine/transactions/prefetch.ts";
 import { type SlotTransactions, TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
-import { levelTooLowText } from "../../meta/protocol-version.ts";
 import { slotOf } from "../../meta/slot.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
@@ -340,11 +339,6 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   }
 
   call(command: DataCommand, argv: Argv, reply: ReplyWriter): boolean {
-    // Refuse a command above the cluster's feature level, because a follower of an older release could not replay it.
-    if (command.level > (this.#lastingStamp ?? this.#node.stamp).level) {
-      reply.error(levelTooLowText(command.name, command.level));
-      return true;
-    }
     if (command.isWrite && this.#isReadOnly) {
       reply.error(readOnlyText(this.#home.slot));
       return true;
@@ -595,7 +589,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     if (this.#executeWithEvents(command) === BLOCK) return BLOCK;
     if (tx.changes.length === 0) return;
     const { found, absent } = lookups;
-    const { commands, paged } = findEffects({ command, argv, tx, reply, mark, stamp: context.stamp });
+    const { commands, paged } = findEffects({ command, argv, tx, reply, mark });
     if (paged !== undefined) this.#runPaged(paged, command, reply);
     for (const effect of commands) this.#runEffect(effect);
     lookups.found = found;

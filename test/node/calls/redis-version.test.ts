@@ -1,7 +1,6 @@
 /** Tests that a table's `redisVersion` applies on every path of a command, and that the replicas' data does not depend on it. */
 
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
@@ -45,7 +44,6 @@ beforeAll(async () => {
   await follower("readonly");
 });
 beforeEach(async () => {
-  nodes.featureLevel = MAX_FEATURE_LEVEL;
   await use({});
   await leader("flushall");
 });
@@ -173,29 +171,5 @@ describe("the binlog", () => {
     await nodes.caughtUp();
     expect(await follower("xinfo consumers b g")).toMatchObject([{ 6: "inactive", 7: -1 }]);
     expect(await follower("dump b")).toEqual(await leader("dump b"));
-  });
-
-  it("gets no entries that need feature level 3 while the cluster is below it, even from scripts", async () => {
-    nodes.featureLevel = 2;
-    await use({});
-    const before = countEntries();
-    const tooEarly = { error: expect.stringContaining("needs feature level 3") };
-    const writes = ["msetex 1 k v", "set k v ifne w", "delex a", "xdelex a ids 1 1"];
-    for (const line of [
-      ...writes,
-      "xadd a acked * f v",
-      "xtrim a maxlen 0 delref",
-      "xread streams a +",
-      "zrank z m withscore",
-    ]) {
-      expect(await other(line), line).toEqual(tooEarly);
-    }
-    for (const line of writes) {
-      expect(await other(["eval", "return redis.pcall(unpack(ARGV))", "0", ...line.split(" ")]), line).toEqual(
-        tooEarly,
-      );
-    }
-    await other("xreadgroup group g new block 1 streams a >");
-    expect(countEntries()).toBe(before);
   });
 });

@@ -149,14 +149,3 @@ test("SELECT of a database number stays in the current table, and SELECT of a ta
   expect(await ask("GET k")).toEqual(["v"]);
   expect(await placeAfter("SELECT 9", "RESET")).toBe("default 0");
 });
-
-test("below feature level 2, only database 0 is available", async () => {
-  const { harness, at } = await startCluster();
-  const ask = await at(0);
-  harness.topology.replace({ featureLevel: 1 });
-  for (const line of ["SELECT 1", "MOVE a 1", "SWAPDB 0 1"]) {
-    expect(JSON.stringify(await ask(line))).toContain("needs feature level 2");
-  }
-  await ask("MULTI", "SELECT 1", "SET a 1", "EXEC");
-  expect(await ask("SELECT 0", "INFO keyspace")).toEqual(["OK", "# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n"]);
-});

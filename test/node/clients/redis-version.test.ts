@@ -77,14 +77,12 @@ test("CLUSTER MYSHARDID is the same within a shard, and differs between shards",
   expect(new Set(await idsOf()).size).toBe(1);
 });
 
-test("WAITAOF needs feature level 3, and scripts of a Redis 7.0 table may not call WAIT", async () => {
+test("scripts of a Redis 7.0 table may not call WAIT", async () => {
   const cluster = await start();
   const client = await cluster.client(0);
   expect(await client.call(["EVAL", "return redis.call('WAIT', 1, 0)", "0"])).toEqual({
     error: expect.stringContaining("not allowed from script"),
   });
-  cluster.topology.replace({ featureLevel: 2 });
-  expect(await client.call("WAITAOF 0 0 0")).toEqual({ error: expect.stringContaining("needs feature level 3") });
 });
 
 describe.runIf(hasRedis && hasRedis74)("compared with Redis 7.4", () => {

@@ -1,3 +1,4 @@
+import isAbove from "semver/functions/gt.js";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import type { DataCommand } from "../../../node/commands/table/command.ts";
@@ -40,8 +41,8 @@ const OWN = new Set(["debug|object", "pkpatternmatchdel", ...PIKAS]);
 const SHARED = dataCommands.filter(({ name }) => !OWN.has(name) && !/^(pika\||json\.|bf\.)/.test(name));
 
 /** Whether Redis 7.0 lacks the command, or has a different arity for it. */
-function isNewer({ name, level }: DataCommand): boolean {
-  return level >= 3 || name === "zrank" || name === "zrevrank";
+function isNewer({ name, since }: DataCommand): boolean {
+  return isAbove(since, "7.0.0") || name === "zrank" || name === "zrevrank";
 }
 
 /** Extracts each command's name, arity and key specs from a reply of COMMAND INFO. */

@@ -7,7 +7,6 @@ import type { ChangeUsersRequest } from "../../../node/meta/api/users-api.ts";
 import type { QuotaReport } from "../../../node/meta/reports/quota-report.ts";
 import { MAX_WAITING_CHANGES, USER_CHANGE_TIMEOUT_MS } from "../../../node/meta/tables/user-store.ts";
 import { toTopology } from "../../../operator/manager/core/cluster-state.ts";
-import { withLevel } from "../../../operator/manager/core/feature-level.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { clusterWith, withTable } from "../../support/managers/cluster-states.ts";
 import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../support/managers/managers.ts";
@@ -70,9 +69,9 @@ describe("a node with a running manager", () => {
 });
 
 describe("an ACL change that no manager confirms", () => {
-  function start(answer: (timeoutMs: number, clock: VirtualClock) => Promise<object>, level = 3) {
+  function start(answer: (timeoutMs: number, clock: VirtualClock) => Promise<object>) {
     const clock = new VirtualClock();
-    const topology = toTopology(withLevel(withTable(clusterWith([""]), "t"), level), []);
+    const topology = toTopology(withTable(clusterWith([""]), "t"), []);
     const sent: ChangeUsersRequest[] = [];
     const ask = (_method: string, _path: string, call: { body: ChangeUsersRequest; timeoutMs: number }) => {
       sent.push(call.body);
@@ -109,12 +108,5 @@ describe("an ACL change that no manager confirms", () => {
     expect(errors).toEqual([expect.stringContaining("too many changes")]);
     await clock.advanceAsync(USER_CHANGE_TIMEOUT_MS);
     expect(errors).toHaveLength(MAX_WAITING_CHANGES + 1);
-  });
-
-  test("fails below feature level 3, without a request to the manager", async () => {
-    const { clock, sent, errors, change } = start(() => expect.unreachable(), 2);
-    change();
-    await clock.advanceAsync(1);
-    expect([sent, errors]).toEqual([[], [expect.stringContaining("'acl|setuser' needs feature level 3")]]);
   });
 });

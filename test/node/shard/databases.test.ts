@@ -172,7 +172,7 @@ test("a COPY … DB that was refused at feature level 1 copies nothing when it i
   let node = await start(new TestDisk(), 1);
   const reply = new ReplyWriter(testMemory);
   node.replica(0).shard.executeAll([callOf(["SET", "a", 1]), callOf(["COPY", "a", "a", "DB", 1])], reply, ONE_SLOT);
-  expect(reply.buf.toString("latin1", 0, reply.length)).toMatch(/^\+OK\r\n-ERR 'copy db' needs feature level 2/);
+  expect(reply.buf.toString("latin1", 0, reply.length)).toMatch(/^\+OK\r\n-ERR syntax error/);
   await node.endTurn();
   node = await start(await node.die());
   expect([await runIn(node, 0, "EXISTS", "a"), await runIn(node, 1, "EXISTS", "a")]).toEqual([":1\r\n", ":0\r\n"]);

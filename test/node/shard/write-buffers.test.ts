@@ -3,7 +3,8 @@
 import { createHash } from "node:crypto";
 import { expect, test, vi } from "vitest";
 import { present } from "../../../node/base/assert.ts";
-import { BUFFER, WRITE_BUFFER_LEVEL } from "../../../node/engine/trees/buffer-page.ts";
+import { BUFFER } from "../../../node/engine/trees/buffer-page.ts";
+import { REPLAY_RULES } from "../../../node/meta/replay-rules.ts";
 import { hangLimitMs, seeds } from "../../support/random-budget.ts";
 import { RandomSource } from "../../support/random-commands/family.ts";
 import { LargeCollections } from "../../support/random-commands/large-collections.ts";
@@ -55,9 +56,9 @@ test.each(seeds({ first: 1, count: 2 }))(
     const random = new RandomSource(seed, "7.4");
     const commands = new LargeCollections(random);
     // With an even seed, the collections are created at the feature level before write buffers.
-    let level = seed % 2 === 0 ? WRITE_BUFFER_LEVEL - 1 : WRITE_BUFFER_LEVEL;
+    let level = seed % 2 === 0 ? REPLAY_RULES.writeBuffers - 1 : REPLAY_RULES.writeBuffers;
     const [stepped, whole] = [await start(() => level, MIB / 2), await start(() => level)];
-    const plain = await start(() => WRITE_BUFFER_LEVEL - 1);
+    const plain = await start(() => REPLAY_RULES.writeBuffers - 1);
     // Give all nodes the same seed for each command. They draw one per attempt, and need different numbers of attempts.
     let commandSeed = 0;
     for (const node of [stepped, whole, plain]) {
@@ -65,7 +66,7 @@ test.each(seeds({ first: 1, count: 2 }))(
     }
     const first = commands.fill();
     for (const node of [stepped, whole, plain]) await fill(node, first);
-    level = WRITE_BUFFER_LEVEL;
+    level = REPLAY_RULES.writeBuffers;
     const mixed = Array.from({ length: 500 }, () => (random.chance(0.1) ? [drawOrdered(random)] : commands.draw()));
     const last = ["dump hash", "spop set 3000", "zpopmax zset 2500", "smembers set"].map((line) => line.split(" "));
     for (const words of [...mixed.flat(), ...last].filter(([name]) => name !== "eval")) {
@@ -85,7 +86,7 @@ test.each(seeds({ first: 1, count: 2 }))(
 );
 
 test("a slot's size matches its stored pages exactly as a buffered hash is filled and emptied", async () => {
-  const node = await start(() => WRITE_BUFFER_LEVEL, MIB / 2);
+  const node = await start(() => REPLAY_RULES.writeBuffers, MIB / 2);
   const commands = new LargeCollections(new RandomSource(1), 24_000).fill().filter(([name]) => name === "hset");
   const restBytes = new Set<number>();
   for (let from = 0; from < commands.length; from += 20) {
@@ -104,7 +105,10 @@ test("a slot's size matches its stored pages exactly as a buffered hash is fille
 });
 
 test.each(["hset", "zadd"])("same-length overwrites in a 17 MiB collection use write buffers: %s", async (name) => {
-  const nodes = [await start(() => WRITE_BUFFER_LEVEL, 4 * MIB), await start(() => WRITE_BUFFER_LEVEL - 1)];
+  const nodes = [
+    await start(() => REPLAY_RULES.writeBuffers, 4 * MIB),
+    await start(() => REPLAY_RULES.writeBuffers - 1),
+  ];
   const pairsOf = (numbers: number[], value: number) =>
     numbers.flatMap((n) => [`${n}`.padEnd(340, "-"), `${value}`][name === "zadd" ? "reverse" : "slice"]());
   const range = (length: number, from: number) => Array.from({ length }, (_, i) => from + i);
@@ -126,7 +130,7 @@ test.each(["hset", "zadd"])("same-length overwrites in a 17 MiB collection use w
 });
 
 test("a long read sees a consistent snapshot while merges reuse the pages of write buffers", async () => {
-  const node = await start(() => WRITE_BUFFER_LEVEL, MIB / 2);
+  const node = await start(() => REPLAY_RULES.writeBuffers, MIB / 2);
   const commands = new LargeCollections(new RandomSource(1), 50_000).fill().filter(([name]) => name === "hset");
   await fill(node, commands.splice(0, 400));
   const wanted = await runWhole(node.shard(0), ["HGETALL", "hash"]);
@@ -141,7 +145,7 @@ test("a long read sees a consistent snapshot while merges reuse the pages of wri
 });
 
 test("a corrupt or missing page of a write buffer is reported as damage", async () => {
-  const node = await start(() => WRITE_BUFFER_LEVEL);
+  const node = await start(() => REPLAY_RULES.writeBuffers);
   await fill(node, new LargeCollections(new RandomSource(1)).fill());
   const pages = await pagesOf(node);
   const [buffer, spill] = [BUFFER, 0x20].map((kind) => pages.find(({ value }) => value[0] === kind));

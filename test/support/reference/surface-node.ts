@@ -4,8 +4,8 @@ import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { encodeDump } from "../../../node/datatypes/dump/dump-format.ts";
 import { describeNode } from "../../../node/status/node-info.ts";
+import { encodeFirstDump } from "../commands/first-dump.ts";
 import { createWholeNode } from "../nodes/whole-node.ts";
 
 /** Starts a standalone node, collects its lines for surface.txt, and then removes the node and its data. */
@@ -22,8 +22,8 @@ export async function runningNodeLines(): Promise<readonly string[]> {
       const config = (await redis.config("GET", "*")) as string[];
       const info = await redis.info("everything");
       const dump = await redis.dumpBuffer("key");
-      // Encode a DUMP payload of feature level 1 directly, because a standalone node never runs at that level.
-      const firstDump = encodeDump(1, () => {});
+      // Only RESTORE knows the first format, so no command returns such a payload.
+      const firstDump = encodeFirstDump(1, Buffer.alloc(0));
       return [
         ...config.filter((_, i) => i % 2 === 0).map((name) => `config ${name}`),
         ...infoLines(info),

@@ -8,7 +8,6 @@ import type { LaterReply } from "../../../commands/table/command.ts";
 import type { ReadFlag } from "../../../commands/table/command-rows.ts";
 import { CHANNEL } from "../../../commands/table/key-access.ts";
 import { allKeys, oneKey } from "../../../commands/table/keys.ts";
-import { NEW_COMMANDS_LEVEL } from "../../../meta/protocol-version.ts";
 import { wrongSubcommandText } from "../../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../../resp/reply.ts";
 import type { SubscriptionKind } from "../../../wire/bus/pubsub.ts";
@@ -75,52 +74,48 @@ function countListeners(kind: SubscriptionKind): Execute {
 
 const FLAGS: readonly ReadFlag[] = ["pubsub", ...ANY_TIME];
 
-const subcommands = defineSessionCommands(
-  "pubsub",
-  [
-    {
-      name: "pubsub|channels",
-      arity: -2,
-      flags: FLAGS,
-      execute: listChannels("channel"),
-      traits: ["inScriptsWithTable"],
-      docs: "2.8.0 | O(N) for N channels | Lists the channels that have listeners at any node.",
-    },
-    {
-      name: "pubsub|numpat",
-      arity: 2,
-      flags: FLAGS,
-      execute: (session, _argv, reply) => reply.integer(session.pubsub.countNames("pattern")),
-      traits: ["inScriptsWithTable"],
-      docs: "2.8.0 | O(1) | Counts the patterns that have listeners at any node.",
-    },
-    {
-      name: "pubsub|numsub",
-      arity: -2,
-      flags: FLAGS,
-      execute: countListeners("channel"),
-      traits: ["inScriptsWithTable"],
-      docs: "2.8.0 | O(N) for N channels | Counts the listeners of channels at all nodes.",
-    },
-    {
-      name: "pubsub|shardchannels",
-      arity: -2,
-      flags: FLAGS,
-      execute: listChannels("shard"),
-      traits: ["inScriptsWithTable"],
-      docs: "7.0.0 | O(N) for N channels | Lists the shard channels that have listeners at any node.",
-    },
-    {
-      name: "pubsub|shardnumsub",
-      arity: -2,
-      flags: FLAGS,
-      execute: countListeners("shard"),
-      traits: ["inScriptsWithTable"],
-      docs: "7.0.0 | O(N) for N channels | Counts the listeners of shard channels at all nodes.",
-    },
-  ],
-  NEW_COMMANDS_LEVEL,
-);
+const subcommands = defineSessionCommands("pubsub", [
+  {
+    name: "pubsub|channels",
+    arity: -2,
+    flags: FLAGS,
+    execute: listChannels("channel"),
+    traits: ["inScriptsWithTable"],
+    docs: "2.8.0 | O(N) for N channels | Lists the channels that have listeners at any node.",
+  },
+  {
+    name: "pubsub|numpat",
+    arity: 2,
+    flags: FLAGS,
+    execute: (session, _argv, reply) => reply.integer(session.pubsub.countNames("pattern")),
+    traits: ["inScriptsWithTable"],
+    docs: "2.8.0 | O(1) | Counts the patterns that have listeners at any node.",
+  },
+  {
+    name: "pubsub|numsub",
+    arity: -2,
+    flags: FLAGS,
+    execute: countListeners("channel"),
+    traits: ["inScriptsWithTable"],
+    docs: "2.8.0 | O(N) for N channels | Counts the listeners of channels at all nodes.",
+  },
+  {
+    name: "pubsub|shardchannels",
+    arity: -2,
+    flags: FLAGS,
+    execute: listChannels("shard"),
+    traits: ["inScriptsWithTable"],
+    docs: "7.0.0 | O(N) for N channels | Lists the shard channels that have listeners at any node.",
+  },
+  {
+    name: "pubsub|shardnumsub",
+    arity: -2,
+    flags: FLAGS,
+    execute: countListeners("shard"),
+    traits: ["inScriptsWithTable"],
+    docs: "7.0.0 | O(N) for N channels | Counts the listeners of shard channels at all nodes.",
+  },
+]);
 
 const help = answerHelp(
   "PUBSUB",
@@ -138,85 +133,81 @@ const help = answerHelp(
  */
 export const pubsubCommands = [
   ...subcommands,
-  ...defineSessionCommands(
-    "pubsub",
-    [
-      {
-        name: "subscribe",
-        arity: -2,
-        flags: FLAGS,
-        execute: subscribe("channel"),
-        traits: ["forSubscribers", "waits", "usesChannels"],
-        docs: "2.0.0 | O(N) for N channels | Listens to channels. Answered once every living node knows of it.",
-      },
-      {
-        name: "psubscribe",
-        arity: -2,
-        flags: FLAGS,
-        execute: subscribe("pattern"),
-        traits: ["forSubscribers", "waits", "usesChannelPatterns"],
-        docs: "2.0.0 | O(N) for N patterns | Listens to the channels that match patterns.",
-      },
-      {
-        name: "ssubscribe",
-        arity: -2,
-        flags: FLAGS,
-        keys: allKeys(CHANNEL),
-        execute: subscribe("shard"),
-        traits: ["forSubscribers", "waits", "usesChannels"],
-        docs: "7.0.0 | O(N) for N channels | Listens to shard channels, at any node.",
-      },
-      {
-        name: "unsubscribe",
-        arity: -1,
-        flags: FLAGS,
-        execute: unsubscribe("channel"),
-        traits: ["forSubscribers", "waits"],
-        docs: "2.0.0 | O(N) for N channels | Stops listening to channels, or to all of them.",
-      },
-      {
-        name: "punsubscribe",
-        arity: -1,
-        flags: FLAGS,
-        execute: unsubscribe("pattern"),
-        traits: ["forSubscribers", "waits"],
-        docs: "2.0.0 | O(N) for N patterns | Stops listening to patterns, or to all of them.",
-      },
-      {
-        name: "sunsubscribe",
-        arity: -1,
-        flags: FLAGS,
-        keys: allKeys(CHANNEL),
-        execute: unsubscribe("shard"),
-        traits: ["forSubscribers", "waits"],
-        docs: "7.0.0 | O(N) for N channels | Stops listening to shard channels, or to all of them.",
-      },
-      {
-        name: "publish",
-        arity: 3,
-        flags: [...FLAGS, "fast"],
-        execute: publish(false),
-        traits: ["pausedAsWrite", "usesChannel"],
-        docs: "2.0.0 | O(N+M) for N listeners and M patterns | Sends a message to a channel's listeners at all nodes, and counts them.",
-      },
-      {
-        name: "spublish",
-        arity: 3,
-        flags: [...FLAGS, "fast"],
-        keys: oneKey(CHANNEL),
-        execute: publish(true),
-        traits: ["pausedAsWrite", "usesChannel"],
-        docs: "7.0.0 | O(N) for N listeners | Sends a message to a shard channel's listeners at all nodes, and counts them.",
-      },
-      {
-        name: "pubsub|help",
-        arity: 2,
-        flags: ANY_TIME,
-        execute: help,
-        traits: ["inScripts"],
-        docs: "6.2.0 | O(1) | Lists the subcommands.",
-      },
-    ],
-    NEW_COMMANDS_LEVEL,
-  ),
+  ...defineSessionCommands("pubsub", [
+    {
+      name: "subscribe",
+      arity: -2,
+      flags: FLAGS,
+      execute: subscribe("channel"),
+      traits: ["forSubscribers", "waits", "usesChannels"],
+      docs: "2.0.0 | O(N) for N channels | Listens to channels. Answered once every living node knows of it.",
+    },
+    {
+      name: "psubscribe",
+      arity: -2,
+      flags: FLAGS,
+      execute: subscribe("pattern"),
+      traits: ["forSubscribers", "waits", "usesChannelPatterns"],
+      docs: "2.0.0 | O(N) for N patterns | Listens to the channels that match patterns.",
+    },
+    {
+      name: "ssubscribe",
+      arity: -2,
+      flags: FLAGS,
+      keys: allKeys(CHANNEL),
+      execute: subscribe("shard"),
+      traits: ["forSubscribers", "waits", "usesChannels"],
+      docs: "7.0.0 | O(N) for N channels | Listens to shard channels, at any node.",
+    },
+    {
+      name: "unsubscribe",
+      arity: -1,
+      flags: FLAGS,
+      execute: unsubscribe("channel"),
+      traits: ["forSubscribers", "waits"],
+      docs: "2.0.0 | O(N) for N channels | Stops listening to channels, or to all of them.",
+    },
+    {
+      name: "punsubscribe",
+      arity: -1,
+      flags: FLAGS,
+      execute: unsubscribe("pattern"),
+      traits: ["forSubscribers", "waits"],
+      docs: "2.0.0 | O(N) for N patterns | Stops listening to patterns, or to all of them.",
+    },
+    {
+      name: "sunsubscribe",
+      arity: -1,
+      flags: FLAGS,
+      keys: allKeys(CHANNEL),
+      execute: unsubscribe("shard"),
+      traits: ["forSubscribers", "waits"],
+      docs: "7.0.0 | O(N) for N channels | Stops listening to shard channels, or to all of them.",
+    },
+    {
+      name: "publish",
+      arity: 3,
+      flags: [...FLAGS, "fast"],
+      execute: publish(false),
+      traits: ["pausedAsWrite", "usesChannel"],
+      docs: "2.0.0 | O(N+M) for N listeners and M patterns | Sends a message to a channel's listeners at all nodes, and counts them.",
+    },
+    {
+      name: "spublish",
+      arity: 3,
+      flags: [...FLAGS, "fast"],
+      keys: oneKey(CHANNEL),
+      execute: publish(true),
+      traits: ["pausedAsWrite", "usesChannel"],
+      docs: "7.0.0 | O(N) for N listeners | Sends a message to a shard channel's listeners at all nodes, and counts them.",
+    },
+    {
+      name: "pubsub|help",
+      arity: 2,
+      flags: ANY_TIME,
+      execute: help,
+      traits: ["inScripts"],
+      docs: "6.2.0 | O(1) | Lists the subcommands.",
+    },
+  ]),
 ];

@@ -9,8 +9,6 @@ import type { ReplyWriter } from "../../../resp/reply.ts";
 import type { Session, SyncCounts } from "../session.ts";
 import { ANY_TIME, defineSessionCommands, type Execute } from "../session-rows.ts";
 
-/** The feature level that WAITAOF requires. An older leader would not understand a forwarded WAITAOF. */
-const WAITAOF_LEVEL = 3;
 const NOBODY: SyncCounts = { leaders: 0, followers: 0 };
 
 interface Wait extends SyncCounts {
@@ -68,31 +66,23 @@ export function answerWaitInScript(argv: Argv, reply: ReplyWriter): void {
   else reply.integer(0);
 }
 
-export const waitCommands = [
-  ...defineSessionCommands("server", [
-    {
-      name: "wait",
-      arity: 3,
-      flags: ANY_TIME,
-      execute: wait,
-      traits: ["waits"],
-      categories: ["connection"],
-      docs: "3.0.0 | O(1) | Waits until followers have the connection's writes.",
-    },
-  ]),
-  ...defineSessionCommands(
-    "server",
-    [
-      {
-        name: "waitaof",
-        arity: 4,
-        flags: ANY_TIME,
-        execute: waitAof,
-        traits: ["waits"],
-        categories: ["blocking", "connection"],
-        docs: "7.2.0 | O(1) | Waits until leaders and followers have synced the connection's writes to disk.",
-      },
-    ],
-    WAITAOF_LEVEL,
-  ),
-];
+export const waitCommands = defineSessionCommands("server", [
+  {
+    name: "wait",
+    arity: 3,
+    flags: ANY_TIME,
+    execute: wait,
+    traits: ["waits"],
+    categories: ["connection"],
+    docs: "3.0.0 | O(1) | Waits until followers have the connection's writes.",
+  },
+  {
+    name: "waitaof",
+    arity: 4,
+    flags: ANY_TIME,
+    execute: waitAof,
+    traits: ["waits"],
+    categories: ["blocking", "connection"],
+    docs: "7.2.0 | O(1) | Waits until leaders and followers have synced the connection's writes to disk.",
+  },
+]);

@@ -17,7 +17,8 @@
  * projection. Every path of level 4 keeps its parse.
  */
 
-import { hasCorrections, JSON_CORRECTIONS_LEVEL } from "../levels.ts";
+import { MAX_FEATURE_LEVEL } from "../../../meta/protocol-version.ts";
+import { hasReplayRule } from "../../../meta/replay-rules.ts";
 import type { ByteRange } from "../splice.ts";
 import {
   type ArithmeticOperator,
@@ -74,7 +75,7 @@ class PathParser extends PathReader {
 
   constructor(source: string, level: number) {
     super(source);
-    this.#isCorrected = hasCorrections(level);
+    this.#isCorrected = hasReplayRule(level, "jsonCorrections");
   }
 
   parse(isLegacy: boolean): JsonPath {
@@ -305,18 +306,15 @@ const JSONPATH_START = /^(?:[+-]*(?:\$(?![\w$])|[a-z]*\()|[\d.]+ +[-+*/%] )/;
 /** Like JSONPATH_START, but allows white space, as in `- $` and `length (`. */
 const SPACED_JSONPATH_START = /^(?:[+-]\s*)*(?:\$(?![\w$])|(?:[a-z]+\s*)?\()/;
 
-export function parsePath(
-  buf: Buffer,
-  { start, end }: ByteRange,
-  level = JSON_CORRECTIONS_LEVEL,
-): JsonPath | PathFault {
+export function parsePath(buf: Buffer, { start, end }: ByteRange, level = MAX_FEATURE_LEVEL): JsonPath | PathFault {
   if (end - start === 1 && buf[start] === 0x24) return ROOT;
   if (end - start === 1 && buf[start] === 0x2e) return LEGACY_ROOT;
   if (end - start > MAX_PATH_BYTES)
     return new PathFault(`a path may have at most ${MAX_PATH_BYTES} bytes`, MAX_PATH_BYTES);
   const source = buf.toString("latin1", start, end);
   try {
-    const isJsonPath = JSONPATH_START.test(source) || (hasCorrections(level) && SPACED_JSONPATH_START.test(source));
+    const isJsonPath =
+      JSONPATH_START.test(source) || (hasReplayRule(level, "jsonCorrections") && SPACED_JSONPATH_START.test(source));
     return new PathParser(source, level).parse(!isJsonPath);
   } catch (error) {
     if (error instanceof PathFault) return error;

@@ -5,7 +5,7 @@
 
 import { ByteWriter } from "../../../base/bytes/byte-writer.ts";
 import { isPauseDue, PAUSE_BYTES, type Steps } from "../../../base/steps.ts";
-import { hasCorrections } from "../levels.ts";
+import { hasReplayRule } from "../../../meta/replay-rules.ts";
 import { MAX_DOCUMENT_BYTES } from "../limits.ts";
 import { JsonFault, TOO_LARGE } from "./fault.ts";
 import { formatNumber } from "./numbers.ts";
@@ -41,7 +41,7 @@ const ROUNDINGS: Readonly<Record<FloatType, (value: number) => number>> = {
 
 /** Returns the text with its floating-point arrays rounded, in new memory. */
 export function* roundFloatArrays(text: Buffer, type: FloatType, level: number): Steps<Buffer | JsonFault> {
-  const printedAs = type === "FP64" || hasCorrections(level) ? type : "FP32";
+  const printedAs = type === "FP64" || hasReplayRule(level, "jsonCorrections") ? type : "FP32";
   const out = new ByteWriter(text.length);
   let isInString = false;
   for (let at = 0; at < text.length; ) {

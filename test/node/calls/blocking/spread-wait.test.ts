@@ -88,13 +88,11 @@ it.runIf(hasRedis).each([2, 3])(
   },
 );
 
-it("blocking on several slots is refused in MULTI, for BLMOVE, with too many keys, and below feature level 2", async () => {
+it("blocking on several slots is refused in MULTI, for BLMOVE, and with too many keys", async () => {
   const client = await start();
   await expect(run(client, "blmove b c left left 0")).rejects.toThrow(/^CROSSSLOT/);
   await expect(client.multi().blpop("b", "c", 0).exec()).rejects.toThrow(/CROSSSLOT|EXECABORT/);
   await expect(run(client, `blpop ${"b ".repeat(MAX_SPREAD_KEYS)}c 0`)).rejects.toThrow(/at most 4096 keys/);
-  slots.harness.topology.replace({ featureLevel: 1 });
-  await expect(run(client, "blpop b c 0")).rejects.toThrow(/^CROSSSLOT/);
 });
 
 describe("a blocked pop over several slots", () => {

@@ -177,7 +177,7 @@ test("PKPATTERNMATCHDEL requires permission for the command and write access to 
   }
 });
 
-test("PKPATTERNMATCHDEL is refused in MULTI, in scripts, in a read-only table and below feature level 6", async () => {
+test("PKPATTERNMATCHDEL is refused in MULTI, in scripts and in a read-only table", async () => {
   const nodes = await openNodes();
   const client = nodes.client(2);
   await client.call("SET a v");
@@ -194,9 +194,7 @@ test("PKPATTERNMATCHDEL is refused in MULTI, in scripts, in a read-only table an
   }
   nodes.publish({ readOnly: true });
   expect(await client.call("PKPATTERNMATCHDEL none*")).toEqual(errorWith("READONLY"));
-  nodes.featureLevel = 5;
-  nodes.publish({});
-  expect(await client.pipeline("PKPATTERNMATCHDEL *", "EXISTS a")).toEqual([errorWith("needs feature level 6"), 1]);
+  expect(await client.call("EXISTS a")).toBe(1);
 });
 
 test("PKPATTERNMATCHDEL returns an error instead of 0 if a slot is unreachable", async () => {

@@ -141,20 +141,6 @@ describe("scripts in a cluster", () => {
     await ask("client", "unpause");
     expect(await writing).toBe("later");
   });
-
-  it("are refused at feature level 1, but SCRIPT FLUSH and FUNCTION FLUSH still answer OK", async () => {
-    await start();
-    harness.topology.replace({ featureLevel: 1 });
-    const ask = await connect(1);
-    for (const parts of [
-      ["eval", "return 1", "0"],
-      ["script", "load", "return 1"],
-      ["function", "list"],
-    ]) {
-      expect(await ask(...parts)).toEqual(failure("level"));
-    }
-    expect([await ask("function", "flush"), await ask("script", "flush")]).toEqual(["OK", "OK"]);
-  });
 });
 
 describe("while one node is unresponsive", () => {

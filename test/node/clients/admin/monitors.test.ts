@@ -102,12 +102,6 @@ it("MONITOR works for the administrator of a cluster without a table `default`",
   }
 });
 
-it("MONITOR is refused at feature level 1", async () => {
-  cluster = await startThreeNodes();
-  cluster.topology.replace({ featureLevel: 1 });
-  await expect(cluster.client(0, "MONITOR")).rejects.toThrow("wait until all nodes run 0.2.0");
-});
-
 it("other nodes feed a MONITOR again after their links reconnect, and stop after its RESET", async () => {
   cluster = await startThreeNodes();
   const { nodes, links } = cluster;

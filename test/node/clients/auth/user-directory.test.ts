@@ -149,7 +149,5 @@ it("ACL SETUSER refuses invalid rules and names without changing anything", asyn
   ] as const) {
     expect(await owner.call(["ACL", "SETUSER", ...words])).toEqual(error(fault));
   }
-  cluster.topology.replace({ featureLevel: 2 });
-  expect(await owner.call("ACL SETUSER orders_app off")).toEqual(error(/needs feature level 3/));
   expect(await owner.call("ACL LIST")).toEqual(before);
 });

@@ -119,13 +119,11 @@ it("a protocol error reaches a client that reads only after it has sent everythi
   await client.closed();
 });
 
-it("more than 1,048,576 arguments need feature level 5", async () => {
+it("a command may have more than 1,048,576 arguments", async () => {
   const own = await openHarness({ tables: [{ name: "default", slots: 1 }] });
   const client = await own.client();
   const many = `*1100001\r\n$4\r\nPING\r\n${"$0\r\n\r\n".repeat(1_100_000)}`;
   await client.send(many).expect("-ERR wrong number of arguments for 'ping' command\r\n");
-  own.topology.replace({ featureLevel: 4 });
-  await client.send(many).expect("-ERR 'ping with more than 1048576 arguments' needs feature level 5");
 });
 
 it("a write that waits a long time for the disk is executed even after its client has reset the connection", async () => {

@@ -271,16 +271,6 @@ test.each([
   expect((await replies).slice(-2)).toEqual([[null, "new"], "new"]);
 });
 
-test("while a leader may run 0.6.0, only transactions that write are pipelined in a Together table", async () => {
-  const { own } = await openFourSlots("Together");
-  own.topology.replace({ featureLevel: 6 });
-  const client = await own.client(1);
-  const tripsOf = async (line: string) =>
-    (await countRoundTrips(() => client.askAll(range(5).flatMap(() => ["MULTI", line, "EXEC"])))).tripCount;
-  expect(await tripsOf("GET b")).toBe(5);
-  expect(await tripsOf("INCR b")).toBeLessThan(5);
-});
-
 test("an MSET that has begun is finished although its client is killed", async () => {
   const { own, stall } = await openFourSlots();
   const [client, other] = [await own.client(), await own.client()];

@@ -166,6 +166,4 @@ test("PKRESTORE has distinct errors for a refused restore, an unreachable manage
   expect(await call("PKRESTORE END", "{\r\n")).toMatch(/^-ERR invalid progress: is not JSON/);
   expect(await call("PKRESTORE REPORT", '{"doneSlots":-1}')).toMatch(/^-ERR invalid progress, doneSlots: /);
   expect(await call("PKRESTORE REPORT", " ".repeat(20_000))).toMatch(/^-ERR the progress is longer/);
-  harness.topology.replace({ featureLevel: 2 });
-  expect(await call("PKRESTORE BEGIN")).toMatch(/^-NOTSUPPORTED .*not supported below feature level 3/);
 });

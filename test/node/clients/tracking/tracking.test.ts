@@ -190,15 +190,10 @@ it("all nodes stop listening for key changes once no client uses tracking", asyn
   expect(await reader.call("CLIENT GETREDIR")).toBe(-1);
 });
 
-it("CLIENT TRACKING ON is refused above the size limit for prefixes, and at feature level 1", async () => {
+it("CLIENT TRACKING ON is refused above the size limit for prefixes", async () => {
   const reader = await start("BCAST PREFIX a");
   const refused = await reader.call(`CLIENT TRACKING on BCAST PREFIX ${"b".repeat(MAX_PREFIX_BYTES)}`);
   expect(refused).toEqual({ error: expect.stringContaining("too many prefixes") });
-  cluster.topology.replace({ featureLevel: 1 });
-  expect(await writer.pipeline("CLIENT TRACKING on", "CLIENT TRACKING off")).toEqual([
-    { error: expect.stringContaining("wait until all nodes run") },
-    "OK",
-  ]);
 });
 
 describe.each([

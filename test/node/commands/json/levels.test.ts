@@ -14,7 +14,7 @@ import { callOf } from "../../../support/storage/test-run.ts";
 
 const error = (part: string) => ({ error: expect.stringContaining(part) });
 const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth);
-const NEEDS_LEVEL = error("needs feature level 5");
+const BAD_PATH = error("path");
 const OVERFLOW = error("numeric overflow");
 const TOO_DEEP = error("at most 128 levels");
 const TASKS = '[{"done":true},{"done":false},{}]';
@@ -28,8 +28,8 @@ const CASES: readonly Case[] = [
   [TASKS, ["DEL", "$[?(@.done!=true)]"], [1, '[{"done":true},{}]'], [2, '[{"done":true}]']],
   [TASKS, ["SET", "$[?true!=@.done]", "0"], ["OK", '[{"done":true},0,{}]'], ["OK", '[{"done":true},0,0]']],
   [TASKS, ["GET", "$[?@.done!=true]"], ['[{"done":false}]'], ['[{"done":false},{}]']],
-  ['{"a":{"b":[1]}}', ["SET", "$ .a ['b'] [0]", "2"], [NEEDS_LEVEL], ["OK", '{"a":{"b":[2]}}']],
-  ['{"a":{"b":1},"c":1}', ["DEL", "a . b"], [NEEDS_LEVEL], [1, '{"a":{},"c":1}']],
+  ['{"a":{"b":[1]}}', ["SET", "$ .a ['b'] [0]", "2"], [BAD_PATH], ["OK", '{"a":{"b":[2]}}']],
+  ['{"a":{"b":1},"c":1}', ["DEL", "a . b"], [BAD_PATH], [1, '{"a":{},"c":1}']],
   ["[[9007199254740993],0]", ["DEL", "$[?@.max()==9007199254740992]"], [0], [1, "[0]"]],
   [
     '{"n":9223372036854775808}',
@@ -59,7 +59,7 @@ const CASES: readonly Case[] = [
   [TWO_DEPTHS, ["SET", "$..x", nested(127)], [TOO_DEEP], [null, `{"x":${nested(127)},"in":{"x":0}}`]],
   [TWO_DEPTHS, ["MERGE", "$..x", nested(127)], [TOO_DEEP], [null, `{"x":${nested(127)},"in":{"x":0}}`]],
   [TWO_DEPTHS, ["MERGE", "$.new", nested(128)], [TOO_DEEP], [null]],
-  ["[1,2]", ["ARRPOP", "FORMAT", "STRINGS"], [NEEDS_LEVEL], [error("not supported on RESP2")]],
+  ["[1,2]", ["ARRPOP", "FORMAT", "STRINGS"], [error("syntax error")], [error("not supported on RESP2")]],
   ['{"format":[1,2]}', ["ARRPOP", "format", "0"], ["1", '{"format":[2]}'], ["1", '{"format":[2]}']],
 ];
 

@@ -110,7 +110,7 @@ test.each([15, 17, 81])("RESTORE needs feature level 5 for RDB version %i", (ver
   const runner = new CommandRunner(dataCommands);
   const restore = () => [runner.call("RESTORE", "k", 0, seal("00 02 6869", version)), runner.call("GET", "k")];
   runner.level = 4;
-  expect(restore()).toEqual([{ error: expect.stringContaining("needs feature level 5") }, null]);
+  expect(restore()).toEqual([{ error: expect.stringContaining("payload version") }, null]);
   runner.level = 5;
   expect(restore()).toEqual(["OK", "hi"]);
 });

@@ -3,7 +3,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LARGE_ENTRY_BYTES } from "../../../../node/binlog/entry.ts";
 import { createSizeGuard, MAX_RESTORED_BYTES } from "../../../../node/commands/keys/dump-room.ts";
-import { levelTooLowText } from "../../../../node/meta/protocol-version.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { ERRORS } from "../../../../node/resp/error-texts.ts";
 import { commandLimit } from "../../../../node/resp/limits.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
@@ -13,7 +14,7 @@ import { LiveNode } from "../../../support/nodes/live-node.ts";
 
 const FIRST_FORMAT = Buffer.from("016869000135d1c178", "hex").toString("latin1");
 const REDIS_FORMAT = seal("00 02 6869");
-const TOO_LOW = { error: levelTooLowText("restore", 2) };
+const TOO_LOW = { error: ERRORS.badDump };
 const NO_ROOM = { error: expect.stringMatching(/^OOM the payload unpacks to \d+ bytes or more/) };
 const before = { command: { ...commandLimit }, reply: { ...testMemory } };
 
@@ -25,7 +26,7 @@ const send = (...commands: string[][]) => socket.pipeline(...commands);
 const bomb = (runs: number) => seal(Buffer.concat([Buffer.of(0), packedRun(runs)]));
 
 beforeEach(async () => {
-  level = 2;
+  level = MAX_FEATURE_LEVEL;
   node = await LiveNode.start({ slots: 1, level: () => level });
   socket = await RespClient.connect(node.port);
 });
@@ -39,18 +40,12 @@ afterEach(async () => {
   expect([replayed, node.complaints]).toEqual([live, []]);
 });
 
-test("feature level 1 supports only the legacy DUMP format, even when its log entries are replayed at level 2", async () => {
+test("RESTORE in a log entry of feature level 1 reads only the first format, even when it is replayed at level 2", async () => {
   level = 1;
-  expect(await send(["RESTORE", "a", "0", FIRST_FORMAT], ["DUMP", "a"])).toEqual(["OK", FIRST_FORMAT]);
+  expect(await send(["RESTORE", "a", "0", FIRST_FORMAT], ["GET", "a"])).toEqual(["OK", "hi"]);
   expect(await send(["RESTORE", "b", "0", REDIS_FORMAT])).toEqual([TOO_LOW]);
-  const replies = await send(
-    ["MULTI"],
-    ["RESTORE", "b", "0", REDIS_FORMAT],
-    ["SET", "c", "1"],
-    ["DUMP", "a"],
-    ["EXEC"],
-  );
-  expect(replies.at(-1)).toEqual([TOO_LOW, "OK", FIRST_FORMAT]);
+  const replies = await send(["MULTI"], ["RESTORE", "b", "0", REDIS_FORMAT], ["SET", "c", "1"], ["EXEC"]);
+  expect(replies.at(-1)).toEqual([TOO_LOW, "OK"]);
   level = 2;
   expect(await send(["DUMP", "a"], ["EXISTS", "b"])).toEqual([REDIS_FORMAT, 0]);
   expect(await send(["RESTORE", "d", "0", REDIS_FORMAT], ["RESTORE", "e", "0", FIRST_FORMAT])).toEqual(["OK", "OK"]);

@@ -5,7 +5,7 @@ import { listCommands } from "../../../../node/commands/list/lists.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
-import { encodeDump } from "../../../../node/datatypes/dump/dump-format.ts";
+import { encodeFirstDump } from "../../../support/commands/first-dump.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
 
 let run: CommandRunner;
@@ -23,7 +23,7 @@ beforeEach(() => {
 
 /** Builds a DUMP payload with a valid checksum, even if the value is malformed. */
 function pack(type: number, ...value: number[]): string {
-  return encodeDump(type, (writer) => writer.raw(Buffer.from(value), 0, value.length)).toString("latin1");
+  return encodeFirstDump(type, Buffer.from(value)).toString("latin1");
 }
 
 function dump(key: string): string {

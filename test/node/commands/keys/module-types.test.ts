@@ -4,9 +4,10 @@ import { describe, expect, test } from "vitest";
 import { commandNamed, dataCommands } from "../../../../node/commands/registry.ts";
 import { type ModuleId, ModuleWriter } from "../../../../node/datatypes/dump/rdb-modules.ts";
 import { Permissions } from "../../../../node/meta/acl/permissions.ts";
+import { ERRORS } from "../../../../node/resp/error-texts.ts";
 import { hashSlot } from "../../../../node/shard/hash/slot-hash.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
-import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { CommandRunner, CommandRunner } from "../../../support/commands/run-command.ts";
 import { openNodes } from "../../../support/nodes/open-nodes.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
@@ -14,7 +15,6 @@ const MIB = 1024 * 1024;
 const SMALL = '{"2":1.0,"1":[9007199254740993,"x"]}';
 const LARGE = JSON.stringify(Array.from({ length: 5000 }, (_, i) => `element${i}`));
 const WRONG_TYPE = { error: expect.stringMatching(/^WRONGTYPE/) };
-const TOO_EARLY = { error: expect.stringContaining("feature level 4") };
 
 /** The sample values. In their commands, `KEY` is a placeholder for the key. */
 const VALUES = [
@@ -89,7 +89,7 @@ describe.each(VALUES)("$what", ({ type, create, read }) => {
   });
 
   test("survives a crash and a snapshot transfer, and is included in the slot's digest", async () => {
-    const start = (disk: TestDisk) => new TestDataPlane(disk, { level: () => 4 }).lead(1);
+    const start = (disk: TestDisk) => new TestDataPlane(disk).lead(1);
     const first = await start(new TestDisk());
     await first.run(0, ...on(create, "k").split(" "));
     const value = await first.run(0, ...on(read, "k").split(" "));
@@ -128,34 +128,20 @@ test("JSON and Bloom filter commands support keyspace events, tracking, SCAN TYP
   const listed = (await client.pipeline("ACL CAT json", "ACL CAT bloom")).flat();
   expect(listed).toEqual(expect.arrayContaining(own.map(({ name }) => name)));
   const isAllowed = (rules: string, name: string) => new Permissions(rules).selectors[0]?.verdictOn(commandNamed(name));
-  for (const { name, isWrite, level } of own) {
+  for (const { name, isWrite } of own) {
     const verdicts = ["+@all", "+@write", "+@read", "+@all -@json -@bloom"].map((rules) => isAllowed(rules, name));
-    expect([level, ...verdicts], name).toEqual([4, true, isWrite, !isWrite, false]);
+    expect(verdicts, name).toEqual([true, isWrite, !isWrite, false]);
   }
 });
 
-test("below feature level 4, no command creates a JSON document or a Bloom filter, not even RESTORE or a cross-slot RENAME", async () => {
-  const nodes = await openNodes();
-  const client = nodes.client(0);
-  const [a, b] = [0, 1].map((slot) => `${nodes.tagOf(slot)}k`) as [string, string];
-  for (const { create, read } of VALUES) {
-    nodes.featureLevel = 4;
-    nodes.publish({});
-    await client.pipeline(`DEL ${a}`, on(create, a));
-    const value = await client.call(on(read, a));
-    nodes.featureLevel = 3;
-    nodes.publish({});
-    const restore = "return redis.pcall('RESTORE', KEYS[2], 0, redis.call('DUMP', KEYS[1]))";
-    expect(await client.call(["EVAL", restore, "2", a, b])).toEqual(TOO_EARLY);
-    expect(await client.call(["EVAL", "return redis.pcall(unpack(ARGV))", "0", ...on(create, b).split(" ")])).toEqual(
-      TOO_EARLY,
-    );
-    expect(await client.pipeline(on(create, b), `RENAME ${a} ${b}`, `EXISTS ${b}`)).toEqual([TOO_EARLY, TOO_EARLY, 0]);
-    nodes.featureLevel = 4;
-    nodes.publish({});
-    expect(await client.call(on(read, a))).toEqual(value);
-  }
-  expect(nodes.complaints).toEqual([]);
+test.each(VALUES)("RESTORE in a log entry below feature level 4 refuses a value of type $type", ({ create }) => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call(...on(create, "a").split(" "));
+  const restore = () => [runner.call("RESTORE", "b", 0, runner.call("DUMP", "a") as string), runner.call("EXISTS", "b")];
+  runner.level = 3;
+  expect(restore()).toEqual([{ error: ERRORS.badDumpData }, 0]);
+  runner.level = 4;
+  expect(restore()).toEqual(["OK", 1]);
 });
 
 describe("the DUMP payload of a module type", () => {

@@ -5,7 +5,6 @@ import { dataCommands } from "../../../../node/commands/registry.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
-import { openHarness } from "../../../support/nodes/open-nodes.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { ONE_SLOT } from "../../../support/storage/test-log.ts";
 import { callOf, longText } from "../../../support/storage/test-run.ts";
@@ -67,19 +66,6 @@ test("PKSETEXAT takes a Unix time in seconds, where 0 means no expiry and a past
   ]);
   const error = { error: "ERR value is not an integer or out of range" };
   expect(calls("PKSETEXAT k 2147483647 v", "PKSETEXAT k 1.5 v")).toEqual([error, error]);
-});
-
-test("SET VX and DELVX need feature level 2, but a SET whose key or value is `vx` does not", async () => {
-  const harness = await openHarness();
-  const client = await harness.client();
-  const refusal = (name: string) =>
-    `-ERR '${name}' needs feature level 2: wait until all nodes run 0.2.0 and the level has risen, which 'pika status' shows\r\n`;
-  harness.topology.replace({ featureLevel: 1 });
-  client.send("SET vx vx EX 9\r\nSET vx new EX 9 VX vx\r\nDELVX vx vx\r\nMULTI\r\nSET vx new VX vx\r\nEXEC\r\n");
-  await client.expect(`+OK\r\n${refusal("set vx")}${refusal("delvx")}+OK\r\n${refusal("set vx")}`);
-  await client.expect("-EXECABORT Transaction discarded because of previous errors.\r\n");
-  harness.topology.replace({ featureLevel: 2 });
-  await client.send("SET vx new VX vx\r\n").expect(":1\r\n");
 });
 
 test("SET VX in a log entry of feature level 1 stays a syntax error when it is replayed at level 2", async () => {

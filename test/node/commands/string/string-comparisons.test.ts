@@ -40,7 +40,7 @@ it("SET refuses IFEQ or IFNE together with NX, XX or VX, in any order", () => {
 it("SET with IFNE is refused at feature level 2", () => {
   const runner = new CommandRunner(dataCommands);
   runner.level = 2;
-  expect(runner.call("set", "k", "v", "IFNE", "w")).toEqual(errorLike(/'set ifne' needs feature level 3/));
+  expect(runner.call("set", "k", "v", "IFNE", "w")).toEqual(errorLike(/syntax error/));
   expect(runner.call("exists", "k")).toBe(0);
 });
 

@@ -1,16 +1,21 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { DumpReader, encodeDump } from "../../../../node/datatypes/dump/dump-format.ts";
+import { present } from "../../../../node/base/assert.ts";
+import { ByteWriter } from "../../../../node/base/bytes/byte-writer.ts";
+import { DumpReader } from "../../../../node/datatypes/dump/dump-format.ts";
+import { encodeFirstDump } from "../../../support/commands/first-dump.ts";
 
 function pack(type: number, ...parts: readonly Uint8Array[]): Buffer {
-  return encodeDump(type, (writer) => {
-    for (const part of parts) writer.bytes(Buffer.from(part), 0, part.length);
-  });
+  const writer = new ByteWriter(Buffer.alloc(64));
+  for (const part of parts) writer.bytes(Buffer.from(part), 0, part.length);
+  return encodeFirstDump(type, writer.written());
 }
 
-test("encodeDump produces the bytes of the format documentation's example", () => {
-  const dump = encodeDump(1, (writer) => writer.raw(Buffer.from("#hi#"), 1, 3));
-  expect(dump.toString("hex")).toBe("016869000135d1c178");
+test("the example of the format documentation is the string `hi`", () => {
+  const dump = Buffer.from("016869000135d1c178", "hex");
+  const reader = present(DumpReader.open(dump, 0, dump.length), "a valid payload");
+  reader.take(reader.remaining);
+  expect([reader.type, dump.toString("latin1", reader.start, reader.end)]).toEqual([1, "hi"]);
 });
 
 test("a payload is read back unchanged from the middle of a larger buffer", () => {
@@ -30,9 +35,9 @@ test("a payload is read back unchanged from the middle of a larger buffer", () =
 });
 
 test("lengths that go beyond the payload are refused", () => {
-  const dump = encodeDump(3, (writer) => writer.raw(Buffer.from([5, 1, 2, 3]), 0, 4));
+  const dump = encodeFirstDump(3, Buffer.from([5, 1, 2, 3]));
   expect(DumpReader.open(dump, 0, dump.length)?.takeSized()).toBe(false);
-  const other = encodeDump(3, (writer) => writer.raw(Buffer.alloc(20, 0xff), 0, 20));
+  const other = encodeFirstDump(3, Buffer.alloc(20, 0xff));
   expect(DumpReader.open(other, 0, other.length)?.takeCount()).toBe(-1);
 });
 

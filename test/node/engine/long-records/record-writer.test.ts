@@ -29,25 +29,14 @@ const setList = (sizeBytes: number) => (tx: Transaction) =>
     sizeBytes,
   );
 
-test("long records are split only from feature level 6, and only after the directory's format version is raised", async () => {
-  let level = 5;
+test("a long record is split only after the directory's format version is raised", async () => {
   const events: string[] = [];
-  const harness = await EngineHarness.open({ deps: { level: () => level, raiseVersion: () => events.push("raise") } });
+  const harness = await EngineHarness.open({ deps: { raiseVersion: () => events.push("raise") } });
   harness.store.faults.beforeWrite = async () => void events.push("write");
-  expect(await flushAfter(harness, set(LONG), setList(2048))).toBe(0);
-  level = 6;
+  expect(await flushAfter(harness, set("short"), setList(2048))).toBe(0);
   expect(await flushAfter(harness, set(LONG))).toBe(1);
-  expect(await flushAfter(harness, set(LONG))).toBe(1);
+  expect(await flushAfter(harness, setList(2049))).toBe(2);
   expect(events).toEqual(["write", "raise", "write", "write"]);
-  level = 5;
-  expect(await flushAfter(harness, set("y".repeat(8000)))).toBe(0);
-});
-
-test("storing a long collection raises the directory's format version even on a node that is still at feature level 5", async () => {
-  const raiseVersion = vi.fn();
-  const harness = await EngineHarness.open({ deps: { level: () => 5, raiseVersion } });
-  expect(await flushAfter(harness, setList(2049))).toBe(1);
-  expect(raiseVersion).toHaveBeenCalledOnce();
 });
 
 test("no approximate slot is stored before the directory's format version is raised for it", async () => {

@@ -18,7 +18,7 @@ import { MemoryStore } from "../../../support/storage/memory-store.ts";
 import { countLongRecords } from "../../../support/storage/stored-halves.ts";
 
 const NAME = { buf: Buffer.from("a"), start: 0, end: 1 };
-const writer = new RecordWriter({ level: () => 6 });
+const writer = new RecordWriter({});
 
 test("a long record's head and the key of its body are encoded as documented", () => {
   const record = Buffer.concat([Buffer.of(1), Buffer.alloc(8000, "x")]);

@@ -21,7 +21,7 @@ function pageOf(tree: number, value: Buffer): SnapshotEntry {
   return { key: pageKey(GENERATION, tree, 1).subarray(8), value };
 }
 
-const writer = new RecordWriter({ level: () => 6 });
+const writer = new RecordWriter({});
 const pace = new Pace(new TimeAccount(new VirtualClock()), "copy");
 
 async function resume(left: readonly SnapshotEntry[], signal?: AbortSignal) {

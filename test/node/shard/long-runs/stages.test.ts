@@ -5,7 +5,6 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { present } from "../../../../node/base/assert.ts";
 import { Pace } from "../../../../node/base/time/pace.ts";
 import { PIECE_BYTES } from "../../../../node/commands/multi-slot/paged-value.ts";
-import { STAGED_PAGES_LEVEL } from "../../../../node/commands/multi-slot/staged-pages.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { readKeyEntries } from "../../../../node/shard/copies/key-entries.ts";
 import { MAX_PIECE_BYTES } from "../../../../node/shard/standby/standby-slot.ts";
@@ -45,13 +44,13 @@ const VALUES: Record<string, readonly Line[]> = {
   "a Bloom filter": [["BF.INSERT", A, "CAPACITY", 400_000, "ITEMS", ...elements(300, (i) => [i])]],
 };
 
-function create(options: { isStandby?: boolean; level?: number } = {}): Promise<Site> {
-  return Site.create({ slots: 2, level: STAGED_PAGES_LEVEL, ...options });
+function create(options: { isStandby?: boolean } = {}): Promise<Site> {
+  return Site.create({ slots: 2, ...options });
 }
 
 /** Starts a leader with a large hash in the key `A`, and a string in the key `B`. */
-async function start(level = STAGED_PAGES_LEVEL): Promise<{ site: Site; dump: string }> {
-  const site = await (await create({ level })).lead(1);
+async function start(): Promise<{ site: Site; dump: string }> {
+  const site = await (await create()).lead(1);
   await site.exec(HASH, ["SET", B, "old"]);
   return { site, dump: await site.exec(["DUMP", A]) };
 }
@@ -151,14 +150,6 @@ test("the result of a STORE command is logged in pieces", async () => {
   const read = (key: string) => site.exec(["ZRANGE", key, 0, -1, "WITHSCORES"]);
   expect((await read(B)) === (await read(A))).toBe(true);
   await expectSame(await followerOf(site), site);
-});
-
-test("below STAGED_PAGES_LEVEL, a cross-slot RENAME is logged as one RESTORE", async () => {
-  const { site, dump } = await start(STAGED_PAGES_LEVEL - 1);
-  const { index } = site.replica(1).last;
-  expect(await finish(site, begin(site, ["RENAME", A, B]))).toBe(OK);
-  expect(site.entriesAfter(index, 1).map((body) => body.subarray(0, 99).includes("RESTORE"))).toEqual([true]);
-  await expectValues(site, "$-1\r\n", dump);
 });
 
 test("a transaction that renames a large value and then edits it replays to the same state", async () => {

@@ -5,10 +5,8 @@
 
 import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
-import { STAGED_PAGES_LEVEL } from "../../../../node/commands/multi-slot/staged-pages.ts";
 import { lookups } from "../../../../node/datatypes/record.ts";
 import { parseEventClasses } from "../../../../node/meta/event-classes.ts";
-import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import type { LongRun, SlotExecutor } from "../../../../node/shard/executor.ts";
@@ -51,8 +49,8 @@ const FILL: Record<string, () => Parts[]> = {
   old: () => [["SADD", ...elements(600, (i) => [`old${i}`])]],
 };
 
-async function start(cacheBytes = 32 * MIB, level = MAX_FEATURE_LEVEL): Promise<TestDataPlane> {
-  return await new TestDataPlane(new TestDisk(), { cacheBytes, segmentBytes: 8 * MIB, level: () => level }).lead(2);
+async function start(cacheBytes = 32 * MIB): Promise<TestDataPlane> {
+  return await new TestDataPlane(new TestDisk(), { cacheBytes, segmentBytes: 8 * MIB }).lead(2);
 }
 
 /** Creates those keys from `FILL` that occur in the command line. */
@@ -235,9 +233,7 @@ describe("the replay of a long command", () => {
     "BF.MADD A:bloom MANY",
     "JSON.SET A:new $ DOCUMENT",
   ])("runs in steps and reaches the leader's state: %s", async (line) => {
-    // From `STAGED_PAGES_LEVEL` on, RENAME moves a large value in many small entries, which stages.test.ts covers.
-    const level = line.startsWith("RENAME") ? STAGED_PAGES_LEVEL - 1 : MAX_FEATURE_LEVEL;
-    const leader = await start(256 * MIB, level);
+    const leader = await start(256 * MIB);
     await fill(leader, line);
     await leader.plane.save();
     const before = SLOTS.map((slot) => leader.replica(slot).shard.state.index);
@@ -251,7 +247,7 @@ describe("the replay of a long command", () => {
     await shard.replayRest();
     expect(step.mock.calls.length).toBeGreaterThan(1);
     const replayed = await stateOf(leader);
-    const again = await start(32 * MIB, level);
+    const again = await start(32 * MIB);
     await fill(again, line);
     await (await beginLong(again, parse(line))).finish();
     expect(replayed).toEqual(await stateOf(again));
