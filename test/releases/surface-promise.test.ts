@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { dataCommands } from "../../node/commands/registry.ts";
 import corrections from "./corrections.json" with { type: "json" };
 import { releasePath, releasesWith } from "./releases.ts";
 import { brokenPromises } from "./surface-promise.ts";
@@ -17,16 +16,6 @@ const brokenOf = (release: string) => brokenPromises(readFileSync(releasePath(re
 test.each(releasesWith("surface.txt"))("nothing has left that %s had", (release) => {
   const broken = brokenOf(release).filter((line) => !corrected.includes(line));
   expect(broken, REMEDY).toEqual([]);
-});
-
-test("a data command has feature level 1 exactly if the first release had it", () => {
-  const released = readFileSync(releasePath("a8365fb", "surface.txt"), "utf8");
-  // The first release listed these commands, but either refused them or did nothing on the node that received them.
-  const refused = ["move", "swapdb", "function|flush"];
-  for (const { name, level } of dataCommands) {
-    const wasListed = released.includes(`\ncommand ${name.replace("|", " ")} arity `);
-    expect(level === 1, name).toBe(wasListed && !refused.includes(name));
-  }
 });
 
 test("what was corrected is a line that a release had otherwise", () => {

@@ -7,7 +7,7 @@ import { Permissions } from "../../../../node/meta/acl/permissions.ts";
 import { ERRORS } from "../../../../node/resp/error-texts.ts";
 import { hashSlot } from "../../../../node/shard/hash/slot-hash.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
-import { CommandRunner, CommandRunner } from "../../../support/commands/run-command.ts";
+import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { openNodes } from "../../../support/nodes/open-nodes.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
@@ -136,8 +136,12 @@ test("JSON and Bloom filter commands support keyspace events, tracking, SCAN TYP
 
 test.each(VALUES)("RESTORE in a log entry below feature level 4 refuses a value of type $type", ({ create }) => {
   const runner = new CommandRunner(dataCommands);
-  runner.call(...on(create, "a").split(" "));
-  const restore = () => [runner.call("RESTORE", "b", 0, runner.call("DUMP", "a") as string), runner.call("EXISTS", "b")];
+  const [name = "", ...rest] = on(create, "a").split(" ");
+  runner.call(name, ...rest);
+  const restore = () => [
+    runner.call("RESTORE", "b", 0, runner.call("DUMP", "a") as string),
+    runner.call("EXISTS", "b"),
+  ];
   runner.level = 3;
   expect(restore()).toEqual([{ error: ERRORS.badDumpData }, 0]);
   runner.level = 4;

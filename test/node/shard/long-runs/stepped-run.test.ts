@@ -222,9 +222,18 @@ test.each([
 });
 
 describe("the replay of a long command", () => {
+  /** Parses the line. A RESTORE names a key in place of its payload, and gets the DUMP of that key. */
+  async function commandOf(node: TestDataPlane, line: string): Promise<Argv> {
+    const parts = parse(line);
+    if (parts[0] !== "RESTORE") return Argv.of(...parts);
+    const dumped = await runWhole(node, ["DUMP", parts[3] as string]);
+    const payload = Buffer.from(dumped.slice(dumped.indexOf("\n") + 1, -2), "latin1");
+    return Argv.of(...parts.slice(0, 3), payload, ...parts.slice(4));
+  }
+
   test.each([
-    "RENAME A:zset B:old",
-    "RENAME A:text B:new",
+    "RESTORE A:old 0 A:zset REPLACE",
+    "RESTORE A:new 0 A:text",
     "SORT A:set ALPHA STORE A:old",
     "ZREMRANGEBYRANK A:tall 1 -2",
     "BITOP NOT A:new A:text",
@@ -236,12 +245,11 @@ describe("the replay of a long command", () => {
     const leader = await start(256 * MIB);
     await fill(leader, line);
     await leader.plane.save();
-    const before = SLOTS.map((slot) => leader.replica(slot).shard.state.index);
-    await (await beginLong(leader, parse(line))).finish();
+    const before = leader.replica(0).shard.state.index;
+    await (await beginLong(leader, await commandOf(leader, line))).finish();
     await leader.endTurn();
-    const slot = line.includes("B:") ? 1 : 0;
-    const { shard } = leader.replica(slot);
-    expect(await shard.rewind(before[slot] as number)).toBe(true);
+    const { shard } = leader.replica(0);
+    expect(await shard.rewind(before)).toBe(true);
     const step = vi.spyOn(SteppedReplay.prototype, "step");
     onTestFinished(() => step.mockRestore());
     await shard.replayRest();
@@ -249,7 +257,7 @@ describe("the replay of a long command", () => {
     const replayed = await stateOf(leader);
     const again = await start(32 * MIB);
     await fill(again, line);
-    await (await beginLong(again, parse(line))).finish();
+    await (await beginLong(again, await commandOf(again, line))).finish();
     expect(replayed).toEqual(await stateOf(again));
   });
 });
