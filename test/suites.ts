@@ -19,7 +19,6 @@ export const REPETITIONS: readonly string[] = [
   "administrator/seeds",
   "e2e/backup-s3",
   "e2e/catch-up",
-  "e2e/copy-levels",
   "e2e/disk-full",
   "e2e/flipped-bits",
   "e2e/lost-metadata",

@@ -1,27 +1,28 @@
 /** One pass of a full restore. It sorts the log by slot, and writes the slots that the journal does not record as done. */
 
+import type { ExpiryMode } from "../../node/meta/tables/expiry-modes.ts";
 import type { SnapshotEntry } from "../../node/shard/replica/replica-log.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import type { ArchiveReader, RestorePlan } from "./archive-reader.ts";
-import { type CopyOptions, suitsCopies } from "./copies/offer-seed.ts";
-import { SlotCopier } from "./copies/slot-copier.ts";
 import { estimateLeftMs } from "./core/expiries.ts";
 import type { Journal } from "./journal.ts";
 import { addMissing } from "./missing-keys.ts";
 import type { RestoreStatus } from "./restore-status.ts";
 import { createScratchDirectory, removeScratch } from "./scratch-directory.ts";
 import { checkScratchSpace } from "./scratch-space.ts";
-import { type SlotJob, SlotRestorer } from "./slot-restorer.ts";
+import { SlotRestorer } from "./slot-restorer.ts";
 import { type SortedLog, sizeOf, sortLog } from "./sort-log.ts";
 import { WriteQueue } from "./write-queue.ts";
 
-export interface CopyJob extends CopyOptions {
+export interface CopyJob {
   readonly archive: ArchiveReader;
   readonly plan: RestorePlan;
   readonly journal: Journal;
   readonly target: RoutedServer;
   readonly status: RestoreStatus;
+  /** Defaults to "keep". */
+  readonly expiries?: ExpiryMode | undefined;
   readonly scratchDir: string;
   readonly scratchBytes?: number | undefined;
   /** How long to retry during an outage, in seconds. */
@@ -44,19 +45,13 @@ export async function copySlots(job: CopyJob, deps: ImportDeps): Promise<void> {
     if (warning !== undefined) deps.output.line(warning);
     const log = await sortLog({ ...job, directory, isNeeded: (slot) => slot >= doneSlots }, deps);
     job.onSlots();
-    // If scratch space is short, write key by key instead of sending whole slots, which needs extra scratch files (see SlotRest).
-    const sendsCopies = warning === undefined && job.target.isGated && suitsCopies(plan, job);
-    await writeSlots({ ...job, sendsCopies }, log, deps);
+    await writeSlots(job, log, deps);
   } finally {
     removeScratch(directory);
   }
 }
 
-async function writeSlots(
-  job: CopyJob & { readonly sendsCopies: boolean },
-  log: SortedLog,
-  deps: ImportDeps,
-): Promise<void> {
+async function writeSlots(job: CopyJob, log: SortedLog, deps: ImportDeps): Promise<void> {
   const { archive, plan, journal, target, status, fail } = job;
   const { cut, directory, spool } = log;
   const writer = new WriteQueue({
@@ -83,35 +78,30 @@ async function writeSlots(
     timeMs: plan.moment.timeMs,
     nowMs: () => target.nowMs(),
   });
-  let parts: ReturnType<ArchiveReader["readParts"]> | undefined;
+  const firstSlot = restorer.tally.doneSlots;
+  const parts = archive.readParts(plan.slots.slice(firstSlot));
   async function* takeParts(count: number): AsyncGenerator<Iterable<SnapshotEntry>> {
-    for (let left = count; left > 0; left--) yield (await parts?.next())?.value ?? [];
+    for (let left = count; left > 0; left--) yield (await parts.next())?.value ?? [];
   }
   let recorded = Promise.resolve();
-  const finish = async (slotJob: SlotJob): Promise<void> => {
-    await restorer.restore(slotJob);
-    const tally = { ...restorer.tally };
-    recorded = Promise.all([recorded, writer.endSlot()]).then(([, missing]) => {
-      journal.tally = { ...tally, missing: addMissing(journal.tally.missing, missing) };
-      status.doneSlots = tally.doneSlots;
-    });
-    recorded.catch(fail);
-  };
   status.progress.restart();
   try {
-    if (job.sendsCopies) await new SlotCopier({ ...job, ...deps, log, writer, tally: restorer.tally, finish }).run();
-    const firstSlot = restorer.tally.doneSlots;
-    parts = archive.readParts(plan.slots.slice(firstSlot));
     for (const [slot, planned] of plan.slots.entries()) {
       if (slot < firstSlot) continue;
       const { base } = planned;
-      await finish({
+      await restorer.restore({
         slot,
         base,
         parts: takeParts(base.partCount),
         endIndex: cut.endOf(slot),
         sizeBytes: sizeOf(planned),
       });
+      const tally = { ...restorer.tally };
+      recorded = Promise.all([recorded, writer.endSlot()]).then(([, missing]) => {
+        journal.tally = { ...tally, missing: addMissing(journal.tally.missing, missing) };
+        status.doneSlots = tally.doneSlots;
+      });
+      recorded.catch(fail);
     }
     await recorded;
   } catch (error) {
@@ -119,7 +109,7 @@ async function writeSlots(
     fail(error);
     throw error;
   } finally {
-    await parts?.return();
+    await parts.return();
     await restorer.close();
   }
 }

@@ -15,7 +15,6 @@ import { delay } from "../../node/base/clock.ts";
 import { decodeJson } from "../../node/base/decode.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { inlineStringOf, type StoredRecord } from "../../node/commands/keys/stored-key.ts";
-import { RECORD_STRING } from "../../node/engine/format/record-format.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
 import type { Command } from "../../operator/redis/command-socket.ts";
 import { interrupted } from "../../operator/redis/link.ts";
@@ -170,18 +169,6 @@ export class Journal {
 
   async remove(lane: Lane): Promise<void> {
     await this.#replace(lane, ["DEL", JOURNAL_KEY]);
-  }
-
-  /**
-   * Returns the journal as a stored record.
-   * A whole-slot copy of the journal's slot must include it, or it would erase the journal.
-   * The copy may overwrite a newer `save`. That is tolerated, because a failover can roll the journal back too.
-   */
-  toRecord(): StoredRecord {
-    return {
-      key: JOURNAL_KEY,
-      value: Buffer.concat([Buffer.of(RECORD_STRING), Buffer.from(this.#encode(this.#owner))]),
-    };
   }
 
   #encode(owner: string): string {

@@ -20,7 +20,6 @@ import { type Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { formatKeys } from "../../operator/redis/writer/progress.ts";
 import { describeEvictionRisk, describeFull, parseRoom } from "../../operator/redis/writer/target-room.ts";
 import type { FixedMoment } from "../archive/moments.ts";
-import { offerSeed, suitsCopies } from "./copies/offer-seed.ts";
 import { copySlots } from "./copy-slots.ts";
 import { describeExpired, describeLateOpening, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
 import { describeMissingUsers } from "./core/notices.ts";
@@ -119,10 +118,6 @@ class Restore {
       // The managers close only a table whose count is 0. An approximate table that was emptied key by key must correct it first.
       if (found === undefined && !lane.target.isGated)
         await this.#awaitCounts(() => this.#insist(lane, () => countKeys(lane)));
-      if (found === undefined && lane.target.isGated && suitsCopies(source.plan, this.#request)) {
-        const offer = { moment, token: this.#request.restoreToken };
-        await offerSeed(lane, offer, new Patience(this.#request.patience, this.#deps));
-      }
       const journal = await this.#takeJournal(lane, moment, found);
       this.#chooseStart(journal, lane.target.nowMs());
       await this.#copy(lane, source, journal);

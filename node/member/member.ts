@@ -28,11 +28,10 @@ import type { NodeOptions } from "../options/node-options.ts";
 import { createStallProbe } from "../peers/busy-peers.ts";
 import type { Quotas } from "../quota/quotas.ts";
 import { ElectedTopology } from "../replication/consensus/elected-topology.ts";
-import { LedRestoredSlots } from "../replication/standby/restored-slots.ts";
 import { HeldReplicas } from "./held-replicas.ts";
 import { InsightAgent } from "./insight/insight-agent.ts";
 import { NodeAnswers } from "./insight/node-answers.ts";
-import { hashKeyOf, topologyOf } from "./known-topology.ts";
+import { topologyOf } from "./known-topology.ts";
 import { LeadershipCalls } from "./leadership-calls.ts";
 import { LiveOptions } from "./live-options.ts";
 import { ManagerAgent } from "./manager-agent.ts";
@@ -200,7 +199,7 @@ export class Member {
     );
     this.#peering = peering;
     const server = this.#node.createServer({ plane, source: routes, calls });
-    this.#connectRestores(server, { agent, plane, peering, secret });
+    this.#connectRestores(server, agent);
     const users = new RelayedUsers({ agent, clock: this.#node.clock, log: this.#node.log });
     await this.#node.run(users);
     server.useUserStore(users.store);
@@ -236,23 +235,9 @@ export class Member {
     await this.#node.wait.until(() => held.missing() ?? "its replicas", held.back(REPLICAS_WAIT_MS, signal));
   }
 
-  #connectRestores(
-    { restoreGate }: ClientServer,
-    parts: { agent: ManagerAgent; plane: DataPlane; peering: Peering; secret: SecretSource },
-  ): void {
-    const { agent, plane, peering, secret } = parts;
+  #connectRestores({ restoreGate }: ClientServer, agent: ManagerAgent): void {
     restoreGate.useManagers((body) =>
       agent.ask("POST", "/v1/restore", { schema: restoreStepReplySchema, body, timeoutMs: RESTORE_STEP_TIMEOUT_MS }),
-    );
-    restoreGate.useSlots(
-      new LedRestoredSlots({
-        clock: this.#node.clock,
-        host: plane.replicas,
-        leader: peering.replication.leader,
-        topology: () => agent.current(),
-        hashKeyOf: (table) => hashKeyOf(agent.current(), table),
-      }),
-      secret,
     );
   }
 

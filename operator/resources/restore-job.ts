@@ -5,7 +5,6 @@
  */
 
 import { createHash } from "node:crypto";
-import { RESTORE_TOKEN_VARIABLE } from "../../node/base/auth/restore-token.ts";
 import { flagsOfRestore, type RestoreSpec } from "../api/v1alpha1/backup.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
 import { nanosOf } from "../kube/core/quantity.ts";
@@ -33,12 +32,9 @@ export interface RestoreBlueprint extends ArchiveAccess {
   readonly clusterId?: string | undefined;
   readonly password: { readonly name: string; readonly key: string } | undefined;
   readonly tls: TargetTls | undefined;
-  /** The credential that lets the restore send whole slots to the nodes (node/base/auth/restore-token.ts). */
-  readonly token?: string | undefined;
 }
 
 const OWN_CLUSTER_SINCE = "0.5.0";
-const TOKEN_SINCE = "0.5.0";
 const PASSWORD_FOLDER = "/etc/pika/target-password";
 const CA_FOLDER = "/etc/pika/target-ca";
 const CERTIFICATE_FOLDER = "/etc/pika/target-certificate";
@@ -70,7 +66,7 @@ export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildI
 }
 
 function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
-  const { objectName, tableName, restore, password, tls, token } = blueprint;
+  const { objectName, tableName, restore, password, tls } = blueprint;
   const certificate = tls && restore.clientCertificateSecretRef;
   const template = tableTemplateOf(place, restore, blueprint.location);
   const isCurrent = handlesDisruptions(place);
@@ -117,14 +113,13 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
     mounts.push({ name: "target-certificate", mountPath: CERTIFICATE_FOLDER, readOnly: true });
     volumes.push(secretVolume("target-certificate", certificate.name));
   }
-  const takesToken = token !== undefined && version !== undefined && runsAtLeast({ version }, TOKEN_SINCE);
   return {
     role: "restore",
     template: isCurrent ? withQuickReplacement(restore.scratch ? template : withScratchRequest(template)) : template,
     labels: { [TABLE_LABEL]: objectName },
     image: place.image,
     args: ["restore", target, "--once", ...asArguments(flags)],
-    env: takesToken ? [{ name: RESTORE_TOKEN_VARIABLE, value: token }] : [],
+    env: [],
     ...(followsPlatformRules(place) && { probes: JOB_PROBES }),
     mounts,
     volumes,

@@ -31,7 +31,6 @@ import { findMessageProblems, type Subscription } from "./checks/messages.ts";
 import { checkNodeZones } from "./checks/node-zones.ts";
 import { checkLinearizability } from "./checks/porcupine.ts";
 import { UNDISTURBED } from "./checks/promises.ts";
-import { checkSlotCopies } from "./checks/slot-copies.ts";
 import { Standby } from "./checks/standby.ts";
 import { listHitByEdit, listStepErrors, promiseInStep, type StepFacts } from "./checks/step-promise.ts";
 import { stopWorkers } from "./checks/stopped-workers.ts";
@@ -127,7 +126,6 @@ export class SwarmRun {
       if (calmErrands) await checkCalmErrands(ground, calmErrands);
       await finishRestore?.();
       if (restore) await checkLastWrites(ground, this.#load, restore);
-      if (restore && !this.#isOver) await checkSlotCopies(ground, this.#options.program.path);
     } catch (error) {
       if (!(error instanceof Stuck)) this.verdict.fail("test", (error as Error).stack ?? `${error}`);
     } finally {

@@ -30,7 +30,6 @@ const restoreHelp = answerHelp("PKRESTORE", [
   ["BEGIN", "Close the table to other clients if it has no keys, and let this connection in."],
   ["REPORT <json>", "Report progress or a failure for the status."],
   ["END <json>", "Record that the restore has finished, and open the table."],
-  ["COPY <step> <argument>", "Send a whole slot. Only the restore of spec.restore does that."],
   ["ABORT", "Open a table that BEGIN has closed."],
   ["STATE", "Return none, restoring or restored."],
 ]);

@@ -13,7 +13,6 @@ import { waitCommands } from "./connection/waits.ts";
 import { jsonHelpCommands } from "./json-help.ts";
 import { objectHelpCommands } from "./object-help.ts";
 import { restoreCommands } from "./restore.ts";
-import { restoreCopyCommands } from "./restore-copy.ts";
 import { scriptingCommands } from "./scripting.ts";
 import { commandTableCommands } from "./server/command-table.ts";
 import { compactCommands } from "./server/compact.ts";
@@ -49,5 +48,4 @@ export const sessionCommands: readonly SessionCommand<Session>[] = [
   ...moduleCommands,
   ...scriptingCommands,
   ...restoreCommands,
-  ...restoreCopyCommands,
 ];

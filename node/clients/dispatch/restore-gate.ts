@@ -9,20 +9,15 @@
  * A restore is exempt from the quota only if the managers confirm that the table's `spec.restore` requests it.
  */
 
-import { present } from "../../base/assert.ts";
-import type { SecretSource } from "../../base/auth/cluster-secret.ts";
-import { isRestoreToken } from "../../base/auth/restore-token.ts";
 import { type Clock, delay } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
 import { noTableText } from "../../calls/replies/refusals.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
 import { formatReasonTag, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
-import type { RestoredSlots } from "../../shard/standby/restored-copy.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
 import type { ClientSession } from "../state/session.ts";
 import type { CommandPlan } from "./command-plan.ts";
-import { CopyGate } from "./copy-gate.ts";
 
 /**
  * Sends one step of a restore to the managers.
@@ -67,8 +62,6 @@ function reasonTagOf(error: unknown): string {
 export class RestoreGate {
   readonly #deps: RestoreGateDeps;
   #relay: RelayRestoreStep | undefined;
-  #copies: CopyGate | undefined;
-  #secret: SecretSource | undefined;
   #closed: ReadonlySet<TableView> = new Set();
   /**
    * The tables for which this node has relayed PKRESTORE BEGIN,
@@ -94,53 +87,10 @@ export class RestoreGate {
     this.#relay = relay;
   }
 
-  /** Enables PKRESTORE COPY. Must be called after `useManagers`. */
-  useSlots(slots: RestoredSlots, secret: SecretSource): void {
-    this.#secret = secret;
-    const isDeclared = async ({ id }: TableView): Promise<boolean> =>
-      (await this.#demand({ table: id, action: "state" })).isDeclared === true;
-    this.#copies = new CopyGate({ slots, isDeclared });
-  }
-
   viewOf(session: ClientSession): SessionRestore {
     return {
       run: (action, progress) => this.#run(session, { table: session.access.table.id, action, progress }),
-      checkToken: (token) => {
-        if (isRestoreToken(token, session.access.table.name, this.#secret?.secrets ?? [])) return;
-        throw new OperatingError("OutOfStep", "the restore token is not that of this table");
-      },
-      takeSeed: async (source) => {
-        this.#checkEntered(session);
-        await this.#demand({ table: session.access.table.id, action: "seed", source });
-      },
-      copies: () => this.#checkEntered(session).viewOf(session),
     };
-  }
-
-  #checkEntered({ restoredTable, access: { table } }: ClientSession): CopyGate {
-    if (this.#copies === undefined) throw new OperatingError("NotSupported", "this node takes no copies");
-    if (table.isRestoring && restoredTable === table) return this.#copies;
-    // If `restoredTable` is set, the table got a new id after this connection's PKRESTORE BEGIN, which is therefore no longer
-    // valid. Fail with `Interrupted` in that case, so that the restore retries.
-    const code = table.isRestoring && restoredTable !== undefined ? "Interrupted" : "OutOfStep";
-    throw new OperatingError(code, "PKRESTORE BEGIN has not let this connection into a closed table");
-  }
-
-  /**
-   * Sends one step of a restore to the managers, without retrying.
-   * @throws OperatingError `RestoreRefused` if the managers refuse the step permanently, and `Interrupted` for any other failure.
-   */
-  async #demand(step: RestoreStep): Promise<RestoreStepReply> {
-    const reply = await present(
-      this.#relay,
-      "the managers of a node that takes copies",
-    )(step).catch((error: unknown) => {
-      const refusal = error instanceof OperatingError ? error.data.refusal : undefined;
-      const code = codeOf(error) === "RestoreRefused" ? "RestoreRefused" : "Interrupted";
-      throw new OperatingError(code, String(refusal ?? `no manager answered: ${messageOf(error)}`), { cause: error });
-    });
-    if (!reply.isApplied) throw new OperatingError("Interrupted", NOT_APPLIED);
-    return reply;
   }
 
   async #run(session: ClientSession, step: RestoreStep): ReturnType<SessionRestore["run"]> {

@@ -29,7 +29,7 @@ memory|malloc-stats memory|purge memory|stats memory|usage mget module|help modu
 module|unload monitor move mset msetex msetnx multi object|encoding object|freq object|help object|idletime
 object|refcount persist pexpire pexpireat pexpiretime pfadd pfcount pfmerge pika|expiring pika|freq pika|keyspace
 pika|logs ping pkcluster|help pkcluster|info pkcluster|keyrange pkcluster|myid pkcluster|nodes pkcluster|ranges
-pkcluster|slots pkhrscanrange pkhscanrange pkpatternmatchdel pkrestore|abort pkrestore|begin pkrestore|copy
+pkcluster|slots pkhrscanrange pkhscanrange pkpatternmatchdel pkrestore|abort pkrestore|begin
 pkrestore|end pkrestore|help pkrestore|report pkrestore|state pkrscanrange pkscanrange pksetexat psetex psubscribe pttl
 publish pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe
 quit randomkey readonly readwrite rename renamenx replicaof reset restore role rpop rpoplpush rpush rpushx sadd save

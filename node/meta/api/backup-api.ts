@@ -291,23 +291,12 @@ export const restoreStatusSchema = z.object({
 });
 export type RestoreStatus = z.infer<typeof restoreStatusSchema>;
 
-/** Describes the archived table of a restore, so that the target table can adopt its hash seed. */
-export const seedSourceSchema = z.object({
-  clusterId: clusterIdSchema,
-  id: tableIdSchema,
-  slots: countSchema,
-  hashSeed: z.string().regex(/^[0-9a-f]{16}$/),
-});
-export type SeedSource = z.infer<typeof seedSourceSchema>;
-
 /** A PKRESTORE command as a node relays it. */
 export const restoreStepSchema = z.object({
   table: tableIdSchema,
-  action: z.enum(["begin", "report", "end", "abort", "state", "seed"]),
+  action: z.enum(["begin", "report", "end", "abort", "state"]),
   /** The restore's progress. Present for the actions `report` and `end`. */
   progress: restoreProgressSchema.optional(),
-  /** The archived table whose hash seed the target adopts. Present for the action `seed`, which needs feature level 5. */
-  source: seedSourceSchema.optional(),
 });
 export type RestoreStep = z.infer<typeof restoreStepSchema>;
 

@@ -1,5 +1,5 @@
 /**
- * Receives a full copy of a slot on the leader of a standby, or of a table that is being restored.
+ * Receives a full copy of a slot on the leader of a standby.
  * The copy is stored apart from the live data until the slot is switched to it (docs/formats/standby.md, "Copies").
  * Calls must not overlap. The caller validates the replicator's claims and cuts.
  *
@@ -35,8 +35,6 @@ export interface CopyTarget {
   /** Called after the copy has replaced the slot's data. The log now begins after `index`, which is durable. */
   noteSwitched(index: number): void;
 }
-
-export type CopyCounts = Pick<SlotRecord, "keyCount" | "expiringCount" | "sizeBytes" | "databases">;
 
 export class CopyAtLeader implements StagedCopy {
   readonly #target: CopyTarget;
@@ -79,23 +77,8 @@ export class CopyAtLeader implements StagedCopy {
     assert(this.#stage === "finished", "only a finished copy is applied");
     await this.#asLeader(async () => {
       const contents = await this.#generation.addStrings(strings);
-      await this.#switchInTurn(() => contents);
+      await this.#switchInTurn(contents);
     });
-  }
-
-  /**
-   * Switches the slot to a copy from a restore. The caller passes the key counts and size, which are known only at the end.
-   * Unlike `apply`, this leaves the slot's time unchanged.
-   * @param check is called just before the switch, and may throw to prevent it.
-   */
-  async applyCounted(counts: CopyCounts, check: () => void): Promise<void> {
-    assert(this.#stage === "finished", "only a finished copy is applied");
-    await this.#asLeader(() =>
-      this.#switchInTurn(() => {
-        check();
-        return { ...this.#generation.numbers, ...counts, nowMs: this.#target.shard.state.nowMs };
-      }),
-    );
   }
 
   /** Discards the copy, unless `apply` has succeeded. It never rejects. */
@@ -106,11 +89,11 @@ export class CopyAtLeader implements StagedCopy {
     await this.#generation.discard().catch(() => undefined);
   }
 
-  async #switchInTurn(describe: () => GenerationContents): Promise<void> {
+  async #switchInTurn(contents: GenerationContents): Promise<void> {
     const place = this.#deps.node.draftQueues.enter(SWITCH_QUEUE);
     try {
       await place.before;
-      await this.#switch({ ...describe(), ...this.#planPosition() });
+      await this.#switch({ ...contents, ...this.#planPosition() });
     } finally {
       place.leave();
     }

@@ -7,8 +7,6 @@
 
 import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { readSecrets } from "../../../node/base/auth/cluster-secret.ts";
-import { RESTORE_TOKEN_VARIABLE, restoreTokenOf } from "../../../node/base/auth/restore-token.ts";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import { SerialQueue } from "../../../node/base/serial-queue.ts";
@@ -77,11 +75,7 @@ export class LocalBackups {
     const due = plan.tables.flatMap(({ restore, ...table }) =>
       restore && open.some(({ name }) => name === table.name) ? [{ ...table, restore }] : [],
     );
-    const specs = due.map((table) => {
-      const spec = specifyRestore(plan, table, this.#deps.state);
-      const token = restoreTokenOf(readSecrets(this.#deps.state.secretFile)[0] ?? "", table.name);
-      return { ...spec, variables: { ...spec.variables, [RESTORE_TOKEN_VARIABLE]: token } };
-    });
+    const specs = due.map((table) => specifyRestore(plan, table, this.#deps.state));
     this.#failures.clear();
     for (const name of this.#processes.names) {
       if (name !== ARCHIVER && !specs.some((spec) => spec.name === name)) await this.#processes.stop(name);

@@ -4,7 +4,6 @@
  */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { RESTORE_TOKEN_VARIABLE } from "../../../node/base/auth/restore-token.ts";
 import { parseSize } from "../../../node/base/text/sizes.ts";
 import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import { EXPIRY_MODES, type ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
@@ -69,8 +68,6 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly targetUrl: string | undefined;
   /** The value of PIKA_TARGET_PASSWORD. */
   readonly targetPassword: string | undefined;
-  /** A token, read from the environment, that authorizes the restore to send whole slots to the target instead of single keys. */
-  readonly restoreToken?: string | undefined;
   readonly targetPasswordFile: string;
   readonly targetCaFile: string;
   readonly targetTlsServerName: string;
@@ -172,7 +169,6 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         patience: flags.patience,
         targetUrl: url,
         targetPassword: deps.environment.PIKA_TARGET_PASSWORD,
-        restoreToken: deps.environment[RESTORE_TOKEN_VARIABLE],
         targetPasswordFile: flags.targetPasswordFile ?? "",
         targetCaFile: flags.targetCaFile ?? "",
         targetTlsServerName: flags.targetTlsServerName ?? "",

@@ -4,19 +4,15 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import { splitSecrets } from "../../../node/base/auth/cluster-secret.ts";
-import { restoreTokenOf } from "../../../node/base/auth/restore-token.ts";
-import { decodeText } from "../../../node/base/text/encoding.ts";
 import { STORE_SETTINGS_SINCE } from "../../api/v1alpha1/archive-location.ts";
 import { archiveOfRestore, findProxyVariables, type RestoreSpec } from "../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { ChildCall } from "../../kube/child-writer.ts";
 import { controllerUidOf, type Resource } from "../../kube/core/api-object.ts";
-import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
+import { SECRETS } from "../../kube/secret-reader.ts";
 import { secretNames } from "../../resources/child-names.ts";
 import { runsAtLeast } from "../../resources/cluster-blueprint.ts";
-import { CLUSTER_SECRET_KEY } from "../../resources/configuration.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { JOBS } from "../../resources/kinds.ts";
 import { restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
@@ -119,7 +115,6 @@ class RestoreReconciler {
       tableName: tableNameOf(live),
       clusterId: cluster?.status?.clusterID,
       password: spec.passwordSecretRef,
-      token: await this.#readToken(),
       // Add the proxy variables only if the cluster has no spec.backup.
       // Otherwise the pod already gets them from the backup's pod template.
       proxyVariables: usesProxy && !ofCluster.backup ? findProxyVariables(ofCluster) : [],
@@ -157,14 +152,6 @@ class RestoreReconciler {
     const [certFault, keyFault] = [findPemFault(cert, "certificate"), findPemFault(key, "private key")];
     const fault = certFault ? `tls.crt ${certFault}` : keyFault && `tls.key ${keyFault}`;
     return fault ? waitFor("SecretInvalid", `${field}: in Secret ${ref.name} ${fault}`) : undefined;
-  }
-
-  async #readToken(): Promise<string | undefined> {
-    const { live, spec } = this.#observation;
-    const scope = { namespace: this.#namespace, name: secretNames.cluster(spec.clusterRef.name) };
-    const stored: Secret | undefined = await this.#deps.runtime.reader.read(scope, this.#call(SECRETS));
-    const [secret] = splitSecrets(decodeText(Buffer.from(stored?.data?.[CLUSTER_SECRET_KEY] ?? "", "base64")));
-    return secret && restoreTokenOf(secret, tableNameOf(live));
   }
 
   /**

@@ -5,7 +5,6 @@ import {
   BACKUP_LEVEL,
   type RestoreStep,
   type RestoreStepReply,
-  type SeedSource,
   TARGET_NOT_EMPTY,
 } from "../../../node/meta/api/backup-api.ts";
 import {
@@ -17,8 +16,7 @@ import {
   restoreStateOf,
   withRestoreStep,
 } from "../backup/core/marks.ts";
-import { findSeedBlocker, takeSeed } from "../backup/core/take-seed.ts";
-import { findTable, memberIds, type TableRecord } from "../core/cluster-state.ts";
+import { memberIds, type TableRecord } from "../core/cluster-state.ts";
 import { countSlots } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";
 import type { Question } from "./answers.ts";
@@ -36,7 +34,6 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   if (record === undefined) return fault("NotFound", "the table was deleted");
   if (state.settings.featureLevel < BACKUP_LEVEL)
     return fault("NotSupported", `closing a table for a restore needs feature level ${BACKUP_LEVEL}`);
-  if (step.action === "seed") return await answerSeed(call, record, step.source);
   const refusal = await findRefusal(call, record, step);
   if (refusal !== undefined) return refusal;
   if (step.action === "report" && step.progress) session.backups.noteRestore(record, step.progress);
@@ -53,29 +50,6 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   return answer(awaitsRestore(changed) ? { ...reply, isDeclared: true } : reply);
 }
 
-/**
- * Handles the restore step `seed`. It gives the restore's target table a new id, and the hash seed of the archived table.
- * A retried request finds the seed already set, and only waits for the nodes to apply the change.
- */
-async function answerSeed(call: WaitingCall, record: TableRecord, source: SeedSource | undefined): Promise<ApiReply> {
-  const { session, state } = call;
-  const { id, name, hashSeed } = record.table;
-  if (source === undefined) return fault("BadRequest", "the step seed needs a source");
-  const isNew = hashSeed !== source.hashSeed;
-  const hasKeys = isNew && (session.loads().get(id)?.keys ?? 0) > 0;
-  const blocker = findSeedBlocker(state, record, source) ?? (hasKeys ? "has keys" : undefined);
-  if (blocker !== undefined) return fault("RestoreRefused", `table ${name} ${blocker}`);
-  if (session.settlingReason !== undefined) return fault("ManagerSettling", session.settlingReason);
-  await session.change((current) => takeSeed(current, id, source));
-  await session.plan();
-  const next = session.state ?? state;
-  const table = findTable(next, name)?.table;
-  const isPlaced = table?.hashSeed === source.hashSeed && next.assignments.has(table.id);
-  const isApplied = isPlaced && (await waitForNodes(call, ({ knownEpoch }) => knownEpoch >= next.epoch));
-  const reply: RestoreStepReply = { state: "restoring", isApplied, isDeclared: true };
-  return answer(reply);
-}
-
 function changeOf(
   { action, progress }: RestoreStep,
   nowMs: number,
@@ -90,7 +64,6 @@ function changeOf(
     case "abort":
       return abortRestore;
     case "state":
-    case "seed":
       return undefined;
   }
 }

@@ -23,16 +23,12 @@ const COLUMNS = [
   "load MB/s",
   "behind, longest s",
   "archiver MiB",
-  "restore key by key, MB/s",
+  "restore, MB/s",
 ];
-const ROUNDS = 3;
-/** Forces the restore to write key by key. The table has no expiring keys, so `Drop` has no other effect. */
-export const KEY_BY_KEY = { expiries: "Drop" } as const;
 const METHOD = `One node has a table of 16 slots with values of ${VALUE_BYTES} bytes of random text, which compress by a quarter. SeaweedFS is the S3 server, on the same
 cores. The base copy is timed from the start of the archiver. Then ${WRITERS} connections overwrite keys in pipelines of ${BATCH_KEYS}, as fast as they can, for ${LOAD_MS / 1000} s.
 "Behind" is the age of the newest restorable moment in the manager's status. The restore replays that log too, and fills a second table on the same node.
-Memory is the peak resident size. The smallest table is also restored by spec.restore into a new cluster, with copies of slots and key by key
-(expiries: Drop). Each is timed from pika apply until the table opens, in ${ROUNDS} alternating rounds.`;
+Memory is the peak resident size.`;
 
 interface ArchiveLocation {
   readonly url: string;
@@ -50,12 +46,6 @@ interface Measured {
   readonly restoreRate: number;
 }
 
-/** Rates of a restore in MB/s. */
-interface Round {
-  readonly copies: number;
-  readonly keys: number;
-}
-
 /** The random text from which values are cut. Their offsets are far enough apart that a compressor finds no repeats. */
 const TEXT = randomBytes(48_000_000).toString("base64");
 
@@ -67,15 +57,7 @@ export async function benchBackup({
   readonly dataScale: number;
 }): Promise<string> {
   const rows: Measured[] = [];
-  const rounds: Round[] = [];
-  const compareRestores = async (archive: ArchiveLocation, source: LocalClusterProcess, keyCount: number) => {
-    while (rounds.length < ROUNDS) {
-      const copies = await timeRestore(archive, source, keyCount);
-      rounds.push({ copies, keys: await timeRestore({ ...archive, ...KEY_BY_KEY }, source, keyCount) });
-    }
-  };
-  for (const gigabytes of isQuick ? [0.5] : [0.5, 5]) rows.push(await measure(dataScale * gigabytes, compareRestores));
-  const ratios = rounds.map(({ copies, keys }) => copies / keys);
+  for (const gigabytes of isQuick ? [0.5] : [0.5, 5]) rows.push(await measure(dataScale * gigabytes));
   const [small, large] = [rows[0], rows.at(-1)] as [Measured, Measured];
   const judge = (what: string, value: number, limits: Pick<Judged, "floor" | "goal" | "isCost">): Judged => ({
     what,
@@ -86,11 +68,7 @@ export async function benchBackup({
   const judged = [
     judge("newest restorable moment behind now, s", large.behindSeconds, { floor: 30, goal: 5, isCost: true }),
     judge("base copy, MB/s", large.copyRate, { floor: 30, goal: 100 }),
-    judge("restore key by key, MB/s", large.restoreRate, { floor: 15, goal: 60 }),
-    judge("restore with copies against key by key", ratios.toSorted((a, b) => a - b)[ROUNDS >> 1] as number, {
-      floor: 1.5,
-      goal: 4,
-    }),
+    judge("restore, MB/s", large.restoreRate, { floor: 15, goal: 60 }),
     judge("archiver's memory against the small table", large.archiverMib / small.archiverMib, {
       floor: 1.5,
       goal: 1,
@@ -98,35 +76,10 @@ export async function benchBackup({
     }),
   ];
   const lines = rows.map((row) => rowOf(Object.values(row).map((value) => value.toFixed(value < 10 ? 1 : 0))));
-  const roundLines = rounds.map(({ copies, keys }) =>
-    rowOf([copies, keys, copies / keys].map((one) => one.toFixed(1))),
-  );
-  const roundTable = tableOf(["with copies, MB/s", "key by key, MB/s", "ratio"], roundLines);
-  return [METHOD, tableOf(COLUMNS, lines), roundTable, formatJudgement(judged)].join("\n\n");
+  return [METHOD, tableOf(COLUMNS, lines), formatJudgement(judged)].join("\n\n");
 }
 
-/** Restores the backup `end` into a new cluster, and returns the rate in MB/s. */
-async function timeRestore(from: ArchiveLocation, source: LocalClusterProcess, keyCount: number): Promise<number> {
-  const target = await LocalClusterProcess.create("bench", 1);
-  try {
-    const up = await target.up(writeManifest(target));
-    assert(up.code === 0, up.stderr);
-    const fromMs = performance.now();
-    await target.apply(writeManifest(target, undefined, { restore: { ...from, table: "default", backup: "end" } }));
-    await until(POLL_MS, () => isRestored(target));
-    const rate = (keyCount * VALUE_BYTES) / 1000 / (performance.now() - fromMs);
-    assert(target.log("restore-clone").includes("takes whole slots") !== "expiries" in from, "the path that is timed");
-    await compare([source, target], keyCount);
-    return rate;
-  } finally {
-    await target.remove();
-  }
-}
-
-async function measure(
-  gigabytes: number,
-  withArchive: (archive: ArchiveLocation, source: LocalClusterProcess, keyCount: number) => Promise<void>,
-): Promise<Measured> {
+async function measure(gigabytes: number): Promise<Measured> {
   const s3 = await startS3Server();
   Object.assign(process.env, s3.env);
   const cluster = await LocalClusterProcess.create("bench", 1);
@@ -156,10 +109,8 @@ async function measure(
     assert(named.code === 0, named.stderr);
     const archiverMib = Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${archiver}/status`, "utf8"))?.[1]) / 1024;
 
-    const { url, endpoint, region } = s3.location();
-    await withArchive({ url, endpoint, region }, cluster, keyCount);
     const restoreFromMs = performance.now();
-    const restore = { table: "default", backup: "end", ...KEY_BY_KEY };
+    const restore = { table: "default", backup: "end" };
     await cluster.apply(writeManifest(cluster, s3.location(), { restore }));
     await until(POLL_MS, () => isRestored(cluster));
     const restoreRate = rateSince(restoreFromMs);

@@ -11,7 +11,7 @@ import { RespClient } from "../../support/clients/resp-client.ts";
 import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { cpuSecondsOf, pause } from "../harness/server-process.ts";
-import { compare, isRestored, KEY_BY_KEY, VALUE_BYTES, write, writeManifest } from "./backup.ts";
+import { compare, isRestored, VALUE_BYTES, write, writeManifest } from "./backup.ts";
 import { rowOf, tableOf, until } from "./moves.ts";
 
 const LOAD_BYTES_PER_SECOND = 5e6;
@@ -81,7 +81,7 @@ async function measure(gigabytes: number) {
     await until(POLL_MS, async () => (await primary.ask()).backup?.restorableUntilMs !== undefined);
     await untilIdle(primary);
 
-    const restoreRate = await timeFill({ restore: { ...source, ...KEY_BY_KEY } }, () => isRestored(second));
+    const restoreRate = await timeFill({ restore: source }, () => isRestored(second));
     await second.down();
     rmSync(join(second.dataDir, second.cluster), { recursive: true });
     const fillRate = await timeFill(

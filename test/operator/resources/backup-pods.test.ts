@@ -62,18 +62,6 @@ test("from 0.5.0, a restore Job gets --own-cluster-id unless `spec.restore` name
   expect(others).toEqual([false, false, false, false]);
 });
 
-test("a restore Job gets PIKA_RESTORE_TOKEN only from version 0.5.0", () => {
-  const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined, token: "proof" };
-  const hasToken = (version: string) => {
-    const job = restoreJob(
-      { ...placeOf({ backup: S3 }), version },
-      { ...table, restore: {}, location: S3, credentialsHash: "" },
-    );
-    return JSON.stringify(job).includes('{"name":"PIKA_RESTORE_TOKEN","value":"proof"}');
-  };
-  expect(["0.4.0", "0.5.0"].map(hasToken)).toEqual([false, true]);
-});
-
 test("a restore Job gets --time in ISO 8601 format, and no --expiries flag for the default value Keep", () => {
   const argsWith = (restore: RestoreSpec) => argsOf(jobOf({ backup: S3 }, restore));
   expect(argsWith({ time: "2026-12-27 10:30 +0100", expiries: "Shift" })).toContain(

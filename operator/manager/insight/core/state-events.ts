@@ -7,8 +7,7 @@ import type { NodeId } from "../../../../node/meta/ids.ts";
 import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
 import type { SlotAssignment, TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { countOf } from "../../../diagnosis/wording.ts";
-import { hasTakenSeed } from "../../backup/core/take-seed.ts";
-import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
+import type { ClusterState } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { nodeOf } from "../../core/together.ts";
 import { findLoadEvents } from "../../leader-load/core/load-events.ts";
@@ -71,15 +70,9 @@ function* tableSteps(before: ClusterState, after: ClusterState): Iterable<EventS
     joins: { name: what, withinMs: BURST_MS },
     text: ({ tables }) => `${what} ${tables}`,
   });
-  const formerRecords = new Map<TableRecord, TableRecord>();
-  for (const [id, was] of before.tables) {
-    if (after.tables.has(id)) continue;
-    const successor = after.tables.values().find((record) => hasTakenSeed(was, record));
-    if (successor === undefined) yield step("deleted", was.table.name);
-    else formerRecords.set(successor, was);
-  }
+  for (const [id, was] of before.tables) if (!after.tables.has(id)) yield step("deleted", was.table.name);
   for (const [id, record] of after.tables) {
-    const was = before.tables.get(id) ?? formerRecords.get(record);
+    const was = before.tables.get(id);
     if (was === record) continue;
     const { name, isRestoring } = record.table;
     const restore = { kind: "Restore", tables: [name] } as const;

@@ -115,11 +115,10 @@ test("PIKA EXPIRING counts the keys with an expiry, and COMPACT keeps them", asy
   expect(await client.pipeline("PIKA EXPIRING", "COMPACT", "DBSIZE")).toEqual([2, "OK", 3]);
 });
 
-test("PIKA LOGS changes with a write, and PKRESTORE COPY is refused outside a restore", async () => {
+test("PIKA LOGS changes with a write", async () => {
   const client = (await openNodes()).client(0);
   const before = await client.call("PIKA LOGS");
   expect(await client.pipeline("GET a", "PIKA LOGS")).toEqual([null, before]);
   await client.call("SET a 1");
   expect(await client.call("PIKA LOGS")).not.toEqual(before);
-  expect(await client.call("PKRESTORE COPY CHUNK x")).toEqual(errorOf(/takes no copies/));
 });

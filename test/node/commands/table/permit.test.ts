@@ -44,9 +44,7 @@ it("ACL LOG gets only the first 512 bytes of a denied key", () => {
 it("no ACL rule grants a command that is reserved for the administrator", () => {
   const everything = callerWith(`on ~* &* +@all ${registry.all.map(({ name }) => `+${name}`).join(" ")}`);
   const denied = registry.all.filter((command) => permit(everything, command, Argv.of("x", "0", "0", "0")));
-  const expected = registry.all.filter(
-    ({ isAdmin, name }) => isAdmin || /^(acl\|(set|del)user|pkrestore\|copy)$/.test(name),
-  );
+  const expected = registry.all.filter(({ isAdmin, name }) => isAdmin || /^acl\|(set|del)user$/.test(name));
   expect(denied.map(({ name }) => name)).toEqual(expected.map(({ name }) => name));
 });
 

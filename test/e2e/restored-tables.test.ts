@@ -1,5 +1,5 @@
 /**
- * Compares a `spec.restore` that sends whole slot copies with the same restore done key by key.
+ * Restores values of every storage format by `spec.restore`, into tables of several shapes.
  * Each test builds on the state that the previous one left.
  */
 
@@ -9,8 +9,6 @@ import { fileURLToPath } from "node:url";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { present } from "../../node/base/assert.ts";
-import { readSecrets } from "../../node/base/auth/cluster-secret.ts";
-import { restoreTokenOf } from "../../node/base/auth/restore-token.ts";
 import { hashLayout, slotOf } from "../../node/meta/slot.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { eventually, waitFor } from "../support/wait-for.ts";
@@ -18,7 +16,6 @@ import { eventually, waitFor } from "../support/wait-for.ts";
 const SLOTS = 4;
 const PASSWORD = "secret";
 const LIBRARY = "#!lua name=shop\nredis.register_function('answer', function() return 42 end)";
-const COPIES = "takes whole slots";
 const FAR_MS = 4_000_000_000_000;
 const DATABASES = [0, 3, 5];
 const READS: Readonly<Record<string, (key: string) => string[]>> = {
@@ -33,7 +30,7 @@ const READS: Readonly<Record<string, (key: string) => string[]>> = {
 let cluster: LocalClusterProcess;
 /** The specs of the tables other than `orders`, by table name. */
 const tables: Record<string, object> = {};
-let expected: object;
+let expected: Awaited<ReturnType<typeof describeTable>>;
 
 function numbers(count: number): string[] {
   return Array.from({ length: count }, (_, i) => String(i));
@@ -66,10 +63,6 @@ function writeManifest(isArchived = true): string {
   return cluster.writeManifest(documents.join("\n---\n"));
 }
 
-function tokenOf(table: string): string {
-  return restoreTokenOf(readSecrets(cluster.secretFile)[0] ?? "", table);
-}
-
 function connect(table: string, db = 0, node = 0): Redis {
   return cluster.client(node, { username: table, password: PASSWORD, db, enableReadyCheck: false });
 }
@@ -90,7 +83,7 @@ async function restored(name: string): Promise<string> {
 }
 
 /** Returns everything that clients and the status can see of a table's data. */
-async function describeTable(name: string): Promise<object> {
+async function describeTable(name: string) {
   const keys: Record<string, unknown> = {};
   for (const db of DATABASES) {
     const redis = connect(name, db);
@@ -153,26 +146,23 @@ beforeAll(async () => {
 
 afterAll(() => cluster.remove());
 
-test("a restore loads whole slots if the slot layouts match, with the same result as a restore key by key", async () => {
+test("a restore gives the source's contents, whatever the target's slot count", async () => {
   await declare("resharded", { slots: 2 });
-  const slow = await restored("resharded");
+  const resharded = await restored("resharded");
   await declare("copied");
-  const fast = await restored("copied");
-  expect([slow.includes(COPIES), fast.includes(COPIES), fast.includes("key by key")]).toEqual([false, true, false]);
+  const copied = await restored("copied");
   const resultOf = (log: string) => log.match(/^(left out|restored) .*/gm);
-  expect(resultOf(fast)).toEqual(resultOf(slow));
+  expect(resultOf(copied)).toEqual(resultOf(resharded));
   expected = await describeTable("resharded");
+  expect(expected.keys).toEqual((await describeTable("orders")).keys);
   expect(await describeTable("copied")).toEqual(expected);
   expect(await cluster.pika("verify", "copied")).toMatchObject({ code: 0 });
-  const topology = await cluster.askManagers((client) => client.topology());
-  const table = topology.tables.values().find(({ name }) => name === "copied");
-  expect(Object.keys(table ?? {})).not.toEqual(expect.arrayContaining([expect.stringMatching(/standby|promoted/i)]));
 });
 
-test("a table restored from whole slots can be archived, accepts writes, and expires its keys", async () => {
+test("a restored table can be archived, accepts writes, and expires its keys", async () => {
   expect(await cluster.pika("backup", "create", "again", "--wait")).toMatchObject({ code: 0, stderr: "" });
   await declare("second", { leaders: "Together" }, { table: "copied", backup: "again" });
-  expect(await restored("second")).toContain(COPIES);
+  await restored("second");
   expect(await describeTable("second")).toEqual(expected);
   const [redis, tag] = [connect("second"), tagOf(0)];
   const keyCount = await redis.dbsize();
@@ -186,17 +176,18 @@ test("a table restored from whole slots can be archived, accepts writes, and exp
   expect(await cluster.pika("verify", "second")).toMatchObject({ code: 0 });
 });
 
-test("a restore loads whole slots even if the table lives on a different node than the restore's URL names", async () => {
+test("a restore fills a table that lives on a different node than the restore's URL names", async () => {
   await declare("single", { replicas: 1, placement: { nodes: ["copies-nodes-2"] } });
-  expect(await restored("single")).toContain(COPIES);
+  await restored("single");
+  expect(await describeTable("single")).toEqual(expected);
 });
 
-test("a restore writes key by key if the table is consistent, or if expiries are dropped", async () => {
+test("a restore fills a consistent table, and can drop expiries", async () => {
   await declare("voted", { consistency: "Consistent", replicas: 3 });
-  expect(await restored("voted")).not.toContain(COPIES);
+  await restored("voted");
   expect(await describeTable("voted")).toEqual(expected);
   await declare("lasting", { replicas: 1 }, { expiries: "Drop" });
-  expect(await restored("lasting")).not.toContain(COPIES);
+  await restored("lasting");
   expect(await connect("lasting").ttl(`${tagOf(0)}late`)).toBe(-1);
 });
 
@@ -211,75 +202,25 @@ async function interrupt(name: string, spec: object = {}): Promise<() => void> {
     () => cluster.pidOf(`restore-${name}`) === undefined && cluster.log(`restore-${name}`).includes("not finished"),
     { timeoutMs: 60_000 },
   );
-  expect(cluster.log(`restore-${name}`)).toContain(COPIES);
   await expect(connect(name).get("filler-1")).rejects.toThrow(/^LOADING/);
   return () => renameSync(`${part}.moved`, part);
 }
 
-test("an interrupted restore resumes with whole slots after the table's leader was killed", async () => {
+test("an interrupted restore resumes after the table's leader was killed", async () => {
   const repair = await interrupt("resumed", { leaders: "Together" });
   repair();
   await cluster.kill(`node-${(await cluster.holdersOf("resumed"))[0]?.[0]}`);
   await cluster.ready();
   await declare("resumed", { leaders: "Together" });
-  const [, afterwards = ""] = (await restored("resumed")).split(
-    /resuming an unfinished restore, which has done [12] of 4/,
-  );
-  expect(afterwards).toContain(COPIES);
+  expect(await restored("resumed")).toMatch(/resuming an unfinished restore, which has done [1-3] of 4/);
   expect(await describeTable("resumed")).toEqual(expected);
   expect(await cluster.pika("verify", "resumed")).toMatchObject({ code: 0 });
 });
 
-test("a leader refuses invalid PKRESTORE COPY requests, and a restore resumes key by key once the table has a quota", async () => {
+test("an interrupted restore resumes after the table has got a quota", async () => {
   const repair = await interrupt("limited");
   repair();
-  const topology = await cluster.askManagers((client) => client.topology());
-  const hashSeed = topology.tables.values().find(({ name }) => name === "limited")?.hashSeed;
-  const redis = connect("limited", 0, (await cluster.holdersOf("limited"))[3]?.[0]);
-  const copy = (step: string, argument: string | Buffer) =>
-    redis.call("PKRESTORE", "COPY", step, argument).catch((error: Error) => error.message);
-  const begin = (over: object = {}) =>
-    copy(
-      "BEGIN",
-      JSON.stringify({ slots: SLOTS, hashSeed, slot: 3, sizeBytes: 1, token: tokenOf("limited"), ...over }),
-    );
-  expect(await begin()).toMatch(/^ERR PKRESTORE BEGIN has not let this connection in/);
-  await redis.call("PKRESTORE", "BEGIN");
-  for (const token of [undefined, tokenOf("orders")]) {
-    expect(await begin({ token })).toMatch(/^ERR the restore token is not/);
-    expect(await copy("SEED", JSON.stringify({ token }))).toMatch(/^ERR the restore token is not/);
-  }
-  expect(await begin({ hashSeed: "0".repeat(16) })).toMatch(/^ERR the table has another hash seed/);
-  expect(await begin({ slot: SLOTS })).toMatch(/^TRYAGAIN this node does not serve slot 4/);
-  const record = (tag: number, key: string, value: string) =>
-    Buffer.from(String.fromCharCode(tag, key.length) + key + String.fromCharCode(value.length) + value, "latin1");
-  for (const [chunk, problem] of [
-    [record(16, tagOf(3), "\x01v"), "a record of database 16"],
-    [record(0, tagOf(2), "\x01v"), "a key of another slot"],
-    [record(0, tagOf(3), "\x11v"), "a record without its header"],
-    [record(255, "\x01abcdefghij", "v"), "a bad page key"],
-    [Buffer.of(0, 9), "a payload that ends too early"],
-  ] as const) {
-    expect(await begin()).toEqual(expect.any(Number));
-    expect(await copy("CHUNK", chunk)).toBe(`ERR the copy of slot 3 has ${problem}`);
-    expect(await copy("APPLY", "")).toBe("TRYAGAIN this connection has no open copy");
-  }
-  expect(await copy("CONFIRM", JSON.stringify({ slot: 3, term: 999 }))).toMatch(/^TRYAGAIN .* another leader/);
-
   await declare("limited", { quota: { maxBytes: "1Gi" } });
-  const [, afterwards] = (await restored("limited")).split("resuming an unfinished restore");
-  expect(afterwards).not.toContain(COPIES);
+  expect(await restored("limited")).toContain("resuming an unfinished restore");
   expect(await describeTable("limited")).toEqual(expected);
-});
-
-test("PKRESTORE COPY is refused for a table that was not created with spec.restore, even after PKRESTORE BEGIN", async () => {
-  tables.plain = {};
-  expect(await cluster.apply(writeManifest())).toMatchObject({ code: 0 });
-  const redis = connect("plain");
-  await waitFor(() => redis.call("PKRESTORE", "BEGIN").catch(() => undefined));
-  const source = { clusterId: "f".repeat(32), id: 1, slots: SLOTS, hashSeed: "0".repeat(16), slot: 0, sizeBytes: 1 };
-  const copy = (step: string) =>
-    redis.call("PKRESTORE", "COPY", step, JSON.stringify({ ...source, token: tokenOf("plain") }));
-  await expect(copy("SEED")).rejects.toThrow("does not wait for a restore of spec.restore");
-  await expect(copy("BEGIN")).rejects.toThrow("was not created with spec.restore");
 });
