@@ -1,42 +1,30 @@
 /**
  * Recognizes `kubectl pika` command lines that are meant for a cluster outside Kubernetes.
- * In 0.1.0 and 0.2.0, `kubectl pika` was only an alias of `pika`. A script written for those versions must still act on the same
- * cluster, and not on one that the kubeconfig points to.
+ * Only the command line decides that. A local cluster that happens to run never receives a command.
  */
 
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
-import { isRunning } from "../../node/base/process/process-mark.ts";
 import { walkCommands } from "../cli/completion/command-walk.ts";
-import { listClusters, StateDirectory } from "../cli/local/state-directory.ts";
 import { SCOPE_FLAGS } from "./kube-scope.ts";
 
 const LOCAL_FLAGS = ["--data-dir", "--manager", "--url"];
 
-/**
- * Whether a `kubectl pika` command runs as plain `pika`, without Kubernetes.
- * - `no`: it uses Kubernetes.
- * - `explicit`: it runs as `pika`, because of a verb such as `up` or an argument such as `--data-dir`.
- * - `ifRunning`: it runs as `pika` only if a local cluster is running in the working directory.
- */
-export type LocalUse = "no" | "explicit" | "ifRunning";
-
-export function findLocalUse(
+/** Whether a `kubectl pika` command runs as plain `pika`, because of a verb such as `up` or an argument such as `--data-dir`. */
+export function isLocalUse(
   words: readonly string[],
   trees: { readonly pika: Command; readonly plugin: Command },
-): LocalUse {
+): boolean {
   const onKubernetes = walkCommands(trees.plugin, words);
-  if (SCOPE_FLAGS.some((flag) => onKubernetes.values.has(flag))) return "no";
-  const { path, operands, values, command } = walkCommands(trees.pika, words);
-  if (path.length === 0) return "no";
-  if (path.join() !== onKubernetes.path.join() || LOCAL_FLAGS.some((flag) => values.has(flag))) return "explicit";
+  if (SCOPE_FLAGS.some((flag) => onKubernetes.values.has(flag))) return false;
+  const { path, operands, values } = walkCommands(trees.pika, words);
+  if (path.length === 0) return false;
+  if (path.join() !== onKubernetes.path.join() || LOCAL_FLAGS.some((flag) => values.has(flag))) return true;
   const [verb] = path;
   const url = verb === "import" ? operands[1] : verb === "export" ? operands[0] : undefined;
-  if (url?.includes("://")) return "explicit";
-  if (verb === "compare" && operands.length === 2 && operands.every((word) => word.includes("://"))) return "explicit";
-  if (verb === "lost-writes" && operands.some((word) => /[/.]/.test(word) || existsSync(word))) return "explicit";
-  const isHelp = words.includes("--help") || words.includes("-h");
-  return command.options.some(({ long }) => long === "--data-dir") && !isHelp ? "ifRunning" : "no";
+  if (url?.includes("://")) return true;
+  if (verb === "compare") return operands.length === 2 && operands.every((word) => word.includes("://"));
+  return verb === "lost-writes" && operands.some((word) => /[/.]/.test(word) || existsSync(word));
 }
 
 /** For each verb that only `pika` has, the advice on what to do on Kubernetes instead. */
@@ -69,16 +57,4 @@ export function explainMixedUse(
     .map((word) => word.split("=")[0]);
   const local = LOCAL_FLAGS.find((flag) => flags.includes(flag));
   return local && `with ${local} the command does not use Kubernetes: leave out either ${local} or ${scope}`;
-}
-
-/** Whether a local cluster runs from `dataDir`. Also true if a cluster.json is unreadable, so that `pika` reports that error. */
-export function hasRunningCluster(dataDir: string): boolean {
-  try {
-    return listClusters(dataDir).some((name) => {
-      const record = new StateDirectory(dataDir, name).readRecord();
-      return record !== undefined && [record.supervisor, ...record.children].some(isRunning);
-    });
-  } catch {
-    return true;
-  }
 }

@@ -5,12 +5,11 @@ import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { walkCommands } from "../cli/completion/command-walk.ts";
 import { completeLine } from "../cli/completion/complete-line.ts";
 import { COMPLETE } from "../cli/completion/completion-verb.ts";
-import { DEFAULT_DATA_DIR } from "../cli/local/state-directory.ts";
 import { Output, type Terminal } from "../cli/output.ts";
 import { type CommandTarget, renderCommands } from "../diagnosis/commands.ts";
 import { listScopeWords, readScope } from "./kube-scope.ts";
 import { KubernetesFinder } from "./kubernetes-finder.ts";
-import { explainMixedUse, findLocalUse, hasRunningCluster } from "./local-use.ts";
+import { explainMixedUse, isLocalUse } from "./local-use.ts";
 import { createPluginProgram, PLUGIN_NAME, type PluginDeps } from "./plugin-program.ts";
 
 export interface RunPluginDeps extends Omit<PluginDeps, "output"> {
@@ -21,7 +20,7 @@ export interface RunPluginDeps extends Omit<PluginDeps, "output"> {
 
 /** Runs a `kubectl pika` command. `words` are the arguments after `kubectl pika`. */
 export async function runPlugin(words: readonly string[], deps: RunPluginDeps): Promise<void> {
-  const { terminal, stdio, pika } = deps;
+  const { terminal, pika } = deps;
   const finder = new KubernetesFinder(deps);
   const reword = (text: string) => renderCommands(finder.namePods(text), target);
   const output = new Output({ ...terminal, write: (text) => terminal.write(reword(text)) });
@@ -30,10 +29,7 @@ export async function runPlugin(words: readonly string[], deps: RunPluginDeps): 
   if (words[0] === COMPLETE) return output.line(await completeLine(plugin, words.slice(1), finder.lookUp));
   const mixed = explainMixedUse(words, { pika, plugin });
   if (mixed !== undefined) plugin.error(`error: ${mixed}`);
-  const use = findLocalUse(words, { pika, plugin });
-  if (use === "explicit" || (use === "ifRunning" && hasRunningCluster(DEFAULT_DATA_DIR))) {
-    if (use === "ifRunning")
-      stdio.stderr.write(`note: using the local cluster in ${DEFAULT_DATA_DIR}; pass -n or --context for Kubernetes\n`);
+  if (isLocalUse(words, { pika, plugin })) {
     await pika.parseAsync(words, { from: "user" });
     return;
   }

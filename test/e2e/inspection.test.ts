@@ -1,5 +1,5 @@
 /**
- * Tests `pika cli`, `logs`, `ranges` and `report` on a local cluster with TLS, and the kubectl-pika usages of earlier releases.
+ * Tests `pika cli`, `logs`, `ranges` and `report` on a local cluster with TLS, and when kubectl-pika reaches such a cluster.
  */
 
 import { readFileSync, symlinkSync } from "node:fs";
@@ -92,16 +92,13 @@ test("pika logs -f follows all processes, and pika report leaks none of the test
   expect((await start(`report --file ${file}`, "").ended).stderr).toContain("it exists");
 });
 
-test("kubectl-pika reaches a local cluster through --data-dir, or through .pika in the working directory", async () => {
+test("kubectl-pika reaches a local cluster through --data-dir", async () => {
   const plugin = join(cluster.dataDir, "kubectl-pika");
   symlinkSync(PIKA, plugin);
   const status = expect.stringMatching(/^cluster +\w+ +ready/m);
   await expect
     .poll(() => run(plugin, ["status", "--data-dir", cluster.dataDir]))
     .toEqual({ code: 0, stdout: status, stderr: "" });
-  symlinkSync(cluster.dataDir, join(cluster.dataDir, ".pika"));
-  const stderr = "note: using the local cluster in .pika; pass -n or --context for Kubernetes\n";
-  await expect.poll(() => run(plugin, ["status"], cluster.dataDir)).toEqual({ code: 0, stdout: status, stderr });
 });
 
 test("pika ranges proposes split keys for a hash table and lists a Range table's ranges, and pika report omits those keys", async () => {

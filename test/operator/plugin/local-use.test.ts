@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { completeLine } from "../../../operator/cli/completion/complete-line.ts";
 import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
 import { KubernetesFinder } from "../../../operator/plugin/kubernetes-finder.ts";
-import { explainMixedUse, findLocalUse } from "../../../operator/plugin/local-use.ts";
+import { explainMixedUse, isLocalUse } from "../../../operator/plugin/local-use.ts";
 import { createPluginProgram } from "../../../operator/plugin/plugin-program.ts";
 
 const processes = ["node", "backup run"].map((name) => ({ name, summary: "", options: {} }));
@@ -11,32 +11,32 @@ const deps = { version: "0", processes } as unknown as ProgramDeps;
 const trees = { pika: createProgram(deps), plugin: createPluginProgram(new KubernetesFinder(deps), deps) };
 
 test.each([
-  ["status --data-dir d", "explicit"],
-  ["drain a --manager=http://m --secret-file s", "explicit"],
-  ["up -f x.yaml", "explicit"],
-  ["node", "explicit"],
-  ["backup run", "explicit"],
-  ["backup list --url s3://b", "explicit"],
-  ["lost-writes data/lost-writes", "explicit"],
-  ["import --target-ca-file ca redis://a redis://b", "explicit"],
-  ["export redis://a f.rdb", "explicit"],
-  ["compare redis://a redis://b", "explicit"],
-  ["compare redis://a orders", "no"],
-  ["changes --table t --url s3://b --follow", "explicit"],
-  ["changes --table t", "ifRunning"],
-  ["changes --table t -n shop", "no"],
-  ["status", "ifRunning"],
-  ["cli -- set --manager -n", "ifRunning"],
-  ["status -nshop", "no"],
-  ["status --as ada", "no"],
-  ["--context up failover a", "no"],
-  ["import redis://a orders", "no"],
-  ["lost-writes demo-nodes-0", "no"],
-  ["restart", "no"],
-  ["status --help", "no"],
-  ["--help", "no"],
-])("findLocalUse detects a plugin command that is meant to run without Kubernetes: `%s` gives %s", (line, use) => {
-  expect(findLocalUse(line.split(" "), trees)).toBe(use);
+  ["status --data-dir d", true],
+  ["drain a --manager=http://m --secret-file s", true],
+  ["up -f x.yaml", true],
+  ["node", true],
+  ["backup run", true],
+  ["backup list --url s3://b", true],
+  ["lost-writes data/lost-writes", true],
+  ["import --target-ca-file ca redis://a redis://b", true],
+  ["export redis://a f.rdb", true],
+  ["compare redis://a redis://b", true],
+  ["compare redis://a orders", false],
+  ["changes --table t --url s3://b --follow", true],
+  ["changes --table t", false],
+  ["changes --table t -n shop", false],
+  ["status", false],
+  ["cli -- set --manager -n", false],
+  ["status -nshop", false],
+  ["status --as ada", false],
+  ["--context up failover a", false],
+  ["import redis://a orders", false],
+  ["lost-writes demo-nodes-0", false],
+  ["restart", false],
+  ["status --help", false],
+  ["--help", false],
+])("isLocalUse detects a plugin command that is meant to run without Kubernetes: `%s` gives %s", (line, use) => {
+  expect(isLocalUse(line.split(" "), trees)).toBe(use);
 });
 
 test.each([
