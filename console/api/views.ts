@@ -50,7 +50,7 @@ export interface Frame {
   readonly cluster: ClusterInfo;
   /** Set while the managers do not answer. The rest of the view then shows their last answer, or is empty. */
   readonly outage: Outage | null;
-  /** Notes that explain missing figures. For example, a cluster before version 0.3.0 reports no latency. */
+  /** Notes that explain missing figures, for example those of a node that is down. */
   readonly limitations: readonly string[];
 }
 
@@ -123,7 +123,7 @@ export interface NodeView {
   readonly engine: string | null;
   readonly leads: number;
   readonly replicas: number;
-  /** The rate of commands that the node executes. Before 0.4.0, a node reports the commands of its own clients instead. */
+  /** The rate of commands that the node executes. */
   readonly opsPerSecond: number | null;
   readonly p99Ms: number | null;
   readonly clients: number | null;
@@ -132,7 +132,7 @@ export interface NodeView {
   readonly diskReadsPerSecond: number | null;
   readonly diskReadMs: number | null;
   readonly cacheHitPercent: number | null;
-  /** The node's memory use and its limit. Nodes before 0.4.0 count memory-mapped files as used, and report no limit. */
+  /** The node's memory use and its limit. */
   readonly memoryBytes: number | null;
   readonly memoryLimitBytes: number | null;
   /** `diskBytes` is the size of the node's data. `diskLimitBytes` adds the space that the node may still fill. */
@@ -253,7 +253,7 @@ export interface Overview extends Frame {
   readonly desiredNodes: number | null;
   /** In the order of their names. */
   readonly tables: readonly TableRow[];
-  /** The replica moves. Null if the cluster does not support moves, or if the managers cannot report them yet. */
+  /** The replica moves. Null if the managers cannot report them yet. */
   readonly moves: MovesView | null;
   /** null without `spec.backup`. */
   readonly backup: BackupView | null;
@@ -270,10 +270,9 @@ export interface SlotMap {
   readonly leader: readonly number[];
   readonly followers: readonly (readonly number[])[];
   readonly state: readonly SlotState[];
-  /** Each of these three arrays is null if the cluster does not report that figure. */
-  readonly bytes: readonly number[] | null;
-  readonly opsPerSecond: readonly number[] | null;
-  readonly lagEntries: readonly number[] | null;
+  readonly bytes: readonly number[];
+  readonly opsPerSecond: readonly number[];
+  readonly lagEntries: readonly number[];
 }
 
 /** One table's share of one node's command thread. On a node's page, `name` is the table. On a table's page, it is the node. */

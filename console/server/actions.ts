@@ -9,7 +9,6 @@ import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { WARMING_LIMIT_MS } from "../../node/meta/api/warming-api.ts";
-import { FAILOVER_LEVEL } from "../../node/meta/protocol-version.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { atEpoch } from "../../operator/cli/steps/at-epoch.ts";
 import { formatCommand, renderCommands } from "../../operator/diagnosis/commands.ts";
@@ -123,10 +122,6 @@ export class Actions {
 
   async #prepare(action: Action): Promise<Prepared> {
     const status = await this.#managers.status();
-    if (action.kind !== "backUp" && status.featureLevel < FAILOVER_LEVEL) {
-      const text = `this needs feature level ${FAILOVER_LEVEL}, and the cluster is at ${status.featureLevel}`;
-      throw new OperatingError("NotSupported", `${text}: see docs/operations/upgrade.md`);
-    }
     if (status.isSettling)
       throw new OperatingError("ManagerSettling", "a manager was just elected: try again in a few seconds");
     const { plan, run } = await prepare(action, { managers: this.#managers, status, target: this.#target });
@@ -149,7 +144,7 @@ async function prepare(action: Action, situation: Situation): Promise<Prepared> 
       return { plan: planRebalance(await managers.moves()), run };
     }
     case "cancelMoves": {
-      const [moves, preview] = await Promise.all([managers.moves(), unlessTooOld(managers.previewCancel())]);
+      const [moves, preview] = await Promise.all([managers.moves(), managers.previewCancel()]);
       const run = async () => {
         const { cancelled, finishing } = await managers.cancelMoves();
         return `${formatCount(cancelled, "move")} cancelled${finishing > 0 ? `; ${finishing} will finish` : ""}.`;
@@ -189,7 +184,7 @@ async function prepareNodeAction(
   });
   switch (action.kind) {
     case "handOver": {
-      const plan = planHandOver(node, await unlessTooOld(managers.previewHandOver(id)));
+      const plan = planHandOver(node, await managers.previewHandOver(id));
       const step = () => managers.handOver(id, { isRelieved: true, warmingMs: WARMING_LIMIT_MS });
       return offer(plan, step, `${name} is handing over its slots.`);
     }
@@ -198,19 +193,10 @@ async function prepareNodeAction(
       return offer(planUndoHandOver(node), step, `${name} will lead its share of slots again.`);
     }
     case "drain": {
-      const preview = await unlessTooOld(managers.previewDrain(id));
+      const preview = await managers.previewDrain(id);
       return offer(planDrain(node, { preview, status }, target), () => drain(true), `${name} is draining.`);
     }
     case "undoDrain":
       return offer(planUndoDrain(node), () => drain(false), `${name} takes replicas again.`);
-  }
-}
-
-async function unlessTooOld<T>(answer: Promise<T>): Promise<T | undefined> {
-  try {
-    return await answer;
-  } catch (error) {
-    if (codeOf(error) === "ManagerTooOld") return undefined;
-    throw error;
   }
 }

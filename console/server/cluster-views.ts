@@ -16,7 +16,6 @@ import type {
 import type { NodeReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import type { RangesReply } from "../../node/meta/api/ranges-api.ts";
 import type { UsersReply } from "../../node/meta/api/users-api.ts";
-import type { Topology } from "../../node/meta/topology/topology.ts";
 import { isAtRest } from "../../operator/cli/steps/move-wait.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import type {
@@ -29,7 +28,7 @@ import type {
   SplitRequest,
   TableView,
 } from "../api/views.ts";
-import { describeEvents, describeIncidents } from "./core/event-views.ts";
+import { describeEvents } from "./core/event-views.ts";
 import { HistoryBook } from "./core/history.ts";
 import { describeOutage, explainGaps, type Gap } from "./core/limitations.ts";
 import { viewNode } from "./core/node-page.ts";
@@ -72,7 +71,6 @@ export class ClusterViews {
   readonly #replies: SharedRead<Replies>;
   readonly #live: SharedRead<LiveReply>;
   readonly #events: SharedRead<EventsReply>;
-  readonly #topology: SharedRead<Topology>;
   readonly #tables = new Map<string, TableReads>();
   readonly #nodes = new Map<string, SharedRead<NodeReply>>();
   readonly #history = new HistoryBook();
@@ -84,7 +82,6 @@ export class ClusterViews {
     this.#replies = new SharedRead(() => askCluster(managers), STATE_MS, clock);
     this.#live = new SharedRead(() => managers.live(), LIVE_MS, clock);
     this.#events = new SharedRead(() => managers.events(), STATE_MS, clock);
-    this.#topology = new SharedRead(() => managers.topology(), SAMPLES_MS, clock);
   }
 
   async overview(): Promise<Overview> {
@@ -107,18 +104,17 @@ export class ClusterViews {
     ]);
     if (snapshot === undefined) throw new OperatingError("ManagerUnavailable", frame().outage?.reason ?? "");
     const table = findTable(snapshot, name);
-    const topology = isTooOld(slots) ? (await this.#topology.read()).last?.value : undefined;
     const ranges = table.spec.splitKeys && (await reads.ranges.read());
     const gaps = [
       gapOf("the figures of slots", slots),
       ...(ranges ? [gapOf("the figures of ranges", ranges)] : []),
       gapOf("hot and large keys", keys),
       gapOf("slow commands", slow),
-      ...(isTooOld(users) ? [] : [gapOf("the rules of created users", users)]),
+      gapOf("the rules of created users", users),
     ];
     const shown = frame(...gaps);
     const latest = <T>(reading: Reading<T>) => (shown.outage ? reading.last?.value : presentValueOf(reading));
-    const details = { table, topology, slots: latest(slots), keys: latest(keys), slowCommands: latest(slow) };
+    const details = { table, slots: latest(slots), keys: latest(keys), slowCommands: latest(slow) };
     return viewTable(
       snapshot,
       {
@@ -161,17 +157,13 @@ export class ClusterViews {
 
   async events(): Promise<EventsView> {
     const { target } = this.#options;
-    const [{ snapshot, frame }, reading] = await Promise.all([this.#observe(), this.#events.read()]);
-    const shown = frame(gapOf("events other than failovers", reading));
-    if (isTooOld(reading)) return { ...shown, events: describeIncidents(snapshot?.status.incidents ?? [], target) };
-    const { events = [], isStored = true } = reading.last?.value ?? {};
-    const unstored = isStored ? [] : ["Below feature level 3, events are forgotten when another manager is elected."];
-    return { ...shown, limitations: [...shown.limitations, ...unstored], events: describeEvents(events, target) };
+    const [{ frame }, reading] = await Promise.all([this.#observe(), this.#events.read()]);
+    return { ...frame(gapOf("events", reading)), events: describeEvents(reading.last?.value.events ?? [], target) };
   }
 
   /** Expires the cached answers. Call it after an action, so that the next view shows the action's effect. */
   expire(): void {
-    for (const read of [this.#replies, this.#events, this.#topology, ...this.#nodes.values()]) read.expire();
+    for (const read of [this.#replies, this.#events, ...this.#nodes.values()]) read.expire();
     for (const { slots } of this.#tables.values()) slots.expire();
   }
 
@@ -236,10 +228,6 @@ function findTable({ tables }: Snapshot, name: string): TableReply {
   const table = tables.find((one) => one.name === name);
   if (table === undefined) throw new OperatingError("NotFound", `there is no table ${name}`);
   return table;
-}
-
-function isTooOld({ failure }: Reading<unknown>): boolean {
-  return failure?.code === "ManagerTooOld";
 }
 
 function gapOf(what: string, reading: Reading<object & { readonly missing?: readonly MissingNode[] }>): Gap {

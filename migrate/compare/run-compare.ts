@@ -85,7 +85,7 @@ export async function runCompare(options: CompareOptions, given: ImportDeps): Pr
 
 async function checkEnds(ends: Both<CompareEnd>, output: Printer): Promise<void> {
   const [servers, facts] = [mapBoth((side) => ends[side].server), mapBoth((side) => ends[side].facts)];
-  if (await isSamePlace(servers, facts)) throw new OperatingError("Unfit", "the source and the target are the same");
+  if (isSamePlace(servers, facts)) throw new OperatingError("Unfit", "the source and the target are the same");
   for (const side of SIDES) {
     await refuseUnknownDatabase(servers[side], facts[side]);
     await introduce(servers[side], facts[side], output);

@@ -12,7 +12,6 @@ import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
 import { errorReplyOf, itemsOf, type Server, stringsOf, unlessRefused } from "../../operator/redis/server.ts";
 import {
   clusterCommandOf,
-  findLogin,
   findMasters,
   identify,
   isAtLeast,
@@ -111,7 +110,7 @@ export async function refuseUnknownDatabase(server: Server, { product }: ServerF
  * overwrite newer writes.
  */
 async function refuseSameData(ends: Ends, facts: Facts): Promise<void> {
-  const identities = await identifyEnds(ends, facts);
+  const identities = identifyEnds(ends, facts);
   if (facts.source.product !== "Pika cluster" && !facts.source.isSharded && (await isReplica(ends.source))) {
     for (const side of ["source", "target"] as const) {
       const history = (await readInfo(ends[side], ends[side].entry, "replication")).get("master_replid");
@@ -122,31 +121,21 @@ async function refuseSameData(ends: Ends, facts: Facts): Promise<void> {
   refuseMistake({ step: "overwrite", effect: "copy keys", victim: describe("target"), source: describe("source") });
 }
 
-export async function isSamePlace(ends: Ends, facts: Facts): Promise<boolean> {
-  const { source, target } = await identifyEnds(ends, facts);
+export function isSamePlace(ends: Ends, facts: Facts): boolean {
+  const { source, target } = identifyEnds(ends, facts);
   return source === target;
 }
 
-async function identifyEnds(ends: Ends, facts: Facts): Promise<Record<Side, string>> {
-  const hasTableIds = facts.source.info.has("table_id") && facts.target.info.has("table_id");
-  const identifyEnd = async (side: Side): Promise<string> => {
-    const server = hasTableIds ? facts[side].info.get("table_id") : await nameServer(ends[side], facts[side]);
-    return `${server} ${ends[side].address.database ?? 0}`;
+/** Identifies a table by its id. Any other server is identified by its cluster's node ids, or else its `run_id`, or else its address. */
+function identifyEnds(ends: Ends, facts: Facts): Record<Side, string> {
+  const identifyEnd = (side: Side): string => {
+    const { address, otherNodes } = ends[side];
+    const { info } = facts[side];
+    const ids = otherNodes.map(({ id }) => id).sort();
+    const server = info.get("table_id") || ids.join() || info.get("run_id") || `${address.host}:${address.port}`;
+    return `${server} ${address.database ?? 0}`;
   };
-  return { source: await identifyEnd("source"), target: await identifyEnd("target") };
-}
-
-/**
- * Returns a string that identifies a server: its cluster's node ids, or else its `run_id`, or else its address.
- * For a table, the table's name is appended. This is the fallback for `table_id` in INFO, which nodes before 0.5.0 lack.
- */
-async function nameServer(server: Server, { info, product }: ServerFacts): Promise<string> {
-  const { address, otherNodes } = server;
-  const ids = otherNodes.map(({ id }) => id).sort();
-  const name = ids.join() || info.get("run_id") || `${address.host}:${address.port}`;
-  if (product !== "Pika cluster") return name;
-  const table = / table=(\S+)/.exec(String(await unlessRefused(server.call(["CLIENT", "INFO"]))))?.[1];
-  return `${name} ${table ?? (await findLogin(server))}`;
+  return { source: identifyEnd("source"), target: identifyEnd("target") };
 }
 
 /** Returns a few keys of the source. This also checks that each master answers SCAN. */
@@ -174,9 +163,6 @@ async function checkTarget(target: Server, facts: ServerFacts): Promise<boolean>
       if (!KEY_DENIED.test(errorReplyOf(error))) throw error;
     });
     return false;
-  }
-  if (answer.includes("payload version")) {
-    throw unfit("a node of the target runs 0.1.0, which cannot RESTORE Redis's DUMP format: upgrade it first");
   }
   throw unfit(`the target is not ready: ${answer}`);
 }

@@ -190,7 +190,6 @@ export class FileKeys {
     payload[0] = type;
     file.read(payload.subarray(1, footerStart), valueStart);
     // Put a fixed RDB version in the payload's footer, because the target table might refuse the file's own version.
-    // It accepts these two versions at any feature level.
     const crcStart = payload.writeUInt16LE(survey.dialect.isValkey ? VALKEY_VERSION : REDIS_8_8_VERSION, footerStart);
     payload.writeBigUInt64LE(crc64(payload, 0, crcStart), crcStart);
     return payload;

@@ -91,7 +91,7 @@ export interface Diagnosis {
 
 export function diagnose(facts: ClusterFacts): Diagnosis {
   const members = facts.nodes.filter(({ state }) => state !== "retired");
-  const input: RuleInput = { ...facts, nodes: members.map((node) => ({ ...node, word: nodeStateOf(node, members) })) };
+  const input: RuleInput = { ...facts, nodes: members.map((node) => ({ ...node, word: nodeStateOf(node) })) };
   const general = [...facts.reported, ...CLUSTER_RULES.flatMap((rule) => rule(input))];
   const ofCluster = () => {
     const found = [...general, ...[...SHARED_RULES, findUnapplied].flatMap((rule) => rule(input))];

@@ -15,10 +15,7 @@ export interface ReasonRow {
   readonly about: "cluster" | "node" | "table";
   /** The type of the status condition that this finding affects. */
   readonly condition?: string;
-  /**
-   * If true, the finding is also listed in the `notes` field of the manager's reply.
-   * API clients before 0.4.0 read only that field.
-   */
+  /** If true, `pika up` and `pika apply` print the finding as a note. */
   readonly isNote?: true;
   /** The manual page for this reason, as a path relative to docs/. */
   readonly manual: string;
@@ -79,7 +76,7 @@ const ROWS = {
     about: "table",
     isNote: true,
     manual: "operations/troubleshoot.md#the-spec-is-not-applied",
-    meaning: "A new table waits for nodes or for a feature level.",
+    meaning: "A new table waits for nodes.",
   },
   ElectingLeader: {
     severity: "warning",
@@ -497,12 +494,6 @@ const ROWS = {
     manual: "operations/troubleshoot.md#first-steps",
     meaning: "The PikaCluster's condition `Ready` is not true. Only `kubectl pika status` reports it.",
   },
-  FieldDeferred: {
-    severity: "warning",
-    about: "cluster",
-    manual: "operations/local.md#upgrading",
-    meaning: "A field in a local cluster's manifests waits for a higher feature level.",
-  },
   LostWritesSaved: {
     severity: "warning",
     about: "cluster",
@@ -637,7 +628,7 @@ const ROWS = {
     about: "cluster",
     condition: "BackupHealthy",
     manual: "operations/backup.md#switch-it-on",
-    meaning: "The backup waits for the feature level, the archiver or a first base copy.",
+    meaning: "The backup waits for the archiver or a first base copy.",
   },
   BackupNote: {
     severity: "info",

@@ -5,10 +5,10 @@
 
 import type { Command } from "commander";
 import { formatTypedTime } from "../../node/base/text/typed-time.ts";
-import { addChangesCommand, CHANGES_SINCE, type ChangesFlags } from "../cli/backup/changes-verb.ts";
+import { addChangesCommand, type ChangesFlags } from "../cli/backup/changes-verb.ts";
 import type { Stdio } from "../cli/cluster-finder.ts";
 import type { KubernetesFinder } from "./kubernetes-finder.ts";
-import { requireArchiverVersion, runInArchiver } from "./pod-verbs.ts";
+import { runInArchiver } from "./pod-verbs.ts";
 
 const HELP = `It runs in the archiver's pod, so the archive's credentials stay there.
 --follow and --cursor-file need --url and your own credentials instead, and then it runs on this machine.`;
@@ -31,7 +31,6 @@ export function addChangesInArchiver(
       );
     }
     const { link } = await finder.find(undefined, command);
-    requireArchiverVersion(link, CHANGES_SINCE);
     const since = flags.since && formatTypedTime(flags.since);
     const given = Object.entries({ table: flags.table, since, "cluster-id": flags.clusterId });
     const words = given.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));

@@ -1,10 +1,10 @@
 /** `kubectl pika backup history`: runs `pika backup history` in the archiver's pod. */
 
 import type { Command } from "commander";
-import { addHistoryCommand, formatHistoryWords, HISTORY_SINCE, type HistoryFlags } from "../cli/backup/history-verb.ts";
+import { addHistoryCommand, formatHistoryWords, type HistoryFlags } from "../cli/backup/history-verb.ts";
 import type { Stdio } from "../cli/cluster-finder.ts";
 import type { KubernetesFinder } from "./kubernetes-finder.ts";
-import { requireArchiverVersion, runInArchiver } from "./pod-verbs.ts";
+import { runInArchiver } from "./pod-verbs.ts";
 
 export function addHistoryInArchiver(
   group: Command,
@@ -16,7 +16,6 @@ export function addHistoryInArchiver(
     .addHelpText("after", "It runs in the archiver's pod, so the archive's credentials stay there.");
   finder.addOptions(command).action(async (flags: HistoryFlags) => {
     const { link } = await finder.find(undefined, command);
-    requireArchiverVersion(link, HISTORY_SINCE);
     deps.setExitCode(await runInArchiver(link, ["backup", ...formatHistoryWords(flags)], deps.stdio));
   });
 }

@@ -5,6 +5,7 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import { refuseOldCluster } from "../../node/meta/old-cluster.ts";
 import { decodeValues } from "../api/v1alpha1/passwords.ts";
 import { CLUSTER_LABEL, COMPONENT_LABEL, type Component } from "../resources/child-names.ts";
 import type { ClusterObject, MemberObject, Pod } from "./cluster-objects.ts";
@@ -26,6 +27,12 @@ export class ClusterLink {
     this.namespace = object.metadata.namespace;
     this.kubectl = kubectl;
     this.clock = clock;
+  }
+
+  /** Checks the feature level in the PikaCluster's status, for the verbs that do not talk to the managers. */
+  refuseOldCluster(): void {
+    const level = this.object.status?.featureLevel;
+    if (level) refuseOldCluster({ featureLevel: Number(level) }, `PikaCluster ${this.name}`);
   }
 
   /** kubectl's `--selector` flag for the cluster's child objects. @param roles the roles to select; empty for all. */

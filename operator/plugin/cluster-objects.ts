@@ -44,7 +44,6 @@ export interface ClusterObject extends NamedObject {
     readonly backup?: object;
   };
   readonly status?: {
-    readonly version?: string;
     readonly featureLevel?: string;
     readonly managerLeader?: string;
     readonly conditions?: readonly Condition[];

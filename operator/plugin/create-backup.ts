@@ -4,7 +4,6 @@
  */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { BACKUP_POSITIONS_LEVEL } from "../../node/meta/api/backup-moment.ts";
 import { quote } from "../cli/local/state-directory.ts";
 import type { StepDeps } from "../cli/steps/at-epoch.ts";
 import type { ClusterLink } from "./cluster-link.ts";
@@ -33,8 +32,9 @@ export interface BackupOptions {
 export async function createBackup(link: ClusterLink, options: BackupOptions, deps: StepDeps): Promise<void> {
   const { name, tables, timeoutMs } = options;
   const { kubectl, namespace } = link;
+  link.refuseOldCluster();
   if (link.object.spec.backup === undefined)
-    throw new OperatingError("NotSupported", `${link.name} has no backup: set spec.backup, which needs version 0.3.0`);
+    throw new OperatingError("NotSupported", `${link.name} has no backup: set spec.backup`);
   const spec = { clusterRef: { name: link.name }, ...(tables.length > 0 && { tables: [...new Set(tables)] }) };
   const input = JSON.stringify({
     apiVersion: "pika.io/v1alpha1",
@@ -52,12 +52,6 @@ export async function createBackup(link: ClusterLink, options: BackupOptions, de
   deps.output.line(`PikaBackup ${name} is created; retention keeps its moment until you delete it`);
   const flags = listScopeWords(kubectl.scope).map(quote).join(" ");
   const hint = `\`kubectl get pikabackup ${name} ${flags}\` shows when it is ready`;
-  if (!options.waits && Number(link.object.status?.featureLevel ?? 1) < BACKUP_POSITIONS_LEVEL) {
-    deps.output.line(
-      `warning: below feature level ${BACKUP_POSITIONS_LEVEL}, later writes get into it until it is ready`,
-    );
-    return deps.output.line(hint);
-  }
   let backup: BackupObject = {};
   const poll = async (): Promise<string | undefined> => {
     backup = await kubectl.get<BackupObject>("pikabackups.pika.io", name);

@@ -32,8 +32,7 @@ export async function deleteBackup(
       if (codeOf(error) === "ManagerSettling") return messageOf(error);
       if (codeOf(error) !== "NameInUse") throw error;
     }
-    // Delete the PikaBackup only after `withdrawBackup` has succeeded.
-    // That call throws if the managers are too old to delete backups, and the PikaBackup must then stay.
+    // Delete the PikaBackup only after the managers have answered, so that it stays if they refuse the user or cannot be reached.
     if (object !== undefined && !isDeleted) {
       await link.kubectl.run(["delete", "pikabackups.pika.io", name, "--ignore-not-found"]);
       deps.output.line(`PikaBackup ${name} is deleted`);

@@ -40,10 +40,7 @@ async function readToken(link: ClusterLink, missing: string): Promise<ManagerCre
       `for commands that only read, get secrets "${name}" is enough; see docs/operations/teams.md#read-only-access`,
     );
   });
-  if (values === undefined)
-    throw refuse(
-      `the Secret ${name} does not exist: it needs an operator of 0.4.0 or later; see the PikaCluster's events`,
-    );
+  if (values === undefined) throw refuse(`the Secret ${name} does not exist: see the PikaCluster's events`);
   return { ...follow(link, name, values), readOnlyCause: missing };
 }
 

@@ -7,11 +7,8 @@
 import { once } from "node:events";
 import { OperatingError } from "../../node/base/errors.ts";
 import { STORE_FLAGS } from "../api/v1alpha1/archive-location.ts";
-import { ARCHIVE_CHECKS_SINCE } from "../api/v1alpha1/backup.ts";
 import type { Stdio } from "../cli/cluster-finder.ts";
 import { splitLines } from "../cli/text-lines.ts";
-import { runsAtLeast } from "../resources/cluster-blueprint.ts";
-import { isNewer } from "../resources/version-order.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { describePod, type Pod, roleOf } from "./cluster-objects.ts";
 import { readFailure } from "./kubectl-failure.ts";
@@ -48,14 +45,6 @@ function isRunning(pod: Pod): boolean {
   return pod.status?.containerStatuses?.some(({ name, state }) => name === roleOf(pod) && state?.running) ?? false;
 }
 
-/** The feature level from which every node supports `pika lost-writes --allow-none`. */
-const ALLOW_NONE_LEVEL = 6;
-/**
- * Matches the error with which `pika lost-writes` reports that a node has no lost writes.
- * Older nodes lack the flag `--allow-none`, so only this text distinguishes an empty result from a real failure.
- */
-const NO_LOST_WRITES = /^pika: \/data\/lost-writes: (does not exist|holds no file)/;
-
 /**
  * Prints the lost writes of the nodes in `options.nodes`, or of all nodes if that list is empty.
  * Returns whether every node could be read.
@@ -65,6 +54,7 @@ export async function runLostWrites(
   options: { readonly nodes: readonly string[]; readonly isJson: boolean },
   stdio: Stdio,
 ): Promise<boolean> {
+  link.refuseOldCluster();
   const pods = await link.listPods("node");
   const names = pods.map(({ metadata }) => metadata.name);
   const unknown = options.nodes.find((node) => !names.includes(node));
@@ -73,7 +63,6 @@ export async function runLostWrites(
       "NoPod",
       `${link.name} has no node pod${unknown ? ` ${unknown}; it has ${names.join(", ") || "none"}` : ""}`,
     );
-  const allowsNone = Number(link.object.status?.featureLevel ?? 1) >= ALLOW_NONE_LEVEL;
   let isComplete = true;
   for (const pod of pods.filter(
     ({ metadata }) => options.nodes.length === 0 || options.nodes.includes(metadata.name),
@@ -84,15 +73,14 @@ export async function runLostWrites(
       lineCount++;
       return options.isJson ? `{"node":"${name}",${line.slice(1)}` : `${name} ${line}`;
     };
-    const args = ["lost-writes", "/data/lost-writes", "--output", options.isJson ? "json" : "text"];
-    if (allowsNone) args.push("--allow-none");
+    const args = ["lost-writes", "/data/lost-writes", "--allow-none", "--output", options.isJson ? "json" : "text"];
     const { exitCode, stderr } = isRunning(pod)
       ? await runInPod(link, pod, { args, onLine, stdio }).catch(toFailedRun)
       : { exitCode: 1, stderr: `not read, because it is not running (${describePod(pod)})` };
-    const hasNone = allowsNone ? exitCode === 0 && lineCount === 0 : NO_LOST_WRITES.test(stderr);
+    const hasNone = exitCode === 0 && lineCount === 0;
     if (exitCode !== 0 || hasNone)
       stdio.stderr.write(`${name}: ${hasNone ? "no lost writes" : stderr.replace(/^pika: /, "").trim()}\n`);
-    isComplete &&= exitCode === 0 || hasNone;
+    isComplete &&= exitCode === 0;
   }
   return isComplete;
 }
@@ -114,17 +102,6 @@ const MANAGER_FLAGS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Checks that the archiver's pod can run a verb that was introduced in version `since`.
- * @throws OperatingError if the cluster's version is older.
- */
-export function requireArchiverVersion(link: ClusterLink, since: string): void {
-  const version = link.object.status?.version ?? since;
-  if (!isNewer(since, version)) return;
-  const problem = `the archiver of ${link.name} runs version ${version}, and this command needs ${since}`;
-  throw new OperatingError("NotSupported", `${problem}; to read the archive from this machine, pass --url`);
-}
-
-/**
  * Runs `pika` in the archiver's pod, which has access to the archive. Returns the exit code.
  * @param words the arguments after `pika`.
  */
@@ -133,6 +110,7 @@ export async function runInArchiver(
   words: readonly ["backup" | "changes", ...string[]],
   stdio: Stdio,
 ): Promise<number> {
+  link.refuseOldCluster();
   const elsewhere = "to read an archive from this machine, pass --url";
   if (link.object.spec.backup === undefined)
     throw new OperatingError("NotSupported", `${link.name} has no spec.backup; ${elsewhere}`);
@@ -147,10 +125,8 @@ export async function runInArchiver(
   const location = own.flatMap((flag, at) =>
     ARCHIVE_FLAGS.includes(flag) ? [flag, (own[at + 1] ?? "").replaceAll("$$", "$")] : [],
   );
-  const version = link.object.status?.version;
-  const asksManagers = words[1] === "verify" && version !== undefined && runsAtLeast({ version }, ARCHIVE_CHECKS_SINCE);
   const managers = own.flatMap((flag, at) => (MANAGER_FLAGS[flag] ? [MANAGER_FLAGS[flag], own[at + 1] ?? ""] : []));
-  const args = [...words, ...location, ...(asksManagers ? managers : [])];
+  const args = [...words, ...location, ...(words[1] === "verify" ? managers : [])];
   const { exitCode, stderr } = await runInPod(link, pod, { args, onLine: (line) => line, stdio });
   stdio.stderr.write(stderr);
   return exitCode;

@@ -6,7 +6,7 @@
 import { OperatingError } from "../../node/base/errors.ts";
 import { formatCount } from "../cli/output.ts";
 import type { StepDeps } from "../cli/steps/at-epoch.ts";
-import { RESTARTED_AT, RESTARTS_SINCE } from "../resources/child-names.ts";
+import { RESTARTED_AT } from "../resources/child-names.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import {
   type ClusterObject,
@@ -40,6 +40,7 @@ export interface RestartOptions {
 export async function runRestart(link: ClusterLink, options: RestartOptions, deps: StepDeps): Promise<void> {
   const { kubectl, name } = link;
   const { output, clock } = deps;
+  link.refuseOldCluster();
   const listSets = () => kubectl.list<StatefulSet>(["statefulsets.apps", link.selector(options.roles)]);
   const sets = await listSets();
   const blocker = findBlocker(link.object, sets, options.roles);
@@ -84,8 +85,7 @@ function findBlocker(
   if (spec.suspend) return "it is suspended (spec.suspend)";
   if (spec.update?.paused) return "its updates are paused (spec.update.paused)";
   if (sets.length === 0) return `it has no StatefulSet${roles.length > 0 ? ` for ${roles.join(" or ")}` : ""}`;
-  if (sets.every(({ metadata }) => metadata.annotations?.[RESTARTS_SINCE] !== undefined)) return undefined;
-  return "its operator is too old to restart pods on request; upgrade the operator";
+  return undefined;
 }
 
 function listPodNames(sets: readonly StatefulSet[]): string[] {

@@ -1,6 +1,7 @@
 /** Queries a server for its product and version, the nodes and databases that hold its keys, and its key counts. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { refuseOldCluster } from "../../node/meta/old-cluster.ts";
 import { splitPassword } from "../../node/meta/tables/combined-password.ts";
 import { parseAnnounced } from "./address.ts";
 import { type Ask, isApproximate, readTableCounts, scanForDatabases, type TableCounts } from "./approximate-counts.ts";
@@ -70,6 +71,7 @@ export async function identify(server: Server): Promise<ServerFacts> {
   const product = productOf(info);
   const version = VERSION_FIELDS.map((field) => info.get(field)).find(Boolean) ?? "";
   if (product === "Pika cluster") {
+    refuseOldCluster({ version }, `the ${server.address.side}`);
     return { product, version, isSharded: false, info, distribution: await learnTable(server, { product, info }) };
   }
   // Check `cluster_enabled` too, because some managed clusters report the mode `standalone`.

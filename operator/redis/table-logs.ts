@@ -32,7 +32,7 @@ const REPLY_BYTES = 64 * 1024 * 1024;
 
 /**
  * Reads a table's log positions with PIKA LOGS. Returns undefined in these cases:
- * - The server is not a Pika cluster, or is below feature level 6.
+ * - The server is not a Pika cluster.
  * - The user may not run the command.
  * - The table is a standby.
  */

@@ -9,7 +9,7 @@ import type { ClusterNode } from "./link.ts";
 import type { Reply } from "./reply-parser.ts";
 import { itemsOf, stringsOf } from "./server.ts";
 
-/** Lists a table's ranges. The command fails on releases without Range tables, and for a user who may not read every key. */
+/** Lists a table's ranges. The command fails for a user who may not read every key. */
 export const ASK_RANGES: Command = ["PKCLUSTER", "RANGES"];
 
 export interface TableRanges {

@@ -73,8 +73,8 @@ export function visibleRange({ slotCount, maxColumns, zoom, slot }: Viewport): S
   return range;
 }
 
-/** @param figures the value that shades each slot, indexed by slot. With null, all cells get the same shade. */
-export function buildGrid(map: SlotMap, figures: readonly number[] | null, viewport: Viewport): SlotGrid {
+/** @param figures the value that shades each slot, indexed by slot. */
+export function buildGrid(map: SlotMap, figures: readonly number[], viewport: Viewport): SlotGrid {
   const range = visibleRange(viewport);
   const slotsPerColumn = slotsPerColumnOf(range.end - range.first, viewport.maxColumns);
   const columns = Math.ceil((range.end - range.first) / slotsPerColumn);
@@ -83,7 +83,7 @@ export function buildGrid(map: SlotMap, figures: readonly number[] | null, viewp
   const states = new Array<SlotState>(columns).fill("ok");
   let highest = 0;
   for (const [slot, state] of map.state.entries()) {
-    const figure = figures?.[slot] ?? 0;
+    const figure = figures[slot] ?? 0;
     const column = slot >= range.first && slot < range.end ? Math.floor((slot - range.first) / slotsPerColumn) : -1;
     const raise = (row: number[]) => {
       if (column >= 0) row[column] = Math.max(row[column] ?? EMPTY, figure);

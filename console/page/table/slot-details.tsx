@@ -18,17 +18,15 @@ type RangeFact = [name: string, value: string | readonly string[]];
 /** Returns the facts about a range of slots, for the details panel and for screen readers. */
 export function describeRange(map: SlotMap, range: SlotRange): RangeFact[] {
   const isOne = range.end - range.first === 1;
-  const figure = (figures: readonly number[] | null, format: (value: number | null) => string) =>
-    format(figures === null ? null : summarizeFigures(figures, range).total);
   const states = Object.entries(countStates(map, range)).filter(([, count]) => count > 0);
-  const lag = map.lagEntries === null ? "–" : formatEntries(summarizeFigures(map.lagEntries, range).highest);
+  const lag = formatEntries(summarizeFigures(map.lagEntries, range).highest);
   const leaders = [...new Set(map.leader.slice(range.first, range.end))].flatMap((index) => map.nodes[index] ?? []);
   const followers = (map.followers[range.first] ?? []).flatMap((index) => map.nodes[index] ?? []);
   const orNone = (names: readonly string[]) => (names.length === 0 ? "none" : names);
   const facts: RangeFact[] = [
     ["State", states.map(([state, count]) => (isOne ? state : `${formatWhole(count)} ${state}`)).join(", ")],
-    ["Size", figure(map.bytes, formatBytes)],
-    ["Load", figure(map.opsPerSecond, formatRate)],
+    ["Size", formatBytes(summarizeFigures(map.bytes, range).total)],
+    ["Load", formatRate(summarizeFigures(map.opsPerSecond, range).total)],
     [isOne ? "Lag" : "Highest lag", lag],
     [isOne ? "Leader" : "Leaders", leaders.length > NAMED_LEADERS ? `${leaders.length} nodes` : orNone(leaders.sort())],
   ];
@@ -44,8 +42,8 @@ export function SlotDetails({
   range: SlotRange;
   onOpen: (slot: number) => void;
 }) {
-  const top = (name: string, figures: readonly number[] | null) => {
-    const summary = figures === null || range.end - range.first === 1 ? null : summarizeFigures(figures, range);
+  const top = (name: string, figures: readonly number[]) => {
+    const summary = range.end - range.first === 1 ? null : summarizeFigures(figures, range);
     if (summary === null || summary.highest === 0) return null;
     return (
       <Fact name={name}>

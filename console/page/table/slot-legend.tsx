@@ -55,29 +55,27 @@ export function SlotAxis({ grid, width }: { grid: SlotGrid; width: number }) {
   );
 }
 
-export function SlotLegend(props: {
+export function SlotLegend({
+  grid,
+  measure,
+  format,
+}: {
   grid: SlotGrid;
   measure: string;
   format: (value: number) => string;
-  isKnown: boolean;
 }) {
-  const { grid, measure, format } = props;
   const name = grid.slotsPerColumn > 1 ? `Highest ${measure} of a slot` : capitalize(measure);
   return (
     <div class="legend muted">
-      {props.isKnown ? (
-        <span>
-          {name}: 0
-          <span class="ramp" aria-hidden="true">
-            {Array.from({ length: SHADES }, (_, shade) => (
-              <i key={shade} style={{ background: `var(--shade-${shade})` }} />
-            ))}
-          </span>
-          {format(grid.highest)}
+      <span>
+        {name}: 0
+        <span class="ramp" aria-hidden="true">
+          {Array.from({ length: SHADES }, (_, shade) => (
+            <i key={shade} style={{ background: `var(--shade-${shade})` }} />
+          ))}
         </span>
-      ) : (
-        <span>This cluster does not report the {measure} of slots.</span>
-      )}
+        {format(grid.highest)}
+      </span>
       <span>
         <i class="vacant" />
         Not on this node

@@ -80,7 +80,7 @@ export function SlotMapCard({ map, nodes }: { map: SlotMap; nodes: readonly Node
           <SlotAxis grid={grid} width={width} />
         </div>
       </div>
-      <SlotLegend grid={grid} measure={measure} format={format} isKnown={map[field] !== null} />
+      <SlotLegend grid={grid} measure={measure} format={format} />
       <SlotDetails map={map} range={column === null ? grid.range : slotsOfColumn(grid, column)} onOpen={openSlot} />
     </Card>
   );

@@ -77,7 +77,7 @@ export function TablePage({ view }: { view: TableView }) {
 function Replication({ table, map }: { table: TableRow; map: SlotMap | null }) {
   const all = { first: 0, end: map?.state.length ?? 0 };
   const states = map && countStates(map, all);
-  const lag = map?.lagEntries && summarizeFigures(map.lagEntries, all);
+  const lag = map && summarizeFigures(map.lagEntries, all);
   const tools = <ManifestButton change={{ kind: "replicas", table: table.name, replicas: table.replicas }} isSmall />;
   return (
     <Card title="Replication" tools={tools}>

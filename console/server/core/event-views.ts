@@ -1,7 +1,6 @@
 /** The managers' events as the page's time line. Pure. */
 
 import type { ClusterEvent, EventKind } from "../../../node/meta/api/insight-api.ts";
-import type { Incident } from "../../../node/meta/api/manager-api.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import type { EventView } from "../../api/views.ts";
 import type { Target } from "./snapshot.ts";
@@ -47,25 +46,4 @@ export function describeEvents(events: readonly ClusterEvent[], target: Target):
     tableCount,
     node: node ?? null,
   }));
-}
-
-/**
- * Builds the time line for managers before 0.3.0. They have no events, and report only the incidents of the last hour.
- * The timestamp at the start of each incident's text is removed.
- */
-export function describeIncidents(incidents: readonly Incident[], target: Target): EventView[] {
-  return incidents
-    .map(
-      ({ kind, atMs, text }, index): EventView => ({
-        id: `${kind}-${atMs}-${incidents.slice(index).filter((other) => other.atMs === atMs).length}`,
-        atMs,
-        kind: LANE_BY_KIND.get(kind) ?? "other",
-        severity: kind === "LostWrites" ? "error" : "warning",
-        text: renderCommands(text.replace(/^\d{4}-\d\d-\d\d\S*\s+/, ""), target),
-        tables: [],
-        tableCount: 0,
-        node: null,
-      }),
-    )
-    .sort((a, b) => b.atMs - a.atMs);
 }

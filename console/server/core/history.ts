@@ -90,7 +90,6 @@ function listFigures(snapshot: Snapshot, evictions: ReadonlyMap<TableId, number>
   const traffic = new Map(live?.nodes.map((node) => [node.id as string, node.traffic ?? undefined]));
   const loads = new Map(snapshot.nodes.map((node) => [node.id as string, node.load]));
   // For the cluster's throughput, count each command once, on the node that received it from the client.
-  // Nodes of every version report that rate in their heartbeats.
   const received = nodes
     .filter(({ opsPerSecond }) => opsPerSecond !== null)
     .map(({ id }) => traffic.get(id)?.commandsPerSecond ?? loads.get(id)?.opsPerSecond ?? null);

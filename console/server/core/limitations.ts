@@ -1,4 +1,4 @@
-/** Explains why figures are missing from a view: the managers do not answer, or processes are down or too old. Pure. */
+/** Explains why figures are missing from a view: the managers do not answer, or nodes are down or slow. Pure. */
 
 import type { MissingNode } from "../../../node/meta/api/insight-api.ts";
 import { joinNames } from "../../../operator/diagnosis/wording.ts";
@@ -28,11 +28,7 @@ const MISSING_REASONS: Readonly<Record<MissingNode["reason"], string>> = {
 };
 
 export function explainGaps(gaps: readonly Gap[]): string[] {
-  const failed = gaps.flatMap(({ what, failure }) => {
-    if (failure === undefined) return [];
-    const isOld = failure.code === "ManagerTooOld";
-    return [{ what, why: isOld ? "The managers run a version before 0.3.0." : toSentence(failure.message) }];
-  });
+  const failed = gaps.flatMap(({ what, failure }) => (failure ? [{ what, why: toSentence(failure.message) }] : []));
   const missing = gaps.flatMap((gap) => gap.missing);
   return [
     ...[...Map.groupBy(failed, ({ why }) => why)].map(

@@ -58,9 +58,7 @@ export function writeTableChange(
     throw new OperatingError("BadRequest", "give at least one of maxBytes, maxOpsPerSecond and evictionPolicy");
   const merged = { maxBytes: quota?.maxBytes?.toString(), evictionPolicy: quota?.evictionPolicy, ...given };
   const checked = check(tableSpec, { ...present, quota: merged }).quota;
-  // Write `maxBytes` in the whole-number form to which the schema converted it,
-  // because the CRDs of 0.3.0 refuse a size such as `1.5Gi`.
-  const spec = { quota: { ...given, ...(given.maxBytes !== undefined && { maxBytes: checked?.maxBytes }) } };
+  const spec = { quota: given };
   const warning = warnOfEviction(checked, table);
   return { ...writePart({ kind: "PikaTable", resource, spec }, target), ...(warning !== undefined && { warning }) };
 }

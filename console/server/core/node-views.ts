@@ -7,7 +7,7 @@ import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { describeBusy } from "../../../node/meta/reports/node-busy.ts";
 import { nodeStateOf } from "../../../operator/diagnosis/node-state.ts";
-import type { NodeCondition, NodeView } from "../../api/views.ts";
+import type { NodeView } from "../../api/views.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { compareNames } from "./wording.ts";
 
@@ -23,19 +23,9 @@ export function listNodeViews(snapshot: Snapshot): NodeView[] {
     );
 }
 
-/**
- * Returns the node's condition, such as `ready` or `down`. Managers of 0.3.0 omit `node.liveness`, so it falls back to the node's
- * state in the live traffic report.
- */
-function conditionOf(node: NodeReply, { nodes, live }: Snapshot): NodeCondition {
-  const liveness = node.liveness ?? live?.nodes.find(({ id }) => id === node.id)?.state;
-  const state = nodeStateOf({ ...node, liveness }, nodes);
-  assert(state !== "retired", "a snapshot has no retired nodes");
-  return state;
-}
-
 function describeNode(node: NodeReply, snapshot: Snapshot): NodeView {
-  const condition = conditionOf(node, snapshot);
+  const condition = nodeStateOf(node);
+  assert(condition !== "retired", "a snapshot has no retired nodes");
   // Ignore the last load report of a node that is down, because it is stale.
   const load = condition === "down" ? null : node.load;
   const traffic = load && snapshot.live?.nodes.find(({ id }) => id === node.id)?.traffic;

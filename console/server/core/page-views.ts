@@ -12,13 +12,12 @@ import {
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { RangesReply } from "../../../node/meta/api/ranges-api.ts";
 import type { UsersReply } from "../../../node/meta/api/users-api.ts";
-import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { Frame, Health, History, KeyView, Overview, SlowCommandView, TableView } from "../../api/views.ts";
 import { listNodeViews } from "./node-views.ts";
 import { diagnoseCluster, diagnoseTable } from "./problems.ts";
 import { viewClusterBackup, viewMoves, viewTableBackup } from "./progress-views.ts";
 import { viewRanges } from "./range-views.ts";
-import { mapSlots, mapTopology } from "./slot-map.ts";
+import { mapSlots } from "./slot-map.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
 import { describeQuota, describeTableRow, indexRates } from "./table-rows.ts";
 import { listSharesByNode } from "./thread-views.ts";
@@ -33,8 +32,6 @@ interface Surroundings {
 interface TableDetails extends Surroundings {
   readonly table: TableReply;
   readonly slots: SlotsReply | undefined;
-  /** The fallback for `slots`, which managers before 0.3.0 do not report. */
-  readonly topology: Topology | undefined;
   readonly ranges: RangesReply | undefined;
   readonly users: UsersReply | undefined;
   readonly keys: KeysReply | undefined;
@@ -76,21 +73,21 @@ export function viewOverview(
 }
 
 export function viewTable(snapshot: Snapshot, details: TableDetails, target: Target): TableView {
-  const { frame, history, table, slots, topology, keys, slowCommands } = details;
+  const { frame, history, table, slots, keys, slowCommands } = details;
   const nodes = listNodeViews(snapshot);
   const rates = indexRates(snapshot.live)(table.name);
-  const map = (slots ? mapSlots(slots, table) : topology && mapTopology(topology, table, nodes)) ?? null;
+  const map = slots ? mapSlots(slots, table) : null;
   const listed = snapshot.moves.filter((move) => move.table === table.name);
   const moves = slots ? [...slots.moves, ...listed.filter(({ stage }) => stage === "planned")] : listed;
   // Remove duplicates. `slots.moves` and `listed` were read at different times, so a move that has just started can be in both.
   const distinct = new Map(moves.toReversed().map((move) => [`${move.slot} ${move.from}`, move]));
   return {
     ...frame,
-    ...diagnoseTable(snapshot, table, target),
+    ...diagnoseTable(table, target),
     ...(frame.outage && { health: UNKNOWN_HEALTH }),
     table: {
       ...describeTableRow(table, rates),
-      lagEntries: map?.lagEntries?.reduce((most, lag) => Math.max(most, lag), 0) ?? null,
+      lagEntries: map?.lagEntries.reduce((most, lag) => Math.max(most, lag), 0) ?? null,
     },
     nodes,
     slots: map,

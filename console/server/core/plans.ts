@@ -34,16 +34,15 @@ export interface Plan {
 export const DRAIN_OWNER = "cli";
 
 const MAX_ROUTES = 30;
-const NO_PREVIEW = "Managers before version 0.3.0 cannot say beforehand where the slots will go.";
 const NO_RESOURCE =
   "Confirming here creates no PikaBackup, so retention removes this backup in time. The command and the YAML create one.";
 
 type Moves = Pick<MovesReply, "count" | "bytes" | "moves" | "nodes">;
 
-/** Plans the hand-over of all slots that a node leads. `preview` is undefined if the managers are older than 0.3.0. */
-export function planHandOver(node: NodeReply, preview: HandOverPreview | undefined): Plan {
+/** Plans the hand-over of all slots that a node leads. */
+export function planHandOver(node: NodeReply, preview: HandOverPreview): Plan {
   const { name } = node;
-  const { leads = node.leads, kept = 0, successors = [], tables = [] } = preview ?? {};
+  const { leads, kept, successors, tables } = preview;
   const keeping = tables.filter((table) => table.kept > 0).map(({ table }) => table);
   const stuck = `No follower can take ${formatCount(kept, "slot")} of ${joinNames(keeping)} now. They pause if ${name} stops.`;
   return {
@@ -51,7 +50,7 @@ export function planHandOver(node: NodeReply, preview: HandOverPreview | undefin
     summary: `${name} leads ${formatCount(leads, "slot")}. Followers take them over without losing a write. Their caches may be warmed first, for up to a minute. ${name} then leads nothing until it restarts or you undo this.`,
     verb: `handover ${name}`,
     steps: successors.map((successor) => `${name} → ${successor.node}: ${formatCount(successor.slots, "leader")}`),
-    warnings: [...when(preview === undefined, NO_PREVIEW), ...when(kept > 0 && kept < leads, stuck)],
+    warnings: when(kept > 0 && kept < leads, stuck),
     blockers: node.isAlive
       ? [
           ...when(node.isRelieved, `Leaders are already evicted from ${name}.`),
@@ -74,14 +73,14 @@ export function planUndoHandOver({ name, isRelieved }: NodeReply): Plan {
   };
 }
 
-/** Plans the drain of a node. `preview` is undefined if the managers are older than 0.3.0. */
+/** Plans the drain of a node. */
 export function planDrain(
   node: NodeReply,
-  { preview, status }: { readonly preview: DrainPreview | undefined; readonly status: StatusReply },
+  { preview, status }: { readonly preview: DrainPreview; readonly status: StatusReply },
   target: Target,
 ): Plan {
   const { name } = node;
-  const { replicas = node.replicas, kept = 0, obstacles = [] } = preview ?? {};
+  const { replicas, kept, obstacles } = preview;
   const reasons = obstacles.map(({ text }) => toSentence(text));
   const stuck = kept === 0 ? [] : [`${kept} of its ${formatCount(replicas, "replica")} cannot move now.`, ...reasons];
   const isHopeless = kept === replicas;
@@ -90,12 +89,12 @@ export function planDrain(
     "To shrink the cluster for good, lower the number of nodes instead. That chooses, drains and removes a node.";
   return {
     title: `Drain ${name}`,
-    summary: `${name} holds ${formatCount(replicas, "replica")}. They move to other nodes, and it gets no new ones.${preview ? ` ${sumUp(preview)}` : ""}`,
+    summary: `${name} holds ${formatCount(replicas, "replica")}. They move to other nodes, and it gets no new ones. ${sumUp(preview)}`,
     verb: `drain ${name}`,
-    steps: preview ? listMoves(preview) : [],
-    warnings: [...when(preview === undefined, NO_PREVIEW), ...(isHopeless ? [] : stuck)],
+    steps: listMoves(preview),
+    warnings: isHopeless ? [] : stuck,
     blockers: node.state === "draining" ? [`${name} is already draining.`] : isHopeless ? stuck : [],
-    effects: [...(preview ? effectsOf(preview) : []), ...when(kept > 0, "keeps replicas")],
+    effects: [...effectsOf(preview), ...when(kept > 0, "keeps replicas")],
     manifest: desired > 1 ? { ...writeNodeCount(desired - 1, target), advice } : undefined,
   };
 }
@@ -130,10 +129,10 @@ export function planRebalance(moves: MovesReply): Plan {
   };
 }
 
-/** Plans the cancellation of all moves. `preview` is undefined if the managers are older than 0.3.0. */
-export function planCancel(moves: MovesReply, preview: CancelReply | undefined): Plan {
-  const { running, pending } = moves.summary;
-  const { cancelled = running + pending, finishing = 0 } = preview ?? {};
+/** Plans the cancellation of all moves. */
+export function planCancel(moves: MovesReply, preview: CancelReply): Plan {
+  const { pending } = moves.summary;
+  const { cancelled, finishing } = preview;
   const copying = moves.moves.filter(({ stage }) => stage === "copying" || (stage === "planned" && pending > 0));
   return {
     title: "Cancel the moves",

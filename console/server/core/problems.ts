@@ -4,7 +4,6 @@ import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import { judgeHealth } from "../../../operator/diagnosis/health.ts";
-import { type Replies, readFindings, readTableFindings } from "../../../operator/diagnosis/read-findings.ts";
 import { countOf } from "../../../operator/diagnosis/wording.ts";
 import type { Action, Health, Problem } from "../../api/views.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
@@ -22,27 +21,17 @@ export function diagnoseCluster(snapshot: Snapshot, target: Target): Diagnosis {
   const { nodes, tables } = snapshot;
   const served = tables.length === 0 ? "there is no table yet" : `${countOf(tables.length, "table")} in service`;
   const calm = `The cluster is healthy: ${countOf(nodes.length, "node")} ready, and ${served}.`;
-  return present(readFindings(repliesOf(snapshot)), calm, target);
+  return present(snapshot.status.findings ?? [], calm, target);
 }
 
-export function diagnoseTable(snapshot: Snapshot, table: TableReply, target: Target): Diagnosis {
+export function diagnoseTable(table: TableReply, target: Target): Diagnosis {
   const calm = `Table ${table.name} is healthy: every slot has a leader and all its replicas.`;
-  return present(readTableFindings(repliesOf(snapshot), table), calm, target);
+  return present(table.findings ?? [], calm, target);
 }
 
 export function diagnoseNode(snapshot: Snapshot, name: string, target: Target): Diagnosis {
   const concerns = ({ reason, nodes }: Finding) => reason === "ManagerSettling" || nodes.includes(name);
-  return present(readFindings(repliesOf(snapshot)).filter(concerns), `${name} is healthy.`, target);
-}
-
-/**
- * Converts a snapshot to the input of the diagnosis rules.
- * Managers of 0.3.0 omit `node.liveness`, so it is filled in from `live`.
- */
-function repliesOf({ status, nodes, tables, backups, live }: Snapshot): Replies {
-  const states = new Map(live?.nodes.map(({ id, state }) => [id, state]));
-  const watched = nodes.map((node) => ({ ...node, liveness: node.liveness ?? states.get(node.id) }));
-  return { status, nodes: watched, tables, backups };
+  return present((snapshot.status.findings ?? []).filter(concerns), `${name} is healthy.`, target);
 }
 
 function present(findings: readonly Finding[], calm: string, target: Target): Diagnosis {

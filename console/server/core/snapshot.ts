@@ -28,6 +28,6 @@ export interface ClusterReplies {
 }
 
 export interface Snapshot extends ClusterReplies {
-  /** The live traffic figures. Undefined if the managers are older than 0.3.0, or the request failed. */
+  /** The live traffic figures. Undefined if the request failed. */
   readonly live: LiveReply | undefined;
 }

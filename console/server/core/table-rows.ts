@@ -22,7 +22,7 @@ export interface Rates {
 const NEARLY_FULL_SHARE = 0.8;
 const FULL_SHARE = 0.95;
 
-/** Returns whether any node has reported its traffic. Nodes before 0.3.0 do not report it. */
+/** Returns whether any node has reported its traffic. */
 export function hasTraffic(live: LiveReply | undefined): live is LiveReply {
   return live?.nodes.some(({ traffic }) => traffic !== null) ?? false;
 }

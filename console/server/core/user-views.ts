@@ -8,7 +8,7 @@ import { loginOf } from "../../../node/meta/tables/table-users.ts";
 import type { UserView } from "../../api/views.ts";
 import { compareNames } from "./wording.ts";
 
-/** @param reply undefined if the managers are older than 0.4.0. Users that ACL SETUSER created are then listed without rules. */
+/** @param reply undefined if the request for the rules failed. Users that ACL SETUSER created are then listed without rules. */
 export function viewUsers(table: TableReply, reply: UsersReply | undefined): UserView[] {
   const users = reply?.users ?? [
     ...(table.spec.users ?? []).map(({ name, rules }) => ({ name, rules, isDeclared: true })),

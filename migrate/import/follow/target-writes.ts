@@ -41,10 +41,7 @@ interface Counters extends TargetSurvey {
   readonly expiredFieldCount: number | undefined;
 }
 
-/**
- * How long the target is watched for writes at a time. This must also reveal a running import of an older release, which writes
- * no claim key. So it is longer than the interval at which such an import updates its marker key.
- */
+/** How long the target is watched for writes at a time. */
 const WATCH_MS = 1500;
 const MAX_WATCHES = 3;
 

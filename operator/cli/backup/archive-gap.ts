@@ -14,8 +14,8 @@ import type { ArchivedEnd } from "./archive-queries.ts";
 type LogEnds = LogEndsReply["ends"];
 
 export interface GapSources {
-  /** Reads the last log position of each slot's leader. Returns undefined if the cluster is too old to report them. */
-  readonly readLogEnds: () => Promise<LogEnds | undefined>;
+  /** Reads the last log position of each slot's leader. */
+  readonly readLogEnds: () => Promise<LogEnds>;
   readonly readArchivedEnd: () => Promise<ArchivedEnd | undefined>;
 }
 
@@ -33,18 +33,14 @@ export async function findArchiveGap(
   const deadlineMs = clock.monotonicMs() + waitMs;
   let ends = await sources.readLogEnds();
   let archived = await sources.readArchivedEnd();
-  // Older clusters report no log positions (`ends` is undefined). For them, the archive counts as complete once it reaches past
-  // `startMs`, which is normally the current time.
-  // If a wrong clock has made the archive end in the future, use that end instead, so that the loop still waits for new data.
-  const startMs = Math.max(clock.wallMs(), archived?.untilMs ?? 0);
   for (let isFirst = true; ; isFirst = false) {
-    const gap = ends === undefined ? compareTimes(startMs, archived) : compareEnds(ends, archived);
+    const gap = compareEnds(ends, archived);
     if (gap === undefined || clock.monotonicMs() >= deadlineMs) return gap;
     if (isFirst) output.line(`waiting up to ${waitMs / 1000} s for the archive: ${gap}`);
     await delay(clock, POLL_MS, signal);
-    if (ends?.includes(null)) {
+    if (ends.includes(null)) {
       const later = await sources.readLogEnds();
-      ends = ends.map((end, slot) => end ?? later?.[slot] ?? null);
+      ends = ends.map((end, slot) => end ?? later[slot] ?? null);
     }
     archived = await sources.readArchivedEnd();
   }
@@ -62,11 +58,6 @@ function compareEnds(ends: LogEnds, archived: ArchivedEnd | undefined): string |
   if (entryCount === 0) return undefined;
   const entries = `${entryCount.toLocaleString("en-US")} log ${entryCount === 1 ? "entry" : "entries"}`;
   return `${describeEnd(archived)}, and lacks ${entries}`;
-}
-
-function compareTimes(startMs: number, archived: ArchivedEnd | undefined): string | undefined {
-  if (archived !== undefined && archived.untilMs > startMs) return undefined;
-  return `${describeEnd(archived)}, and the cluster is too old to report later writes`;
 }
 
 function describeEnd(archived: ArchivedEnd | undefined): string {

@@ -1,7 +1,6 @@
 /** Lists warnings about a named backup: that it captures a later moment than was requested, or that it omits tables. */
 
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
-import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 
 /** The user gets a warning if the point in time that a backup captures is more than this long after the backup was requested. */
 const PROMPT_MS = 3000;
@@ -10,8 +9,7 @@ export function listCaveats({ state, requestedMs, recordedMs, timeMs, omittedTab
   const caveats: string[] = [];
   const lateMs = (recordedMs ?? timeMs ?? requestedMs) - requestedMs;
   if (recordedMs === undefined ? state === "ready" && lateMs > 0 : state !== "failed" && lateMs > PROMPT_MS) {
-    const why =
-      recordedMs === undefined ? `, because it is only a time, as below feature level ${BACKUP_POSITIONS_LEVEL}` : "";
+    const why = recordedMs === undefined ? ", because an earlier release recorded it only as a time" : "";
     caveats.push(`its moment is ${(lateMs / 1000).toFixed(1)} s after its request${why}`);
   }
   if (omittedTables !== undefined)

@@ -9,9 +9,8 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { isProxyVariable } from "../../../node/base/network/proxy-choice.ts";
-import { BACKUP_LEVEL, type BackupRequest, MAX_NAMED_BACKUPS } from "../../../node/meta/api/backup-api.ts";
+import { type BackupRequest, MAX_NAMED_BACKUPS } from "../../../node/meta/api/backup-api.ts";
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
-import { STANDBY_LEVEL } from "../../../node/meta/tables/standby.ts";
 import type { ArchiveLocation, StoreSettings } from "../../api/v1alpha1/archive-location.ts";
 import {
   archiveOfRestore,
@@ -22,7 +21,6 @@ import {
   NO_ARCHIVE_FAULT,
   OPTIONAL_CREDENTIAL_KEYS,
 } from "../../api/v1alpha1/backup.ts";
-import { findHeldBelow } from "../../api/v1alpha1/cluster/held-level.ts";
 import { secretKeyRef } from "../../api/v1alpha1/fields.ts";
 import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/manifest.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
@@ -146,8 +144,6 @@ export function planRestore(
     restore: undefined,
     problems: [table.problem(["spec", "restore", ...path], message)],
   });
-  const held = findHeldBelow(BACKUP_LEVEL, cluster.spec.featureLevel);
-  if (held !== undefined) return refuse([], `not supported: ${held}`);
   const archive = archiveOfRestore(restore, cluster.spec.backup);
   if (archive === undefined) return refuse(["url"], NO_ARCHIVE_FAULT);
   const problems: ManifestProblem[] = [];
@@ -182,10 +178,7 @@ export function planStandby(
   if (replicaOf === undefined) return { standby: undefined, problems: [] };
   const tableName = nameOfTable(table.object);
   const problems: ManifestProblem[] = [];
-  const held = findHeldBelow(STANDBY_LEVEL, cluster.spec.featureLevel);
-  const fault = held
-    ? `not supported: ${held}`
-    : findSelfReference(replicaOf, { tableName, backup: cluster.spec.backup });
+  const fault = findSelfReference(replicaOf, { tableName, backup: cluster.spec.backup });
   if (fault !== undefined) problems.push(table.problem(["spec", "replicaOf"], fault));
   const proxies = resolveProxies(cluster, manifest, () => undefined);
   const store = resolveStore(replicaOf, { ...manifest, proxies }, (field, message) => {

@@ -40,8 +40,6 @@ export interface ChangesFlags {
   readonly follow: boolean;
 }
 
-/** The version that introduced `pika changes`. */
-export const CHANGES_SINCE = "0.4.0";
 const INCOMPLETE = 3;
 
 const HELP = `

@@ -1,8 +1,7 @@
 /**
  * `pika backup create`: asks the manager for a named backup. By default, it returns once the backup's point in time is fixed.
  * With `--wait`, it returns once the backup can be restored.
- * From feature level 4 on, writes made after the command returns are never in the backup.
- * At lower levels they may be, and the command prints a warning.
+ * Writes made after the command returns are never in the backup.
  */
 
 import { randomUUID } from "node:crypto";
@@ -11,13 +10,12 @@ import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts"
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { BackupRequest, BackupStatus, NamedBackup, NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
-import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
 import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 import { listCaveats } from "./backup-caveats.ts";
 
 export interface NamedBackupSource {
-  status(): Promise<Pick<StatusReply, "backup" | "featureLevel">>;
+  status(): Promise<Pick<StatusReply, "backup">>;
   createBackup(request: BackupRequest): Promise<NamedBackup>;
   backups(): Promise<Pick<NamedBackupsReply, "backups">>;
   deleteBackup(name: string): Promise<unknown>;
@@ -59,14 +57,12 @@ export async function runCreateBackup(
 ): Promise<void> {
   const { name, tables, waits } = options;
   const { output } = deps;
-  const { backup: archive, featureLevel } = await source.status();
-  if (archive === undefined)
-    throw new OperatingError("NotSupported", "this cluster has no backup: set spec.backup, which needs version 0.3.0");
+  const { backup: archive } = await source.status();
+  if (archive === undefined) throw new OperatingError("NotSupported", "this cluster has no backup: set spec.backup");
   const request = { id: randomUUID(), name, ...(tables.length > 0 && { tables: [...new Set(tables)] }) };
-  const hasPositions = featureLevel >= BACKUP_POSITIONS_LEVEL;
   const isOver = ({ backup, archive, waitedMs, failingMs }: Progress): boolean => {
     if (waits) return failingMs >= FAILING_TIMEOUT_MS;
-    if (hasPositions && backup.recordedMs === undefined) return waitedMs >= RECORD_MS;
+    if (backup.recordedMs === undefined) return waitedMs >= RECORD_MS;
     return archive?.health === "failing" || waitedMs >= STORE_MS;
   };
   const first = { backup: await source.createBackup(request), archive };
@@ -77,17 +73,13 @@ export async function runCreateBackup(
   const why = cause ?? "the archiver has not stored it yet";
   if (backup.state === "ready") {
     output.line(`backup ${name} is ready: it restores ${time}, from ${formatBytes(backup.sizeBytes ?? 0)}`);
-  } else if (hasPositions && backup.recordedMs === undefined) {
+  } else if (backup.recordedMs === undefined) {
     throw await withdraw(source, name, why);
   } else if (waits) {
     throw new OperatingError("BackupPending", `backup ${name} is not ready, and stays requested: ${why}`);
   } else {
     output.line(`backup ${name} is requested; \`pika status\` shows when it is ready`);
-    output.line(
-      hasPositions
-        ? `its moment is ${time}, and no later write gets into it`
-        : `warning: below feature level ${BACKUP_POSITIONS_LEVEL}, later writes get into it until it is ready`,
-    );
+    output.line(`its moment is ${time}, and no later write gets into it`);
     output.line(`warning: ${archive.health === "failing" ? "the backup is failing" : "it is not ready yet"}: ${why}`);
     output.line("it can still fail, for example if the archive has an earlier backup of this name");
   }

@@ -12,8 +12,6 @@ import {
   findArchive,
 } from "./archive-flags.ts";
 
-/** The version that introduced `pika backup history`. */
-export const HISTORY_SINCE = "0.4.0";
 const DEFAULT_LIMIT = 100;
 const MAX_LIMIT = 10_000;
 

@@ -7,8 +7,6 @@
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { makeDirectory } from "../../../node/base/files/directories.ts";
 import { readProxies } from "../../../node/base/network/proxy-choice.ts";
-import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
-import type { LogEndsReply } from "../../../node/meta/api/insight-api.ts";
 import { describePlan, refuseMistake } from "../../../node/meta/safety/step-plan.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
@@ -67,11 +65,11 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
   const source = await checkSource(recreation, deps);
   const manager = deps.connectManagers({ urls: managerUrls(plan), secretFile: state.secretFile });
   try {
-    const [tables, { clusterId, featureLevel }] = await Promise.all([manager.tables(), manager.status()]);
+    const [tables, { clusterId }] = await Promise.all([manager.tables(), manager.status()]);
     const table = tables.find((one) => one.name === name);
     // There is nothing to delete, for example because an earlier `--recreate` was interrupted after it deleted the table.
     if (table === undefined) return;
-    const observed = { ...source, table, clusterId, featureLevel };
+    const observed = { ...source, table, clusterId };
     const step = planRecreation(observed, await observeArchive(recreation, observed, { ...deps, manager }));
     for (const line of describePlan(step)) deps.output.line(line);
     refuseMistake(step, recreation.overwritten);
@@ -134,19 +132,12 @@ async function observeArchive(
   deps: RecreateDeps & { readonly manager: ManagerClient },
 ): Promise<VictimArchive> {
   const { manager } = deps;
-  const { clusterId, featureLevel } = observed;
+  const { clusterId } = observed;
   const table = (await manager.topology()).tables.get(observed.table.id);
   // A standby that waits for its source is not in the topology, and has no data.
   if (table === undefined) return { isArchived: false, wasArchived: false, gap: undefined };
   const isArchived = table.isArchived === true;
-  const readLogEnds = async (): Promise<LogEndsReply["ends"] | undefined> => {
-    try {
-      return featureLevel < BACKUP_POSITIONS_LEVEL ? undefined : (await manager.logEnds(name)).ends;
-    } catch (error) {
-      if (codeOf(error) === "ManagerTooOld") return undefined;
-      throw error;
-    }
-  };
+  const readLogEnds = async () => (await manager.logEnds(name)).ends;
   try {
     // While the table is being archived, its latest writes are in the archive of the manifests that were last applied.
     // Check that archive, and not `observed.store`, because the new manifests may name a different one.

@@ -7,7 +7,6 @@ import type { TableReply, TableSpec } from "../../../node/meta/api/manager-api.t
 import type { StandbySpec } from "../../../node/meta/api/standby-api.ts";
 import type { StepPlan } from "../../../node/meta/safety/step-plan.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
-import { describeLevelRefusal, findFieldAbove } from "../../manager/core/field-levels.ts";
 import { MAX_SIZE_OVERESTIMATE, type RestorePreview } from "./archive-queries.ts";
 import type { LocalRestore } from "./backup-plan.ts";
 
@@ -15,7 +14,6 @@ export interface ObservedRecreation {
   /** The table that would be deleted. */
   readonly table: Pick<TableReply, "id" | "name" | "keys" | "spec" | "standby" | "restore" | "slots">;
   readonly clusterId: string;
-  readonly featureLevel: number;
   /** The spec of the new table. */
   readonly wanted: TableSpec;
   readonly restore: Pick<LocalRestore, "table" | "clusterId" | "hasOwnUrl">;
@@ -87,11 +85,9 @@ function isStandby({ standby }: ObservedRecreation["table"]): boolean {
   return standby !== undefined && standby.state !== "Promoted";
 }
 
-/** Returns the reason why the new table could not be created or its restore could not finish. Undefined if there is none. */
+/** Returns the reason why the new table's restore could not finish. Undefined if there is none. */
 function findBlocker(observed: ObservedRecreation): StepPlan["blocker"] {
   const refusal = `table ${observed.table.name} was left as it is, because`;
-  const field = findFieldAbove(observed.featureLevel, observed.wanted);
-  if (field !== undefined) return `${refusal} ${describeLevelRefusal(field).message}`;
   const excess = findQuotaExcess(observed);
   return excess?.isCertain ? `${refusal} ${excess.sizes}: ${excess.remedy}` : undefined;
 }

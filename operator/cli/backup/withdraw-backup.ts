@@ -4,7 +4,6 @@
  */
 
 import { delay } from "../../../node/base/clock.ts";
-import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { BACKUP_REPORT_INTERVAL_MS, type DeleteBackupReply } from "../../../node/meta/api/backup-api.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 
@@ -22,18 +21,14 @@ export function outwaitArchiver({ clock, signal }: StepDeps): Promise<void> {
 
 /**
  * Asks the manager to delete its record of a named backup. Returns the cluster id, and whether the manager had such a record.
- * @throws OperatingError `NameInUse` for a held backup, or `NotSupported` if the managers are too old.
- * Connection errors are passed on.
+ * @throws OperatingError `NameInUse` for a held backup. Connection errors are passed on.
  */
 export async function withdrawBackup(
   manager: BackupRequests,
   name: string,
   deps: StepDeps,
 ): Promise<{ readonly clusterId: string; readonly wasRequested: boolean }> {
-  const { clusterId, backup } = await manager.deleteBackup(name).catch((error: unknown) => {
-    if (codeOf(error) !== "MethodNotAllowed") throw error;
-    throw new OperatingError("NotSupported", "deleting a backup needs managers of version 0.4.0: upgrade the cluster");
-  });
+  const { clusterId, backup } = await manager.deleteBackup(name);
   if (backup?.state === "pending") await outwaitArchiver(deps);
   return { clusterId, wasRequested: backup !== undefined };
 }

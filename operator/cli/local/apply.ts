@@ -2,7 +2,6 @@
  * Implements `pika apply -f FILE…`, the equivalent of `kubectl apply` for a running local cluster.
  * It validates the manifests, passes them to the `pika up` process, and waits until they have taken effect.
  * - It refuses to change a table's slot count.
- * - It refuses to remove nodes while the cluster is at feature level 1.
  * - It keeps tables that the manifests omit. Only `--recreate` deletes a table.
  */
 
@@ -67,7 +66,6 @@ export async function runApply(
       `no local cluster ${draft.cluster} runs from ${options.dataDir}; start it with ${state.commandFor("up")}`,
     );
   }
-  refuseScaleInAtLevelOne(draft, record);
   for (const notice of describeChange(draft, record)) deps.output.line(notice);
   const plan = planManifest(manifest, { portBase: record.portBase, host: record.host, hasEtcd: true, nodeOptions });
   const { recreate, isDryRun = false } = options;
@@ -83,31 +81,10 @@ export async function runApply(
   for (const notice of plan.notices) deps.output.line(`note: ${notice}`);
   for (const line of describeReady(plan, state, applied)) deps.output.line(line);
   for (const line of describeBackups(plan, state, applied.restoring)) deps.output.line(line);
-  // With `--wait`, fail if `readOnly` could not be applied yet. Otherwise a migration script would start its cut-over while the
-  // table is still writable.
-  const writable = applied.deferred?.find(({ field }) => field === "readOnly");
-  if (options.waits && writable) {
-    const text = `table ${writable.table} is not read-only: spec.readOnly waits for feature level ${writable.level}`;
-    throw new OperatingError("NotApplied", text);
-  }
-  const deferredStandby = applied.deferred?.find(({ field }) => field === "replicaOf");
-  if (options.waits && deferredStandby) {
-    const text = `standby ${deferredStandby.table} is not created: spec.replicaOf waits for feature level ${deferredStandby.level}`;
-    throw new OperatingError("NotApplied", text);
-  }
   const { heldQuotas = [] } = applied;
   if (options.waits && heldQuotas.length > 0) throw new OperatingError("NotApplied", heldQuotas.join("\n"));
   for (const note of heldQuotas) deps.output.line(`note: ${note}`);
   return !options.waits || !applied.standbys?.some(({ hasShortfall }) => hasShortfall);
-}
-
-function refuseScaleInAtLevelOne(plan: LocalPlan, record: ClusterRecord): void {
-  if (plan.heldLevel.featureLevel === 1 && plan.nodes.length < record.nodes.length) {
-    throw new OperatingError(
-      "NotSupported",
-      `spec.nodes.replicas: ${record.nodes.length} → ${plan.nodes.length} is not supported: spec.featureLevel holds the cluster at 1, where replicas cannot move`,
-    );
-  }
 }
 
 /** Describes in advance what the new manifests will and will not change. */
@@ -140,8 +117,7 @@ function describeChange(plan: LocalPlan, record: ClusterRecord): string[] {
   return lines;
 }
 
-function describeGrowth({ heldLevel, placement }: LocalPlan): string {
-  if (heldLevel.featureLevel === 1) return "at feature level 1 only new tables and replicas are placed there";
+function describeGrowth({ placement }: LocalPlan): string {
   return `replicas move there ${placement.placement?.rebalance === "Manual" ? "with `pika rebalance`" : "until the nodes are even"}`;
 }
 

@@ -1,14 +1,12 @@
 /**
  * Lists the findings about a local cluster that the managers cannot detect:
  * - processes that have failed or restarted,
- * - manifest fields that are not applied until the feature level rises,
  * - files of lost writes in the nodes' directories, and directories that do not answer.
  */
 
 import { join } from "node:path";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
-import { findDeferred } from "./deferred-fields.ts";
 import { ANSWER_MS, listNodeFiles } from "./node-files.ts";
 import type { StateDirectory } from "./state-directory.ts";
 
@@ -30,7 +28,6 @@ export function listLocalFindings(state: StateDirectory): Finding[] {
     ...(record?.failures ?? []).map((text) =>
       makeFinding("RestoreProcessFailed", { title: "A restore has failed", text }),
     ),
-    ...findDeferred(record?.deferred ?? []),
     ...nodes.flatMap(findStalled),
     ...nodes.flatMap(findLostWrites),
     ...(record?.exits ?? []).map(({ name, how, at }) =>

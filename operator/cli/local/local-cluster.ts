@@ -15,14 +15,13 @@ import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import type { ClusterReply, PutClusterRequest, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { MoveSummary, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import { describeReadOnly } from "../../../node/meta/tables/read-only.ts";
-import { ENGINE_FIELD, LEVEL_OF_ENGINE } from "../../api/v1alpha1/cluster/storage-engines.ts";
 import { hasHeardNodes } from "../../api/v1alpha1/table/eviction-guard.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
+import { hasWriteFault, listNotes } from "../../diagnosis/notes.ts";
 import { findEngineBlockers } from "../../diagnosis/rules/engines.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, MoveStall } from "../steps/move-wait.ts";
 import { ApplyDeadlines, longestApplyMs, POLL_MS, type Progress, STALLED_MS, STARTING } from "./apply-deadlines.ts";
-import { putOrDefer, withoutDeferredTables } from "./deferred-fields.ts";
 import { LocalEngines, needsRestart } from "./engines.ts";
 import type { QuotaHolds } from "./held-quotas.ts";
 import type { LocalNode, LocalPlan } from "./plan.ts";
@@ -47,7 +46,7 @@ export type ManagerPort = ScalingDeps["manager"] &
     restartBatch: ManagerClient["restartBatch"];
     restartSafety: ManagerClient["restartSafety"];
     moves(): Promise<Pick<MovesReply, "count">>;
-    cluster(): Promise<Pick<ClusterReply, "generation"> & Partial<Pick<ClusterReply, "spec">>>;
+    cluster(): Promise<Pick<ClusterReply, "generation">>;
     putCluster(request: PutClusterRequest): Promise<unknown>;
   };
 
@@ -93,9 +92,7 @@ export class LocalCluster {
   }
 
   /**
-   * Applies the plan, and returns the cluster's status. The result also lists what could not be applied yet:
-   * - `deferred`: fields that need a higher feature level.
-   * - `holds`: quotas that need the user's confirmation.
+   * Applies the plan, and returns the cluster's status. The result also lists what could not be applied yet.
    * @param options.generation the plan's number. It starts at 1 in each `pika up` process, and grows with each plan.
    * @throws OperatingError `NotReady` after 60 s without progress. An outage of the metadata store does not count.
    * @throws OperatingError `NotReady` after `longestApplyMs` in total. Replica copies and engine conversions extend this limit.
@@ -116,7 +113,7 @@ export class LocalCluster {
     const stored = await deadlines.untilAccepted(() => this.#deps.manager.cluster());
     this.#baseGeneration ??= stored.generation;
     const generation = this.#baseGeneration + options.generation;
-    const wanted: PutClusterRequest["spec"] = {
+    const spec: PutClusterRequest["spec"] = {
       nodes: plan.nodes.length,
       adminPasswordHashes: hashPasswords([plan.adminPassword, plan.previousAdminPassword], this.#deps.hashPassword),
       nodeConfig: plan.liveConfig,
@@ -125,12 +122,7 @@ export class LocalCluster {
       ...plan.placement,
       ...(plan.backup && { backup: { ...(plan.backup.tables && { tables: plan.backup.tables }), expectsHeld: true } }),
     };
-    // For a new cluster, pass an empty spec as the stored one. With undefined, `putOrDefer` would send nothing at all if one
-    // field needs a higher feature level.
-    // That would be a deadlock, because the level rises only after the rest of the spec is applied.
-    const deferred = await putOrDefer(wanted, stored.spec ?? ({} as typeof wanted), (spec) =>
-      deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec })),
-    );
+    await deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec }));
     await deadlines.untilAccepted(() => reconcileDrains(plan, this.#deps));
     await this.#changeZones(deadlines, plan);
     // If a table can evict keys, wait until the nodes have reported to the manager before sending the table specs.
@@ -138,9 +130,8 @@ export class LocalCluster {
     // A spec sent that early would override the newer state that the nodes have.
     if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(deadlines, plan, hasHeardNodes);
     const first = await this.#tables.put(deadlines, { tables: plan.tables, owner, generation });
-    deferred.push(...first.deferred);
     const { unpromoted } = first;
-    const tableCount = withoutDeferredTables(plan, deferred).tables.length;
+    const tableCount = plan.tables.length;
     let status = await this.#untilReady(deadlines, plan, tableCount);
     // Retry the quotas that were held back for the user's confirmation.
     // Right after a start, table sizes are unknown, so even a harmless quota may have been held back.
@@ -148,11 +139,7 @@ export class LocalCluster {
     const { holds } = tables.length > 0 ? await this.#tables.put(deadlines, { tables, owner, generation }) : first;
     if (await this.#awaitModeChanges(deadlines, plan)) status = await this.#untilReady(deadlines, plan, tableCount);
     status = (await this.#changeClientChecks(deadlines, plan)) ?? status;
-    const level = plan.engine && LEVEL_OF_ENGINE[plan.engine];
-    if (level !== undefined && status.featureLevel < level) {
-      return { ...status, holds, unpromoted, deferred: [...deferred, { field: ENGINE_FIELD, level, rest: "applied" }] };
-    }
-    return { ...((await this.#convertNodes(deadlines, plan)) ?? status), deferred, holds, unpromoted };
+    return { ...((await this.#convertNodes(deadlines, plan)) ?? status), holds, unpromoted };
   }
 
   /**
@@ -293,7 +280,7 @@ export class LocalCluster {
   }
 
   /**
-   * Waits until no replica is moving, and the nodes that the plan no longer includes are removed.
+   * Waits until no replica is moving, and the nodes that the plan no longer includes are removed. Returns the notes to print.
    * If a move is blocked, it calls `report` and keeps waiting, because the user may fix the cause without applying new manifests.
    * @throws only the abort signal's reason.
    */
@@ -301,7 +288,7 @@ export class LocalCluster {
     plan: LocalPlan,
     report: (moves: NonNullable<ClusterRecord["moves"]>) => void,
     signal: AbortSignal,
-  ): Promise<StatusReply> {
+  ): Promise<string[]> {
     const { manager, clock } = this.#deps;
     const moveStall = new MoveStall(clock);
     let quietMs = 0;
@@ -314,13 +301,13 @@ export class LocalCluster {
         // Do not wait for moves that the user has cancelled. The exception is an unfinished scale-in, which cannot complete
         // without its moves.
         const matters = ({ reason }: { readonly reason: string }) => reason !== "Cancelled" || !isShrunk;
-        const isMoved = moves ? isAtRest(moves) && !moves.obstacles.some(matters) : !status.isSettling;
-        const isQuiet = isShrunk && isMoved && (moves === undefined || (await this.#isInPlace(plan, moves)));
+        const isMoved = moves !== undefined && isAtRest(moves) && !moves.obstacles.some(matters);
+        const isQuiet = isShrunk && isMoved && (await this.#isInPlace(plan, moves));
         quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
         // A status that shows no moves may be up to REPLAN_MS old. So finish only if it has shown none for that long, or if
         // `manager.moves()` confirms it. That call makes the manager plan its moves again.
-        if (isQuiet && (moves === undefined || quietMs > REPLAN_MS || (await manager.moves()).count === 0))
-          return { ...status, notes: [...(await this.#listBlockers(plan)), ...status.notes] };
+        if (isQuiet && (quietMs > REPLAN_MS || (await manager.moves()).count === 0))
+          return [...(await this.#listBlockers(plan)), ...listNotes(status.findings ?? [])];
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
         const text = moves && !isMoved ? `moves: ${describeMoves(moves)}` : rest;
         report({ text, obstacle: moves && moveStall.explain(moves, matters) });
@@ -375,9 +362,9 @@ export class LocalCluster {
       const tables = await deadlines.untilAccepted(() => manager.tables());
       const [change] = tables.flatMap((table) => (names.has(table.name) ? (describeModeChange(table) ?? []) : []));
       if (change === undefined) return hasWaited;
-      const { moves, notes } = await deadlines.untilAccepted(() => manager.status());
+      const { moves, findings = [] } = await deadlines.untilAccepted(() => manager.status());
       deadlines.noteCopies(moves?.progressedMs);
-      await deadlines.wait([change, ...notes].join(" · "));
+      await deadlines.wait([change, ...listNotes(findings)].join(" · "));
     }
   }
 
@@ -440,8 +427,8 @@ function processOf({ index }: LocalNode): string {
  * Whether the cluster has finished starting. That is the same as being ready, except that full disks are tolerated.
  * A cluster with full disks must be able to start, so that the user can delete keys or add nodes.
  */
-function isStarted({ isReady, writeFaults, isSettling, storeFault, nodes, tables, behind }: StatusReply): boolean {
-  if (isReady || writeFaults === undefined || isSettling || storeFault !== undefined) return isReady;
+function isStarted({ isReady, findings = [], isSettling, storeFault, nodes, tables, behind }: StatusReply): boolean {
+  if (isReady || !hasWriteFault(findings) || isSettling || storeFault !== undefined) return isReady;
   const isApplied = behind === undefined || behind.config.length + behind.credentials.length === 0;
   return isApplied && nodes.ready >= nodes.desired && tables.ready === tables.total;
 }
@@ -451,7 +438,8 @@ const LEAVING = "waiting for nodes to leave";
 /** A one-line summary of the nodes, tables, slots and pending work. */
 export function describeProgress(status: StatusReply): string {
   const { nodes, slots, tables } = status;
-  const notes = status.notes.length > 0 ? ` · ${status.notes.join("; ")}` : "";
+  const lines = listNotes(status.findings ?? []);
+  const notes = lines.length > 0 ? ` · ${lines.join("; ")}` : "";
   const moves = status.moves && !isAtRest(status.moves) ? ` · moves: ${describeMoves(status.moves)}` : "";
   const inSync = slots.total - slots.underReplicated;
   return (

@@ -15,19 +15,18 @@ import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
 import { failoverOf, minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
-import { findHeldBelow, heldLevelOf } from "../../api/v1alpha1/cluster/held-level.ts";
-import { findLevelFaults, LEVEL_IS_HELD } from "../../api/v1alpha1/cluster/level-faults.ts";
+import { heldLevelOf } from "../../api/v1alpha1/cluster/held-level.ts";
+import { findLevelFaults } from "../../api/v1alpha1/cluster/level-faults.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../api/v1alpha1/cluster/node-config.ts";
 import type { Located, Manifest, ManifestProblem } from "../../api/v1alpha1/manifest.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import { clusterSpec } from "../../api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, type PikaTable } from "../../api/v1alpha1/pika-table.ts";
-import { CONSISTENT_LEVEL, DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
+import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
 import { type KeyLayout, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
 import { readConfirmation } from "../../api/v1alpha1/table/eviction-guard.ts";
 import { clusterPlacementOf, tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { sourceOfRestore } from "../../api/v1alpha1/table/restore-source.ts";
-import { listUnstorableFields } from "../../manager/core/field-levels.ts";
 import {
   type LocalBackup,
   type LocalRestore,
@@ -198,14 +197,10 @@ function assemble(
   const wantedCount = spec.nodes.replicas;
   const nodeCount = Math.max(wantedCount, options.countMembers?.(cluster.metadata.name) ?? 0);
   const all = Array.from({ length: nodeCount }, (_, index) => planNode(cluster, index, options.portBase));
-  const nodes = spec.featureLevel === "1" ? all : all.slice(0, wantedCount);
+  const nodes = all.slice(0, wantedCount);
   if (nodeCount > wantedCount) {
-    const fate =
-      nodes === all
-        ? "all of them run, since nothing moves at feature level 1"
-        : "the last ones leave once their replicas have moved";
     notices.push(
-      `spec.nodes.replicas is ${wantedCount}, and the cluster has ${formatCount(nodeCount, "node")}: ${fate}`,
+      `spec.nodes.replicas is ${wantedCount}, and the cluster has ${formatCount(nodeCount, "node")}: the last ones leave once their replicas have moved`,
     );
   }
   notices.push(...kubernetesOnly(cluster).map(describeIgnored));
@@ -325,8 +320,6 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
     report(["clusterRef", "name"], `is not the PikaCluster in these files, which is ${cluster.metadata.name}`);
   }
   const isConsistent = spec.consistency === "Consistent";
-  const held = isConsistent ? findHeldBelow(CONSISTENT_LEVEL, cluster.spec.featureLevel) : undefined;
-  if (held !== undefined) report(["consistency"], `not supported: ${held}`);
   const replicas =
     spec.replicas ?? (isConsistent ? DEFAULT_CONSISTENT_REPLICAS : Math.min(2, cluster.spec.nodes.replicas));
   if (replicas > cluster.spec.nodes.replicas) {
@@ -337,8 +330,6 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
     );
   }
   const placed = tablePlacementOf(spec);
-  if (cluster.spec.featureLevel === "1")
-    for (const field of Object.keys(placed)) report([field], `not supported: ${LEVEL_IS_HELD}`);
   const allowed = placed.placement && countAllowed(cluster, placed.placement);
   if (allowed !== undefined && allowed < replicas)
     report(["placement"], `allows ${allowed} of the ${cluster.spec.nodes.replicas} nodes, and replicas is ${replicas}`);
@@ -348,8 +339,6 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       ["minInSyncReplicas"],
       `is ${minInSyncReplicas}; it counts followers, so it must be below replicas, which is ${replicas}`,
     );
-  } else if (minInSyncReplicas > 0 && cluster.spec.featureLevel === "1") {
-    report(["minInSyncReplicas"], `not supported: ${LEVEL_IS_HELD}`);
   }
   const passwords = planPasswords(spec.passwordSecretRef, manifest);
   if (typeof passwords === "string") report(["passwordSecretRef"], passwords);
@@ -357,7 +346,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
   const { problems: ofFeatures, ...features } = planFeatures(located, manifest);
   const { restore, problems: ofRestore } = planRestore(located, cluster, manifest);
   const { standby, problems: ofStandby } = planStandby(located, cluster, manifest);
-  problems.push(...ofFeatures, ...refuseHeld(located, cluster, features), ...ofRestore, ...ofStandby);
+  problems.push(...ofFeatures, ...ofRestore, ...ofStandby);
   if (problems.length > 0 || typeof passwords === "string") return { ok: false, problems };
   const confirmation = readConfirmation(located.object.metadata);
   return {
@@ -382,19 +371,6 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       ...(confirmation !== undefined && { confirmation }),
     },
   };
-}
-
-/**
- * Returns a problem for each table field that needs a feature level above the cluster's `spec.featureLevel`.
- * The cluster never rises above that level, so the field would never take effect.
- */
-function refuseHeld(located: Located<PikaTable>, cluster: PikaCluster, { features }: LocalFeatures): ManifestProblem[] {
-  const { clientRouting, splitKeys, orderedKeys } = located.object.spec;
-  const order = splitKeys ? { splitKeys } : { orderedKeys };
-  return listUnstorableFields({ ...features, clientRouting, ...order }).flatMap(({ field, level }) => {
-    const held = findHeldBelow(level, cluster.spec.featureLevel);
-    return held === undefined ? [] : [located.problem(["spec", ...field.split(".")], `not supported: ${held}`)];
-  });
 }
 
 function countAllowed(cluster: PikaCluster, { zones, nodes }: NonNullable<LocalTable["placement"]>): number {

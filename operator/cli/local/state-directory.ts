@@ -53,17 +53,6 @@ const clusterRecord = z.object({
    * `text` describes the progress, and `obstacle` the blocker, if any.
    */
   moves: z.object({ text: z.string(), obstacle: z.string().optional() }).optional(),
-  /** The manifest fields that are not applied yet, because they need a higher feature level than the cluster has. */
-  deferred: z
-    .array(
-      z.object({
-        table: z.string().optional(),
-        field: z.string(),
-        level: z.int(),
-        rest: z.enum(["applied", "unchanged", "notCreated"]),
-      }),
-    )
-    .optional(),
   /** One message for each table whose new quota could evict most of its data, and so waits for the user's confirmation. */
   heldQuotas: z.array(z.string()).optional(),
   /** The names of the PikaBackups in the manifests. */

@@ -12,7 +12,6 @@ import { tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { isDeclared } from "../../api/v1alpha1/table/standby-spec.ts";
 import { declareLocalStandby, waitsForPromotion } from "../standby/standby-declaration.ts";
 import type { ApplyDeadlines } from "./apply-deadlines.ts";
-import { type DeferredField, putOrDefer } from "./deferred-fields.ts";
 import { applyHold, type QuotaHolds } from "./held-quotas.ts";
 import type { LocalTable } from "./plan.ts";
 import type { ScalingDeps } from "./scaling.ts";
@@ -32,9 +31,8 @@ export type KnownTable = SizedTable &
     | "standby"
   >;
 
-/** The parts of a plan that cannot be applied yet. They wait for a higher feature level, the user's confirmation, or a promotion. */
+/** The parts of a plan that cannot be applied yet. They wait for the user's confirmation, or for a promotion. */
 export interface Waiting {
-  readonly deferred: readonly DeferredField[];
   readonly holds: QuotaHolds;
   /** The names of the standbys whose `consistency` or `quota` cannot be applied until they are promoted. */
   readonly unpromoted: readonly string[];
@@ -88,23 +86,21 @@ export class LocalTables {
         if (restoreSource && !isDeepStrictEqual(has.restoreSource, restoreSource)) return true;
         return !isDeclared(has.spec, spec) || !isDeepStrictEqual(has.heldQuota, heldQuota);
       });
-    const deferred: DeferredField[] = [];
     const atOnce = changed.length > FEW_TABLES ? TABLES_AT_ONCE : 1;
     for (let done = 0; done < changed.length; done += atOnce) {
       deadlines.signal.throwIfAborted();
       deadlines.report(`table ${done + 1} of ${changed.length}: ${changed[done]?.name}`);
-      const puts = changed.slice(done, done + atOnce).map(async ({ name, spec: wanted, ...report }) => {
-        const fields = await putOrDefer(wanted, before.get(name)?.spec, (spec) =>
-          deadlines.untilAccepted(() => this.#deps.manager.putTable(name, { owner, generation, spec, ...report })),
+      const puts = changed
+        .slice(done, done + atOnce)
+        .map(({ name, ...request }) =>
+          deadlines.untilAccepted(() => this.#deps.manager.putTable(name, { owner, generation, ...request })),
         );
-        return fields.map((field) => ({ ...field, table: name }));
-      });
-      deferred.push(...(await Promise.all(puts)).flat());
+      await Promise.all(puts);
       deadlines.count(done + 1);
     }
     deadlines.begin();
     const unpromoted = tables.filter((one) => waitsForPromotion(one, before.get(one.name))).map(({ name }) => name);
-    return { deferred, holds, unpromoted };
+    return { holds, unpromoted };
   }
 
   /**

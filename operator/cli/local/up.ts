@@ -13,11 +13,11 @@ import { HttpClient } from "../../../node/base/network/http-client.ts";
 import type { OptionTable } from "../../../node/base/options.ts";
 import { isRunning, markOf } from "../../../node/base/process/process-mark.ts";
 import { formatProblem, type Manifest, type ManifestFile, readManifest } from "../../api/v1alpha1/manifest.ts";
+import { listNotes } from "../../diagnosis/notes.ts";
 import { type BackupManagerPort, describeBackups, LocalBackups } from "../backup/local-backups.ts";
 import type { Output } from "../output.ts";
 import { LocalStandbys } from "../standby/local-standbys.ts";
 import { type Progress, STORE_DEADLINE_MS } from "./apply-deadlines.ts";
-import { type DeferredField, describeDeferred, withoutDeferredTables } from "./deferred-fields.ts";
 import { describeHolds, type QuotaHolds } from "./held-quotas.ts";
 import { DEFAULT_HOST } from "./host.ts";
 import { describeProgress, LocalCluster, type ManagerPort } from "./local-cluster.ts";
@@ -144,12 +144,6 @@ class UpRun {
   #isConverting = false;
   readonly #http: HttpClient;
   #moves: ClusterRecord["moves"];
-  #deferred: readonly DeferredField[] = [];
-  /**
-   * The plan and the feature level for which the connection Secrets were last written.
-   * The level is kept because the Secrets can gain keys when it rises.
-   */
-  #bound: { readonly plan: LocalPlan; readonly featureLevel: number } | undefined;
   #holds: QuotaHolds = new Map();
   #unpromoted: readonly string[] = [];
   /** The most recent exit of each process, by process name. */
@@ -273,7 +267,6 @@ class UpRun {
     const signal = AbortSignal.any([this.#applying.signal, this.#deps.signal]);
     const desired = { plan: this.#plan, generation: this.#generation, signal };
     this.#moves = undefined;
-    this.#deferred = [];
     this.#holds = new Map();
     this.#unpromoted = [];
     this.#standbys.forgetTables();
@@ -305,7 +298,6 @@ class UpRun {
         onProgress: (progress) => this.#showProgress(progress, generation),
       });
       signal.throwIfAborted();
-      this.#deferred = status.deferred;
       this.#holds = status.holds;
       // The id of a new cluster is known only after its first apply. Add it to the managers' command lines, so that a restarted
       // manager can rebuild lost metadata. This does not restart the running managers.
@@ -316,21 +308,21 @@ class UpRun {
       await this.#standbys.reconcile().catch(() => undefined);
       signal.throwIfAborted();
       this.#unpromoted = status.unpromoted;
-      this.#writeBindings(withoutDeferredTables(plan, status.deferred), status.featureLevel);
+      writeBindings(plan, this.#state, status.featureLevel);
       output.status("");
-      for (const note of status.notes) output.line(`note: ${note}`);
+      for (const note of listNotes(status.findings ?? [])) output.line(`note: ${note}`);
       for (const line of describeReady(plan, this.#state, this.#currentRecord())) output.line(line);
       for (const note of describeHolds(status.holds)) output.line(`note: ${note}`);
       for (const line of describeBackups(plan, this.#state, this.#restoring)) output.line(line);
       noteMoves({ text: "applying" });
       const hasStandbys = this.#standbys.isBusy;
-      let { notes } = await this.#cluster.settle(plan, noteMoves, signal);
+      let notes = await this.#cluster.settle(plan, noteMoves, signal);
       await this.#backups.settle(plan, noteMoves, signal);
       await this.#standbys.settle(noteMoves, signal);
       this.#applyPromoted();
       // The restores and standbys have now settled, so fetch the status notes again.
       // The notes fetched above may still say that those tables are closed to clients.
-      if (this.#restoring.length > 0 || hasStandbys) ({ notes } = await this.#cluster.settle(plan, noteMoves, signal));
+      if (this.#restoring.length > 0 || hasStandbys) notes = await this.#cluster.settle(plan, noteMoves, signal);
       this.#restoring = [];
       noteMoves(undefined, notes);
     } catch (error) {
@@ -384,8 +376,6 @@ class UpRun {
       const wait = (this.#restoring.length > 0 || this.#standbys.isBusy) && this.#moves ? ` · ${this.#moves.text}` : "";
       const backup = status.backup ? ` · backup ${status.backup.health}` : "";
       this.#deps.output.status(`${describeProgress(status)}${backup}${wait}`);
-      if (this.#bound && this.#bound.featureLevel < status.featureLevel)
-        this.#writeBindings(this.#bound.plan, status.featureLevel);
       // Make sure that the leading manager has the list of held backups, which a newly elected one lacks.
       // Until it has the list, the retention deletes nothing from the archive.
       // Ignore errors, because the backup status reports them.
@@ -394,17 +384,9 @@ class UpRun {
         this.#deps.output.line("a quota that waited would now evict at most half of its table: applying it");
         this.#beginApply();
       }
-      if (!this.#deferred.some(({ level }) => level <= status.featureLevel)) return;
-      this.#deps.output.line(`the feature level is now ${status.featureLevel}: applying the fields that waited for it`);
-      this.#beginApply();
     } catch (error) {
       this.#deps.output.status(`manager: ${messageOf(error)} (nodes keep serving clients)`);
     }
-  }
-
-  #writeBindings(plan: LocalPlan, featureLevel: number): void {
-    writeBindings(plan, this.#state, featureLevel);
-    this.#bound = { plan, featureLevel };
   }
 
   async #hasReleasedHold(): Promise<boolean> {
@@ -465,7 +447,6 @@ class UpRun {
       progress: this.#progress,
       isConverting: this.#isConverting || undefined,
       moves: this.#moves,
-      deferred: [...this.#deferred],
       heldQuotas: describeHolds(this.#holds),
       heldBackups: plan.backup?.held.map(({ name }) => name),
       restoring: [...this.#restoring],
@@ -485,10 +466,7 @@ export function describeWaiting(fault: string): string {
 export function describeReady(
   plan: LocalPlan,
   state: StateDirectory,
-  {
-    deferred = [],
-    standbys = [],
-  }: Pick<ClusterRecord, "standbys"> & { readonly deferred?: readonly DeferredField[] | undefined } = {},
+  { standbys = [] }: Pick<ClusterRecord, "standbys"> = {},
 ): string[] {
   const addresses = plan.nodes.map(({ clientPort }) => hostPort(plan.host, clientPort));
   const first = plan.nodes[0]?.clientPort ?? 0;
@@ -499,13 +477,10 @@ export function describeReady(
   if (plan.tls) lines.push(`  TLS is ${plan.tls.mode}: rediss://${addresses[0]}`);
   const describeBinding = (secret: string | undefined, indent: string) =>
     secret ? [`${indent}its connection Secret: ${join(state.bindingsDirectory, secret)}/`] : [];
-  for (const table of withoutDeferredTables(plan, deferred).tables) {
+  for (const table of plan.tables) {
     const { name, replicas, connectionSecret } = table;
     const slots = standbys.find((one) => one.name === name)?.slots ?? (table.standby ? "its source's" : table.slots);
-    const isDeferred = deferred.some(
-      (one) => one.table === name && (one.field === "consistency" || one.rest === "unchanged"),
-    );
-    const mode = table.consistency === undefined || isDeferred ? "" : ", consistent";
+    const mode = table.consistency === undefined ? "" : ", consistent";
     lines.push(`  table ${name}: ${slots} slots × ${replicas}${mode}   ${client}${describeLogin(table)}`);
     lines.push(...describeBinding(connectionSecret, "    "));
     for (const login of table.logins ?? []) {
@@ -513,8 +488,7 @@ export function describeReady(
       lines.push(...describeBinding(login.connectionSecret, "      "));
     }
   }
-  lines.push(...standbys.flatMap((standby) => standby.lines));
-  return [...lines, ...describeDeferred(deferred).map((note) => `note: ${note}`)];
+  return [...lines, ...standbys.flatMap((standby) => standby.lines)];
 }
 
 function describeLogin({ name, password }: LocalLogin): string {

@@ -90,7 +90,7 @@ export function redactLogLine(text: string): string {
   const names = "controller" in line ? CLIENT_FIELDS : [...CLIENT_FIELDS, "key"];
   const hidden = names.filter((name) => name in line).map((name) => [name, REDACTED]);
   // The error of a failed client command may quote the command's arguments, so only its stack frames are kept.
-  // Such a log line has the field `isOfCommand`. Releases up to 0.5.0 lack that field, so the message text is checked too.
+  // Such a log line has the field `isOfCommand`. Log files of releases up to 0.5.0 lack it, so the message is checked too.
   const isOfCommand = line.isOfCommand === true || String(line.msg).includes("command failed");
   return JSON.stringify(
     redactData({ ...line, ...Object.fromEntries(hidden), ...(isOfCommand && { error: framesOf(line.error) }) }),

@@ -66,7 +66,6 @@ export async function checkMoment(
 }
 
 function explainRefusal(error: unknown): string {
-  if (codeOf(error) === "NotFound") return "the managers are older than 0.5.0";
   if (codeOf(error) === "ReadOnly") return "that needs the cluster secret";
   throw error;
 }

@@ -13,7 +13,6 @@ import type { Promotion, StandbyStatus } from "../../../node/meta/api/standby-ap
 import { DRY_RUN_END, describePlan } from "../../../node/meta/safety/step-plan.ts";
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
-import { describeLevelRefusal, EXPIRIES_FIELD } from "../../manager/core/field-levels.ts";
 import type { FoundCluster, Stdio } from "../cluster-finder.ts";
 import { POLL_MS, STEP_TIMEOUT_MS, type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
 import { checkMoment, type MomentChecker } from "./check-moment.ts";
@@ -41,7 +40,7 @@ interface PromoteOptions {
 
 export interface PromotionSource extends MomentChecker {
   table(name: string): Promise<Pick<TableReply, "spec" | "standby"> & { readonly keys?: number }>;
-  status(): Promise<{ readonly epoch: number; readonly featureLevel: number }>;
+  status(): Promise<{ readonly epoch: number }>;
   nodes(): Promise<readonly Pick<NodeReply, "name" | "state" | "isAlive" | "knownEpoch">[]>;
 }
 
@@ -143,10 +142,7 @@ async function checkRequest(
   { table, promotion, isDryRun, found }: PromoteOptions & { readonly found: Standby },
   deps: StepDeps,
 ): Promise<string | undefined> {
-  const { backup, timeMs, expiries } = promotion;
-  const readLevel = async () => (await untilAnswered(deps, () => managers.status(), ...MANAGER_FAULTS)).featureLevel;
-  if (expiries !== undefined && (await readLevel()) < EXPIRIES_FIELD.level)
-    throw new OperatingError("NotSupported", describeLevelRefusal({ ...EXPIRIES_FIELD, field: "--expiries" }).message);
+  const { backup, timeMs } = promotion;
   const stored = found.spec.replicaOf?.promote;
   const isStored = stored?.backup === backup && stored?.timeMs === timeMs;
   if (isStored || (backup ?? timeMs) === undefined) return undefined;

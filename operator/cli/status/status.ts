@@ -5,7 +5,7 @@ import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
-import { FAILOVER_LEVEL, releaseOfLevel } from "../../../node/meta/protocol-version.ts";
+import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
 import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
@@ -13,7 +13,7 @@ import { putBlockedFirst } from "../../diagnosis/blocked-pods.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type NodeStateWord, nodeStateOf } from "../../diagnosis/node-state.ts";
-import { readFindings } from "../../diagnosis/read-findings.ts";
+import { hasWriteFault } from "../../diagnosis/notes.ts";
 import { mergeFindings } from "../../diagnosis/remarks.ts";
 import { joinNames } from "../../diagnosis/wording.ts";
 import { listProgress, printArchive, summarizeBackup, summarizeCheck } from "../backup/backup-status.ts";
@@ -49,16 +49,14 @@ export interface StatusOptions {
 export async function runStatus(source: StatusSource, options: StatusOptions, output: Output): Promise<CheckCode> {
   const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
   const backups = status.backup && (await source.backups()).backups;
-  const findings = putBlockedFirst(
-    mergeFindings(readFindings({ status, nodes, tables, backups }), options.processFindings ?? []),
-  );
+  const findings = putBlockedFirst(mergeFindings(status.findings ?? [], options.processFindings ?? []));
   if (options.isJson) {
     const recommendations = findings.filter(({ reason }) => reason === "OlderEngine").map(describeFinding);
     output.line(JSON.stringify({ status, nodes, tables, backups, recommendations, findings }, null, 2));
     return checkSlots(status);
   }
   printProblems(findings, options.target, output);
-  printHead(status, findings, output);
+  printHead(status, output);
   printForecasts(nodes, output);
   output.line();
   printNodes(nodes, output);
@@ -79,9 +77,9 @@ export async function runStatus(source: StatusSource, options: StatusOptions, ou
   return checkSlots(status);
 }
 
-function printHead(status: StatusReply, findings: readonly Finding[], output: Output): void {
+function printHead(status: StatusReply, output: Output): void {
   const { slots } = status;
-  output.line(`cluster   ${status.clusterId}   ${readinessOf(status, findings)}   epoch ${status.epoch}`);
+  output.line(`cluster   ${status.clusterId}   ${readinessOf(status)}   epoch ${status.epoch}`);
   output.plainLine(`manager   ${status.leader.url} leads, ${status.managers.length} in all`);
   output.line(
     `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
@@ -96,10 +94,7 @@ function printHead(status: StatusReply, findings: readonly Finding[], output: Ou
 function describeLevel({ featureLevel, maxFeatureLevel = featureLevel }: StatusReply): string {
   const release = releaseOfLevel(featureLevel);
   if (release === undefined) return "the cluster is newer than this program; upgrade pika to see all of its features";
-  const parts = [`all features of version ${release} are on`];
-  parts.push(
-    featureLevel < FAILOVER_LEVEL ? `failover needs level ${FAILOVER_LEVEL}` : "older versions cannot run this cluster",
-  );
+  const parts = [`all features of version ${release} are on`, "older versions cannot run this cluster"];
   if (maxFeatureLevel > featureLevel)
     parts.push(
       `level ${maxFeatureLevel} follows once all processes are upgraded and have been healthy for a while, unless spec.featureLevel holds it back`,
@@ -116,14 +111,9 @@ function printForecasts(nodes: readonly NodeReply[], output: Output): void {
   if (filling.length > 0) output.plainLine(`disks     at the present rate, ${joinNames(filling)}`);
 }
 
-/**
- * Returns the text for the cluster's readiness, such as "not ready". A `DiskFull` error in `findings` overrides `isReady`,
- * because managers before 0.3.0 report a cluster with a full disk as ready.
- */
-function readinessOf({ isSettling, isReady, writeFaults }: StatusReply, findings: readonly Finding[]): string {
+function readinessOf({ isSettling, isReady, findings = [] }: StatusReply): string {
   if (isSettling) return "not known yet";
-  const isDiskFull = findings.some(({ reason, severity }) => reason === "DiskFull" && severity === "error");
-  if (writeFaults !== undefined || isDiskFull) return "not ready: writes fail";
+  if (hasWriteFault(findings)) return "not ready: writes fail";
   return isReady ? "ready" : "not ready";
 }
 
@@ -132,7 +122,7 @@ function printNodes(nodes: readonly NodeReply[], output: Output): void {
   const columns = ["NODE", "CLIENTS", "ZONE", "STATE", "LEADS", "REPLICAS", "OPS/S", "MEMORY", "DISK", "ENGINE"];
   output.table(
     [...columns, ...(hasMachines ? ["MACHINE"] : [])],
-    nodes.map((node) => [...nodeRow(node, nodeStateOf(node, nodes)), ...(hasMachines ? [machineOf(node)] : [])]),
+    nodes.map((node) => [...nodeRow(node, nodeStateOf(node)), ...(hasMachines ? [machineOf(node)] : [])]),
   );
 }
 

@@ -16,7 +16,6 @@ import {
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import { nodeStateOf } from "../../diagnosis/node-state.ts";
-import { readTableFindings } from "../../diagnosis/read-findings.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { listProgress, printArchive } from "../backup/backup-status.ts";
 import { formatCount, type Output } from "../output.ts";
@@ -39,7 +38,7 @@ export type TableStatusSource = Pick<
   "table" | "status" | "nodes" | "live" | "tableSlots" | "tableKeys" | "slowCommands"
 >;
 
-/** The details of a table that only managers from 0.3.0 on provide. */
+/** The figures that the managers collect from the nodes on request. */
 interface TableDetails {
   readonly traffic: Traffic;
   readonly slots: SlotsReply;
@@ -63,7 +62,7 @@ export async function runTableStatus(
     source.nodes(),
     readDetails(source, table.name),
   ]);
-  const findings = readTableFindings({ status, nodes }, table);
+  const { findings = [] } = table;
   const backup = status.backup && {
     ...status.backup,
     tables: status.backup.tables.filter(({ id }) => id === table.id),
@@ -77,38 +76,31 @@ export async function runTableStatus(
   printProblems(findings, options.target, output);
   printHead({ table, backup, details }, output);
   printStandbys([table], output);
-  if (details) printSlots(details.slots, { table, members: nodes }, output);
+  printSlots(details.slots, { table, members: nodes }, output);
   printQuotas([table], output);
   if (backup) printArchive(backup, [], output);
-  if (details) {
-    printSlowCommands(details.slowCommands, output);
-    if (details.keys) printKeys(details.keys, output);
-  }
+  printSlowCommands(details.slowCommands, output);
+  if (details.keys) printKeys(details.keys, output);
   printRemarks({ findings, others: [...listProgress([], [table]), ...describeGaps(details)] }, options.target, output);
   return code;
 }
 
-async function readDetails(source: TableStatusSource, name: string): Promise<TableDetails | undefined> {
-  try {
-    const [live, slots, keys, slowCommands] = await Promise.all([
-      source.live(),
-      source.tableSlots(name),
-      source.tableKeys(name).catch(ignoreReadOnly),
-      source.slowCommands(name),
-    ]);
-    const { name: _, ...traffic } = live.tables.find((table) => table.name === name) ?? { name, ...NO_TRAFFIC };
-    return { traffic, slots, keys, slowCommands };
-  } catch (error) {
-    if (codeOf(error) === "ManagerTooOld") return undefined;
-    throw error;
-  }
+async function readDetails(source: TableStatusSource, name: string): Promise<TableDetails> {
+  const [live, slots, keys, slowCommands] = await Promise.all([
+    source.live(),
+    source.tableSlots(name),
+    source.tableKeys(name).catch(ignoreReadOnly),
+    source.slowCommands(name),
+  ]);
+  const { name: _, ...traffic } = live.tables.find((table) => table.name === name) ?? { name, ...NO_TRAFFIC };
+  return { traffic, slots, keys, slowCommands };
 }
 
 function printHead(
   what: {
     readonly table: TableReply;
     readonly backup: BackupStatus | undefined;
-    readonly details: TableDetails | undefined;
+    readonly details: TableDetails;
   },
   output: Output,
 ): void {
@@ -128,10 +120,8 @@ function printHead(
   if (table.spec.modules) output.line(`modules   ${table.spec.modules.join(", ")}`);
   const order = describeOrderedKeys(table);
   if (order !== undefined) output.line(`ordered   ${order}`);
-  if (details) {
-    output.line(`lag       ${describeLag(details.slots)}`);
-    output.line(`traffic   ${describeTraffic(details.traffic)}`);
-  }
+  output.line(`lag       ${describeLag(details.slots)}`);
+  output.line(`traffic   ${describeTraffic(details.traffic)}`);
   output.line(`thread    ${describeThreadShare(table)}`);
   if (table.spec.quota === undefined) output.line("quota     none");
   if (!backup?.tables.length)
@@ -157,7 +147,7 @@ function printSlots(
   output: Output,
 ): void {
   if (nodes.length === 0) return;
-  const states = new Map(members.map((node) => [node.name, nodeStateOf(node, members)]));
+  const states = new Map(members.map((node) => [node.name, nodeStateOf(node)]));
   const shares = new Map(members.map((node) => [node.name, formatNodeShare(node, table)]));
   output.line();
   output.table(
@@ -235,10 +225,7 @@ function printList(
   if (list.rows.length > 0) output.table(list.headings, list.rows.slice(0, MAX_ROWS));
 }
 
-function describeGaps(details: TableDetails | undefined): string[] {
-  if (details === undefined)
-    return ["note: managers before 0.3.0 cannot show slots by node, traffic, slow commands, or hot and large keys"];
-  const { slots, keys, slowCommands } = details;
+function describeGaps({ slots, keys, slowCommands }: TableDetails): string[] {
   return [
     ...describeMissing([slots, keys, slowCommands].flatMap((reply) => reply?.missing ?? [])),
     ...(keys ? [] : ["note: the read-only token shows no hot or large keys, and no arguments of slow commands"]),

@@ -1,12 +1,8 @@
-/**
- * `pika drain` and `pika retire`, which remove a node from a cluster.
- * At feature level 1, a drain only keeps new replicas off the node. From level 2 on, it also moves the existing ones away.
- */
+/** `pika drain` and `pika retire`, which remove a node from a cluster. */
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import type { NodeReply, StatusReply, TableHolding } from "../../../node/meta/api/manager-api.ts";
 import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/api/node-steps-api.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { atEpoch, type StepDeps, untilAnswered } from "./at-epoch.ts";
 import { awaitMoves } from "./move-wait.ts";
 
@@ -40,18 +36,12 @@ export async function runDrain(
   }
   output.line(`${node.name} is draining: it gets no new replicas`);
   if (node.replicas > 0) {
-    const isMoved = await hasMoves(source);
-    const fate = isMoved ? "they move to other nodes" : `they stay until feature level ${FAILOVER_LEVEL}`;
-    output.line(`it holds ${node.replicas} replicas and leads ${node.leads} slots; ${fate}:`);
+    output.line(`it holds ${node.replicas} replicas and leads ${node.leads} slots; they move to other nodes:`);
     output.table(["TABLE", "REPLICAS", "LEADS", "NOWHERE ELSE"], (node.tables ?? []).map(holdingRow));
-    if (!isMoved || !options.waits) return;
+    if (!options.waits) return;
     await untilEmpty(source, node, deps);
   }
   output.line("it holds nothing: once it is stopped it can be retired");
-}
-
-async function hasMoves(source: NodeStepSource): Promise<boolean> {
-  return (await source.status()).featureLevel >= FAILOVER_LEVEL;
 }
 
 function untilEmpty(source: NodeStepSource, { id, name }: NodeReply, deps: StepDeps): Promise<void> {
@@ -86,7 +76,7 @@ export async function runRetire(
   const { isForced } = options;
   const retire = () => atEpoch(source, (expectedEpoch) => source.retire(node.id, { expectedEpoch, isForced }));
   await retire().catch(async (error: unknown) => {
-    if (codeOf(error) !== "HoldsReplicas" || isForced || !(await hasMoves(source))) throw error;
+    if (codeOf(error) !== "HoldsReplicas" || isForced) throw error;
     output.line(`${node.name} still holds replicas: waiting for them to move`);
     await untilEmpty(source, node, deps);
     await retire();

@@ -6,7 +6,6 @@
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
-import { VERIFY_LEVEL } from "../../../node/meta/api/verify-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment, Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { type StepDeps, untilAnswered } from "../steps/at-epoch.ts";
@@ -21,7 +20,7 @@ const VIEW_MS = 2000;
 
 export interface VerifySource extends StepSender {
   topology(): Promise<Topology>;
-  nodes(): Promise<readonly Pick<NodeReply, "id" | "isAlive" | "programVersion">[]>;
+  nodes(): Promise<readonly Pick<NodeReply, "id" | "isAlive">[]>;
 }
 
 export interface VerifyTarget {
@@ -129,7 +128,7 @@ export class TableComparison {
       attempt = await compareSlot(this.#source, { table: view.table.id, slot, leader, followers }, this.#deps.signal);
       for (const node of attempt.silent) this.#silent.add(node);
     }
-    isInterrupted ||= attempt?.isInterrupted ?? view.topology.featureLevel >= VERIFY_LEVEL;
+    isInterrupted ||= attempt?.isInterrupted ?? true;
     const replicas = assignment.replicas.map(
       (replica): ReplicaResult => ({
         node: view.topology.nodes.get(replica.node)?.name ?? replica.node,
@@ -147,12 +146,9 @@ export class TableComparison {
   }
 
   /** Returns why the replica cannot be compared now, or undefined if it can. */
-  #findBlocker({ topology: { featureLevel }, nodes }: ClusterView, replica: Replica): string | undefined {
+  #findBlocker({ nodes }: ClusterView, replica: Replica): string | undefined {
     const node = nodes.find(({ id }) => id === replica.node);
     if (!node?.isAlive) return "the node is down";
-    if (featureLevel < VERIFY_LEVEL) {
-      return `the node runs ${node.programVersion} at feature level ${featureLevel}, and pika verify needs level ${VERIFY_LEVEL}`;
-    }
     if (replica.isLearner) return "the replica is still being copied";
     return this.#silent.has(replica.node) ? "the node did not answer" : undefined;
   }

@@ -6,7 +6,6 @@ import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import { describeForecast, NEAR_FULL_SECONDS } from "../../../node/meta/reports/disk-forecast.ts";
-import { lowRoomBytes } from "../../../node/meta/reports/disk-report.ts";
 import { listRunning, type Member, namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { type Explanation, makeFinding } from "../finding.ts";
 import { joinNames, nameTables } from "../wording.ts";
@@ -39,7 +38,7 @@ const FORECAST_HYSTERESIS = 1.5;
 export function findFillingDisks(input: RuleInput): Finding[] {
   const known = input.previous.filter(({ reason }) => reason === "DiskFillingUp").flatMap(({ nodes = [] }) => nodes);
   const found = listRunning(input).filter(({ name, load, diskForecast }) => {
-    if (diskForecast === undefined || !load || reasonOf(load, undefined) !== undefined) return false;
+    if (diskForecast === undefined || !load || reasonOf(load) !== undefined) return false;
     return diskForecast.fullInSeconds < (known.includes(name) ? FORECAST_HYSTERESIS : 1) * NEAR_FULL_SECONDS;
   });
   if (found.length === 0) return [];
@@ -62,10 +61,9 @@ export function findFillingDisks(input: RuleInput): Finding[] {
  * Returns one finding for each kind of disk fault, with all affected nodes.
  * Its severity is "error" if one of those nodes leads slots and refuses writes, and otherwise "warning".
  */
-export function findDiskFaults({ nodes, tables, previous }: RuleInput): Finding[] {
-  const before = ["DiskFull", "DiskSpaceLow"].find((reason) => previous.some((one) => one.reason === reason));
+export function findDiskFaults({ nodes, tables }: RuleInput): Finding[] {
   return DISK_REASONS.flatMap((reason) => {
-    const found = nodes.filter(({ isAlive, load }) => isAlive && load && reasonOf(load, before) === reason);
+    const found = nodes.filter(({ isAlive, load }) => isAlive && load && reasonOf(load) === reason);
     if (found.length === 0) return [];
     const refusesWrites = reason !== "DiskSpaceLow" && found.some(({ leads }) => leads > 0);
     const isSpace = reason !== "DiskWriteFailed";
@@ -96,14 +94,8 @@ function blameExpiry(plain: Explanation, nodes: readonly Member[], tables: reado
   };
 }
 
-function reasonOf({ disk, roomBytes, diskBytes }: NodeLoad, previous: string | undefined): DiskReason | undefined {
-  if (disk !== undefined) return REASON_OF_STATE.get(disk.state);
-  if (roomBytes === undefined) return undefined;
-  // A node or manager of version 0.2.0 reports no disk state, so derive the state from `roomBytes`.
-  // Clearing a finding takes more free space than raising it, so that the finding does not flap.
-  const lowBytes = lowRoomBytes(diskBytes, 0);
-  if (roomBytes <= (previous === "DiskFull" ? lowBytes / 10 : 0)) return "DiskFull";
-  return roomBytes < (previous === undefined ? 1 : 1.5) * lowBytes ? "DiskSpaceLow" : undefined;
+function reasonOf({ disk }: NodeLoad): DiskReason | undefined {
+  return disk && REASON_OF_STATE.get(disk.state);
 }
 
 function describe(reason: DiskReason, nodes: readonly Member[], refusesWrites: boolean): string {

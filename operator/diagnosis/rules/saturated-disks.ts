@@ -4,7 +4,6 @@ import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { WorkKind } from "../../../node/base/time/work-kinds.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
-import { KEY_COUNT_LEVEL } from "../../../node/meta/tables/key-count.ts";
 import { listRunning, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 
@@ -64,9 +63,9 @@ export function findSaturatedDisks(input: RuleInput): Finding[] {
 }
 
 /** Returns the table whose overwrites cause most of the node's reads, if `keyCount: Approximate` is possible for its data. */
-function findOverwritten({ status, tables }: RuleInput, { reads }: NodeLoad): TableFacts | undefined {
+function findOverwritten({ tables }: RuleInput, { reads }: NodeLoad): TableFacts | undefined {
   const overwrites = reads?.overwrites;
-  if (overwrites === undefined || overwrites.percent <= 50 || status.featureLevel < KEY_COUNT_LEVEL) return undefined;
+  if (overwrites === undefined || overwrites.percent <= 50) return undefined;
   const table = tables.find(({ id }) => id === overwrites.table);
   if (table === undefined) return undefined;
   const { keyCount, quota, orderedKeys } = table.spec;

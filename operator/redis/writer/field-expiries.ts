@@ -14,8 +14,8 @@ import type { Elements } from "./values.ts";
 const PROBE_NAME = Buffer.from("pika-import:probe");
 const NO_EXPIRY = -1;
 const NO_FIELD = -2;
-/** Matches the error of a server that lacks field expiries, or of a cluster whose feature level is too low for them. */
-const UNSUPPORTED = /unknown command|needs feature level/i;
+/** Matches the error of a server that lacks field expiries. */
+const UNSUPPORTED = /unknown command/i;
 /** How far the target's clock may be ahead of this machine's. */
 const CLOCK_MARGIN_MS = 10_000;
 /** The longest time that copying a hash is assumed to take. Fields with a later expiry cannot expire during the copy. */
@@ -57,20 +57,20 @@ export class FieldExpiryReader {
    */
   #mayHaveAny: boolean;
   readonly #isUncertain: boolean;
-  readonly #isTable: boolean;
   #needsProbe: boolean;
 
   constructor(source: Server, facts: ServerFacts) {
     const { product } = facts;
     this.#source = source;
-    this.#isTable = product === "Pika cluster";
-    this.#isUncertain = product === "Kvrocks" || this.#isTable;
+    this.#isUncertain = product === "Kvrocks";
     // Kvrocks may lack HPEXPIRETIME, so try the command with a dummy key and field first.
     // Its "unknown command" error echoes the arguments unescaped,
     // so a newline in a real field name would corrupt the reply stream.
     this.#needsProbe = product === "Kvrocks";
     this.#mayHaveAny =
-      this.#isUncertain || (product === "Valkey" ? isAtLeast(facts, 9) : product === "Redis" && isAtLeast(facts, 7, 4));
+      this.#isUncertain ||
+      product === "Pika cluster" ||
+      (product === "Valkey" ? isAtLeast(facts, 9) : product === "Redis" && isAtLeast(facts, 7, 4));
   }
 
   /**
@@ -88,8 +88,7 @@ export class FieldExpiryReader {
     } catch (error) {
       if (!this.#isUncertain || !UNSUPPORTED.test(errorReplyOf(error))) throw error;
       // The source does not support field expiries, so stop asking for them.
-      // Keep asking a Pika cluster, though. It gains that support if its feature level rises during the import.
-      if (!this.#isTable) this.#mayHaveAny = false;
+      this.#mayHaveAny = false;
       return pairs;
     }
   }
@@ -163,8 +162,7 @@ export class FieldExpiryWriter {
  */
 export function explainRefusal(command: Command | undefined, refusal: unknown): unknown {
   if (command?.[0] !== "HPEXPIREAT" || !UNSUPPORTED.test(errorReplyOf(refusal))) return refusal;
-  const needed = "Redis 7.4, Valkey 9 or feature level 3";
-  return new OperatingError("Refused", `its fields have expiries, which need ${needed} in the target`);
+  return new OperatingError("Refused", "its fields have expiries, which need Redis 7.4 or Valkey 9 in the target");
 }
 
 function askExpiries(key: Buffer, fields: readonly Buffer[]): Command {

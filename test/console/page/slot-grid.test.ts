@@ -31,8 +31,8 @@ function mapOf(slots: readonly { leader: number; followers: number[]; state: Slo
     followers: slots.map(({ followers }) => followers),
     state: slots.map(({ state }) => state),
     bytes: slots.map(({ bytes }) => bytes),
-    opsPerSecond: null,
-    lagEntries: null,
+    opsPerSecond: [],
+    lagEntries: [],
   };
 }
 

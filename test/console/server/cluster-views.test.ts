@@ -27,8 +27,8 @@ async function start(options: Partial<ConsoleOptions> = {}, spec: Partial<Cluste
   const nodes = [await join("n0"), await join("n1"), await join("n2")];
   await managers.putTable("orders", putTableRequest({ slots: 16, replicas: 2, passwordHashes: [PASSWORD_HASH] }));
   await waitFor(async () => {
-    const { isReady, moves, featureLevel } = await managers.status();
-    return isReady && moves !== undefined && featureLevel >= 3;
+    const { isReady, moves } = await managers.status();
+    return isReady && moves !== undefined;
   });
   const served = await serveConsole(managers, options);
   playground.defer(served.stop);

@@ -8,19 +8,15 @@ import { freePort } from "../../support/free-port.ts";
 import { TestCa } from "../../support/network/certificates.ts";
 
 test("an import refuses an unsuitable source or target with the reason, and copies nothing", async () => {
-  const [redis, other, halfUpgraded] = await Promise.all([startRedis(), startRedis(), startTable({ level: () => 1 })]);
+  const [redis, other, table] = await Promise.all([startRedis(), startRedis(), startTable()]);
   await redis.ask("SET", "k", "v");
   const refusal = async (source: string, target: string) => (await importBetween(source, target)).result;
   const saying = (info: string) => startProxy(redis, (command) => (command[0] === "INFO" ? ["ECHO", info] : command));
-  const released = await startProxy(halfUpgraded, (command) =>
-    command[0] === "RESTORE" ? [...command.slice(0, 3), ""] : command,
-  );
+  const old = await saying("server_name:pika-cluster\r\npika_version:0.6.0");
 
-  expect(await refusal(redis.url, halfUpgraded.url)).toMatch(
-    /^the target is not ready: .*wait until all nodes run 0.2.0/,
-  );
-  expect(await refusal(redis.url, released)).toMatch(/^a node of the target runs 0.1.0, .* upgrade it first/);
-  expect(await refusal(redis.url, `${halfUpgraded.url}/99`)).toMatch(/^the target refuses database 99: ERR DB index/);
+  expect(await refusal(old, other.url)).toMatch(/^the source runs version 0.6.0, .*upgrade the cluster/);
+  expect(await refusal(other.url, old)).toMatch(/^the target runs version 0.6.0, .*upgrade the cluster/);
+  expect(await refusal(redis.url, `${table.url}/99`)).toMatch(/^the target refuses database 99: ERR DB index/);
   expect(await refusal(await saying("redis_version:2.6.17"), other.url)).toMatch(
     /^the source is Redis 2.6.17, which has no SCAN/,
   );
@@ -31,14 +27,7 @@ test("an import refuses an unsuitable source or target with the reason, and copi
   expect(await refusal(redis.url, `redis://127.0.0.1:${await freePort()}`)).toMatch(/^the target at .*ECONNREFUSED/);
   await other.ask("REPLICAOF", "127.0.0.1", String(await freePort()));
   expect(await refusal(redis.url, other.url)).toMatch(/^the target is a replica/);
-  expect([await other.ask("DBSIZE"), await halfUpgraded.ask("DBSIZE")]).toEqual([0, 0]);
-});
-
-test("an import from a table at feature level 1 uses type-specific commands, since its DUMP format is not Redis's", async () => {
-  const [table, redis] = await Promise.all([startTable({ level: () => 1 }), startRedis()]);
-  await table.ask("SET", "k", "v");
-  expect((await importBetween(table.url, redis.url)).text).toContain("the source's DUMP is not in the format of Redis");
-  expect(await redis.ask("GET", "k")).toBe("v");
+  expect([await other.ask("DBSIZE"), await table.ask("DBSIZE")]).toEqual([0, 0]);
 });
 
 test("an import connects with TLS and a password, and never prints the password", async () => {

@@ -9,8 +9,8 @@ import { MAX_FINDINGS_OF_REASON } from "../../../operator/diagnosis/diagnose.ts"
 import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { judgeHealth } from "../../../operator/diagnosis/health.ts";
 import { nodeStateOf } from "../../../operator/diagnosis/node-state.ts";
-import { type Replies, readFindings, readTableFindings } from "../../../operator/diagnosis/read-findings.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply, WHOLE } from "../../console/server/core/snapshots.ts";
+import { findingsOfCluster, findingsOfTable, type Replies } from "../../support/managers/diagnosed-replies.ts";
 import { budget } from "../../support/random-budget.ts";
 
 const FULL = { isFull: true, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
@@ -54,7 +54,6 @@ describe("over random clusters", () => {
     { storeFault: "etcd is full" },
     { behind: { config: ["demo-nodes-0"], credentials: ["demo-nodes-0", "demo-nodes-1"] } },
     { nodes: { desired: 5, registered: 3, alive: 3, ready: 3 } },
-    { notes: ["something odd"], isReady: false },
     { spread: { machines: 2, zones: 0, majorityMachine: "m", colocations: [] } },
   );
   const clusters = fc
@@ -75,7 +74,7 @@ describe("over random clusters", () => {
     );
   const check = (holds: (replies: Replies, findings: Finding[]) => void) =>
     fc.assert(
-      fc.property(clusters, (replies) => holds(replies, readFindings(replies))),
+      fc.property(clusters, (replies) => holds(replies, findingsOfCluster(replies))),
       { numRuns: budget(150) },
     );
   const UNSERVED = ["SlotsLost", "MajorityLost", "SlotsWithoutLeader"];
@@ -86,14 +85,14 @@ describe("over random clusters", () => {
       const named = findings.filter(({ reason }) => UNSERVED.includes(reason)).flatMap(({ tables }) => tables);
       expect(named.toSorted()).toEqual(unserved.map(({ name }) => name));
       for (const table of unserved) {
-        for (const [first] of [findings, readTableFindings(replies, table)])
+        for (const [first] of [findings, findingsOfTable(replies, table)])
           expect(first).toMatchObject({ severity: "error", reason: expect.toBeOneOf(UNSERVED) });
       }
     }));
 
   test("findings are unique and match the schema, and those of severity info come last", () =>
     check((replies, ofCluster) => {
-      for (const findings of [ofCluster, ...replies.tables.map((table) => readTableFindings(replies, table))]) {
+      for (const findings of [ofCluster, ...replies.tables.map((table) => findingsOfTable(replies, table))]) {
         expect(new Set(findings.map(describeFinding)).size).toBe(findings.length);
         expect(findings.map((finding) => findingSchema.parse(finding))).toEqual(findings);
         const isRemark = findings.map(({ severity }) => Number(severity === "info"));
@@ -105,7 +104,7 @@ describe("over random clusters", () => {
     check(({ nodes }, findings) => {
       const REASON_OF = { down: "NodeDown", busy: "NodeBusy", starting: "NodeStarting" } as Record<string, string>;
       for (const node of nodes) {
-        const word = nodeStateOf(node, nodes);
+        const word = nodeStateOf(node);
         const its = reasonsOf(findings.filter((finding) => finding.nodes.includes(node.name)));
         expect(its.filter((reason) => Object.values(REASON_OF).includes(reason))).toEqual(
           [REASON_OF[word] ?? []].flat(),
@@ -122,9 +121,9 @@ describe("over random clusters", () => {
           loaded(i, { ...disk("Ok"), thread: { busyPercent } }),
         );
         const replies = snapshotOf({ nodes, tables: Array.from({ length: tableCount }, (_, i) => tableReply(i + 1)) });
-        expect([readFindings(replies), ...replies.tables.map((one) => readTableFindings(replies, one))].flat()).toEqual(
-          [],
-        );
+        expect(
+          [findingsOfCluster(replies), ...replies.tables.map((one) => findingsOfTable(replies, one))].flat(),
+        ).toEqual([]);
       }),
       { numRuns: budget(30) },
     ));
@@ -133,14 +132,14 @@ describe("over random clusters", () => {
 describe("the ranking of findings", () => {
   test("a node that is down outranks a table at its quota, even after the failover", () => {
     const nodes = [nodeReply(0), nodeReply(1, { isAlive: false, leads: 0 })];
-    const findings = readFindings(snapshotOf({ nodes, tables: [tableReply(1, { quota: FULL })] }));
+    const findings = findingsOfCluster(snapshotOf({ nodes, tables: [tableReply(1, { quota: FULL })] }));
     expect(judgeHealth(findings, "").sentence).toBe("demo-nodes-1 is down, and there is 1 more problem.");
   });
 
   test("a leaderless table reports that its node is down, and omits the finding that the node has not applied a password yet", () => {
     const table = tableReply(1, { slots: { ...WHOLE, withLeader: 0 }, behind: ["demo-nodes-0"] });
     const replies = snapshotOf({ nodes: [nodeReply(0, { isAlive: false })] });
-    expect(readTableFindings(replies, table).map(describeFinding)).toEqual([
+    expect(findingsOfTable(replies, table).map(describeFinding)).toEqual([
       "16 of 16 slots have no leader: bring demo-nodes-0 back",
       expect.stringMatching(/^demo-nodes-0 is down: it sends no heartbeats/),
     ]);
@@ -148,7 +147,7 @@ describe("the ranking of findings", () => {
 
   test("a node with a blocked thread gets NodeBusy instead of NodeDown", () => {
     const busy = { durationMs: 4000, command: "LTRIM", table: "orders" };
-    expect(readFindings(snapshotOf({ nodes: [nodeReply(0, { isAlive: false, busy })] }))).toMatchObject([
+    expect(findingsOfCluster(snapshotOf({ nodes: [nodeReply(0, { isAlive: false, busy })] }))).toMatchObject([
       {
         reason: "NodeBusy",
         text: "demo-nodes-0 is busy: its thread is blocked by LTRIM on table orders, so its other commands wait",
@@ -161,7 +160,7 @@ describe("the ranking of findings", () => {
     const tables = Array.from({ length: 1000 }, (_, i) =>
       tableReply(i + 1, { restore: { state: "restoring" }, replicas: 1 }),
     );
-    expect(reasonsOf(readFindings(snapshotOf({ tables })))).toEqual([
+    expect(reasonsOf(findingsOfCluster(snapshotOf({ tables })))).toEqual([
       ...Array(MAX_FINDINGS_OF_REASON).fill("Restoring"),
       "SingleReplica",
     ]);
@@ -171,9 +170,9 @@ describe("the ranking of findings", () => {
 describe("diagnosis rules", () => {
   test("TooManyNodes is reported if more than 100 nodes are desired or registered", () => {
     const find = (desired: number, registered: number) =>
-      readFindings(snapshotOf({}, { nodes: { desired, registered, alive: registered, ready: registered } })).filter(
-        ({ reason }) => reason === "TooManyNodes",
-      );
+      findingsOfCluster(
+        snapshotOf({}, { nodes: { desired, registered, alive: registered, ready: registered } }),
+      ).filter(({ reason }) => reason === "TooManyNodes");
     expect(find(100, 100)).toEqual([]);
     const warning = { severity: "warning", text: "101 nodes are more than the 100 that are tested and supported" };
     expect([...find(101, 3), ...find(100, 101)]).toMatchObject([warning, warning]);
@@ -188,24 +187,24 @@ describe("diagnosis rules", () => {
       loaded(4, disk("Full"), { state: "retired" }),
       loaded(5, disk("Later")),
     ];
-    expect(readFindings(snapshotOf({ nodes })).map(({ reason, nodes, severity }) => [reason, nodes, severity])).toEqual(
-      [
-        ["NodeDown", ["demo-nodes-3"], "error"],
-        ["DiskFull", ["demo-nodes-1"], "warning"],
-        ["DiskWriteFailed", ["demo-nodes-2"], "error"],
-        ["DiskSpaceLow", ["demo-nodes-0"], "warning"],
-      ],
-    );
+    expect(
+      findingsOfCluster(snapshotOf({ nodes })).map(({ reason, nodes, severity }) => [reason, nodes, severity]),
+    ).toEqual([
+      ["NodeDown", ["demo-nodes-3"], "error"],
+      ["DiskFull", ["demo-nodes-1"], "warning"],
+      ["DiskWriteFailed", ["demo-nodes-2"], "error"],
+      ["DiskSpaceLow", ["demo-nodes-0"], "warning"],
+    ]);
   });
 
   test("a finding's text names five nodes and counts the rest", () => {
     const nodes = Array.from({ length: 7 }, (_, i) => loaded(i, disk("Full")));
-    expect(readFindings(snapshotOf({ nodes }))[0]?.text).toContain("demo-nodes-4 and 2 more:");
+    expect(findingsOfCluster(snapshotOf({ nodes }))[0]?.text).toContain("demo-nodes-4 and 2 more:");
   });
 
   test("a node that keeps serving with damaged data gets a finding that describes the damage", () => {
     const nodes = [loaded(0, { storage: { engine: "RocksDB", damage: "checksum mismatch in 000011.sst" } })];
-    expect(readFindings(snapshotOf({ nodes }))).toMatchObject([
+    expect(findingsOfCluster(snapshotOf({ nodes }))).toMatchObject([
       { reason: "DataDamaged", text: expect.stringMatching(/^demo-nodes-0 has damaged data.*000011\.sst/) },
     ]);
   });
@@ -216,7 +215,7 @@ describe("diagnosis rules", () => {
       loaded(1, { ...WRONG_CLOCK, slotsAhead: [{ table: "t", count: 1, slots: [2], aheadMs: 30_000 }] }),
       loaded(2, WRONG_CLOCK, { isAlive: false }),
     ];
-    expect(readFindings(snapshotOf({ nodes }))).toMatchObject([
+    expect(findingsOfCluster(snapshotOf({ nodes }))).toMatchObject([
       { reason: "NodeDown" },
       { reason: "ClockWrong", nodes: ["demo-nodes-1"], figures: ["demo-nodes-1: 9 s behind the median of 4 machines"] },
       { text: expect.stringContaining("slots t/2, t/10 is"), figures: ["t: up to 30 s ahead, for about 60 s more"] },
@@ -226,7 +225,7 @@ describe("diagnosis rules", () => {
   test("during a change of consistency, a table's availability findings use the mode in effect, not the one in the spec", () => {
     const spec = { ...tableReply(1).spec, consistency: "Consistent", minInSyncReplicas: 2 } as const;
     const findingsOf = (over: Partial<TableReply>) =>
-      readTableFindings(snapshotOf(), tableReply(1, { spec, replicas: 3, ...over }));
+      findingsOfTable(snapshotOf(), tableReply(1, { spec, replicas: 3, ...over }));
     expect(findingsOf({})).toEqual([]);
     expect(reasonsOf(findingsOf({ replicas: 1 }))).toEqual(["SingleReplica"]);
     expect(findingsOf({ presentConsistency: "Asynchronous" })).toMatchObject([
@@ -237,7 +236,7 @@ describe("diagnosis rules", () => {
 
   test("a LevelDB node gets a recommendation for RocksDB, or EngineBlocked if its conversion is blocked", () => {
     const findingsOf = (storage: NodeLoad["storage"], featureLevel = 3) =>
-      readFindings(snapshotOf({ nodes: [loaded(0, { storage })] }, { featureLevel }));
+      findingsOfCluster(snapshotOf({ nodes: [loaded(0, { storage })] }, { featureLevel }));
     expect(findingsOf({ engine: "LevelDB" })).toMatchObject([{ text: expect.stringContaining("1 of 1 nodes") }]);
     expect(findingsOf({ engine: "LevelDB" }, 2)).toEqual([]);
     expect(findingsOf({ engine: "LevelDB", blocker: "No room:\nenlarge the volume.\n" })).toMatchObject([
@@ -250,7 +249,7 @@ describe("diagnosis rules", () => {
     const textsAt = (percent: number, led: number, previous: Finding[] = []) => {
       const load = { diskBytes: percent * 1e8, roomBytes: (100 - percent) * 1e8, ...disk("Ok") };
       const nodes = [loaded(0, { ...load, tables: [[tableReply(led).id, 1, 1]] })];
-      return readTableFindings({ ...snapshotOf({ nodes }), previous }, table);
+      return findingsOfTable({ ...snapshotOf({ nodes }), previous }, table);
     };
     const raised = textsAt(83, 1);
     expect(raised).toMatchObject([{ text: "demo-nodes-0 leads all slots, and has used 80 % of its disk" }]);
@@ -264,30 +263,11 @@ test("a live follower whose copies keep failing gets a finding with the cause, f
   const [behind, other] = [tableReply(1, { slots: { ...WHOLE, underReplicated: 2 } }), tableReply(2)];
   const repliesWith = (isAlive: boolean) =>
     snapshotOf({ nodes: [loaded(0, load, { isAlive }), nodeReply(1), nodeReply(2)], tables: [behind, other] });
-  expect(readFindings(repliesWith(true)).map(describeFinding)[0]).toBe(
+  expect(findingsOfCluster(repliesWith(true)).map(describeFinding)[0]).toBe(
     "demo-nodes-0 keeps failing to copy 2 slots of table t1, because the log is gone: raise copyLogBytes",
   );
-  expect(readTableFindings(repliesWith(true), other)).toEqual([]);
-  expect(reasonsOf(readFindings(repliesWith(false)))).not.toContain("CopyFailing");
-});
-
-describe("a manager before 0.4.0", () => {
-  const notesOf = (findings: readonly Finding[]) =>
-    findings.flatMap(({ reason, text }) => (reason === "ManagerNote" ? text : []));
-
-  test("reports plain notes, which become findings with the same text", () => {
-    const notes = ["1 of 4 nodes is late: wait; or run `pika status`", "table t1: is odd"];
-    const table = tableReply(1, { notes: ["is odd"] });
-    const replies = snapshotOf({ tables: [table] }, { notes });
-    expect(notesOf(readFindings(replies))).toEqual(notes);
-    expect(notesOf(readTableFindings(replies, table))).toEqual(["is odd"]);
-  });
-
-  test("reports table notes that become findings, even if its list of cluster notes is full at 100 entries", () => {
-    const notes = Array.from({ length: 100 }, (_, i) => `note ${i}`);
-    const replies = snapshotOf({ tables: [tableReply(1, { notes: ["is odd"] })] }, { notes });
-    expect(notesOf(readFindings(replies))).toEqual([...notes, "table t1: is odd"]);
-  });
+  expect(findingsOfTable(repliesWith(true), other)).toEqual([]);
+  expect(reasonsOf(findingsOfCluster(repliesWith(false)))).not.toContain("CopyFailing");
 });
 
 test.each([
@@ -315,7 +295,7 @@ test("renderCommands adds --manager to a suggested `pika status`, but not to `pi
 
 test("a drain for a new volume comes without the advice to cancel it, because the operator would repeat it", () => {
   const nodes = [nodeReply(1, { state: "draining", drainedBy: "operator-volumes" }), nodeReply(2), nodeReply(3)];
-  const finding = readFindings(snapshotOf({ nodes })).find(({ reason }) => reason === "NodeDraining");
+  const finding = findingsOfCluster(snapshotOf({ nodes })).find(({ reason }) => reason === "NodeDraining");
   expect(finding?.remedy).toContain("new volume");
   expect(finding?.action).toBeUndefined();
 });

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import type { NodeLoad, TableReply } from "../../../node/meta/api/manager-api.ts";
-import { KEY_COUNT_LEVEL } from "../../../node/meta/tables/key-count.ts";
 import { diagnose } from "../../../operator/diagnosis/diagnose.ts";
 import type { PreviousFinding } from "../../../operator/diagnosis/facts.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply } from "../../console/server/core/snapshots.ts";
@@ -12,13 +11,9 @@ const calm = { ...diskLoad, isSaturated: false };
 const reads = { inFlight: 6, backlogPercent: 90, main: { kind: "command", table: TABLE.id, percent: 90 } };
 const BY_TABLE = `, and most reads come from the commands of table ${TABLE.name}`;
 
-function find(
-  load: Partial<NodeLoad>,
-  previous: PreviousFinding[] = [],
-  { table = TABLE, featureLevel = KEY_COUNT_LEVEL } = {},
-) {
+function find(load: Partial<NodeLoad>, previous: PreviousFinding[] = [], { table = TABLE } = {}) {
   const members = [nodeReply(0, { load: { ...IDLE_LOAD, ...load } }), nodeReply(1), nodeReply(2)];
-  const { status, nodes } = snapshotOf({ nodes: members }, { featureLevel });
+  const { status, nodes } = snapshotOf({ nodes: members });
   const facts = { status, nodes, tables: [table], backups: [], reported: [], previous, holdersOf: () => new Map() };
   return diagnose(facts)
     .ofCluster()
@@ -54,7 +49,7 @@ test.each<[string, Partial<NodeLoad>]>([
   ["the device keeps up with many reads", { diskLoad: calm, reads }],
   ["reads wait for a busy thread", { reads: { inFlight: 27, backlogPercent: 0 }, thread: { busyPercent: 95 } }],
   ["the disk is failing", { diskLoad, reads, diskSpeed: { isPrompt: false, isSlow: true } }],
-  ["the node is of an older release", { thread: { busyPercent: 95 } }],
+  ["the node reports no disk load", { thread: { busyPercent: 95 } }],
 ])("DiskSaturated is not raised if %s", (_, load) => {
   expect(find(load)).toEqual([]);
 });
@@ -81,7 +76,6 @@ describe("if overwrites in one table cause most reads", () => {
     ["the table has a size quota", 80, withSpec({ quota: { maxBytes: 1e9 } })],
     ["the table has ordered keys", 80, withSpec({ orderedKeys: true })],
     ["the table is a standby", 80, { table: { ...TABLE, standby: { state: "Following" } } }],
-    ["the feature level is too low", 80, { featureLevel: KEY_COUNT_LEVEL - 1 }],
   ])("DiskSaturated does not name keyCount if %s", (_, percent, cluster) => {
     expect(find(loadOf(percent), [], cluster)).toMatchObject([{ remedy: expect.not.stringContaining("keyCount") }]);
   });

@@ -3,16 +3,18 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
+import { markOf } from "../../../node/base/process/process-mark.ts";
 import { COMPLETE } from "../../../operator/cli/completion/completion-verb.ts";
+import { DEFAULT_DATA_DIR, StateDirectory } from "../../../operator/cli/local/state-directory.ts";
 import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
 import { type RunPluginDeps, runPlugin } from "../../../operator/plugin/run-plugin.ts";
 
 const AS = ["--as", "ada", "--as-group", "cn=ops,dc=example", "--as-group=dev", "--as-uid", "7"];
 const PASSED = "--as=ada --as-group=cn=ops,dc=example --as-group=dev --as-uid=7";
 const PRINTED = "--as ada --as-group cn=ops,dc=example --as-group dev --as-uid 7";
-const CLUSTER = { metadata: { name: "demo", namespace: "shop" }, spec: { backup: {} }, status: { featureLevel: "4" } };
+const CLUSTER = { metadata: { name: "demo", namespace: "shop" }, spec: { backup: {} }, status: { featureLevel: "7" } };
 
 const ARCHIVER = {
   metadata: { name: "demo-archiver-0", labels: { "app.kubernetes.io/component": "archiver" } },
@@ -64,12 +66,28 @@ test.each([
   expect(printed).toContain(expected);
 });
 
-test("below feature level 4, `backup create` does not wait for `recordedTime`, and warns that the backup may include later writes", async () => {
-  const script = join(directory, "kubectl");
-  const older = readFileSync(script, "utf8").replace('"featureLevel":"4"', '"featureLevel":"3"');
-  writeFileSync(script, older.replace("recordedTime", "size"));
-  const { printed } = await run("backup", "create", "now", "--timeout", "1s");
-  expect(printed).toMatch(/warning: below feature level 4, later writes.*shows when it is ready/s);
+test.each(["backup create now", "backup list", "changes --table t", "lost-writes", "restart"])(
+  "`kubectl pika %s` refuses a cluster below the previous release's feature level, and changes nothing",
+  async (line) => {
+    const script = join(directory, "kubectl");
+    writeFileSync(script, readFileSync(script, "utf8").replace('"featureLevel":"7"', '"featureLevel":"6"'));
+    const { printed, calls } = await run(...line.split(" "));
+    expect(printed).toMatch(/^PikaCluster demo is at feature level 6, .*upgrade the cluster/);
+    expect(calls.at(-1)).toContain("get pikaclusters");
+  },
+);
+
+test("the plugin acts on Kubernetes although a local cluster runs in the working directory", async () => {
+  const state = new StateDirectory(join(directory, DEFAULT_DATA_DIR), "local");
+  state.prepare();
+  const processes = { supervisor: markOf(process.pid), children: [], managers: [], nodes: [], portBase: 9200 };
+  const progress = { generation: 1, phase: "ready", message: "" } as const;
+  const record = { cluster: "local", tables: [], startFlags: {}, ...processes, ...progress };
+  state.writeRecord({ schema: "local-cluster", version: 1, ...record });
+  const before = process.cwd();
+  process.chdir(directory);
+  onTestFinished(() => process.chdir(before));
+  expect((await run("drain", "demo-nodes-0")).printed).toContain("no manager of demo can be reached");
 });
 
 test("a suggested command repeats the user's namespace and impersonation flags", async () => {

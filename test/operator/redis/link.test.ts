@@ -12,7 +12,6 @@ import {
   UNCONFIRMED_WRITE,
   UNREPLICATED_WRITE,
 } from "../../../node/calls/replies/refusals.ts";
-import { levelTooLowText } from "../../../node/meta/protocol-version.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 import { toError } from "../../../operator/redis/link.ts";
 import { ErrorReply } from "../../../operator/redis/reply-parser.ts";
@@ -31,7 +30,7 @@ test("a server's error about a missing table is classified as NotLoggedIn", () =
   expect(errorOf(noTableText("orders")).code).toBe("NotLoggedIn");
 });
 
-test("a feature level error for HPEXPIREAT is explained as missing support for field expiries", () => {
-  const refusal = errorOf(levelTooLowText("hpexpireat", 3));
+test("an unknown-command error for HPEXPIREAT is explained as missing support for field expiries", () => {
+  const refusal = errorOf("ERR unknown command 'hpexpireat'");
   expect(messageOf(explainRefusal(["HPEXPIREAT"], refusal))).toMatch(/^its fields have expiries/);
 });

@@ -47,13 +47,6 @@ test.each([
   },
 );
 
-test("reading a table's log positions returns nothing below feature level 6", async () => {
-  const nodes = await openNodes();
-  nodes.featureLevel = 5;
-  nodes.publish({});
-  expect(await (await connect(nodes.node(0))).read()).toBeUndefined();
-});
-
 test("PIKA LOGS returns the same rows inside and outside MULTI, even with keyspace notifications enabled", async () => {
   const { call } = await connect(await openNode({ slots: 4 }));
   const rows = await call("PIKA LOGS");

@@ -64,7 +64,7 @@ test("a quota change with an eviction policy warns that keys are deleted, and ne
   );
   const { yaml, warning } = write({ maxBytes: "1.5Gi" });
   expect(warning).toContain('`pika.io/confirm-eviction: "1536Mi"`');
-  expect([parse(yaml).metadata, parse(yaml).spec]).toEqual([{ name: "t1" }, { quota: { maxBytes: "1536Mi" } }]);
+  expect([parse(yaml).metadata, parse(yaml).spec]).toEqual([{ name: "t1" }, { quota: { maxBytes: "1.5Gi" } }]);
   expect(write({ maxBytes: "20", evictionPolicy: "noeviction" }).warning).toBeUndefined();
   expect(() => write({ maxBytes: "20GB" })).toThrow("write 20Gi");
 });

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { diagnoseCluster, diagnoseNode, diagnoseTable } from "../../../../console/server/core/problems.ts";
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { withFindings } from "../../../support/managers/diagnosed-replies.ts";
 import { LOCAL, ON_KUBERNETES } from "../served-console.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply, WHOLE } from "./snapshots.ts";
 
@@ -19,19 +20,19 @@ test.each<[Partial<TableReply>, string, string]>([
   [{ quota: { ...QUOTA, isThrottled: true } }, "warning", "Table t2 is throttled."],
   [{ restore: { state: "restoring" } }, "warning", "Table t2 is being restored."],
 ])("a table's fault is reported for that table only: %j", (fault, level, sentence) => {
-  const [sound, table] = [tableReply(1), tableReply(2, fault)];
-  const snapshot = snapshotOf({ tables: [sound, table] });
+  const snapshot = withFindings(snapshotOf({ tables: [tableReply(1), tableReply(2, fault)] }));
+  const [sound, table] = snapshot.tables as [TableReply, TableReply];
   const diagnosis = diagnoseCluster(snapshot, LOCAL);
   expect(diagnosis).toMatchObject({ health: { level, sentence }, problems: [{ tables: ["t2"] }] });
-  expect(diagnoseTable(snapshot, table, LOCAL).health).toEqual(diagnosis.health);
-  expect(diagnoseTable(snapshot, sound, LOCAL).problems).toEqual([]);
+  expect(diagnoseTable(table, LOCAL).health).toEqual(diagnosis.health);
+  expect(diagnoseTable(sound, LOCAL).problems).toEqual([]);
 });
 
 test("a down node that affects 1,000 tables yields just two problems, with the node's listed first", () => {
   const slots = { ...WHOLE, underReplicated: 10 };
   const tables = Array.from({ length: 1000 }, (_, index) => tableReply(index + 1, { slots, isReady: false }));
   const nodes = [nodeReply(0), nodeReply(1), nodeReply(2, { isAlive: false, leads: 0 })];
-  const { health, problems } = diagnoseCluster(snapshotOf({ tables, nodes }), LOCAL);
+  const { health, problems } = diagnoseCluster(withFindings(snapshotOf({ tables, nodes })), LOCAL);
   expect(health).toEqual({ level: "error", sentence: "demo-nodes-2 is down, and there is 1 more problem." });
   expect(problems[1]).toMatchObject({
     title: "10000 slots of tables t1, t2, t3 and 997 more are under-replicated",
@@ -40,17 +41,9 @@ test("a down node that affects 1,000 tables yields just two problems, with the n
   });
 });
 
-test("without live statistics, a node counts as down once most of its peers cannot reach it", () => {
-  const lost = { unreachablePeers: [nodeReply(2).id] };
-  const titlesWith = (second: object) =>
-    diagnoseCluster(snapshotOf({ nodes: [nodeReply(0, lost), nodeReply(1, second), nodeReply(2)] }), LOCAL).problems;
-  expect(titlesWith({})).toEqual([]);
-  expect(titlesWith(lost)).toMatchObject([{ severity: "error", title: "demo-nodes-2 is down" }]);
-});
-
 test("the problem for an overloaded node names the table that causes most of the load", () => {
   const load = { ...IDLE_LOAD, thread: { busyPercent: 97, mainTable: tableReply(1).id } };
-  const { health } = diagnoseCluster(snapshotOf({ nodes: [nodeReply(0, { load })] }), LOCAL);
+  const { health } = diagnoseCluster(withFindings(snapshotOf({ nodes: [nodeReply(0, { load })] })), LOCAL);
   expect(health.sentence).toBe("demo-nodes-0 is overloaded, mostly with table t1.");
 });
 
@@ -66,7 +59,7 @@ test("a manager's finding with an unknown reason is still shown, with its comman
     figures: ["7 of them"],
     action: { kind: "unknownAction" },
   };
-  const snapshot = snapshotOf({}, { findings: [finding], notes: ["a new fault: on demo-nodes-1"] });
+  const snapshot = snapshotOf({}, { findings: [finding] });
   const target = { ...ON_KUBERNETES, flags: ["--context", "a b"] };
   const diagnosis = diagnoseCluster(snapshot, target);
   expect(diagnosis).toEqual({
@@ -87,5 +80,5 @@ test("a manager's finding with an unknown reason is still shown, with its comman
 
 test("right after a manager is elected, the health is unknown and no problem is listed", () => {
   const snapshot = snapshotOf({ nodes: [nodeReply(0, { isAlive: false })] }, { isSettling: true });
-  expect(diagnoseCluster(snapshot, LOCAL)).toMatchObject({ health: { level: "unknown" }, problems: [] });
+  expect(diagnoseCluster(withFindings(snapshot), LOCAL)).toMatchObject({ health: { level: "unknown" }, problems: [] });
 });

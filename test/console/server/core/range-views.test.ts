@@ -3,6 +3,7 @@ import { diagnoseTable } from "../../../../console/server/core/problems.ts";
 import { viewRanges } from "../../../../console/server/core/range-views.ts";
 import { describeUneven } from "../../../../operator/manager/insight/core/uneven-range.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { findingsOfTable } from "../../../support/managers/diagnosed-replies.ts";
 import { snapshotOf, tableReply } from "./snapshots.ts";
 
 const TABLE = tableReply(1, {
@@ -22,7 +23,7 @@ test("an oversized range is flagged in the list, and its finding suggests the ra
     { isTooLarge: true, isTooHot: false },
   ]);
   const target = { name: "demo", program: "kubectl pika", place: "", flags: ["-n", "shop"] } as const;
-  expect(diagnoseTable(snapshotOf({ tables: [TABLE] }), TABLE, target)).toMatchObject({
+  expect(diagnoseTable({ ...TABLE, findings: findingsOfTable(snapshotOf(), TABLE) }, target)).toMatchObject({
     health: { level: "warning", sentence: "Table t1 has a range that is too large." },
     problems: [{ remedy: expect.stringMatching(/slot 0 .*`kubectl pika ranges t1 -n shop`/) }],
   });

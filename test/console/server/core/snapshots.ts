@@ -18,7 +18,7 @@ export function nodeReply(number: number, over: Partial<NodeReply> = {}): NodeRe
     ...ports,
     zone: "",
     state: "active",
-    programVersion: "0.3.0",
+    programVersion: "0.8.0",
     isAlive: true,
     isReady: true,
     silentMs: 0,
@@ -43,7 +43,7 @@ export function snapshotOf(over: Partial<Omit<Snapshot, "status">> = {}, status:
     status: {
       clusterId: "c".repeat(32) as ClusterId,
       epoch: 1,
-      featureLevel: 3,
+      featureLevel: 8,
       leader: { id: "0".repeat(32), url: "http://127.0.0.1:1" },
       managers: [],
       nodes: { desired: 3, registered: 3, alive: 3, ready: 3 },

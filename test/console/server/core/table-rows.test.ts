@@ -26,7 +26,6 @@ test.each([
 
 test.each([
   ["down", 0],
-  ["tooOld", null],
   ["silent", null],
 ] as const)(
   "while a node is missing as '%s', the client count of a table that no other node reports is %s",
@@ -47,7 +46,7 @@ test.each([
   },
 );
 
-test("viewUsers escapes ACL rules, and shows no rules for ACL SETUSER users if the managers are older than 0.4.0", () => {
+test("viewUsers escapes ACL rules, and shows no rules for ACL SETUSER users if the request for them failed", () => {
   const reader = { name: "reader", rules: "on ~a\u202e* +get", isDeclared: true } as const;
   const spec = tableSpec({ passwordHashes: [HASH], users: [{ ...reader, passwordHashes: [HASH] }] });
   const table = tableReply(1, { spec, dynamicUsers: ["guest"] });

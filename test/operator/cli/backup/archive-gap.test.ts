@@ -8,7 +8,6 @@ import { Output } from "../../../../operator/cli/output.ts";
 const NOW_MS = 1_000_000;
 const at = (index: number, term = 1) => ({ term, index });
 const stored = (...positions: ArchivedEnd["positions"]): ArchivedEnd => ({ untilMs: NOW_MS - 1, positions });
-const until = (untilMs: number): ArchivedEnd => ({ untilMs, positions: [] });
 
 /** Looks for a gap with scripted replies. Each list of replies is returned in order, and its last reply is then repeated. */
 function findGap(ends: LogEndsReply["ends"][], archived: ArchivedEnd[]): Promise<string | undefined> {
@@ -23,7 +22,7 @@ function findGap(ends: LogEndsReply["ends"][], archived: ArchivedEnd[]): Promise
   };
   const next = async <T>(answers: T[]) => (answers.length > 1 ? answers.shift() : answers[0]);
   const output = new Output({ isTty: false, columns: 80, write: () => {} });
-  const sources = { readLogEnds: () => next(ends), readArchivedEnd: () => next(archived) };
+  const sources = { readLogEnds: async () => (await next(ends)) ?? [], readArchivedEnd: () => next(archived) };
   return findArchiveGap(sources, 3000, { clock, output, signal: new AbortController().signal });
 }
 
@@ -48,10 +47,4 @@ test.each<[string, LogEndsReply["ends"], ArchivedEnd[], string]>([
   ["a slot whose leader does not answer", [at(1), null], [stored(at(1), at(1))], "no leader of slot 1"],
 ])("a gap in the archive is reported for %s", async (_, ends, archived, text) => {
   expect(await findGap([ends], archived)).toContain(text);
-});
-
-test("if no log positions are available, the wait for the archive ends once the archive reaches the time at which the wait began", async () => {
-  expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS + 1)])).toBeUndefined();
-  expect(await findGap([], [until(NOW_MS - 9), until(NOW_MS - 1)])).toContain("too old");
-  expect(await findGap([], [until(2 * NOW_MS)])).toContain("too old");
 });

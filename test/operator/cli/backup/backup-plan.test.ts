@@ -63,10 +63,6 @@ test.each([
     [clusterText(""), tableText("t", "restore: {}")],
     /spec.restore.url: is missing, and the cluster has no spec.backup/,
   ],
-  [
-    [clusterText('featureLevel: "2"'), tableText("t", "restore: {url: file:///a}")],
-    /spec.restore: not supported: .*featureLevel/,
-  ],
   [[clusterText(""), namedBackupText("a")], /names a cluster without spec.backup/],
   [[FILES, namedBackupText("a"), namedBackupText("a")], /metadata.name: is the name of another PikaBackup/],
   [

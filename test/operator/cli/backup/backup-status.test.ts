@@ -70,7 +70,7 @@ test("the progress list shows pending backups and restores, and omits failed bac
   ];
   expect(listProgress(named, [{ name: "t" }, { name: "clone", restore: { state: "restored" } }])).toEqual([
     "backup: next: why",
-    "backup: first: its moment is 5.0 s after its request, because it is only a time, as below feature level 4",
+    "backup: first: its moment is 5.0 s after its request, because an earlier release recorded it only as a time",
     "restore: clone: restored; users made by ACL SETUSER are not restored",
   ]);
 });

@@ -18,7 +18,7 @@ const RECORDED = { recordedMs: 10, timeMs: 1500 };
 async function create(
   backup: BackupStatus | undefined,
   at: (ms: number) => Partial<NamedBackup> | undefined,
-  { waits = true, featureLevel = 3 } = {},
+  { waits = true } = {},
 ) {
   const clock = new VirtualClock();
   const startMs = clock.monotonicMs();
@@ -31,7 +31,7 @@ async function create(
   };
   const done = runCreateBackup(
     {
-      status: async () => ({ backup, featureLevel }),
+      status: async () => ({ backup }),
       createBackup: async (request) => {
         requests.push(request);
         return list()[0] as NamedBackup;
@@ -59,7 +59,7 @@ test("backup create waits through a long first base copy and a change of the lea
 });
 
 test("backup create gives up on an archiver that keeps failing, and says why", async () => {
-  expect(await create(FAILING, () => ({}))).toContain(
+  expect(await create(FAILING, () => RECORDED)).toContain(
     "failed: backup b is not ready, and stays requested: wrong credentials",
   );
 });
@@ -72,8 +72,8 @@ test("backup create fails with the cause of a failed backup", async () => {
 });
 
 test("backup create without --wait warns of a failing archiver", async () => {
-  expect(await create(FAILING, () => ({}), { waits: false })).toMatch(
-    /is requested.*later writes get into it until it is ready.*warning: the backup is failing: wrong credentials/s,
+  expect(await create(FAILING, () => RECORDED, { waits: false })).toMatch(
+    /is requested.*no later write gets into it.*warning: the backup is failing: wrong credentials/s,
   );
 });
 
@@ -82,7 +82,7 @@ test("backup create points to spec.backup if the cluster has no backup", async (
 });
 
 test("`backup create` without --wait returns once the backup's point in time is recorded, even while archiving is failing", async () => {
-  const text = await create(FAILING, (ms) => (ms < 5000 ? {} : RECORDED), { waits: false, featureLevel: 4 });
+  const text = await create(FAILING, (ms) => (ms < 5000 ? {} : RECORDED), { waits: false });
   expect(text).toMatch(
     /its moment is 1970-01-01T00:00:01.500Z, and no later write gets into it\nwarning: the backup is/,
   );
@@ -90,13 +90,13 @@ test("`backup create` without --wait returns once the backup's point in time is 
 
 test("backup create without --wait still fails if the name is taken in the archive", async () => {
   const failed = { state: "failed", problem: { reason: "NameTaken", message: "the name is taken" } } as const;
-  const text = await create(HEALTHY, (ms) => (ms < 2000 ? RECORDED : failed), { waits: false, featureLevel: 4 });
+  const text = await create(HEALTHY, (ms) => (ms < 2000 ? RECORDED : failed), { waits: false });
   expect(text).toContain("failed: backup b has failed: the name is taken");
 });
 
 test("`backup create` fails and deletes the pending backup if the manager cannot record the backup's point in time", async () => {
   const waiting = { problem: { reason: "LeaderUnreachable", message: "no leader" } };
-  expect(await create(FAILING, () => waiting, { waits: false, featureLevel: 4 })).toMatch(
+  expect(await create(FAILING, () => waiting, { waits: false })).toMatch(
     /deleted b\nfailed: the moment of backup b cannot be recorded: no leader; the request is withdrawn/,
   );
 });
@@ -107,6 +107,6 @@ test("`backup create` reports that its pending backup was deleted, instead of re
 
 test("backup create prints a note if the backup was taken long after the request, or if it omits tables", async () => {
   const late = { ...READY, recordedMs: 40_000, omittedTables: ["clone"] };
-  expect(await create(HEALTHY, () => late, { featureLevel: 4 })).toMatch(/40.0 s after its request\n.*restored: clone/);
-  expect(await create(HEALTHY, () => ({ ...READY, ...RECORDED }), { featureLevel: 4 })).not.toContain("note");
+  expect(await create(HEALTHY, () => late)).toMatch(/40.0 s after its request\n.*restored: clone/);
+  expect(await create(HEALTHY, () => ({ ...READY, ...RECORDED }))).not.toContain("note");
 });

@@ -23,7 +23,7 @@ const NEVER: VictimArchive = { ...LEFT, wasArchived: false };
 type Changes = Partial<ObservedRecreation> & Pick<TableSpec, "replicaOf">;
 
 function plan({ replicaOf, ...changes }: Changes, archive = ARCHIVED): StepPlan {
-  const usual = { table: TABLE, clusterId: "aa", featureLevel: 6, restore: RESTORE, preview: OWN };
+  const usual = { table: TABLE, clusterId: "aa", restore: RESTORE, preview: OWN };
   return planRecreation({ ...usual, wanted: { ...tableSpec(), replicaOf }, ...changes }, archive);
 }
 
@@ -78,12 +78,10 @@ test.each<[string, Changes, VictimArchive]>([
   },
 );
 
-test("even with --overwrite, a table is not recreated if the quota or the feature level is too low for the new table", () => {
+test("even with --overwrite, a table is not recreated if the quota is too low for the new table", () => {
   const withQuota = (maxBytes: number) => plan({ wanted: { ...tableSpec(), quota: { maxBytes } } }, LEFT);
   expect(() => refuseMistake(withQuota(6_900_000), "orders")).toThrow(/quota.maxBytes.*at least 8Mi/);
   expect(() => refuseMistake(withQuota(8_000_000), "orders")).not.toThrow();
-  const early = plan({ featureLevel: 3, replicaOf: REPLICA_OF });
-  expect(() => refuseMistake(early, "orders")).toThrow("replicaOf needs feature level 4");
 });
 
 test.each([

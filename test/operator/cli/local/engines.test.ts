@@ -121,13 +121,6 @@ test("apply converts the engine one node at a time, without a timeout, and repor
   }
 });
 
-test("a switch to RocksDB is deferred until feature level 3", async () => {
-  const cluster = new ScriptedCluster();
-  cluster.featureLevel = 2;
-  expect((await cluster.apply("RocksDB")).deferred).toMatchObject([{ field: "nodes.storage.engine", level: 3 }]);
-  expect(cluster.starts).toEqual(["node-0 auto", "node-1 auto"]);
-});
-
 test("during an engine conversion, a node that crashes before it is due to convert restarts with its old engine", async () => {
   const cluster = new ScriptedCluster();
   await cluster.apply();

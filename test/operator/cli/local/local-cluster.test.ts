@@ -35,7 +35,7 @@ const statusOf = (isReady: boolean): StatusReply =>
     nodes: { desired: 1, registered: 1, alive: 1, ready: 1 },
     tables: { total: 1, ready: isReady ? 1 : 0 },
     slots: { total: 4, withLeader: isReady ? 4 : 2, underReplicated: isReady ? 0 : 2, lost: 0 },
-    notes: [],
+    findings: [],
   }) as unknown as StatusReply;
 
 function setUp(manager: Partial<ManagerPort>, clock = new VirtualClock(), tables = plan.tables) {

@@ -5,7 +5,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { sha256 } from "../../../../node/base/auth/mac.ts";
 import { nodeOptions } from "../../../../node/options/node-options.ts";
 import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
-import { withoutDeferredTables } from "../../../../operator/cli/local/deferred-fields.ts";
 import { writeBindings } from "../../../../operator/cli/local/secrets.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { describeReady, planManifest } from "../../../../operator/cli/local/up.ts";
@@ -35,12 +34,6 @@ test.each([
   ["  app: trial", '  app-previous: "a\\n"\n  app: trial', /spec\.passwordSecretRef: the value of app-previous .*line/],
   ["app-reader-connection", "app-connection", /spec\.users\.0\.connectionSecret: is already used by a table/],
   ["cache-connection", "app-reader-connection", /spec\.connectionSecret: is already used by a user/],
-  ["  nodes:", "  featureLevel: '2'\n  nodes:", /users: not supported.*quota.*redisVersion.*clientRouting.*level 3/s],
-  [
-    "  nodes:",
-    "  featureLevel: '3'\n  nodes:",
-    /^\S+ spec\.priority: not supported: .*level 4.*\n\S+ spec\.quota\.maxConnections: not supported: .*level 4.*$/,
-  ],
 ])(
   "an invalid user, quota or password is refused with the name of the field: %s replaced by %j",
   (right, wrong, message) => {
@@ -48,7 +41,7 @@ test.each([
   },
 );
 
-test("a declared user gets a connection Secret and a printed login command, unless the feature level is too low for users", () => {
+test("a declared user gets a connection Secret and a printed login command", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "local-logins-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const state = new StateDirectory(dataDir, "shop");
@@ -62,8 +55,4 @@ test("a declared user gets a connection Secret and a printed login command, unle
   const field = "  connectionSecret: app-connection";
   writeBindings(plan(EXAMPLE.replace(field, `  connectionSecretOmitsSsl: true\n${field}`)), state, 6);
   expect(keys()).not.toContain("ssl");
-  const deferred = [{ table: "app", field: "users", level: 3, rest: "applied" }] as const;
-  writeBindings(withoutDeferredTables(plan(EXAMPLE), deferred), state, 6);
-  expect(readdirSync(state.bindingsDirectory)).toEqual(["app-connection", "cache-connection"]);
-  expect(describeReady(plan(EXAMPLE), state, { deferred }).join("\n")).not.toContain("app_reader");
 });

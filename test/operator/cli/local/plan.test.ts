@@ -80,7 +80,6 @@ describe("planLocalCluster", () => {
     [cluster("{nodes: {config: {cashBytes: 1}}}"), "spec.nodes.config.cashBytes: is not an option"],
     [cluster("{nodes: {config: {port: 1}}}"), "spec.nodes.config.port: is set by what starts the nodes; leave it out"],
     [table("{clusterRef: {name: demo}}"), "there is no PikaCluster in these files"],
-    [cluster("{nodes: {}, featureLevel: '1', failover: {detectionSeconds: 9}}"), "spec.failover: not supported"],
     [cluster("{nodes: {}, suspend: true}"), "spec.suspend: not supported"],
     [cluster("{nodes: {}, version: 9.0.0}"), "spec.version: not supported"],
     [cluster("{nodes: {replicas: 65}}"), "spec.nodes.replicas: not supported: at most 64"],
@@ -90,10 +89,6 @@ describe("planLocalCluster", () => {
     [
       cluster("{nodes: {}}") + table("{clusterRef: {name: other}}"),
       "is not the PikaCluster in these files, which is demo",
-    ],
-    [
-      cluster("{nodes: {}, featureLevel: '2'}") + table("{clusterRef: {name: demo}, consistency: Consistent}"),
-      "spec.consistency: not supported: it needs feature level 3, and spec.featureLevel holds the cluster at 2",
     ],
     [
       cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, consistency: Consistent, replicas: 2}"),
@@ -164,7 +159,7 @@ describe("planLocalCluster", () => {
   });
 });
 
-test("a local cluster supports `minInSyncReplicas`, except with a single replica or at feature level 1", () => {
+test("a local cluster supports `minInSyncReplicas`, except with a single replica", () => {
   const careful = table("{clusterRef: {name: demo}, minInSyncReplicas: 1}");
   expect(plan(cluster("{nodes: {}, failover: {mode: Manual}}") + careful)).toMatchObject({
     failover: { failover: { mode: "Manual", detectionSeconds: 2 } },
@@ -173,29 +168,19 @@ test("a local cluster supports `minInSyncReplicas`, except with a single replica
   expect(problemsOf(cluster("{nodes: {replicas: 1}}") + careful).join()).toContain(
     "must be below replicas, which is 1",
   );
-  expect(problemsOf(cluster("{nodes: {}, featureLevel: '1'}") + careful).join()).toContain("needs feature level 2");
 });
 
-test("a local cluster supports `spec.placement` and `spec.leaders`, except at feature level 1", () => {
+test("a local cluster supports `spec.placement` and `spec.leaders`", () => {
   const placed = table("{clusterRef: {name: demo}, leaders: Together, placement: {zones: [a]}}");
   const zoned = "nodes: {zones: [{name: a}, {name: b}]}";
   expect(plan(cluster(`{${zoned}, placement: {rebalance: Manual}}`) + placed)).toMatchObject({
     placement: { placement: { rebalance: "Manual" } },
     tables: [{ leaders: "Together", placement: { zones: ["a"] } }],
   });
-  expect(problemsOf(cluster(`{${zoned}, featureLevel: '1'}`) + placed).join()).toMatch(
-    /spec.leaders: .* level 2.*spec.placement: /,
-  );
 });
 
-test.each([
-  ["", 2, 2],
-  ["1", 4, 0],
-])(
-  "a local cluster scales in from four nodes to two only above feature level 1: featureLevel %j keeps %i nodes and removes %i",
-  (level, stay, leave) => {
-    const manifest = readManifest([{ name: "f", text: cluster(`{nodes: {replicas: 2}, featureLevel: '${level}'}`) }]);
-    const result = planLocalCluster(manifest, { ...options, countMembers: () => 4 });
-    expect(result.ok && [result.plan.nodes.length, result.plan.leaving.length]).toEqual([stay, leave]);
-  },
-);
+test("a local cluster that scales in from four nodes to two plans two leaving nodes", () => {
+  const manifest = readManifest([{ name: "f", text: cluster("{nodes: {replicas: 2}}") }]);
+  const result = planLocalCluster(manifest, { ...options, countMembers: () => 4 });
+  expect(result.ok && [result.plan.nodes.length, result.plan.leaving.length]).toEqual([2, 2]);
+});

@@ -21,8 +21,8 @@ test("a Range table has ordered keys and one slot per range, regardless of spec.
   ]);
 });
 
-test("orderedKeys: false is treated as an omitted field, so it is accepted at feature level 2", () => {
-  const text = EXAMPLE.replace(/---\n# Three.*/s, "").replace("  nodes:", "  featureLevel: '2'\n  nodes:");
+test("orderedKeys: false is treated as an omitted field", () => {
+  const text = EXAMPLE.replace(/---\n# Three.*/s, "");
   expect(plan(text.replace("orderedKeys: true", "orderedKeys: false")).tables[0]).not.toHaveProperty("orderedKeys");
 });
 
@@ -44,7 +44,6 @@ test.each([
   [RANGE, "", /spec\.splitKeys: .*set distribution to Range/],
   [RANGE, `${RANGE}  orderedKeys: false\n`, /spec\.orderedKeys: is false; cannot be false with distribution Range/],
   [RANGE, `${RANGE}  clientRouting: Redirect\n`, /spec\.clientRouting: .*use Forward or Standalone/],
-  ["  nodes:", "  featureLevel: '2'\n  nodes:", /orderedKeys: not supported.*distribution: not supported.*level 3/s],
   ["  nodes:", "  nodes:\n    config: {orderedKeys: 'true'}", /config\.orderedKeys: is set by what starts the nodes/],
 ])("an invalid Range table is refused with the field and the reason (case %#)", (right, wrong, message) => {
   expect(() => plan(EXAMPLE.replace(right, wrong))).toThrow(message);

@@ -6,7 +6,7 @@ test("LocalCluster.settle keeps waiting if moves are needed but the manager has 
   const clock = new VirtualClock();
   const moves = { running: 0, pending: 0, bytes: 0, percent: 100, isBalanced: false, obstacles: [] };
   const manager = {
-    status: async () => ({ moves, notes: [] }),
+    status: async () => ({ moves, findings: [] }),
     moves: async () => ({ count: moves.isBalanced ? 0 : 4 }),
     nodes: async () => [],
     tables: async () => [],

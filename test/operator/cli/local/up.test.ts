@@ -3,22 +3,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
-import { OperatingError } from "../../../../node/base/errors.ts";
 import type { TableDeclaration } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { nodeOptions } from "../../../../node/options/node-options.ts";
 import type { BackupManagerPort } from "../../../../operator/cli/backup/local-backups.ts";
-import { listLocalFindings } from "../../../../operator/cli/local/findings.ts";
 import type { ManagerPort } from "../../../../operator/cli/local/local-cluster.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import type { ChildProcess } from "../../../../operator/cli/local/supervisor.ts";
 import { runUp } from "../../../../operator/cli/local/up.ts";
 import { Output } from "../../../../operator/cli/output.ts";
-import { findTable } from "../../../../operator/manager/core/cluster-state.ts";
-import { putTable } from "../../../../operator/manager/core/desired-state.ts";
-import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
-import { planState } from "../../../../operator/manager/core/plan.ts";
-import { clusterWith, planContext, tableSpec, withTable } from "../../../support/managers/cluster-states.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { moveSummary } from "../../../support/operator/cluster-observations.ts";
 import { findPortBase } from "../../../support/processes/local-cluster.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 import { PREPARED } from "../../manager/restarts/prepared.ts";
@@ -61,7 +56,8 @@ async function start(manifest = MANIFEST, answers: Partial<ManagerPort> = {}) {
     restartSafety: async () => ({ isSafe: true, blockers: [], blockerCount: 0 }),
     tables: async () => [],
     putTable: async () => undefined,
-    status: async () => ({ isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 0 } }) as never,
+    status: async () =>
+      ({ isReady: true, findings: [], moves: moveSummary(), nodes: {}, slots: {}, tables: { total: 0 } }) as never,
     ...answers,
   };
   const file = join(dataDir, "m.yaml");
@@ -125,60 +121,6 @@ test("the cause of a process's exit is recorded for `pika status`", async () => 
   await ended;
 });
 
-test("`pika up` defers table fields that need a higher feature level, and applies them once the level rises", async () => {
-  let stored = planState(withTable(clusterWith([""]), "old", { slots: 4, replicas: 1 }), planContext());
-  const table = (name: string) =>
-    `\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, metadata: {name: ${name}}, ` +
-    "spec: {clusterRef: {name: demo}, slots: 4, leaders: Together, clientRouting: Redirect}}";
-  const { lines, stopping, ended, state } = await start(MANIFEST + table("old") + table("new"), {
-    tables: async () =>
-      [...stored.tables.values()].map((record) => ({
-        ...record,
-        ...SIZE,
-        name: record.table.name,
-        restore: undefined,
-        standby: undefined,
-      })),
-    putTable: async (name, request) => {
-      const input = { name, request: { ...request, adopt: stored.clusterId }, nowMs: 0, hashSeed: "0".repeat(16) };
-      const result = putTable(stored, input);
-      if (!result.ok) {
-        const { code, message, path = null, neededLevel = null } = result.fault;
-        throw new OperatingError(code, message, { data: { path, neededLevel } });
-      }
-      stored = result.state;
-    },
-    status: async () => {
-      const { featureLevel } = stored.settings;
-      return {
-        isReady: true,
-        featureLevel,
-        notes: [],
-        nodes: {},
-        slots: {},
-        tables: { total: stored.tables.size },
-      } as never;
-    },
-  });
-  const specs = () => ["old", "new"].map((name) => findTable(stored, name)?.spec);
-  expect(specs().map((spec) => spec && [spec.clientRouting, spec.leaders])).toEqual([
-    ["Redirect", undefined],
-    undefined,
-  ]);
-  const notes = [
-    "table old: spec.leaders waits for feature level 2; all other fields are applied",
-    "table new: spec.leaders waits for feature level 2; the table is created then",
-  ];
-  expect(listLocalFindings(state).map(({ text }) => text)).toEqual(notes);
-  for (const note of notes) expect(lines.join("")).toContain(note);
-  expect(lines.join("")).not.toContain("table new: 4 slots");
-  stored = withLevel(stored, 2);
-  await waitFor(() => specs().every((spec) => spec?.leaders === "Together") && state.readRecord()?.phase === "ready");
-  expect(listLocalFindings(state)).toEqual([]);
-  stopping.abort();
-  await ended;
-});
-
 test("a quota that would evict nearly all of a table is deferred with a notice, and is applied once the table has shrunk", async () => {
   const manifest =
     `${MANIFEST}\n---\n{apiVersion: pika.io/v1alpha1, kind: PikaTable, ` +
@@ -188,31 +130,14 @@ test("a quota that would evict nearly all of a table is deferred with a notice, 
   const { lines, stopping, ended, state } = await start(manifest, {
     tables: async () => [table],
     putTable: async (_, request) => (table = { ...table, ...(request as TableDeclaration) }),
-    status: async () => ({ isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 1 } }) as never,
+    status: async () =>
+      ({ isReady: true, findings: [], moves: moveSummary(), nodes: {}, slots: {}, tables: { total: 1 } }) as never,
   });
   expect(table.spec.quota).toBeUndefined();
   expect(lines.join("")).toMatch(/means 20 bytes.*confirms nothing.*would evict about 99 % of the table's 1 MiB/s);
   table = { ...table, bytes: 0 };
   await waitFor(() => table.spec.quota?.maxBytes === 20 && state.readRecord()?.phase === "ready");
   expect(state.readRecord()?.heldQuotas).toEqual([]);
-  stopping.abort();
-  await ended;
-});
-
-test("a connection Secret gains the key `combined-password` when the feature level rises to 6", async () => {
-  const status = { isReady: true, notes: [], nodes: {}, slots: {}, tables: { total: 1 }, featureLevel: 5 };
-  const table = `apiVersion: pika.io/v1alpha1
-kind: PikaTable
-metadata: {name: t}
-spec: {clusterRef: {name: demo}, connectionSecret: app}
-`;
-  const { stopping, ended, state } = await start(`${MANIFEST}---\n${table}`, {
-    status: async () => ({ ...status }) as never,
-  });
-  const has = (key: string) => existsSync(join(state.bindingsDirectory, "app", key));
-  expect([has("password"), has("combined-password")]).toEqual([true, false]);
-  status.featureLevel = 6;
-  await waitFor(() => has("combined-password"));
   stopping.abort();
   await ended;
 });

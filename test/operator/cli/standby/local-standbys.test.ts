@@ -127,7 +127,6 @@ test("a manifest cannot undo a promotion, but can change one that has not finish
 });
 
 test.each([
-  ['featureLevel: "3"', "{url: s3://b}", /spec.replicaOf: not supported/],
   ["backup: {url: s3://b}", "{url: s3://b}", /spec.replicaOf: .*the standby itself/],
   ["", "{url: s3://b, credentialsSecretRef: {name: s}}", /spec.replicaOf.credentialsSecretRef: there is no Secret s/],
 ])(

@@ -19,10 +19,10 @@ function setUp({ promote, owner = "local/demo" }: { promote?: Promotion; owner?:
     standby: { state: "Following", reachedMs: 1000 } as StandbyStatus | undefined,
   };
   const node = { name: "a", state: "active" as const, isAlive: true, knownEpoch: 7 };
-  const answers = { featureLevel: 5, check: { isAnswered: true } as MomentCheck };
+  const answers = { check: { isAnswered: true } as MomentCheck };
   const managers = {
     table: async () => table,
-    status: async () => ({ epoch: 7, featureLevel: answers.featureLevel }),
+    status: async () => ({ epoch: 7 }),
     checkPromotion: async () => answers.check,
     nodes: async () => [node],
     putTable: async (_name: string, request: PutTableRequest) => Object.assign(table, request),
@@ -132,11 +132,8 @@ test("promote waits while the replicator reports that the backup is missing, but
   }
 });
 
-test("promote --expiries needs feature level 5, and a rerun without the flag keeps the earlier value", async () => {
-  const { table, answers, clock, run, said } = setUp({ promote: { timeMs: 900, expiries: "drop" } });
-  answers.featureLevel = 4;
-  expect(await run({}, { expiries: "shift" })).toMatch(/^--expiries needs feature level 5/);
-  answers.featureLevel = 5;
+test("a rerun of promote without --expiries keeps the earlier value", async () => {
+  const { table, clock, run, said } = setUp({ promote: { timeMs: 900, expiries: "drop" } });
   void run({ timeMs: 950 });
   await clock.advanceAsync(500);
   expect(table.spec.replicaOf.promote).toEqual({ timeMs: 950, expiries: "drop" });

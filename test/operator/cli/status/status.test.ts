@@ -3,19 +3,20 @@ import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/a
 import { Output } from "../../../../operator/cli/output.ts";
 import { runStatus, type StatusOptions, type StatusSource } from "../../../../operator/cli/status/status.ts";
 import { makeFinding } from "../../../../operator/diagnosis/finding.ts";
+import { withFindings } from "../../../support/managers/diagnosed-replies.ts";
 import { leads, memberReply } from "../../../support/operator/cluster-observations.ts";
 
 function sourceOf(over: Partial<StatusReply>, node: Partial<NodeReply>, table: Partial<TableReply>): StatusSource {
   const status = leads(1, over).status;
   const addresses = { announceHost: "127.0.0.1", announcePort: 9221, load: null };
   const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
-  const tables = [
-    { name: "t", slots, replicas: 1, spec: { passwordHashes: [] }, notes: [], keys: 0, bytes: 0, ...table },
-  ];
+  const tables = [{ name: "t", slots, replicas: 1, spec: { passwordHashes: [] }, keys: 0, bytes: 0, ...table }];
+  const nodes = [memberReply("n", { ...addresses, ...node })];
+  const replies = withFindings({ status, nodes, tables: tables as unknown as TableReply[] });
   return {
-    status: async () => status,
-    nodes: async () => [memberReply("n", { ...addresses, ...node })],
-    tables: async () => tables as unknown as TableReply[],
+    status: async () => replies.status,
+    nodes: async () => nodes,
+    tables: async () => replies.tables,
     backups: async () => ({ backups: [], isHeldKnown: true }),
   };
 }
@@ -42,9 +43,8 @@ test("status shows the state of the cluster, its nodes and its tables", async ()
 });
 
 test.each([
-  [6, 6, /^features {2}level 6: all features of version 0.6.0 are on; older versions cannot run this cluster$/m],
-  [5, 6, /level 5: all features of version 0.5.0 are on; .*level 6 follows .*unless spec.featureLevel/],
-  [1, 1, /level 1: .*failover needs level 2$/m],
+  [8, 8, /^features {2}level 8: all features of version 0.8.0 are on; older versions cannot run this cluster$/m],
+  [7, 8, /level 7: all features of version 0.7.0 are on; .*level 8 follows .*unless spec.featureLevel/],
   [99, 99, /level 99: the cluster is newer than this program/],
 ])(
   "status explains feature level %i under a manager that supports level %i",
@@ -97,12 +97,11 @@ test("status shows a node's executedPerSecond, and falls back to opsPerSecond if
 
 test("status shows states as unknown while the manager is newly elected", async () => {
   const settling = { isReady: false, isSettling: true };
-  const notes = ["just elected"];
-  const lines = await print({ ...settling, notes }, { ...settling, isAlive: false }, settling);
+  const lines = await print(settling, { ...settling, isAlive: false }, settling);
   expect(lines.find(([name]) => name === "cluster")).toContain("not known yet");
   expect(lines.find(([name]) => name === "n")).toContain("unknown");
   expect(lines.find(([name]) => name === "t")).toContain("?");
-  expect(lines.flat()).toContain("warning: just elected");
+  expect(lines.flat()).toContain("note: this manager was just elected");
 });
 
 test("status warns about a node with a wrong clock and about slots whose time is in the future, and shows each offset", async () => {
@@ -116,11 +115,9 @@ test("status warns about a node with a wrong clock and about slots whose time is
 
 test("status shows evicted leaders, a revoked lease, tables with one replica, and failovers", async () => {
   const incidents = [{ kind: "Failover", atMs: 1, text: "followers took over" }];
-  const text = (
-    await print({ featureLevel: 2, incidents }, { isAlive: false, isRelieved: true, isBarred: true }, {})
-  ).join("\n");
+  const text = (await print({ incidents }, { isAlive: false, isRelieved: true, isBarred: true }, {})).join("\n");
   expect(text).toMatch(
-    /older versions cannot run this cluster.*down,leaders-evicted,lease-revoked.*note: table t: each slot has one replica.*event: followers took over/s,
+    /down,leaders-evicted,lease-revoked.*note: table t: each slot has one replica.*event: followers took over/s,
   );
 });
 

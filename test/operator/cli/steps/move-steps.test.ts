@@ -29,7 +29,7 @@ async function pika(line: string, worldAt: (seconds: number) => World) {
   const asked: unknown[] = [];
   const nodeOf = (name: string) => ({ id: name, name, state: "draining", replicas: 1, leads: 0, ...now().node });
   const manager = {
-    status: async () => ({ epoch: 7, featureLevel: 2, moves: now().moves }),
+    status: async () => ({ epoch: 7, moves: now().moves }),
     node: async (name: string) => nodeOf(name),
     drain: async (name: string) => ({ node: nodeOf(name) }),
     retire: async (name: string) => {

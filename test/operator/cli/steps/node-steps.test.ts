@@ -15,7 +15,7 @@ function source(over: object = {}) {
     return { node: { ...node, ...over } };
   };
   const answers = {
-    status: async () => ({ epoch: 7, featureLevel: 1 }),
+    status: async () => ({ epoch: 7 }),
     node: async () => node,
     drain: say("drain"),
     retire: say("retire"),
@@ -29,15 +29,15 @@ function screen() {
   return { output, text: () => texts.join("") };
 }
 
-test("at feature level 1, where replicas cannot move, drain lists the replicas that stay on the node by table", async () => {
+test("drain lists the node's replicas by table", async () => {
   const tables = [{ table: "orders", replicas: 21, leads: 10, only: 3 }];
   const { source: holder, asked } = source({ replicas: 21, leads: 10, tables });
   const { output, text } = screen();
-  await runDrain(holder, { node: "demo-nodes-2", isCancelled: false, waits: true }, { output, clock, signal });
+  await runDrain(holder, { node: "demo-nodes-2", isCancelled: false, waits: false }, { output, clock, signal });
   expect(asked).toEqual([["drain", "demo-nodes-2", { expectedEpoch: 7, isDraining: true, owner: "cli" }]]);
   expect(text()).toBe(
     "demo-nodes-2 is draining: it gets no new replicas\n" +
-      "it holds 21 replicas and leads 10 slots; they stay until feature level 2:\n" +
+      "it holds 21 replicas and leads 10 slots; they move to other nodes:\n" +
       "TABLE   REPLICAS  LEADS  NOWHERE ELSE\n" +
       "orders  21        10     3\n",
   );

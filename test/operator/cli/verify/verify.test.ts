@@ -44,14 +44,12 @@ class Machine {
 
 let clock: VirtualClock;
 let machines: [Machine, Machine, Machine];
-let featureLevel: number;
 let writeCount: number;
 let beforeStep: (machine: Machine, step: VerifyStep) => void;
 
 beforeEach(async () => {
   clock = new VirtualClock();
   machines = [new Machine("a"), new Machine("b"), new Machine("c")];
-  featureLevel = 3;
   writeCount = 0;
   beforeStep = () => {};
   for (const machine of machines) await machine.start();
@@ -81,14 +79,13 @@ async function write(): Promise<void> {
 function createSource(members: readonly Machine[]): VerifySource {
   const replicas = members.map(({ name, isLearner }) => ({ id: REPLICA, node: name, isLearner }));
   const topology = {
-    featureLevel,
     nodes: new Map(),
     tables: new Map([[TABLE, { id: TABLE, name: "orders", slots: 1, replicas: members.length }]]),
     assignments: new Map([[TABLE, [{ term: 1, leader: 0, replicas }]]]),
   } as unknown as Topology;
   return {
     topology: async () => topology,
-    nodes: async () => members.map(({ name, isAlive }) => ({ id: name, isAlive, programVersion: "0.2.0" })),
+    nodes: async () => members.map(({ name, isAlive }) => ({ id: name, isAlive })),
     verifyStep: async (node, step) => {
       const machine = members.find(({ name }) => name === node) as Machine;
       await nextTurn();
@@ -163,12 +160,6 @@ test.each<[Partial<Machine>, string]>([
 ])("verify skips a replica that it cannot compare, and prints the reason: %o", async (state, reason) => {
   Object.assign(machines[2], state);
   expect(await verify()).toEqual({ isVerified: false, text: expect.stringContaining(`not compared: ${reason}`) });
-});
-
-test("verify fails without sending the nodes any verification request if the feature level is too low", async () => {
-  featureLevel = 2;
-  beforeStep = () => expect.unreachable();
-  expect(await verify()).toEqual({ isVerified: false, text: expect.stringContaining("runs 0.2.0 at feature level 2") });
 });
 
 test("verify reports a replica as damaged if a read fails", async () => {

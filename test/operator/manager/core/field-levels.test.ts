@@ -2,11 +2,9 @@
 
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
-import { OperatingError } from "../../../../node/base/errors.ts";
 import { Tables } from "../../../../node/calls/tables.ts";
 import { type TableSpec, tableSpecSchema } from "../../../../node/meta/api/manager-api.ts";
 import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/codec.ts";
-import { putOrDefer } from "../../../../operator/cli/local/deferred-fields.ts";
 import {
   type ClusterState,
   emptyState,
@@ -63,29 +61,6 @@ test.each<[string, Partial<TableSpec>]>([
     expect(put(state, tableSpec(fields))).toMatchObject({ fault });
   }
 });
-
-test.each([
-  [{ maxBytes: 9, maxConnections: 5 }, { quota: { maxBytes: 9 } }],
-  [{ maxConnections: 5 }, {}],
-])(
-  "at feature level 3, `pika up` defers priority and quota.maxConnections but applies the other fields (quota %j)",
-  async (quota, applied) => {
-    let state = clusterAt(3);
-    const wanted = tableSpec({ clientRouting: "Redirect", priority: "High", quota });
-    const deferred = await putOrDefer(wanted, specOf(state), async (spec) => {
-      const result = put(state, spec);
-      if (!result.ok) {
-        const { code, message, path = null, neededLevel = null } = result.fault;
-        throw new OperatingError(code, message, { data: { path, neededLevel } });
-      }
-      state = result.state;
-    });
-    expect(deferred).toEqual(
-      ["priority", "quota.maxConnections"].map((field) => ({ field, level: 4, rest: "applied" })),
-    );
-    expect(specOf(state)).toEqual(tableSpec({ clientRouting: "Redirect", ...applied }));
-  },
-);
 
 const FIELDS: Partial<TableSpec> = { priority: "High", quota: { maxConnections: 7 }, modules: ["json", "bloom"] };
 
