@@ -53,6 +53,11 @@ export const managerOptions = {
     pattern: /^([0-9a-f]{32})?$/,
     help: "id of the cluster whose nodes rebuild the metadata if the store is empty; overrides --cluster-id and --new-cluster-id",
   },
+  raiseHeldLevel: {
+    kind: "flag",
+    default: false,
+    help: "start even if the stored spec holds a feature level that is too low for this version; raises it, with no way back",
+  },
   secretFile: { kind: "text", default: "", help: "file with the cluster's secrets, one per line, at most two" },
   innerTlsDir: {
     kind: "text",

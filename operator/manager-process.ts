@@ -56,6 +56,7 @@ export async function runManager(
         return secretFile.secrets;
       },
       programVersion: deps.programVersion,
+      raiseHeldLevel: options.raiseHeldLevel,
       ...(options.etcd.length > 0 && { leaseTtlMs: ETCD_LEASE_TTL_MS }),
       ...(options.announceUrl === "" ? {} : { announceUrl: options.announceUrl }),
       ...(options.clusterId === "" ? {} : { clusterId: options.clusterId }),

@@ -33,6 +33,7 @@ import {
   toTopology,
 } from "./core/cluster-state.ts";
 import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/desired-state.ts";
+import { migrate, needsMigration } from "./core/migration.ts";
 import { planState } from "./core/plan.ts";
 import { isWhole, type TableLoad } from "./core/status.ts";
 import { Executor } from "./executor.ts";
@@ -264,19 +265,25 @@ export class LeaderSession {
     });
   }
 
-  /** The state as last committed; undefined until `load` is done. */
+  /** The state as last committed; undefined until `load` has read it, and has migrated it if necessary. */
   get state(): ClusterState | undefined {
-    return this.#executor.state;
+    const { state } = this.#executor;
+    return state === undefined || needsMigration(state.settings) ? undefined : state;
   }
 
-  /** Reads or creates the cluster's metadata, and starts planning. @param isRebuilding rebuild an empty store from the nodes. */
+  /**
+   * Reads or creates the cluster's metadata, migrates it if it is old, and starts planning.
+   * The caller has checked that a migration is allowed. @param isRebuilding rebuild an empty store from the nodes.
+   */
   async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
-    const { gaps, nodes } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
-    // Managers of 0.1.0 may have used the current epoch for two different topologies. Their metadata has an empty `gaps.epochs`.
-    // Commit an empty change then, which forces a new epoch and sends the full topology to all nodes.
-    // A failure is ignored, because the session's first real change has the same effect.
-    if (gaps.epochs.length === 0 && nodes.size > 0)
-      this.#executor.mutate((state) => ({ ...state })).catch(() => undefined);
+    const { settings } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
+    if (needsMigration(settings)) {
+      const { featureLevel } = (await this.#executor.mutateUnguarded(migrate)).settings;
+      this.#deps.logger.warn(
+        { from: settings.featureLevel, to: featureLevel },
+        "raised the feature level of old metadata",
+      );
+    }
     this.liveness.begin();
     this.insight.timeline.note({
       kind: "ManagerElected",
@@ -357,7 +364,10 @@ export class LeaderSession {
 
   async putCluster(request: PutClusterRequest): Promise<ApiReply> {
     this.found.noteDeclaration(undefined);
-    return await this.#putDesired((state) => putCluster(this.#level.raiseForCluster(state, request), request));
+    // A node with a topology that the metadata lacks shows that the cluster is not new.
+    const raise = (state: ClusterState) =>
+      this.found.isAwaited(state) ? state : this.#level.raiseForCluster(state, request);
+    return await this.#putDesired((state) => putCluster(raise(state), request));
   }
 
   async putTable(name: string, request: PutTableRequest): Promise<ApiReply> {
@@ -490,6 +500,7 @@ export class LeaderSession {
   }
 
   #publish(state: ClusterState): void {
+    if (needsMigration(state.settings)) return;
     this.shown.follow(state);
     this.consensus.follow(state);
     this.backups.follow(state);

@@ -10,7 +10,7 @@ import { secretIdOf } from "../../node/base/auth/cluster-secret.ts";
 import { randomHex } from "../../node/base/auth/mac.ts";
 import { ProvenCaller } from "../../node/base/auth/proven-caller.ts";
 import { type Clock, delay, type Timer } from "../../node/base/clock.ts";
-import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Service } from "../../node/base/lifecycle.ts";
 import type { Logger } from "../../node/base/log.ts";
 import type { Metrics } from "../../node/base/metrics.ts";
@@ -23,6 +23,7 @@ import { countAllNodes, countAllSlots, countBrokenLinks } from "./api/answers.ts
 import { ApiServer, FORWARDED_HEADER, type ForwardedCall } from "./api/server.ts";
 import { observeBackup } from "./backup/backup-metrics.ts";
 import { observeDiskForecasts } from "./capacity/disk-forecaster.ts";
+import { findHeldLevelFault, findOlderManagersFault, needsMigration } from "./core/migration.ts";
 import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
 import { observeFailovers } from "./failover/failover-metrics.ts";
@@ -63,6 +64,8 @@ export interface ManagerOptions {
    * If the store has metadata, that metadata must have this id. This option overrides `clusterId` and `newClusterId`.
    */
   readonly rebuildClusterId?: string;
+  /** Lets the migration of old metadata raise a held feature level. Without it, the manager refuses such metadata. */
+  readonly raiseHeldLevel?: boolean;
   readonly programVersion: string;
   /** The TTL of the manager's election lease, a multiple of 1,000 ms. Defaults to 5,000. */
   readonly leaseTtlMs?: number;
@@ -186,8 +189,8 @@ export class Manager implements Service {
 
   /**
    * Starts the manager. An unreachable store is not an error: the manager serves HTTP, reports the problem in /readyz, and joins
-   * the election once the store answers.
-   * @throws OperatingError if the port is taken, or if the metadata is lost or belongs to another cluster.
+   * the election once the store answers. It waits in the same way for older managers to stop, if the metadata needs a migration.
+   * @throws OperatingError if the port is taken, or if the metadata is lost, belongs to another cluster or is held at an old level.
    */
   async start(): Promise<void> {
     await this.#server.start();
@@ -198,12 +201,15 @@ export class Manager implements Service {
     try {
       await this.#checkCluster();
     } catch (error) {
-      if (!isStoreUnavailable(error)) {
+      if (!isTransient(error)) {
         await this.#space?.stop();
         await this.#server.stop();
         throw error;
       }
-      this.#deps.logger.warn({ error: messageOf(error) }, "could not reach the metadata store");
+      this.#deps.logger.warn(
+        { error: messageOf(error) },
+        isStoreUnavailable(error) ? "could not reach the metadata store" : "waiting for older managers to stop",
+      );
       this.#checkFault = messageOf(error);
       this.#checkAgainSoon();
       return;
@@ -270,14 +276,30 @@ export class Manager implements Service {
   }
 
   /**
-   * Verifies that the store holds the expected cluster. Runs at startup and after each election, because the metadata may have
+   * Verifies that the store holds the expected cluster, at a usable level. Runs at startup and after each election, because the metadata may have
    * been replaced in between.
    */
   async #checkCluster(): Promise<void> {
+    await this.#checkClusterId();
+    await this.#checkLevel();
+  }
+
+  /** Verifies that this manager supports the metadata's feature level, or may migrate the metadata. */
+  async #checkLevel(): Promise<void> {
+    const { store } = this.#deps;
+    const entry = await store.get(this.#keys.settings);
+    // Decoding throws if the level is above the highest that this manager supports.
+    const settings = entry && decodeRecord("settings", entry);
+    if (settings === undefined || !needsMigration(settings)) return;
+    const held = this.#options.raiseHeldLevel ? undefined : findHeldLevelFault(settings.desired?.spec.featureLevel);
+    if (held !== undefined) throw new OperatingError("LevelHeld", held);
+    const managers = (await store.list(this.#keys.managers)).entries.map((one) => decodeRecord("manager", one));
+    const older = findOlderManagersFault(settings.featureLevel, managers);
+    if (older !== undefined) throw new OperatingError("OlderManagers", older);
+  }
+
+  async #checkClusterId(): Promise<void> {
     const { clusterId, newClusterId, rebuildClusterId, prefix } = this.#options;
-    const settings = await this.#deps.store.get(this.#keys.settings);
-    // This throws if the cluster is at a feature level that this manager does not support.
-    if (settings !== undefined) decodeRecord("settings", settings);
     const expected = rebuildClusterId ?? clusterId ?? newClusterId;
     if (expected === undefined) return;
     const entry = await this.#deps.store.get(this.#keys.cluster);
@@ -346,7 +368,7 @@ export class Manager implements Service {
         this.#noteLeader();
         return;
       } catch (error) {
-        if (!isStoreUnavailable(error) || this.#session !== session || clock.monotonicMs() > untilMs) throw error;
+        if (!isTransient(error) || this.#session !== session || clock.monotonicMs() > untilMs) throw error;
       }
       await delay(clock, CHECK_AGAIN_MS);
     }
@@ -450,8 +472,12 @@ function isStoreUnavailable(error: unknown): boolean {
   return error instanceof OperatingError && error.code === "StoreUnavailable";
 }
 
+function isTransient(error: unknown): boolean {
+  return isStoreUnavailable(error) || codeOf(error) === "OlderManagers";
+}
+
 function isFatal(error: OperatingError): boolean {
-  return ["WrongCluster", "MetadataLost", "BadRecord", "BadAssignment"].includes(error.code);
+  return ["WrongCluster", "MetadataLost", "LevelHeld", "BadRecord", "BadAssignment"].includes(error.code);
 }
 
 /** A host that others can dial: this machine's host name if `host` is a wildcard address. */

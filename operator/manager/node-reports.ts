@@ -148,7 +148,8 @@ export class NodeReports {
     const nowMs = this.#deps.clock.monotonicMs();
     const state = this.#deps.loaded();
     const record = state.nodes.get(request.nodeId);
-    const isCurrent = record !== undefined && record.startId === request.startId;
+    // An old node that kept running through a migration must register again, which refuses it.
+    const isCurrent = record?.startId === request.startId && record.maxFeatureLevel >= state.settings.featureLevel;
     const isMember = isCurrent && record.node.state !== "retired";
     const hasElections = isMember && consensus.hasElectionUpdate(request);
     const isComplete = isMember && heartbeats.heartbeat(request, nowMs);

@@ -14,8 +14,8 @@ import {
   type RequestedSpec,
   type TableSpec,
 } from "../../../node/meta/api/manager-api.ts";
-import { REPLACEMENT_FIELD, REPLACEMENT_LEVEL } from "../../../node/meta/api/replacement-api.ts";
 import { type TableId, tableId } from "../../../node/meta/ids.ts";
+import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import { findSourceFault, RESTORE_SOURCE_LEVEL } from "../../../node/meta/tables/restore-source.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
@@ -90,9 +90,9 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
   if (fault) return { ok: false, fault };
   const { owner, generation, spec } = request;
   const { settings } = state;
-  if (spec.failover?.replaceAfterSeconds !== undefined && settings.featureLevel < REPLACEMENT_LEVEL) {
-    const refusal = describeLevelRefusal({ field: REPLACEMENT_FIELD, level: REPLACEMENT_LEVEL });
-    return { ok: false, fault: { code: "NotSupported", ...refusal } };
+  if ((spec.featureLevel ?? MIN_FEATURE_LEVEL) < MIN_FEATURE_LEVEL) {
+    const message = `featureLevel is ${spec.featureLevel}, and this version cannot hold a cluster below ${MIN_FEATURE_LEVEL}: remove the field, or set it to ${MIN_FEATURE_LEVEL}`;
+    return refuse("NotSupported", message, "spec.featureLevel");
   }
   const before = current?.spec;
   // A change of `spec.external` normally sets `configEpoch` to the next epoch, which the nodes must then reach.

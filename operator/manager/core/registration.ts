@@ -9,8 +9,10 @@
 
 import { hostPort } from "../../../node/base/network/host-port.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
+import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import type { RegisterRequest, UsedTerm } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { isBeingReplaced } from "../replacement/core/replacement-marks.ts";
@@ -36,9 +38,13 @@ export function judgeRegistration(
   if (known?.node.state === "retired") return { kind: "retired" };
   const { featureLevel } = state.settings;
   if (request.maxFeatureLevel < featureLevel) {
+    const remedy =
+      request.maxFeatureLevel < MIN_FEATURE_LEVEL
+        ? `start it with version ${THIS_RELEASE.version}, which opens its data`
+        : "run the version that the other nodes have";
     const message =
       `the cluster is at feature level ${featureLevel}, and this node's program (version ${request.programVersion}) knows ` +
-      `${request.maxFeatureLevel} at most: run the version that the other nodes have`;
+      `${request.maxFeatureLevel} at most: ${remedy}`;
     return { kind: "refused", code: "ProtocolVersion", message };
   }
   if (

@@ -1,5 +1,6 @@
 /**
- * The errors with which a manager refuses to start, because the store's metadata is lost or belongs to another cluster. Pure.
+ * The errors with which a manager refuses to start, because the store's metadata is lost, belongs to another cluster,
+ * or is held at an old feature level. Pure.
  * The manager logs the error's code before it exits, and the operator reads that line from the container's termination message.
  */
 
@@ -7,7 +8,7 @@ import { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 
-const refusalSchema = z.object({ refusal: z.enum(["WrongCluster", "MetadataLost"]), message: z.string() });
+const refusalSchema = z.object({ refusal: z.enum(["WrongCluster", "MetadataLost", "LevelHeld"]), message: z.string() });
 export type StoreRefusal = z.infer<typeof refusalSchema>;
 
 /** Converts a manager's fatal error into the fields of its last log line. Undefined if the error is not a `StoreRefusal`. */
@@ -24,15 +25,6 @@ export function metadataLostText(prefix: string, expected: string): string {
 }
 
 /**
- * The log messages with which managers up to 0.3.0 refuse to use their metadata store.
- * These versions log no error code, so the text must be matched.
- */
-const RELEASED_TEXTS: readonly (readonly [StoreRefusal["refusal"], RegExp])[] = [
-  ["WrongCluster", /the metadata under \S+ are of cluster [0-9a-f]+, expected is [0-9a-f]+.*/],
-  ["MetadataLost", /the metadata under \S+ are gone, but cluster [0-9a-f]+ is expected there.*/],
-];
-
-/**
  * Searches the tail of a manager's log for the last error with which it refused to use its metadata store.
  * Returns undefined if there is none.
  */
@@ -41,12 +33,6 @@ export function findRefusal(log: string): StoreRefusal | undefined {
   for (const line of lines) {
     const decoded = decodeJson(refusalSchema, line);
     if (decoded.ok) return decoded.value;
-  }
-  for (const line of lines) {
-    for (const [refusal, pattern] of RELEASED_TEXTS) {
-      const [message] = pattern.exec(line) ?? [];
-      if (message !== undefined) return { refusal, message };
-    }
   }
   return undefined;
 }

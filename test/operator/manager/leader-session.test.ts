@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import type { HeartbeatRequest, ReplicaPosition, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import {
   answerNodes,
   answerRestartSafety,
@@ -30,7 +30,7 @@ function setUp() {
   const clock = new VirtualClock();
   const store = new MemoryMetadataStore(new MemoryMetadata(clock));
   /** Elects a new manager, whose only knowledge is the content of the metadata store. */
-  const elect = async ({ loadMs = 0, managerLevels = [1] } = {}): Promise<LeaderSession> => {
+  const elect = async ({ loadMs = 0, managerLevels = [MIN_FEATURE_LEVEL] } = {}): Promise<LeaderSession> => {
     const leader = { key: keys.leader, value: Buffer.from("x") };
     await store.commit({ compares: [], writes: [{ kind: "delete", key: keys.leader }] });
     await store.commit({ compares: [], writes: [{ kind: "put", ...leader }] });
@@ -281,7 +281,7 @@ test("a damaged node is not retired if the other replicas of its slots are damag
 test("the feature level rises only after all nodes have supported the new level and stayed up for ten minutes", async () => {
   const { clock, store, elect, beat, whole } = setUp();
   await whole();
-  const session = await elect({ managerLevels: [2, 3] });
+  const session = await elect({ managerLevels: [MAX_FEATURE_LEVEL, MAX_FEATURE_LEVEL + 1] });
   const levelOf = () => session.state?.settings.featureLevel;
   const register = (number: number, maxFeatureLevel: number, digit: string) =>
     session.register(registerRequest(number, { maxFeatureLevel, startId: digit.repeat(32) }));
@@ -291,26 +291,28 @@ test("the feature level rises only after all nodes have supported the new level 
       await clock.advanceAsync(1000);
     }
   };
-  await register(0, 2, "6");
-  await register(1, 1, "6");
+  await register(0, MAX_FEATURE_LEVEL, "6");
+  await register(1, MIN_FEATURE_LEVEL, "6");
   await passMinutes(11);
-  expect(levelOf(), "one node knows level 1 only").toBe(1);
-  await register(1, 2, "7");
-  await register(1, 2, "6");
+  expect(levelOf(), "one node knows only the lower level").toBe(MIN_FEATURE_LEVEL);
+  await register(1, MAX_FEATURE_LEVEL, "7");
+  await register(1, MAX_FEATURE_LEVEL, "6");
   await passMinutes(6);
   await passMinutes(1, [0]);
   await passMinutes(9);
-  expect(levelOf(), "a node was down six minutes after the last had come").toBe(1);
+  expect(levelOf(), "a node was down six minutes after the last had come").toBe(MIN_FEATURE_LEVEL);
   const epoch = session.state?.epoch ?? 0;
   await passMinutes(2);
-  expect(levelOf()).toBe(2);
+  expect(levelOf()).toBe(MAX_FEATURE_LEVEL);
   expect(session.state?.epoch, "nodes are notified").toBeGreaterThan(epoch);
-  expect(await register(2, 1, "6")).toMatchObject({
+  expect(await register(2, MIN_FEATURE_LEVEL, "6")).toMatchObject({
     status: 426,
-    body: { error: { code: "ProtocolVersion", message: expect.stringContaining("feature level 2") } },
+    body: {
+      error: { code: "ProtocolVersion", message: expect.stringContaining(`feature level ${MAX_FEATURE_LEVEL}`) },
+    },
   });
   const settings = JSON.parse(String((await store.get(keys.settings))?.value));
-  expect(settings).toMatchObject({ version: 2, featureLevel: 2 });
+  expect(settings).toMatchObject({ version: MAX_FEATURE_LEVEL, featureLevel: MAX_FEATURE_LEVEL });
   session.close();
   const value = Buffer.from(
     JSON.stringify({ ...settings, version: MAX_FEATURE_LEVEL + 1, featureLevel: MAX_FEATURE_LEVEL + 1 }),

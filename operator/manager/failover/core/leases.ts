@@ -17,7 +17,6 @@ import {
   DEFAULT_DETECTION_MS,
   type LeaseRules,
 } from "../../../../node/meta/lease-rules.ts";
-import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "../../core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../core/slot-changes.ts";
@@ -60,15 +59,33 @@ export interface NodeReport {
  * A change of the voters waits until the previous change has taken effect.
  */
 export function planLeases(state: ClusterState, reports: NodeReports): ClusterState {
-  const { featureLevel, desired, leases } = state.settings;
-  if (featureLevel < FAILOVER_LEVEL) return state;
-  const seconds = desired?.spec.failover?.detectionSeconds;
+  const { leases } = state.settings;
   const next: LeaseRules = {
     ...planGranters(state, reports),
     bars: Object.fromEntries(Object.entries(leases?.bars ?? {}).filter(([node]) => !isRetired(state, node as NodeId))),
-    detectionMs: seconds === undefined ? DEFAULT_DETECTION_MS : 1000 * seconds,
+    detectionMs: detectionMsOf(state),
   };
   return isSameData(leases, next) ? state : withLeases(state, next);
+}
+
+/**
+ * Sets the lease rules for a cluster whose leaders have served without a lease so far, as at feature level 1.
+ * Only a user can fence a node that has not stored the topology of `sinceEpoch` (see `isUnawareOfLeases`).
+ */
+export function introduceLeases(state: ClusterState, sinceEpoch: number): ClusterState {
+  const { leases } = state.settings;
+  return withLeases(state, {
+    granters: leases?.granters ?? memberIds(state).toSorted(),
+    sinceEpoch: Math.max(sinceEpoch, leases?.sinceEpoch ?? 0),
+    formerGranters: [],
+    bars: leases?.bars ?? {},
+    detectionMs: detectionMsOf(state),
+  });
+}
+
+function detectionMsOf({ settings }: ClusterState): number {
+  const seconds = settings.desired?.spec.failover?.detectionSeconds;
+  return seconds === undefined ? DEFAULT_DETECTION_MS : 1000 * seconds;
 }
 
 function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRules, "bars" | "detectionMs"> {

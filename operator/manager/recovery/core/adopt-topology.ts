@@ -23,6 +23,7 @@
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import { type NodeId, type TableId, tableId } from "../../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
+import { MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../../node/meta/schemas.ts";
 import { splitKeysOf } from "../../../../node/meta/tables/split-keys.ts";
 import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
@@ -49,6 +50,7 @@ import {
 } from "../../core/cluster-state.ts";
 import { isAhead } from "../../core/plan.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
+import { introduceLeases } from "../../failover/core/leases.ts";
 import { matchFoundStandby, withFoundStandby } from "../../standby/core/standby-record.ts";
 import { joinUsers } from "../../tables/core/table-users.ts";
 import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
@@ -71,6 +73,8 @@ export interface AdoptionInput {
  * It matches no process, so the node has to register again.
  */
 const NO_START = "0".repeat(32);
+/** A stored topology below this feature level has no lease rules, and its leaders served without a lease. */
+const LEASES_LEVEL = 2;
 /** A recovered record has no owner. The first caller that declares it becomes the owner. */
 const NOBODY = { owner: "", generation: 0 };
 
@@ -89,7 +93,9 @@ export function adoptTopology(before: ClusterState, found: Topology, input: Adop
   state = forgetStarts(adoptNodes(state, found, input), found, input);
   state = freeIds(dropDeleted(state, found), found);
   for (const table of listFormerTables(found)) state = adoptTable(state, table, { found, input });
-  return closeGaps(markStale(adoptSettings(state, found, input), found, input.wasDeclared), found);
+  state = adoptSettings(state, found, input);
+  if (found.featureLevel < LEASES_LEVEL && found.assignments.size > 0) state = introduceLeases(state, found.epoch + 1);
+  return closeGaps(markStale(state, found, input.wasDeclared), found);
 }
 
 /** Whether there would be more tables or members than a cluster may have. */
@@ -147,7 +153,7 @@ function forgetStarts(state: ClusterState, found: Topology, { isHeard }: Adoptio
 }
 
 function recordOf(node: TopologyNode): NodeRecord {
-  return { node, startId: NO_START, programVersion: "", maxFeatureLevel: 1, drainedBy: undefined };
+  return { node, startId: NO_START, programVersion: "", maxFeatureLevel: MIN_FEATURE_LEVEL, drainedBy: undefined };
 }
 
 /** Drops the tables that were deleted after the metadata backup was taken. */

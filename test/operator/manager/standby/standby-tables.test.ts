@@ -212,22 +212,16 @@ test.each([
   },
 );
 
-test.each([
-  [4, undefined],
-  [5, true],
-])(
-  "a standby inherits orderedKeys from its source only from feature level 5 (level %i: %s)",
-  async (level, isOrdered) => {
-    const cluster = await Standby.cluster(level);
-    await cluster.put();
-    await cluster.notify({ source: { ...SOURCE, orderedKeys: true } });
-    await cluster.play.pass(1000);
-    expect(cluster.sent("s").orderedKeys).toBe(isOrdered);
-    await cluster.promote();
-    await cluster.play.elect();
-    expect(cluster.standby.isSourceOrdered).toBe(isOrdered);
-  },
-);
+test("a standby inherits orderedKeys from its source", async () => {
+  const cluster = await Standby.cluster();
+  await cluster.put();
+  await cluster.notify({ source: { ...SOURCE, orderedKeys: true } });
+  await cluster.play.pass(1000);
+  expect(cluster.sent("s").orderedKeys).toBe(true);
+  await cluster.promote();
+  await cluster.play.elect();
+  expect(cluster.standby.isSourceOrdered).toBe(true);
+});
 
 test("a standby whose source is read-only gets StandbySourceReadOnly until its promotion is requested", async () => {
   const cluster = await Standby.following();
