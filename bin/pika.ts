@@ -12,7 +12,6 @@ import { restoreExitCodeOf } from "../backup/restore/exit-codes.ts";
 import { replicatorOptions } from "../backup/standby/replicator-options.ts";
 import { SystemClock } from "../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
-import { installNameResolver } from "../node/base/network/lookup-hook.ts";
 import { readProxies } from "../node/base/network/proxy-choice.ts";
 import { type OptionTable, readOptions } from "../node/base/options.ts";
 import { measurePlace } from "../node/base/process/place.ts";
@@ -289,7 +288,6 @@ function exitOnOutputError(error: Error): void {
  */
 export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
   process.stdout.on("error", exitOnOutputError);
-  installNameResolver(clock);
   try {
     await main(signal, environment);
     process.exitCode ??= 0;
