@@ -35,7 +35,7 @@ function readCredential({ secretFile, readOnlyTokenFile }: ManagerAccess): Crede
 }
 
 function readTls({ innerTlsDir, caFile }: ManagerAccess): TlsMaterial | undefined {
-  const read = (file: string) => decodeText(readRequiredFile(file, "a certificate"));
+  const read = (file: string) => decodeText(readRequiredFile(file, "a certificate"), file);
   if (innerTlsDir === undefined) return caFile === undefined ? undefined : { ca: read(caFile) };
   const path = (name: string) => join(innerTlsDir, name);
   return { ca: read(caFile ?? path("ca.crt")), cert: read(path("tls.crt")), key: read(path("tls.key")) };

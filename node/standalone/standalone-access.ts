@@ -14,7 +14,7 @@ import { FollowedFile } from "../base/files/followed-file.ts";
 import { replaceFile } from "../base/files/whole-file.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { decodeText, hasUtf8Mark } from "../base/text/encoding.ts";
+import { decodeText } from "../base/text/encoding.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology } from "../meta/topology/topology.ts";
@@ -99,7 +99,7 @@ function readHashes(file: string): readonly string[] {
   } catch (cause) {
     throw new OperatingError("InvalidOption", `--password-file cannot be read: ${messageOf(cause)}`, { cause });
   }
-  const passwords = decodeText(bytes)
+  const passwords = decodeText(bytes, `--password-file ${file}`)
     .split("\n")
     .filter((line) => line !== "");
   if (passwords.length === 0) {
@@ -108,6 +108,5 @@ function readHashes(file: string): readonly string[] {
       `--password-file ${file} is empty: it holds a password, or several, one a line`,
     );
   }
-  // Earlier releases took a byte-order mark as part of the first password, and clients may send it.
-  return [...passwords, ...(hasUtf8Mark(bytes) ? [`\uFEFF${passwords[0]}`] : [])].map(sha256);
+  return passwords.map(sha256);
 }

@@ -65,7 +65,7 @@ export class KubeconfigCredentials implements Credentials {
 
 function load(options: KubeconfigOptions): KubeConfig {
   const config = new KubeConfig();
-  config.loadFromString(decodeText(readFileSync(options.file)));
+  config.loadFromString(decodeText(readFileSync(options.file), options.file));
   config.makePathsAbsolute(dirname(options.file));
   if (options.context !== "") config.setCurrentContext(options.context);
   if (!config.getCurrentCluster()) {

@@ -58,7 +58,7 @@ export function readOnlyTokenSecret(
   place: Pick<ClusterBlueprint, "namespace" | "name">,
   sources: { readonly clusterSecret: string; readonly ca: string },
 ): PlannedChild | undefined {
-  const [secret] = splitSecrets(decodeText(Buffer.from(sources.clusterSecret, "base64")));
+  const [secret] = decodeClusterSecrets(sources.clusterSecret);
   if (secret === undefined) return undefined;
   const metadata = childMetadata(place, secretNames.readOnlyToken(place.name), labelsOf(place.name));
   const data = { [CLUSTER_SECRET_KEY]: btoa(readOnlyTokenOf(secret)), "ca.crt": sources.ca };
@@ -90,4 +90,9 @@ export function managerConfig(blueprint: ClusterBlueprint): PlannedChild {
       data: { [isBootstrapped ? existing : "PIKA_NEW_CLUSTER_ID"]: clusterId },
     },
   };
+}
+
+/** Returns the secrets in the base64 value of a cluster's Secret. @throws OperatingError `BadEncoding` */
+export function decodeClusterSecrets(value = ""): readonly string[] {
+  return splitSecrets(decodeText(Buffer.from(value, "base64"), "the value of the Secret <cluster>-secret"));
 }

@@ -21,12 +21,12 @@ export interface SecretSource {
 
 const MAX_SECRETS = 2;
 
-/** The secrets of a file. @throws OperatingError `InvalidOption` or `CannotRead`. */
+/** The secrets of a file. @throws OperatingError `InvalidOption`, `CannotRead` or `BadEncoding`. */
 export function readSecrets(file: string): readonly string[] {
   if (file === "") {
     throw new OperatingError("InvalidOption", "--secret-file is missing: the file with the cluster's secret");
   }
-  const secrets = splitSecrets(decodeText(readRequiredFile(file, "the secret")));
+  const secrets = splitSecrets(decodeText(readRequiredFile(file, "the secret"), file));
   if (secrets.length >= 1 && secrets.length <= MAX_SECRETS) return secrets;
   const problem = `${file} has ${secrets.length} secrets; expected one, or two during a rotation`;
   throw new OperatingError("InvalidOption", problem);

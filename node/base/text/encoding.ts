@@ -1,37 +1,29 @@
 /**
  * Decodes text files that people write: manifests, secrets and certificates. Editors and shells on Windows add a byte-order mark,
- * write UTF-16 (PowerShell's `>`), and end lines with CRLF. YAML also allows UTF-32, UTF-16 without a mark, and CR alone.
+ * write UTF-16 with such a mark (PowerShell's `>`), and end lines with CRLF. All else must be UTF-8.
  */
 
-const BYTE_ORDER_MARK = "\uFEFF";
-const LAST_CODE_POINT = 0x10ffff;
+import { OperatingError } from "../errors.ts";
 
-/** The text with LF line ends and without byte-order marks. Concatenated files have such a mark at the start of a line. */
-export function decodeText(bytes: Buffer): string {
-  return decodeWithMarks(bytes)
-    .replaceAll(/\r\n?/g, "\n")
-    .replaceAll(/^\uFEFF/gm, "");
-}
-
-/** Whether the bytes begin with the byte-order mark of UTF-8. */
-export function hasUtf8Mark(bytes: Buffer): boolean {
-  return bytes.toString("utf8", 0, 3) === BYTE_ORDER_MARK;
-}
+const ENCODINGS_BY_MARK: Readonly<Record<string, string>> = { fffe: "utf-16le", feff: "utf-16be" };
 
 /**
- * Decodes UTF-8, UTF-16 or UTF-32, and keeps any byte-order marks. If the text has no mark, it is assumed to start with ASCII, so
- * the positions of the first zero bytes reveal the encoding.
+ * Returns the text with LF line ends and without byte-order marks. Concatenated files have such a mark at the start of a line.
+ * @param source names the file in the error message.
+ * @throws OperatingError `BadEncoding`
  */
-function decodeWithMarks(bytes: Buffer): string {
-  const start = bytes.toString("hex", 0, 4);
-  if (/^(0000feff|000000..)/.test(start)) return decodeUtf32(bytes, (at) => bytes.readUInt32BE(at));
-  if (/^(fffe0000|..000000)/.test(start)) return decodeUtf32(bytes, (at) => bytes.readUInt32LE(at));
-  const isWide = /^(feff|fffe|00..00..|..00..00)/.test(start);
-  const encoding = !isWide ? "utf-8" : /^(feff|00)/.test(start) ? "utf-16be" : "utf-16le";
-  return new TextDecoder(encoding, { ignoreBOM: true }).decode(bytes);
+export function decodeText(bytes: Buffer, source: string): string {
+  const text = decodeStrictly(bytes);
+  // UTF-32, and UTF-16 without a mark, can decode without an error, but then have zero characters.
+  if (text === undefined || text.includes("\0"))
+    throw new OperatingError("BadEncoding", `${source} is not UTF-8 text: save it as UTF-8`);
+  return text.replaceAll(/\r\n?/g, "\n").replaceAll(/^\uFEFF/gm, "");
 }
 
-function decodeUtf32(bytes: Buffer, read: (at: number) => number): string {
-  const points = Array.from({ length: Math.floor(bytes.length / 4) }, (_, index) => read(4 * index));
-  return points.map((point) => (point > LAST_CODE_POINT ? "\uFFFD" : String.fromCodePoint(point))).join("");
+function decodeStrictly(bytes: Buffer): string | undefined {
+  try {
+    return new TextDecoder(ENCODINGS_BY_MARK[bytes.toString("hex", 0, 2)] ?? "utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
 }

@@ -145,7 +145,7 @@ export class InnerTls implements Service, TlsSource {
 
 async function readText(path: string): Promise<string> {
   try {
-    return decodeText(await readFile(path));
+    return decodeText(await readFile(path), "the file");
   } catch (cause) {
     const text = `cannot read ${path}: ${messageOf(cause)}; --inner-tls-dir must hold ca.crt, tls.crt and tls.key`;
     throw new OperatingError("CannotRead", text, { cause });

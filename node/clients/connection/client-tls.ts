@@ -178,7 +178,7 @@ export class ClientTls implements Service, TlsSource {
 
 function readText(path: string, remedy = "--tls-dir must hold tls.crt and tls.key"): string {
   try {
-    return decodeText(readFileSync(path));
+    return decodeText(readFileSync(path), "the file");
   } catch (cause) {
     const text = `cannot read ${path}: ${messageOf(cause)}; ${remedy}`;
     throw new OperatingError("CannotRead", text, { cause });

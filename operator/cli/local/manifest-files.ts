@@ -6,10 +6,10 @@ import type { ManifestFile } from "../../api/v1alpha1/manifest.ts";
 
 const STANDARD_INPUT = 0;
 
-/** Reads manifest files. The name `-` means standard input. @throws OperatingError `CannotRead` that names the file. */
+/** Reads manifest files. The name `-` means standard input. @throws OperatingError `CannotRead` or `BadEncoding` that names the file. */
 export function readFiles(names: readonly string[]): ManifestFile[] {
   return names.map((name) => ({
     name,
-    text: decodeText(readRequiredFile(name === "-" ? STANDARD_INPUT : name, name)),
+    text: decodeText(readRequiredFile(name === "-" ? STANDARD_INPUT : name, name), name === "-" ? "the standard input" : name),
   }));
 }

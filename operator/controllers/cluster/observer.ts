@@ -1,9 +1,8 @@
 /** Gathers the observed state on which a reconcile of a PikaCluster decides. Writes nothing. */
 
-import { secretIdOf, splitSecrets } from "../../../node/base/auth/cluster-secret.ts";
+import { secretIdOf } from "../../../node/base/auth/cluster-secret.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { decodeText } from "../../../node/base/text/encoding.ts";
 import type { TlsMaterial } from "../../../node/base/tls/credentials.ts";
 import { previousKeyOf } from "../../api/v1alpha1/passwords.ts";
 import { controllerUidOf, type KubeObject, keyOf, type Resource } from "../../kube/core/api-object.ts";
@@ -12,7 +11,7 @@ import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
 import { managerUrls } from "../../resources/addresses.ts";
 import { certificateRoles, sourceSecretName } from "../../resources/certificates.ts";
 import { nameOf, nodeSetName, secretNames } from "../../resources/child-names.ts";
-import { ADMIN_KEY, CLUSTER_SECRET_KEY } from "../../resources/configuration.ts";
+import { ADMIN_KEY, CLUSTER_SECRET_KEY, decodeClusterSecrets } from "../../resources/configuration.ts";
 import { CONFIG_MAPS, DISRUPTION_BUDGETS, JOBS, SERVICES, STATEFUL_SETS } from "../../resources/kinds.ts";
 import { BY_CLUSTER, type Caches } from "../caches.ts";
 import type {
@@ -94,7 +93,7 @@ export class ClusterObserver {
   connect(live: LiveCluster, spec: ClusterSpec, clusterSecret: string | undefined): ManagerPort | undefined {
     if (clusterSecret === undefined) return undefined;
     const { namespace = "", name = "" } = live.metadata;
-    const [secret] = splitSecrets(decodeText(Buffer.from(clusterSecret, "base64")));
+    const [secret] = decodeClusterSecrets(clusterSecret);
     if (secret === undefined) return undefined;
     const tls = this.#ownCertificate(live);
     if (!tls) return undefined;
@@ -166,7 +165,7 @@ export class ClusterObserver {
       adminSecret: admin?.data?.[ADMIN_KEY],
       previousAdminSecret: admin?.data?.[previousKeyOf(ADMIN_KEY)],
       secretVersions: { cluster: cluster?.metadata.resourceVersion, admin: admin?.metadata.resourceVersion },
-      secretIds: splitSecrets(decodeText(Buffer.from(cluster?.data?.[CLUSTER_SECRET_KEY] ?? "", "base64"))).map(
+      secretIds: decodeClusterSecrets(cluster?.data?.[CLUSTER_SECRET_KEY]).map(
         secretIdOf,
       ),
       ...certificates,

@@ -15,7 +15,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { FollowedFile } from "../../../node/base/files/followed-file.ts";
 import { readRequiredFile } from "../../../node/base/files/read-file.ts";
 import type { Logger } from "../../../node/base/log.ts";
-import { decodeText, hasUtf8Mark } from "../../../node/base/text/encoding.ts";
+import { decodeText } from "../../../node/base/text/encoding.ts";
 
 /** The TLS material and the login for etcd. An empty object means plain HTTP without a login. */
 export interface EtcdCredentials {
@@ -127,11 +127,11 @@ function read(file: string): Buffer {
  */
 function readPassword(file: string): string {
   const bytes = read(file);
-  return (hasUtf8Mark(bytes) ? "\uFEFF" : "") + decodeText(bytes).replace(/\n$/, "");
+  return (bytes.toString("utf8", 0, 3) === "\uFEFF" ? "\uFEFF" : "") + decodeText(bytes, file).replace(/\n$/, "");
 }
 
 function readPem(file: string): Buffer {
-  const bytes = Buffer.from(decodeText(read(file)));
+  const bytes = Buffer.from(decodeText(read(file), file));
   if (!/-----BEGIN [A-Z0-9 ]+-----[\s\S]+-----END/.test(bytes.toString("latin1"))) {
     throw new OperatingError("InvalidOption", `${file} is not PEM: "-----BEGIN …" is missing`);
   }

@@ -114,7 +114,7 @@ test.runIf(isRunnable)("--password-file lets remote clients log in, and is reloa
   await node?.stop();
   await writeFile(passwordFile, "\uFEFFfifth\r");
   await start({ passwordFile });
-  expect(await ask(elsewhere, "AUTH fifth", "AUTH \uFEFFfifth")).toBe("+OK\r\n+OK\r\n");
+  expect(await ask(elsewhere, "AUTH fifth")).toBe("+OK\r\n");
   await node?.stop();
   await writeFile(passwordFile, "\n");
   await expect(start({ passwordFile })).rejects.toThrow("is empty");

@@ -12,22 +12,34 @@ const folder = mkdtempSync(join(tmpdir(), "pika-encodings-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 const utf32 = (text: string) => Buffer.from(Uint32Array.from([...text], (one) => one.codePointAt(0) ?? 0).buffer);
+const utf16 = (text: string) => Buffer.from(text, "utf16le");
 const ENCODINGS: Readonly<Record<string, (text: string) => Buffer>> = {
   "UTF-8": (text) => Buffer.from(text),
-  "UTF-16LE": (text) => Buffer.from(text, "utf16le"),
-  "UTF-16BE": (text) => Buffer.from(text, "utf16le").swap16(),
-  "UTF-32LE": utf32,
-  "UTF-32BE": (text) => utf32(text).swap32(),
+  "UTF-8 with a BOM": (text) => Buffer.from(`\uFEFF${text}`),
+  "UTF-16LE with a BOM": (text) => utf16(`\uFEFF${text}`),
+  "UTF-16BE with a BOM": (text) => utf16(`\uFEFF${text}`).swap16(),
 };
 const FORMS = Object.entries(ENCODINGS).flatMap(([encoding, encode]) =>
-  ["", "\uFEFF"].flatMap((mark) =>
-    ["\n", "\r\n", "\r"].map((lineEnd) => ({
-      name: `${encoding}${mark && " with a BOM"} and ${JSON.stringify(lineEnd)}`,
-      keepsMark: encoding === "UTF-8" && mark !== "",
-      encode: (text: string) => encode(mark + text.replaceAll("\n", lineEnd)),
-    })),
-  ),
+  ["\n", "\r\n", "\r"].map((lineEnd) => ({
+    name: `${encoding} and ${JSON.stringify(lineEnd)}`,
+    keepsMark: encoding === "UTF-8 with a BOM",
+    encode: (text: string) => encode(text.replaceAll("\n", lineEnd)),
+  })),
 );
+
+test.each([
+  ["Windows-1252", Buffer.from("grün\n", "latin1")],
+  ["UTF-16LE without a BOM", utf16("green\n")],
+  ["UTF-16BE without a BOM", utf16("green\n").swap16()],
+  ["truncated UTF-16", utf16("\uFEFFgreen").subarray(0, -1)],
+  ["UTF-32LE", utf32("\uFEFFgreen\n")],
+  ["UTF-32BE", utf32("\uFEFFgreen\n").swap32()],
+])("a manifest or secret file in %s is refused, with its name and the remedy", (_encoding, bytes) => {
+  const file = join(folder, "other");
+  writeFileSync(file, bytes);
+  expect(() => readFiles([file])).toThrow(`${file} is not UTF-8 text: save it as UTF-8`);
+  expect(() => readSecrets(file)).toThrow(`${file} is not UTF-8 text`);
+});
 
 describe.each(FORMS)("a file encoded as $name", ({ encode, keepsMark }) => {
   const write = (name: string, text: string) => {
@@ -36,7 +48,7 @@ describe.each(FORMS)("a file encoded as $name", ({ encode, keepsMark }) => {
   };
 
   test("decodes to the original text", () => {
-    expect(decodeText(encode("grün\n\n🔑\n"))).toBe("grün\n\n🔑\n");
+    expect(decodeText(encode("grün\n\n🔑\n"), "a file")).toBe("grün\n\n🔑\n");
   });
 
   test("is read as a manifest, with correct line numbers in errors", () => {
