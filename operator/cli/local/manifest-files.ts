@@ -10,6 +10,9 @@ const STANDARD_INPUT = 0;
 export function readFiles(names: readonly string[]): ManifestFile[] {
   return names.map((name) => ({
     name,
-    text: decodeText(readRequiredFile(name === "-" ? STANDARD_INPUT : name, name), name === "-" ? "the standard input" : name),
+    text: decodeText(
+      readRequiredFile(name === "-" ? STANDARD_INPUT : name, name),
+      name === "-" ? "the standard input" : name,
+    ),
   }));
 }

@@ -165,9 +165,7 @@ export class ClusterObserver {
       adminSecret: admin?.data?.[ADMIN_KEY],
       previousAdminSecret: admin?.data?.[previousKeyOf(ADMIN_KEY)],
       secretVersions: { cluster: cluster?.metadata.resourceVersion, admin: admin?.metadata.resourceVersion },
-      secretIds: decodeClusterSecrets(cluster?.data?.[CLUSTER_SECRET_KEY]).map(
-        secretIdOf,
-      ),
+      secretIds: decodeClusterSecrets(cluster?.data?.[CLUSTER_SECRET_KEY]).map(secretIdOf),
       ...certificates,
       userSecrets,
       clientTls: await this.#observeClientTls(live, spec, signal),
