@@ -2,8 +2,8 @@
  * Computes a consumer group's read counter (`entries-read`) and its lag, by the rules of Redis 8 and Valkey:
  * redis.io/docs/latest/commands/xinfo-groups. Both can be unknown after XDEL has left a gap in the stream.
  *
- * Older rules, those of Redis 7.0 and of log entries without the replay rule `streamLag`, do not count entries that were removed unread.
- * A counter that was stored under those rules would stay too low for ever, so it is corrected from the group's position.
+ * Redis 7.0, and log entries without the replay rule `streamLag`, do not count entries that were removed unread.
+ * A counter that was stored that way would stay too low for ever, so it is corrected from the group's position.
  */
 
 import { type StreamGroup, UNKNOWN_READ } from "./consumer-group.ts";

@@ -1,4 +1,4 @@
-/** The ACL categories of Redis, in the order of ACL CAT. The last two came with Redis 8, and need feature level 4 in a rule. */
+/** The ACL categories of Redis, in the order of ACL CAT. The last two came with Redis 8. */
 
 export const CATEGORIES = [
   "keyspace",

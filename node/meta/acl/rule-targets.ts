@@ -16,7 +16,7 @@ const ABSENT = "failover migrate pfdebug pfselftest psync replconf restore-askin
 const OPEN_CONTAINER = "debug";
 
 /**
- * Subcommands that an ACL rule may not name, because an older node would refuse the rule.
+ * Subcommands that an ACL rule may not name, because the previous release would refuse the stored rule.
  * No rule needs to name them. A rule for `pika` or `@read` also covers `pika|logs`.
  */
 const UNNAMED = ["pika|logs"];

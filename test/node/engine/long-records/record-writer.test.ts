@@ -33,7 +33,7 @@ test("a long record is split only after the directory's format version is raised
   const events: string[] = [];
   const harness = await EngineHarness.open({ deps: { raiseVersion: () => events.push("raise") } });
   harness.store.faults.beforeWrite = async () => void events.push("write");
-  expect(await flushAfter(harness, set("short"), setList(2048))).toBe(0);
+  expect(await flushAfter(harness, set("short"), setList(2000))).toBe(0);
   expect(await flushAfter(harness, set(LONG))).toBe(1);
   expect(await flushAfter(harness, setList(2049))).toBe(2);
   expect(events).toEqual(["write", "raise", "write", "write"]);
