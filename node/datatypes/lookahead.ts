@@ -1,11 +1,11 @@
 /**
  * Overlaps the disk reads of a loop whose lookups are known ahead, such as the fields of an HMGET or the weights of a SORT.
- * It probes the next lookups (engine/transactions/prefetch.ts), and only once the command has met uncached data.
+ * It probes the next lookups (engine/transactions/loads.ts), and only once the command has met uncached data.
  */
 
 import { isPauseDue, type Steps } from "../base/steps.ts";
+import type { Transaction } from "../engine/transaction.ts";
 import { MISS } from "../engine/transaction.ts";
-import { isPrefetching, prefetchAll, probeAfterMiss } from "../engine/transactions/prefetch.ts";
 import { lookups } from "./record.ts";
 
 /** About how many reads are started together. */
@@ -15,6 +15,7 @@ const MAX_GROWTH = 8;
 
 /** The lookups of a loop over the indexes [from, to). */
 export interface Lookups {
+  readonly tx: Transaction;
   readonly from: number;
   readonly to: number;
   readonly step?: number;
@@ -38,22 +39,22 @@ export class Lookahead {
   /** Moves to the loop's next index. Returns whether the loop must run `load` first. */
   moveTo(index: number): boolean {
     this.#index = index;
-    return index > this.#loadedIndex && isPrefetching();
+    return index > this.#loadedIndex && this.#lookups.tx.loads.isPrefetching;
   }
 
   load(): Steps {
     const indexes = this.#listNext(1);
     this.#loadedIndex = indexes.at(-1) ?? this.#index;
-    return prefetchAll(indexes, (index) => this.#lookUp(index));
+    return this.#lookups.tx.loads.prefetchAll(indexes, (index) => this.#lookUp(index));
   }
 
   /** If `thrown` is MISS, adds the next lookups to its load. Returns `thrown`, for the caller to rethrow. */
   missAhead(thrown: unknown): unknown {
     if (thrown !== MISS) return thrown;
-    const { from, step = 1, readsEach = 1 } = this.#lookups;
+    const { tx, from, step = 1, readsEach = 1 } = this.#lookups;
     const doneReads = (readsEach * (this.#index - from)) / step;
     for (const index of this.#listNext(Math.min(MAX_GROWTH, 1 + doneReads / WINDOW_READS / 4)))
-      probeAfterMiss(() => this.#lookUp(index));
+      tx.loads.probeAfterMiss(() => this.#lookUp(index));
     return thrown;
   }
 
@@ -105,17 +106,17 @@ export function* forEachAhead(planned: Lookups, visit: (index: number) => number
   }
 }
 
-/** Calls `visit` for each item, in a command that never runs in steps. `lookUp` is as in `Lookups`. */
+/** Calls `visit` for each item, in a command that never runs in steps. `tx` and `lookUp` are as in `Lookups`. */
 export function visitAhead<Item>(
   items: readonly Item[],
-  lookUp: (item: Item) => void,
+  { tx, lookUp }: { readonly tx: Transaction; readonly lookUp: (item: Item) => void },
   visit: (item: Item) => void,
 ): void {
   let index = 0;
   try {
     for (; index < items.length; index++) visit(items[index] as Item);
   } catch (thrown) {
-    throw missFrom(thrown, index, { from: 0, to: items.length, lookUp: (next) => lookUp(items[next] as Item) });
+    throw missFrom(thrown, index, { tx, from: 0, to: items.length, lookUp: (next) => lookUp(items[next] as Item) });
   }
 }
 

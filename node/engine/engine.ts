@@ -419,12 +419,13 @@ export class Engine {
 
   /**
    * Starts a transaction on a further slot while the transaction from `begin` is open, for a command that spans slots.
-   * The slot must have no open transaction. The new transaction must end before the transaction from `begin` does.
+   * The slot must have no open transaction. The new transaction shares the first one's loads, and must end before it.
    */
   beginBeside(space: SlotSpace, nowMs: number, seed: number): OverlayTransaction {
     assert(this.#transaction.isOpen, "a further transaction begins beside the first");
     const tx = this.#sides.take();
     tx.begin(space, nowMs, seed);
+    tx.loads = this.#transaction.loads;
     return tx;
   }
 

@@ -13,6 +13,7 @@
 
 import type { HashKey } from "../base/bytes/hash.ts";
 import type { Prng } from "../base/prng.ts";
+import type { Steps } from "../base/steps.ts";
 import type { KeySpan } from "./format/key-span.ts";
 import type { RecordType } from "./format/record-format.ts";
 
@@ -78,6 +79,35 @@ export type FieldChange = "expired" | "set" | "scheduled" | "persisted" | "delet
  */
 export type KeyVisitor = (key: View, type: RecordType, endMs: number) => boolean;
 
+/** The most records and pages of one load. That many pages take 8 MiB. */
+export const MAX_LOAD_ENTRIES = 2048;
+/** How many pages a walk loads ahead of itself. The walks of one command share four times as many. */
+export const WALK_PAGES = 256;
+
+/** Lets a command find out by probes what it will read, so that those reads overlap. transactions/loads.ts explains probes. */
+export interface TransactionLoads {
+  readonly isProbing: boolean;
+  /** Whether the command runs in steps, and has met uncached data on a slow disk. Only then may it call `prefetch`. */
+  readonly isPrefetching: boolean;
+  /** Whether the running step has waited for a slow disk. Work that makes many reads between two pauses must then stop early. */
+  readonly hasStepBlocked: boolean;
+  /** How many pages one walk of the command may load ahead. */
+  readonly walkPageLimit: number;
+  /** Declares that the command walks `count` trees side by side. */
+  expectWalks(count: number): void;
+  /** Probes with `lookUp`. Returns true if it needs uncached data, which is then loaded at the command's next `yield`. */
+  prefetch(lookUp: () => void): boolean;
+  /**
+   * Prefetches a walk's next `pageCount` pages, which `missNext` requests. The command waits only for the nearer half, so the disk
+   * reads the rest while the command computes. The walk must call this again when it has passed that half.
+   */
+  prefetchWalk(pageCount: number, missNext: (pageCount: number) => void): void;
+  /** Loads all that `lookUp` reads for the given items, level by level. Does nothing unless `isPrefetching`. */
+  prefetchAll<Item>(items: readonly Item[], lookUp: (item: Item) => void): Steps;
+  /** Probes with `lookUp` after a MISS, and adds its uncached data to the load of that MISS. */
+  probeAfterMiss(lookUp: () => void): void;
+}
+
 export interface Transaction {
   /**
    * The command's time, in milliseconds since 1970. A write has its log entry's time.
@@ -88,6 +118,7 @@ export interface Transaction {
   readonly random: Prng;
   /** The table's hash key. It determines the order within hashed trees, and the cursors of SCAN. */
   readonly hashKey: HashKey;
+  readonly loads: TransactionLoads;
   /**
    * The selected database for all access to records: 0 to 15, or INTERNAL_DATABASE.
    * It starts at 0, and the caller sets it before each command.
@@ -137,7 +168,7 @@ export interface Transaction {
   readPage(tree: TreeId, page: PageNumber, out: View): void;
   /**
    * Call it after a read has thrown MISS, to load a further page together with the missed page. This saves the command a retry.
-   * A probe may call it too (transactions/prefetch.ts).
+   * A probe may call it too (transactions/loads.ts).
    * Returns false if the page is already cached. If a Transaction lacks this method, it loads one page per MISS.
    */
   missAlso?(tree: TreeId, page: PageNumber): boolean;

@@ -183,7 +183,7 @@ export class NodeReporter implements NodeReport {
         if (role !== "leader") continue;
         const known = tables.getOrInsert(table, { keys: 0, bytes: 0 });
         known.keys += shard.recordCount;
-        known.bytes += shard.data.usedBytes ?? Math.max(0, shard.data.sizeBytes);
+        known.bytes += shard.data.usedBytes;
       }
     }
     const quotas = this.#sources.quotas?.()?.tables.map(({ status }) => status) ?? [];

@@ -118,7 +118,7 @@ export class SlotCensus {
     census.leadingCount++;
     led.slotCount++;
     led.keyCount += shard.recordCount;
-    led.sizeBytes += shard.data.usedBytes ?? leader.sizeBytes;
+    led.sizeBytes += shard.data.usedBytes;
     const { indexedShare } = shard.data;
     if (indexedShare !== undefined) led.orderedSlots++;
     if (indexedShare !== undefined && indexedShare < 1) led.unindexedSlots++;

@@ -44,5 +44,5 @@ export class SlotLoads {
 
 /** Overwrites inflate an approximate slot's size between two sweeps. The manager would otherwise move slots back and forth. */
 function plannedBytesOf({ sizeBytes, shard }: SlotReplica): number {
-  return Math.max(0, sizeBytes - (shard.data.doubtfulBytes ?? 0));
+  return Math.max(0, sizeBytes - shard.data.doubtfulBytes);
 }

@@ -17,7 +17,7 @@ import { ERRORS } from "../resp/error-texts.ts";
 import type { SlotQuota } from "../shard/slot-quota.ts";
 import { MAX_READ_KEYS, type QuotaMessage } from "../wire/bus/quota.ts";
 import { useHashOf } from "./key-ranking.ts";
-import { type QuotaWorld, spaceOf } from "./quota-world.ts";
+import type { QuotaWorld } from "./quota-world.ts";
 import { SizeLimit } from "./size-limit.ts";
 import { Throttle } from "./throttle.ts";
 
@@ -263,7 +263,7 @@ export class LimitedTable implements TableLimits, SlotQuota {
 
   #findHashKey(): HashKey | undefined {
     const [shard] = this.#world.shards.ofTable(this.view.id);
-    this.#hashKey = shard && spaceOf(shard).hashKey;
+    this.#hashKey = shard?.data.space.hashKey;
     return this.#hashKey;
   }
 }

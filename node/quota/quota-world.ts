@@ -4,10 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { SlotSpace } from "../engine/slot-space.ts";
-import type { EngineSlotData } from "../shard/engine-slot-data.ts";
 import type { Shards } from "../shard/shards.ts";
-import type { SlotShard } from "../shard/slot-shard.ts";
 
 export interface QuotaWorld {
   readonly clock: Clock;
@@ -18,8 +15,4 @@ export interface QuotaWorld {
   readonly random: Prng;
   /** Ends the node. */
   readonly fatal: (error: unknown) => void;
-}
-
-export function spaceOf({ data }: SlotShard): SlotSpace {
-  return (data as EngineSlotData).space;
 }

@@ -13,7 +13,7 @@ import { isMetered } from "../meta/tables/table-quota.ts";
 import type { SlotShard } from "../shard/slot-shard.ts";
 import { type QuotaMessage, quotaCodec } from "../wire/bus/quota.ts";
 import { LimitedTable } from "./limited-table.ts";
-import { type QuotaWorld, spaceOf } from "./quota-world.ts";
+import type { QuotaWorld } from "./quota-world.ts";
 
 const TICK_MS = 100;
 /** The longest time that writers wait for another leader to confirm a size report. */
@@ -157,7 +157,8 @@ export class Quotas implements Service {
   async #verifySizes(): Promise<number> {
     const { shards, engine, fatal } = this.#world;
     const { signal } = this.#stopped;
-    const isDue = (shard: SlotShard) => shard.quota !== undefined && !shard.isClosed && !spaceOf(shard).isSizeVerified;
+    const isDue = (shard: SlotShard) =>
+      shard.quota !== undefined && !shard.isClosed && !shard.data.space.isSizeVerified;
     const sized = this.tables.filter(({ size }) => size !== undefined);
     const pace = new Pace(engine.account, "check");
     let pauseMs = VERIFY_PAUSE_MS.usual;
@@ -165,7 +166,7 @@ export class Quotas implements Service {
     // Verify leaders first, because eviction waits for their verified sizes.
     for (const shard of due.sort((one, other) => Number(other.isLeading) - Number(one.isLeading))) {
       if (signal.aborted || !isDue(shard)) continue;
-      await engine.verifySize(spaceOf(shard), signal).catch((error: unknown) => {
+      await engine.verifySize(shard.data.space, signal).catch((error: unknown) => {
         if (!(error instanceof OperatingError)) fatal(error);
         pauseMs = VERIFY_PAUSE_MS.afterFailure;
       });

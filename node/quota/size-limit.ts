@@ -14,7 +14,7 @@ import type { QuotaMessage } from "../wire/bus/quota.ts";
 import { COLDEST_STEP, SizeLedger } from "./core/size-ledger.ts";
 import { Evictor } from "./evictor.ts";
 import { KeyRanking } from "./key-ranking.ts";
-import { type QuotaWorld, spaceOf } from "./quota-world.ts";
+import type { QuotaWorld } from "./quota-world.ts";
 
 /** Above this fraction of `maxBytes`, a node chooses keys for eviction in advance, as long as the table's size is changing. */
 const NEAR_SHARE = 0.9;
@@ -91,7 +91,7 @@ export class SizeLimit {
   get unverifiedBytes(): number {
     let sum = 0;
     for (const shard of this.#world.shards.leading(this.#owner.view.id)) {
-      const { isSizeVerified, sizeBytes, checkedBytes } = spaceOf(shard);
+      const { isSizeVerified, sizeBytes, checkedBytes } = shard.data.space;
       if (!isSizeVerified) sum += Math.max(0, sizeBytes - checkedBytes);
     }
     return sum;
@@ -225,7 +225,7 @@ export class SizeLimit {
   async stop(): Promise<void> {
     this.#stopEvictor();
     this.#wakeWaiters();
-    for (const shard of this.#world.shards.ofTable(this.#owner.view.id)) spaceOf(shard).deadBytes = undefined;
+    for (const shard of this.#world.shards.ofTable(this.#owner.view.id)) shard.data.space.deadBytes = undefined;
     await this.#stopping;
   }
 
@@ -279,7 +279,7 @@ function isEvicting({ canEvict, silentTicks }: PeerState): boolean {
 }
 
 function measuredSpaceOf(shard: SlotShard): SlotSpace {
-  const space = spaceOf(shard);
+  const space = shard.data.space;
   space.deadBytes ??= new DeadBytes();
   verifyNewSize(space);
   return space;
@@ -290,7 +290,7 @@ function measuredSpaceOf(shard: SlotShard): SlotSpace {
  * Only a flush shows exactly how much space was freed, which may let writes run again.
  */
 function hastenCollection(shard: SlotShard): void {
-  const space = spaceOf(shard);
+  const space = shard.data.space;
   const hasDead = space.droppedTrees.length > 0 || space.unseenPages.count > 0 || space.abandonedCount > 0;
   if (hasDead && space.isQueued) space.queuedSinceTick = Number.NEGATIVE_INFINITY;
 }

@@ -14,7 +14,7 @@ import { COLDEST_STEP, coldnessStep, type SizeLedger, WARMEST_STEP } from "./cor
 import { drawSlots } from "./core/slot-draws.ts";
 import { type Candidate, typicalRankOf, type Victim, VictimPool } from "./core/victim-pool.ts";
 import type { KeyRanking, RankingNode } from "./key-ranking.ts";
-import { type QuotaWorld, spaceOf } from "./quota-world.ts";
+import type { QuotaWorld } from "./quota-world.ts";
 
 /** The number of slots that are read concurrently when keys are sampled for eviction. */
 const SLOTS_AT_ONCE = 4;
@@ -146,7 +146,7 @@ export class VictimSearch {
       const own = new Pace(engine.account, "eviction", this.#owner.table);
       const goOn = () => this.#goOn(own);
       const request = { count, among: this.#ranking.among, nowMs: shard.nowMs(), random: random.nextFloat(), goOn };
-      for (const record of await engine.sampler.sample(spaceOf(shard), request))
+      for (const record of await engine.sampler.sample(shard.data.space, request))
         sample.push({ ...record, slot: shard.slot });
     };
     for (let at = 0; at < draws.length && !this.#isStopped; at += SLOTS_AT_ONCE) {
@@ -181,7 +181,7 @@ export class VictimSearch {
   }
 
   #countIn(shard: SlotShard): number {
-    return countEvictable(spaceOf(shard), this.#ranking.among !== "all");
+    return countEvictable(shard.data.space, this.#ranking.among !== "all");
   }
 }
 

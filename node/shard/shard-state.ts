@@ -262,7 +262,7 @@ export abstract class ShardState implements RunSlot {
     this.standby = standby;
     // A standby stores its source's entries temporarily, and deletes them once they are applied.
     // Exclude deleted data from the slot's size, or those entries would count towards a quota after the promotion.
-    if (standby !== undefined) this.data.estimateDeletedBytes?.();
+    if (standby !== undefined) this.data.estimateDeletedBytes();
     if (standby === undefined && this.#role === "leader" && this.state.index < this.log.index) this.setRole("leader");
   }
 

@@ -1,6 +1,5 @@
 /**
- * The interface to one slot's data: its transactions, and the log position that the data has reached.
- * engine-slot-data.ts implements it.
+ * One slot's data in the engine: its transactions, and the log position that the data has reached.
  *
  * Invariants
  * 1. Each `begin` is followed by `commit` or `rollback`. Only one transaction is open at a time, except that readers may run
@@ -9,14 +8,21 @@
  */
 
 import type { BufferRange } from "../base/bytes/bytes.ts";
+import { nextTurn } from "../base/clock.ts";
 import { MAX_BODY_BYTES } from "../binlog/segment.ts";
+import { DeadBytes } from "../engine/cleanup/dead-bytes.ts";
+import type { Engine } from "../engine/engine.ts";
 import type { AppliedPosition, SlotRecord } from "../engine/format/slot-record.ts";
 import type { PinSet } from "../engine/pins/pin-set.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import { MISS, type RecordNeed, type Transaction, View } from "../engine/transaction.ts";
+import type { Loads } from "../engine/transactions/loads.ts";
+import type { OverlayTransaction } from "../engine/transactions/overlay-transaction.ts";
 import type { ValueDraft } from "../engine/transactions/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/transactions/value-snapshot.ts";
+import { hasReplayRule } from "../meta/replay-rules.ts";
 import type { DatabaseKey, ReplacedDatabases } from "../meta/tables/databases.ts";
+import { INTERNAL_DATABASE } from "../meta/tables/databases.ts";
 
 /**
  * After this many cache misses without progress (misses/call-loads.ts), a command reads synchronously on the main thread, so that it
@@ -56,78 +62,216 @@ export interface LastingTransaction {
   loadMissed(): Promise<void>;
 }
 
-export interface SlotData {
-  readonly tx: Transaction;
+export class SlotData {
   readonly space: SlotSpace;
+  /** The engine's shared transaction. It belongs to this slot only from `begin` until the commit or rollback. */
+  tx: OverlayTransaction = undefined as never;
+  readonly #engine: Engine;
+  #loading: Promise<void> = Promise.resolve();
+  #level = 1;
+
+  constructor(engine: Engine, space: SlotSpace) {
+    this.#engine = engine;
+    this.space = space;
+  }
+
   /** The number of keys outside the internal database, including expired keys that have not been removed yet. */
-  readonly recordCount: number;
+  get recordCount(): number {
+    return this.space.databases?.visibleCount ?? this.space.keyCount;
+  }
+
   /** A lower bound on the next expiry of a record that can be removed, in ms since 1970. 0 if it is not known yet. */
-  readonly nextExpiryMs: number;
+  get nextExpiryMs(): number {
+    return Math.min(this.space.nextExpiryMs, this.space.searchedExpiryMs, this.space.dirtyExpiryMs);
+  }
+
   /** The estimated size of the slot's keys and values. */
-  readonly sizeBytes: number;
+  get sizeBytes(): number {
+    return this.space.sizeBytes;
+  }
+
   /** The part of `sizeBytes` that may count records twice, until a sweep of the approximate slot corrects it. */
-  readonly doubtfulBytes?: number;
-  /** The slot's size as counted against a quota. Implementations omit it if `sizeBytes` already excludes deleted data. */
-  readonly usedBytes?: number;
+  get doubtfulBytes(): number {
+    return this.space.approximation?.blindBytes ?? 0;
+  }
+
+  /** The slot's size as counted against a quota. */
+  get usedBytes(): number {
+    return this.space.usedBytes;
+  }
+
   /** Makes `usedBytes` exclude an estimate of the deleted data that has not been garbage-collected yet. */
-  estimateDeletedBytes?(): void;
+  estimateDeletedBytes(): void {
+    this.space.deadBytes ??= new DeadBytes();
+  }
+
   /** Excludes the slot's stage (long-runs/stages.ts), which takes `sizeBytes`, from `usedBytes`. */
-  discountStage?(sizeBytes: number): void;
-  readonly hasInternalRecords?: boolean;
+  discountStage(sizeBytes: number): void {
+    this.space.stagedBytes = sizeBytes;
+  }
+
+  get hasInternalRecords(): boolean {
+    return (this.space.databases?.keyCounts[INTERNAL_DATABASE] ?? 0) > 0;
+  }
+
   /** The share of the ordered index that is built here, from 0 to 1. Undefined if the table has no ordered index. */
-  readonly indexedShare?: number | undefined;
-  readonly termEnds?: SlotRecord["termEnds"];
-  /** @param isBeside whether another slot's transaction is already open. That transaction must end after this one. */
-  begin(stamp: TransactionStamp, isBeside?: boolean): void;
+  get indexedShare(): number | undefined {
+    return this.space.isIndexWanted ? this.space.indexedShare : undefined;
+  }
+
+  get termEnds(): SlotRecord["termEnds"] {
+    return this.space.termEnds;
+  }
+
+  /** The log position and time of the last entry that was applied to the data. */
+  get state(): SlotState {
+    const { appliedIndex, appliedTerm, appliedCrc, nowMs } = this.space;
+    return { index: appliedIndex, term: appliedTerm, crc: appliedCrc, nowMs };
+  }
+
+  /** @param loads the loads of a command that has its own. */
+  begin(stamp: TransactionStamp, loads?: Loads): void {
+    this.#open(this.#engine.begin(this.space, stamp.nowMs, stamp.seed), stamp);
+    if (loads !== undefined) this.tx.loads = loads;
+  }
+
+  /** Begins a transaction while another slot's is open. It shares that one's loads, and must end before it. */
+  beginBeside(stamp: TransactionStamp): void {
+    this.#open(this.#engine.beginBeside(this.space, stamp.nowMs, stamp.seed), stamp);
+  }
+
+  #open(tx: OverlayTransaction, stamp: TransactionStamp): void {
+    this.#level = stamp.level;
+    this.tx = tx;
+    if (!stamp.mayMiss) tx.readSynchronously();
+  }
+
   /** Begins a transaction that stays open over several turns. Rolling it back is safe, whatever has happened to the slot since. */
-  beginLasting(stamp: TransactionStamp): LastingTransaction;
-  /** Starts to prefetch a record into the cache. Returns false if that is not needed. In-memory implementations omit this method. */
-  readAhead?(database: number, key: BufferRange, need: RecordNeed): boolean;
+  beginLasting({ nowMs, seed, level }: TransactionStamp, loads: Loads): LastingTransaction {
+    const tx = this.#engine.beginLasting(this.space, nowMs, seed);
+    tx.loads = loads;
+    const resume = (mayMiss = false) => {
+      tx.readSynchronously(!mayMiss);
+      this.#level = level;
+      this.tx = tx;
+    };
+    resume();
+    return { resume, endCommand: () => tx.endCommand(), loadMissed: () => tx.loadMissed() };
+  }
+
+  /** Starts to prefetch a record into the cache. Returns false if that is not needed. */
+  readAhead(database: number, key: BufferRange, need: RecordNeed): boolean {
+    return this.#engine.readAhead({ space: this.space, database, key, need });
+  }
+
   /** Whether reads of the thread pool are pending while a transaction is open. `wouldMiss` is false without any. */
-  readonly hasPendingReads?: boolean;
-  /** Whether reading this key would throw MISS (see `OverlayTransaction.wouldMiss`). In-memory implementations omit this method. */
-  wouldMiss?(key: BufferRange, need: RecordNeed): boolean;
+  get hasPendingReads(): boolean {
+    return this.tx.hasPendingReads;
+  }
+
+  /** Whether reading this key would throw MISS (see `OverlayTransaction.wouldMiss`). */
+  wouldMiss(key: BufferRange, need: RecordNeed): boolean {
+    return this.tx.wouldMiss(key, need);
+  }
+
   /** Returns the size of a cached record including its trees, or 0 if the record is not cached. */
-  peekBytes?(database: number, key: BufferRange): number;
+  peekBytes(database: number, key: BufferRange): number {
+    return this.#engine.sampler.peekBytes(this.space, database, key);
+  }
+
   /** Whether the transaction would change anything. */
-  hasChanges(): boolean;
+  hasChanges(): boolean {
+    return this.tx.hasWrites;
+  }
+
   /**
    * Visits the keys that the open transaction writes or deletes, except those in the internal database.
    * Returns false if that list is incomplete, because the transaction flushes or swaps the databases in `replaced`.
    */
-  visitTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): boolean;
-  readonly replaced: ReplacedDatabases;
+  visitTouched(visit: (buf: Buffer, start: number, end: number, database: number) => void): boolean {
+    this.tx.forEachTouched(visit);
+    return (this.replaced.flushed | this.replaced.swapped) === 0;
+  }
+
+  get replaced(): ReplacedDatabases {
+    return this.tx.replaced;
+  }
+
   /** Commits the transaction, and advances the data's position to `state`, even if nothing changed. */
-  commit(state: SlotState): void;
-  rollback(): void;
+  commit(state: SlotState): void {
+    const hasChanged = this.tx.commit();
+    if (state.term !== this.space.appliedTerm && (hasReplayRule(this.#level, "termEnds") || this.termEnds))
+      this.space.endTerm();
+    this.space.setApplied(state.index, state.term, state.crc);
+    this.space.advanceTime(state.nowMs);
+    if (!hasChanged) this.#engine.noteApplied(this.space);
+  }
+
+  rollback(): void {
+    this.tx.rollback();
+  }
+
   /** Rolls back after a MISS, and starts loading the missing data in the background. */
-  rollbackMiss(): void;
+  rollbackMiss(): void {
+    this.tx.rollback();
+    // Ignore a failed background read. The command is retried, and gets the error once it falls back to a synchronous read.
+    // Delay the retry until the next turn, so that a read that keeps failing cannot starve other work.
+    this.#loading = this.tx.loadMissed().catch(nextTurn);
+  }
+
   /** Resolves when the data for the last cache miss is loaded. */
-  loaded(): Promise<void>;
+  loaded(): Promise<void> {
+    return this.#loading;
+  }
+
   /** For a long read: returns a stable snapshot of the value of a record that has just been read. */
-  openSnapshot(record: RecordCopy): ValueSnapshot;
+  openSnapshot(record: RecordCopy): ValueSnapshot {
+    return this.#engine.openSnapshot(this.space, record);
+  }
+
   /** Opens a draft, in which a long write builds a key's new value without changing the slot. */
-  openDraft(): ValueDraft;
-  openPins(): PinSet;
+  openDraft(): ValueDraft {
+    return this.#engine.openDraft(this.space);
+  }
+
+  openPins(): PinSet {
+    return this.#engine.openPins();
+  }
+
   /** Whether uncached reads go to the thread pool because they are slow. */
-  readonly isDiskSlow: boolean;
+  get isDiskSlow(): boolean {
+    return this.#engine.isDiskSlow;
+  }
+
   /**
    * Backpressure for replays and long writes.
    * Returns a promise to wait for while too much data is unflushed, and otherwise undefined.
    */
-  relief(): Promise<void> | undefined;
+  relief(): Promise<void> | undefined {
+    return this.#engine.flusher.relief();
+  }
+
   /**
    * The highest log index whose effects may be in the database.
    * A flush that failed on a full disk counts too, because its data may reappear when the database is reopened.
    */
-  readonly storedIndex: number;
+  get storedIndex(): number {
+    return this.#engine.flusher.storedIndex(this.space);
+  }
+
+  /** Deletes the pages that an unfinished flush has written. Call it before their entries are cut from the log. */
+  dropPagesAhead(): Promise<void> {
+    return this.#engine.dropPagesAhead(this.space);
+  }
+
   /**
    * Drops the unflushed changes, unless the database is past the index `limit`. Resolves to the data's resulting position.
    * No transaction may run meanwhile.
    */
-  dropUnflushed(limit: number): Promise<SlotState>;
-  /** Deletes the pages that an unfinished flush has written. Call it before their entries are cut from the log. */
-  dropPagesAhead?(): Promise<void>;
+  async dropUnflushed(limit: number): Promise<SlotState> {
+    await this.#engine.revert(this.space, limit);
+    return this.state;
+  }
 }
 
 /** A copy of the value of a key's record, whatever its expiry. */

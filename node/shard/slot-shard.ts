@@ -113,11 +113,11 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
    * Always false for a random command, because only a miss during execution saves its seed for the retry.
    */
   #wouldMiss(command: DataCommand, argv: Argv): boolean {
-    if (this.data.hasPendingReads !== true) return false;
+    if (!this.data.hasPendingReads) return false;
     const { hasOneKey, isRandom, keys } = command;
     if (!hasOneKey || isRandom || keys.kind !== "range" || keys.first >= argv.count) return false;
     const key = { buf: argv.buf, start: argv.start(keys.first), end: argv.end(keys.first) };
-    return this.data.wouldMiss?.(key, needOf(command, argv)) === true;
+    return this.data.wouldMiss(key, needOf(command, argv));
   }
 
   executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome {
@@ -203,7 +203,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
 
   readAhead(argv: Argv, position: number, { need = "value", isFreshFollower = false }: KeyAhead = {}): boolean {
     const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
-    return (this.isServing || isFreshFollower) && this.data.readAhead?.(argv.database, key, need) === true;
+    return (this.isServing || isFreshFollower) && this.data.readAhead(argv.database, key, need);
   }
 
   loaded(): Promise<void> {

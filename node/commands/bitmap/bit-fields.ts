@@ -104,7 +104,7 @@ function runOperations({ argv, reply, tx }: DataContext, operations: readonly Op
   string.extend(neededBytes);
   reply.array(operations.length);
   const lookUp = (operation: Operation) => readField(string, operation);
-  visitAhead(operations, lookUp, (operation) => {
+  visitAhead(operations, { tx, lookUp }, (operation) => {
     const result = runOperation(string, operation);
     if (result === undefined) reply.nil();
     else reply.integer(result);

@@ -28,7 +28,7 @@ export function executeAdd(context: DataContext): void {
   try {
     addItem(context, shared, 2);
   } catch (thrown) {
-    throw missFrom(thrown, 2, itemLookups(context.argv, shared, 2));
+    throw missFrom(thrown, 2, itemLookups(context, shared, 2));
   }
   shared.store();
 }
@@ -38,7 +38,7 @@ export function executeExists(context: DataContext): void {
   try {
     context.reply.boolean(isOpen && hasItem(context.argv, shared, 2));
   } catch (thrown) {
-    throw missFrom(thrown, 2, itemLookups(context.argv, shared, 2));
+    throw missFrom(thrown, 2, itemLookups(context, shared, 2));
   }
 }
 
@@ -55,7 +55,7 @@ export const executeMexists = inSteps(makeFilter, function* (context, filter) {
   const isOpen = openForLookups(context, filter);
   const lookupBytes = isOpen ? LOOKUP_BYTES * filter.header.subFilterCount : 0;
   reply.array(argv.count - 2);
-  yield* forEachAhead(itemLookups(argv, isOpen ? filter : undefined, 2), (index) => {
+  yield* forEachAhead(itemLookups(context, isOpen ? filter : undefined, 2), (index) => {
     reply.boolean(isOpen && hasItem(argv, filter, index));
     return argv.lengthOf(index) + lookupBytes;
   });
@@ -69,7 +69,7 @@ function* addItems(context: DataContext, filter: BloomFilter, { parameters, firs
   // In the worst case each item changes a different page. Each page is held twice: in the transaction and in the cache.
   requireMemory(reply, argv.text(0).toLowerCase(), 2 * Math.min(reachableBytes(filter, count), count * LEAF_MAX_BYTES));
   reply.array(count);
-  yield* forEachAhead(itemLookups(argv, filter, firstIndex), (index) => {
+  yield* forEachAhead(itemLookups(context, filter, firstIndex), (index) => {
     addItem(context, filter, index);
     return argv.lengthOf(index) + LOOKUP_BYTES * header.subFilterCount;
   });
@@ -106,7 +106,7 @@ function addItem({ argv, reply }: DataContext, filter: BloomFilter, index: numbe
 }
 
 /** Returns the lookups of the items from argument `from` on. `filter` is undefined if the key holds none. */
-function itemLookups(argv: Argv, filter: BloomFilter | undefined, from: number): Lookups {
+function itemLookups({ argv, tx }: DataContext, filter: BloomFilter | undefined, from: number): Lookups {
   const lookUp = (index: number) => filter?.missAlso(argv.buf, argv.start(index), argv.end(index));
-  return { from, to: argv.count, readsEach: filter?.header.subFilterCount ?? 1, lookUp };
+  return { tx, from, to: argv.count, readsEach: filter?.header.subFilterCount ?? 1, lookUp };
 }

@@ -3,7 +3,6 @@
 import type { Steps } from "../../base/steps.ts";
 import { forEachAhead } from "../../datatypes/lookahead.ts";
 import type { MemberStream } from "../../datatypes/zset/member-stream.ts";
-import { expectWalks } from "../../engine/transactions/prefetch.ts";
 import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
 import { GROWTH_BYTES, roomCheckOf } from "../steps/work-memory.ts";
 import type { DataContext } from "../table/command.ts";
@@ -33,7 +32,7 @@ export function* openMergeSources(
     stream.rewind();
     for (let count = 0; count < FIRST_MEMBERS && stream.next(); count++);
   };
-  const isOpen = yield* forEachAhead({ from, to, readsEach: FIRST_PAGES, lookUp }, (i) => {
+  const isOpen = yield* forEachAhead({ tx: context.tx, from, to, readsEach: FIRST_PAGES, lookUp }, (i) => {
     const stream = open(context.tx, context.argv, i);
     if (stream === undefined) return false;
     if (isMany) stream.rewind();
@@ -45,6 +44,6 @@ export function* openMergeSources(
     }
     return stream.heldBytes + (isMany && stream.isTree ? FIRST_PAGES * LEAF_MAX_BYTES : 0);
   });
-  expectWalks(streams.filter(({ isTree }) => isTree).length);
+  context.tx.loads.expectWalks(streams.filter(({ isTree }) => isTree).length);
   return isOpen ? streams : undefined;
 }

@@ -3,8 +3,8 @@
  * Each element may be in a different page. Without prefetching, the command would wait for the disk and restart once per element.
  */
 
-import type { Argv } from "../../base/argv.ts";
 import { missFrom } from "../../datatypes/lookahead.ts";
+import type { DataContext } from "../table/command.ts";
 
 /**
  * Prefetches the data for a command's next elements after a cache miss.
@@ -13,9 +13,10 @@ import { missFrom } from "../../datatypes/lookahead.ts";
  */
 export function missAhead(
   thrown: unknown,
-  { argv, from, step }: { readonly argv: Argv; readonly from: number; readonly step: number },
+  { context, from, step }: { readonly context: DataContext; readonly from: number; readonly step: number },
   missAlso: (buf: Buffer, start: number, end: number, index: number) => void,
 ): unknown {
+  const { argv, tx } = context;
   const lookUp = (i: number) => missAlso(argv.buf, argv.start(i), argv.end(i), i);
-  return missFrom(thrown, from, { from: 0, to: argv.count, step, lookUp });
+  return missFrom(thrown, from, { tx, from: 0, to: argv.count, step, lookUp });
 }

@@ -139,7 +139,7 @@ export function visitPositions(
     collection.seek(positions[i] as number);
     collection.next();
   };
-  return forEachAhead({ from: 0, to: positions.length, lookUp }, (i) => {
+  return forEachAhead({ tx: collection.tx, from: 0, to: positions.length, lookUp }, (i) => {
     const position = positions[i] as number;
     if (position !== nextPosition) collection.seek(position);
     collection.next();

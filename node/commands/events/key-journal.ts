@@ -15,7 +15,6 @@ import {
   type TreeId,
   View,
 } from "../../engine/transaction.ts";
-import { isProbing } from "../../engine/transactions/prefetch.ts";
 
 const view = new View();
 
@@ -61,6 +60,7 @@ export class KeyJournal implements Transaction {
   readonly nowMs: Transaction["nowMs"];
   readonly random: Transaction["random"];
   readonly hashKey: Transaction["hashKey"];
+  readonly loads: Transaction["loads"];
   /** Whether any record or page was written. */
   hasWritten = false;
   readonly #tx: Transaction;
@@ -74,6 +74,7 @@ export class KeyJournal implements Transaction {
     this.nowMs = tx.nowMs;
     this.random = tx.random;
     this.hashKey = tx.hashKey;
+    this.loads = tx.loads;
   }
 
   get slot(): number | undefined {
@@ -113,7 +114,7 @@ export class KeyJournal implements Transaction {
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
     const isStored = this.#tx.readRecord(buf, start, end, out);
-    if (isProbing()) return isStored;
+    if (this.loads.isProbing) return isStored;
     const { database } = this;
     const key = buf.toString("latin1", start, end);
     this.#noteFacts();

@@ -65,7 +65,7 @@ function executeGeoadd(context: DataContext): void {
   let count = 0;
   const lookUp = ([i, score]: [number, number]) =>
     zset.missAlsoToChange(argv.buf, argv.start(first + 3 * i + 2), argv.end(first + 3 * i + 2), score);
-  visitAhead([...scores.entries()], lookUp, ([i, score]) => {
+  visitAhead([...scores.entries()], { tx: context.tx, lookUp }, ([i, score]) => {
     const start = argv.start(first + 3 * i + 2);
     const end = argv.end(first + 3 * i + 2);
     const isThere = zset.find(argv.buf, start, end);
@@ -84,7 +84,7 @@ function findPoint(argv: Argv, index: number, membersEnd = argv.count): GeoPoint
     return zset.find(argv.buf, argv.start(index), argv.end(index)) ? pointOfScore(zset.score) : undefined;
   } catch (thrown) {
     const lookUp = (i: number) => zset.missAlso(argv.buf, argv.start(i), argv.end(i));
-    throw missFrom(thrown, index + 1, { from: 2, to: membersEnd, lookUp });
+    throw missFrom(thrown, index + 1, { tx: zset.tx, from: 2, to: membersEnd, lookUp });
   }
 }
 

@@ -57,7 +57,7 @@ function spanOf(argv: Argv, index: number): Span {
 
 /** Replies with an array, for which `visit` writes one element per field. Then stores the changes that `visit` made to the hash. */
 function* answerFields(
-  { argv, reply }: DataContext,
+  { argv, reply, tx }: DataContext,
   { hash, fields, isRead }: { readonly hash: Hash; readonly fields: FieldList | string; readonly isRead?: boolean },
   visit: (field: Span, isFound: boolean) => void,
 ): Steps {
@@ -67,7 +67,7 @@ function* answerFields(
   }
   reply.array(fields.end - fields.first);
   const lookUp = (i: number) => hash.probe(spanOf(argv, i), isRead ? "read" : "change");
-  yield* forEachAhead({ from: fields.first, to: fields.end, readsEach: 2, lookUp }, (i) => {
+  yield* forEachAhead({ tx, from: fields.first, to: fields.end, readsEach: 2, lookUp }, (i) => {
     const field = spanOf(argv, i);
     const start = reply.length;
     visit(field, hash.find(field.buf, field.start, field.end));
@@ -179,7 +179,7 @@ function* executeHsetex(context: DataContext, hash: Hash): Steps {
 function* meetsCondition(argv: Argv, hash: Hash, { first, end, condition }: FieldOptions): Steps<boolean> {
   if (condition === undefined) return true;
   const lookUp = (i: number) => hash.probe(spanOf(argv, i), "read");
-  return yield* forEachAhead({ from: first, to: end, step: 2, lookUp }, (i) => {
+  return yield* forEachAhead({ tx: hash.tx, from: first, to: end, step: 2, lookUp }, (i) => {
     const isMet = hash.find(argv.buf, argv.start(i), argv.end(i)) === (condition === "fxx");
     return isMet && argv.lengthOf(i);
   });
@@ -189,7 +189,7 @@ function* setFields({ argv, tx }: DataContext, hash: Hash, options: FieldOptions
   const { atMs, hasTimeWord: isKeeping } = options;
   const isDeleting = atMs !== undefined && isPast(atMs, tx.nowMs);
   const lookUp = (i: number) => hash.probe(spanOf(argv, i), "store");
-  yield* forEachAhead({ from: options.first, to: options.end, step: 2, readsEach: 2, lookUp }, (i) => {
+  yield* forEachAhead({ tx, from: options.first, to: options.end, step: 2, readsEach: 2, lookUp }, (i) => {
     const field = spanOf(argv, i);
     const keptMs = isKeeping && hash.find(field.buf, field.start, field.end) ? hash.expireAtMs : 0;
     if (isDeleting) deleteField(tx, hash, field);

@@ -51,7 +51,7 @@ function putPairs(context: DataContext, name: string): number {
   try {
     for (; i < argv.count; i += 2) if (putPair(context, i)) added++;
   } catch (thrown) {
-    throw missAhead(thrown, { argv, from: i + 2, step: 2 }, probeChange);
+    throw missAhead(thrown, { context, from: i + 2, step: 2 }, probeChange);
   }
   hash.close();
   return added;
@@ -91,7 +91,7 @@ function* executeHmget(context: DataContext, read: Hash): Steps {
   const { argv, reply } = context;
   reply.array(argv.count - 2);
   const lookUp = (i: number) => read.probe({ buf: argv.buf, start: argv.start(i), end: argv.end(i) }, "read");
-  const ahead = read.isTree ? new Lookahead({ from: 2, to: argv.count, lookUp }) : undefined;
+  const ahead = read.isTree ? new Lookahead({ tx: context.tx, from: 2, to: argv.count, lookUp }) : undefined;
   try {
     for (let i = 2; i < argv.count; i++) {
       if (ahead?.moveTo(i)) yield* ahead.load();
@@ -115,7 +115,7 @@ function executeHdel(context: DataContext): void {
       if (hash.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
     }
   } catch (thrown) {
-    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, probeChange);
+    throw missAhead(thrown, { context, from: i + 1, step: 1 }, probeChange);
   }
   hash.close();
   reply.integer(removed);

@@ -14,7 +14,6 @@ import { Scratch } from "../../datatypes/scratch.ts";
 import { stringSize, visitString } from "../../datatypes/string/string.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { RECORD_STRING } from "../../engine/format/record-format.ts";
-import { isProbing } from "../../engine/transactions/prefetch.ts";
 import type { DataContext } from "../table/command.ts";
 
 interface KeyPattern {
@@ -69,7 +68,7 @@ function readString({ tx, reply }: DataContext): BufferRange | undefined {
   if (!record.findArgument(tx, key, 0) || record.type !== RECORD_STRING) return undefined;
   if (!record.isTree) return { buf: record.buf, start: record.payloadStart, end: record.payloadEnd };
   const sizeBytes = stringSize(record);
-  if (isProbing()) {
+  if (tx.loads.isProbing) {
     visitString(tx, { record, start: 0, end: sizeBytes }, () => {});
     return undefined;
   }

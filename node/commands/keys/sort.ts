@@ -106,7 +106,8 @@ function* selectSorted(context: DataContext, source: Source, options: SortOption
   const peekElement = makePeek(context, source, start);
   const count = source.count();
   const lookUpWeight = (index: number) => lookUp(context, options.by, peekElement(index));
-  const ahead = options.by.kind === "key" ? new Lookahead({ from: 0, to: count, lookUp: lookUpWeight }) : undefined;
+  const ahead =
+    options.by.kind === "key" ? new Lookahead({ tx: context.tx, from: 0, to: count, lookUp: lookUpWeight }) : undefined;
   try {
     for (let index = 0; index < count; index++) {
       if (ahead?.moveTo(index)) yield* ahead.load();
@@ -210,16 +211,19 @@ function* visitValues(
     if (pattern.kind === "key") lookUp(context, pattern, selection.peek(Math.floor(index / patterns.length)));
   };
   let element: BufferRange = NO_BYTES;
-  yield* forEachAhead({ from: 0, to: selection.count * patterns.length, lookUp: lookUpAhead }, (index) => {
-    if (index % patterns.length === 0) {
-      // Copy the range, because `peek` may reuse its object.
-      const { buf, start, end } = selection.next();
-      element = { buf, start, end };
-    }
-    const value = lookUp(context, patternAt(index), element);
-    visit(value);
-    return value ? value.end - value.start : 0;
-  });
+  yield* forEachAhead(
+    { tx: context.tx, from: 0, to: selection.count * patterns.length, lookUp: lookUpAhead },
+    (index) => {
+      if (index % patterns.length === 0) {
+        // Copy the range, because `peek` may reuse its object.
+        const { buf, start, end } = selection.next();
+        element = { buf, start, end };
+      }
+      const value = lookUp(context, patternAt(index), element);
+      visit(value);
+      return value ? value.end - value.start : 0;
+    },
+  );
 }
 
 function patternsOf({ gets }: SortOptions): readonly SortPattern[] {

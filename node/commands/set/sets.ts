@@ -45,7 +45,7 @@ function executeSadd(context: DataContext): void {
   try {
     for (; i < argv.count; i++) if (set.add(argv.buf, argv.start(i), argv.end(i))) added++;
   } catch (thrown) {
-    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, set.missAlso);
+    throw missAhead(thrown, { context, from: i + 1, step: 1 }, set.missAlso);
   }
   set.close();
   reply.integer(added);
@@ -61,7 +61,7 @@ function executeSrem(context: DataContext): void {
       if (set.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
     }
   } catch (thrown) {
-    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, set.missAlso);
+    throw missAhead(thrown, { context, from: i + 1, step: 1 }, set.missAlso);
   }
   set.close();
   reply.integer(removed);
@@ -79,7 +79,7 @@ function executeSmismember(context: DataContext): void {
   try {
     for (; i < argv.count; i++) context.reply.integer(isMember(context, i) ? 1 : 0);
   } catch (thrown) {
-    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, set.missAlso);
+    throw missAhead(thrown, { context, from: i + 1, step: 1 }, set.missAlso);
   }
 }
 
@@ -189,7 +189,8 @@ function* popSeveral(context: DataContext, popped: RedisSet): Steps {
   });
   // Remove the highest position first, so that the remaining positions stay valid.
   positions.reverse();
-  yield* forEachAhead({ from: 0, to: count, lookUp: (i) => popped.seek(positions[i] as number) }, (i) => {
+  const lookUp = (i: number) => popped.seek(positions[i] as number);
+  yield* forEachAhead({ tx: context.tx, from: 0, to: count, lookUp }, (i) => {
     popped.removeAt(positions[i] as number);
     return 0;
   });

@@ -129,7 +129,7 @@ function claimEach(group: StreamGroup, ids: readonly StreamId[], claims: Claims)
     stream.entries.missAlso(id);
     group.readToChange(id);
   };
-  visitAhead(ids, lookUp, (id) => {
+  visitAhead(ids, { tx: stream.entries.tree.tx, lookUp }, (id) => {
     const pending = group.findPending(id);
     if (!stream.entries.find(id, entry)) {
       if (pending !== undefined) group.deletePending(pending);
@@ -201,7 +201,7 @@ function chooseSwept(group: StreamGroup, { first, maxCount }: Sweep, claims: Cla
     } catch (thrown) {
       const next = group.pending(pending.id);
       const lookUp = () => stream.entries.missAlso((next.next().value ?? pending).id);
-      throw missFrom(thrown, due.length + gone.length, { from: 0, to: maxCount, lookUp });
+      throw missFrom(thrown, due.length + gone.length, { tx: stream.entries.tree.tx, from: 0, to: maxCount, lookUp });
     }
   }
   return { due, gone, next: 0n };
@@ -220,7 +220,7 @@ function executeXautoclaim(context: DataContext): string | void {
   replyId(reply, next);
   reply.array(due.length);
   const lookUp = ({ id }: Pending) => group.readToChange(id);
-  visitAhead(due, lookUp, (pending) => claims.take(group, pending.id, pending));
+  visitAhead(due, { tx: context.tx, lookUp }, (pending) => claims.take(group, pending.id, pending));
   reply.array(gone.length);
   for (const pending of gone) {
     group.deletePending(pending);

@@ -103,7 +103,7 @@ function executeDeletion({ argv, reply, tx }: DataContext, hasGroup: boolean): s
     group?.readToChange(id);
     deleter.references?.readToDrop(id);
   };
-  visitAhead(ids, lookUp, (id) =>
+  visitAhead(ids, { tx, lookUp }, (id) =>
     reply.integer(group === undefined ? deleter.delete(id) : deleter.acknowledge(group, id)),
   );
   deleter.save();

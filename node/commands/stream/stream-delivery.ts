@@ -57,7 +57,7 @@ export function deliverAgain(
   reply.array(chosen.length);
   const delivered: Pending[] = [];
   const lookUp = ({ id }: Pending) => stream.entries.missAlso(id);
-  visitAhead(chosen, lookUp, (pending) => {
+  visitAhead(chosen, { tx, lookUp }, (pending) => {
     if (replyEntryOf(reply, stream.entries, pending.id)) delivered.push(pending);
   });
   for (const pending of delivered) {

@@ -34,7 +34,7 @@ function executeXack({ argv, reply, tx }: DataContext): string | void {
   if (ids.length < argv.count - 3) return INVALID_ID;
   let count = 0;
   const lookUp = (id: StreamId) => group.readToChange(id);
-  visitAhead(ids, lookUp, (id) => {
+  visitAhead(ids, { tx, lookUp }, (id) => {
     const pending = group.findPending(id);
     if (pending === undefined) return;
     group.deletePending(pending);

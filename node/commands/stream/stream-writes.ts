@@ -118,7 +118,7 @@ function executeXdel({ argv, reply, tx }: DataContext): string | void {
   const ids = readStreamIds(argv, 2);
   if (ids.length < argv.count - 2) return INVALID_ID;
   let deleted = 0;
-  visitAhead(ids, stream.entries.missAlso, (id) => {
+  visitAhead(ids, { tx, lookUp: stream.entries.missAlso }, (id) => {
     if (stream.delete(id)) deleted++;
   });
   if (deleted > 0) stream.save();

@@ -18,5 +18,5 @@ export function stringsAhead(tx: Transaction, argv: Argv, range: { from: number;
     if (!record.findArgument(tx, argv, index) || (record.type !== RECORD_STRING && record.type !== RECORD_JSON)) return;
     visitString(tx, { record, start: 0, end: Math.min(stringSize(record), FIRST_PAGES * CHUNK_MAX_BYTES) }, () => {});
   };
-  return new Lookahead({ ...range, readsEach: FIRST_PAGES, lookUp });
+  return new Lookahead({ tx, ...range, readsEach: FIRST_PAGES, lookUp });
 }

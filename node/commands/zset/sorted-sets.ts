@@ -104,7 +104,7 @@ function executeZadd(context: DataContext): void {
       else if (outcome === CHANGED) changed++;
     }
   } catch (thrown) {
-    throw missAhead(thrown, { argv, from: i + 1, step: 2 }, (buf, start, end, index) =>
+    throw missAhead(thrown, { context, from: i + 1, step: 2 }, (buf, start, end, index) =>
       zset.missAlsoToChange(buf, start, end, readDouble(argv, index - 1) as number),
     );
   }
@@ -176,7 +176,7 @@ function executeZrem(context: DataContext): void {
       if (zset.remove(argv.buf, argv.start(i), argv.end(i))) removed++;
     }
   } catch (thrown) {
-    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, (buf, start, end) =>
+    throw missAhead(thrown, { context, from: i + 1, step: 1 }, (buf, start, end) =>
       zset.missAlsoToChange(buf, start, end),
     );
   }
@@ -205,7 +205,7 @@ function executeZmscore(context: DataContext): void {
   try {
     for (; i < argv.count; i++) replyScoreOf(context, i);
   } catch (thrown) {
-    throw missAhead(thrown, { argv, from: i + 1, step: 1 }, zset.missAlso);
+    throw missAhead(thrown, { context, from: i + 1, step: 1 }, zset.missAlso);
   }
 }
 

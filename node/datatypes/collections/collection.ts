@@ -40,7 +40,7 @@ export abstract class Collection {
     this.#inline = inline;
   }
 
-  protected get tx(): Transaction {
+  get tx(): Transaction {
     assert(this.#tx !== undefined, "a collection is opened before it is used");
     return this.#tx;
   }

@@ -39,7 +39,7 @@ export class FieldExpiryTree {
   readonly #key = new TreeKey();
   readonly #found = new View();
   readonly #time = Buffer.alloc(FIELD_EXPIRY_BYTES);
-  readonly #sweep = new LeafSweep<TreeKey>(({ buf, end }, pageCount) =>
+  readonly #sweep = new LeafSweep<TreeKey>(this.#tree, ({ buf, end }, pageCount) =>
     new TreeCursor().missFromKey(this.#tree, buf.subarray(BY_FIELD_START, end), pageCount),
   );
 

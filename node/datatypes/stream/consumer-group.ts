@@ -162,11 +162,8 @@ export class StreamGroup {
   deleteConsumer({ name, number }: Consumer): number {
     const tree = this.#tree;
     const ids = [...this.ownedIds(number, 0n)];
-    visitAhead(
-      ids,
-      (id) => this.findPending(id),
-      (id) => tree.delete(withId(this.#pendingPrefix, id)),
-    );
+    const lookUp = (id: StreamId) => this.findPending(id);
+    visitAhead(ids, { tx: tree.tree.tx, lookUp }, (id) => tree.delete(withId(this.#pendingPrefix, id)));
     tree.removeWith(this.#prefixOf(OWNED, number));
     tree.delete(this.#prefixOf(CONSUMER_NAME, number));
     tree.delete(withName(this.#prefix(CONSUMER), name));
@@ -226,7 +223,7 @@ export class StreamGroup {
     } catch (thrown) {
       const ids = this.ownedIds(owner, id);
       const lookUp = () => this.findPending(ids.next().value ?? id);
-      throw missFrom(thrown, passedCount, { from: 0, to: 2 * passedCount, lookUp });
+      throw missFrom(thrown, passedCount, { tx: this.#tree.tree.tx, from: 0, to: 2 * passedCount, lookUp });
     }
   }
 

@@ -62,7 +62,7 @@ export class StreamReferences {
         entries.missAlso(id);
         group.readToChange(id);
       };
-      visitAhead(oldest, lookUp, (pending) => {
+      visitAhead(oldest, { tx: entries.tree.tx, lookUp }, (pending) => {
         if (entries.find(pending.id, entry)) group.deletePending(pending);
       });
     }

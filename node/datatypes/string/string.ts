@@ -174,7 +174,7 @@ export function* visitStringInSteps(
 export function partsOfString(tx: Transaction, record: LiveRecord, from: number): Required<Lookups> {
   const to = stringSize(record);
   const lookUp = (start: number) => visitString(tx, { record, start, end: Math.min(to, start + STEP_BYTES) }, () => {});
-  return { from, to, step: STEP_BYTES, readsEach: STEP_BYTES / CHUNK_MAX_BYTES, lookUp };
+  return { tx, from, to, step: STEP_BYTES, readsEach: STEP_BYTES / CHUNK_MAX_BYTES, lookUp };
 }
 
 /** Fills `out` with the bytes of a string from `offset` on, and with zeros behind its end. An absent string is empty. */

@@ -12,7 +12,6 @@
 
 import { compareRanges } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { hasStepBlocked } from "../../engine/transactions/prefetch.ts";
 import { ByteRange } from "../collections/collection.ts";
 import { Lookahead, type Lookups } from "../lookahead.ts";
 import type { MemberStream } from "./member-stream.ts";
@@ -55,7 +54,7 @@ function planSearches(first: MemberStream, others: readonly MergeSource[]): Look
     ahead.next();
     for (const { stream } of others) if (stream.isSearched) stream.missAlso(ahead.element);
   };
-  return { from: 0, to: first.count(), readsEach: Math.max(1, others.length), lookUp };
+  return { tx: first.tx, from: 0, to: first.count(), readsEach: Math.max(1, others.length), lookUp };
 }
 
 /** Returns the sources sorted by member count, smallest first. The sort is stable. */
@@ -117,7 +116,7 @@ export class IntersectionMerge implements MemberMerge {
       const other = this.#others[this.#searched++] as MergeSource;
       if (!other.stream.find(stream)) return true;
       this.score = aggregateScores(this.#aggregate, this.score, other.weight * other.stream.score);
-      this.isUnfinished = hasStepBlocked();
+      this.isUnfinished = stream.tx.loads.hasStepBlocked;
       if (this.isUnfinished) return true;
     }
     this.isInResult = true;
@@ -161,7 +160,7 @@ export class DifferenceMerge implements MemberMerge {
     this.isInResult = this.isUnfinished = false;
     while (this.#searched < this.#others.length) {
       if ((this.#others[this.#searched++] as MergeSource).stream.find(stream)) return true;
-      this.isUnfinished = hasStepBlocked();
+      this.isUnfinished = stream.tx.loads.hasStepBlocked;
       if (this.isUnfinished) return true;
     }
     this.isInResult = true;
@@ -242,8 +241,9 @@ export class UnionMerge implements MemberMerge {
 
   #leaveElement(): void {
     for (let index = this.#held.pop(); index !== undefined; index = this.#held.pop()) {
-      if (this.#source(index).stream.next()) this.#push(index);
-      if (hasStepBlocked()) return;
+      const { stream } = this.#source(index);
+      if (stream.next()) this.#push(index);
+      if (stream.tx.loads.hasStepBlocked) return;
     }
   }
 

@@ -81,6 +81,10 @@ export class MemberStream {
     return present(MemberStream.ofScored(tx, argv, index), "a source that was opened before");
   }
 
+  get tx(): Transaction {
+    return this.#key.tx;
+  }
+
   get isTree(): boolean {
     return (this.#set ?? this.#zset)?.isTree === true;
   }

@@ -10,7 +10,6 @@ import { present } from "../../base/assert.ts";
 import { compareRanges } from "../../base/bytes/bytes.ts";
 import type { Steps } from "../../base/steps.ts";
 import { RECORD_ZSET } from "../../engine/format/record-format.ts";
-import { isPrefetching, prefetchAll } from "../../engine/transactions/prefetch.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ByteRange, Collection } from "../collections/collection.ts";
@@ -173,7 +172,8 @@ export class Zset extends Collection {
     }
     const isRebuilt = hasReplayRule(level, "fullPages") && this.#isCheaperToRebuild(to - from);
     yield* isRebuilt ? this.#keepMembersOutside(from, to) : this.#removeMembers(from, to);
-    if (isPrefetching()) yield* prefetchAll([this.#scores], (scores) => scores.readInnerPages(from, to));
+    const { loads } = this.tx;
+    if (loads.isPrefetching) yield* loads.prefetchAll([this.#scores], (scores) => scores.readInnerPages(from, to));
     this.#scores.removeRange(from, to);
   }
 
@@ -188,7 +188,7 @@ export class Zset extends Collection {
       this.#members.missAlso(buf, start, end);
     };
     this.#scores.seek(from);
-    return forEachAhead({ from, to, lookUp }, () => {
+    return forEachAhead({ tx: this.tx, from, to, lookUp }, () => {
       if (!this.#scores.next()) return false;
       const { buf, start, end } = this.#scores.element;
       this.#members.remove(buf, start, end);

@@ -13,8 +13,8 @@ import type { SlotIndex } from "../ordered/slot-index.ts";
 import { isFresh, type LoadedRange, type ScanStart } from "../reads/loaded-range.ts";
 import type { MissedEntry, ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import { MISS, type PageNumber, type RecordNeed, type TreeId } from "../transaction.ts";
-import { isProbing, MAX_LOAD_ENTRIES, noteProbed, noteSlowRead, setMissedLoad } from "./prefetch.ts";
+import { MAX_LOAD_ENTRIES, MISS, type PageNumber, type RecordNeed, type TreeId } from "../transaction.ts";
+import { Loads } from "./loads.ts";
 
 /** How many records a scan's first database read fetches. Each time a command needs more, the read grows by RANGE_GROWTH times. */
 const FIRST_RANGE_ENTRIES = 128;
@@ -36,6 +36,9 @@ export class Misses {
   count = 0;
   /** If set, the rest of the transaction reads uncached records and pages synchronously, instead of throwing MISS. */
   isForcedSync = false;
+  /** The loads of the current attempt. */
+  loads = new Loads();
+  readonly #ownLoads = this.loads;
   readonly #reads: ReadPath;
   #missed: Missed | undefined;
   /**
@@ -58,6 +61,7 @@ export class Misses {
 
   /** Resets the state for a new attempt. */
   forget(): void {
+    this.loads = this.#ownLoads;
     this.#missed = undefined;
     if (this.#scanned.length > 0) this.#dropScanned();
     this.#hasMissed = false;
@@ -80,7 +84,7 @@ export class Misses {
   load(): Promise<void> {
     const missed = this.#missed;
     this.#missed = undefined;
-    setMissedLoad(undefined);
+    this.loads.missed = undefined;
     assert(missed !== undefined, "something was missed");
     if (missed.kind === "range") return this.#reads.loadRange(missed.start, missed.limit);
     if (missed.kind === "piece") return this.#reads.pieces.load(missed.index, missed.piece);
@@ -90,10 +94,10 @@ export class Misses {
 
   /** Counts a miss, and returns whether the key must be read on the thread pool instead of on this thread. */
   mustMiss(databaseKey: Buffer): boolean {
-    if (isProbing()) return true;
+    if (this.loads.isProbing) return true;
     this.count++;
     if (this.#reads.shouldMiss(this.isForcedSync || this.#reads.isSuspect(databaseKey))) return true;
-    if (this.#reads.mode.isAsynchronous) noteSlowRead();
+    if (this.#reads.mode.isAsynchronous) this.loads.noteSlowRead();
     return false;
   }
 
@@ -105,12 +109,12 @@ export class Misses {
 
   /** Records the entry that `load` must read, without throwing MISS. The caller must end the command's attempt by itself. */
   noteEntry(entry: MissedEntry): void {
-    if (isProbing()) {
-      noteProbed(entry, this.#reads);
+    if (this.loads.isProbing) {
+      this.loads.noteProbed(entry, this.#reads);
       return;
     }
     this.#missed = { kind: "entries", entries: [entry] };
-    setMissedLoad(this.#missed);
+    this.loads.missed = this.#missed;
     this.#hasMissed = true;
   }
 
@@ -122,7 +126,7 @@ export class Misses {
   /** Adds a page to the load for the current MISS or probe. */
   addPage(space: SlotSpace, tree: TreeId, page: PageNumber): void {
     const missed = this.#missed;
-    if (isProbing()) noteProbed(missedPage(space.origin ?? space, tree, page), this.#reads);
+    if (this.loads.isProbing) this.loads.noteProbed(missedPage(space.origin ?? space, tree, page), this.#reads);
     else if (missed?.kind === "entries" && missed.entries.length < MAX_LOAD_ENTRIES)
       missed.entries.push(missedPage(space.origin ?? space, tree, page));
   }

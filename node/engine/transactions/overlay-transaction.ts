@@ -48,6 +48,7 @@ import {
   View,
 } from "../transaction.ts";
 import { DatabaseOverlay } from "./database-overlay.ts";
+import type { Loads } from "./loads.ts";
 import { Misses, missedRecord } from "./misses.ts";
 import { Overlay, type TouchedVisitor } from "./overlay.ts";
 import { OverlayCommit } from "./overlay-commit.ts";
@@ -125,6 +126,15 @@ export class OverlayTransaction implements Transaction {
     this.#changes = deps.changes;
     const parts = { overlay: this.#overlay, databases: this.#databases, edits: this.#edits, misses: this.#misses };
     this.#pages = new OverlayPages(this, parts, deps);
+  }
+
+  /** After `begin`, these are the transaction's own loads. A command that has its own sets them before its first read. */
+  get loads(): Loads {
+    return this.#misses.loads;
+  }
+
+  set loads(loads: Loads) {
+    this.#misses.loads = loads;
   }
 
   get slot(): number | undefined {

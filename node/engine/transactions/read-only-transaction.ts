@@ -4,11 +4,13 @@ import { AssertionError } from "../../base/assert.ts";
 import type { HashKey } from "../../base/bytes/hash.ts";
 import { Prng } from "../../base/prng.ts";
 import type { PageNumber, Transaction, TreeId, View } from "../transaction.ts";
+import { Loads } from "./loads.ts";
 
 export abstract class ReadOnlyTransaction implements Transaction {
   readonly nowMs: number;
   readonly random = new Prng(0);
   readonly hashKey: HashKey;
+  readonly loads: Loads;
   database = 0;
   readonly writeRecord = refuse;
   readonly deleteRecord = refuse;
@@ -26,9 +28,10 @@ export abstract class ReadOnlyTransaction implements Transaction {
   readonly flushAll = refuse;
   readonly swapDatabases = refuse;
 
-  constructor(nowMs: number, hashKey: HashKey) {
+  constructor(nowMs: number, hashKey: HashKey, loads = new Loads()) {
     this.nowMs = nowMs;
     this.hashKey = hashKey;
+    this.loads = loads;
   }
 
   abstract readRecord(buf: Buffer, start: number, end: number, out: View): boolean;

@@ -18,6 +18,7 @@ import {
   recordPayloadStart,
   recordType,
 } from "../format/record-format.ts";
+import type { TransactionLoads } from "../transaction.ts";
 import { type PageChange, type PageNumber, type Transaction, type TreeId, View } from "../transaction.ts";
 import { DESCRIPTOR_BYTES, treeLastPage, treeMayHaveBuffers } from "../trees/tree-pages.ts";
 
@@ -69,6 +70,7 @@ export class TrialTransaction implements Transaction {
   readonly nowMs: number;
   readonly random: Prng;
   readonly hashKey: HashKey;
+  readonly loads: TransactionLoads;
   database = 0;
   /** If true, a copy of a value may share the original's trees. Set it only if the results are read, but never committed. */
   mayShareTrees = false;
@@ -92,11 +94,15 @@ export class TrialTransaction implements Transaction {
   /** Caches `firstExpiryMs`. It becomes undefined when the record with the earliest expiry is replaced. */
   #firstExpiryMs: number | undefined = Number.POSITIVE_INFINITY;
 
-  constructor(slots: SlotTransactions, { nowMs, random, hashKey }: Pick<Transaction, "nowMs" | "random" | "hashKey">) {
+  constructor(
+    slots: SlotTransactions,
+    { nowMs, random, hashKey, loads }: Pick<Transaction, "nowMs" | "random" | "hashKey" | "loads">,
+  ) {
     this.#slots = slots;
     this.nowMs = nowMs;
     this.random = random;
     this.hashKey = hashKey;
+    this.loads = loads;
   }
 
   get changes(): readonly TrialChange[] {

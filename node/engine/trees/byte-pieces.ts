@@ -4,8 +4,7 @@
  */
 
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { MISS, type PageNumber } from "../transaction.ts";
-import { isPrefetching, prefetchAll, WALK_PAGES } from "../transactions/prefetch.ts";
+import { MISS, type PageNumber, WALK_PAGES } from "../transaction.ts";
 import { childCount, childPage } from "./inner-page.ts";
 import { BYTES, HEADER_BYTES, HOLE, slotCount } from "./page.ts";
 import { TreePages } from "./tree-pages.ts";
@@ -53,9 +52,9 @@ export class BytePieces extends TreePages {
     let prefetchedCount = 0;
     try {
       for (const chunk of chunks) {
-        if (loadedCount >= prefetchedCount && isPrefetching()) {
+        if (loadedCount >= prefetchedCount && this.tx.loads.isPrefetching) {
           prefetchedCount = loadedCount + WALK_PAGES;
-          yield* prefetchAll(chunks.slice(loadedCount, prefetchedCount), ({ page }) =>
+          yield* this.tx.loads.prefetchAll(chunks.slice(loadedCount, prefetchedCount), ({ page }) =>
             this.tx.missAlso?.(this.id, page),
           );
         }

@@ -10,7 +10,6 @@
 
 import { assert } from "../../base/assert.ts";
 import { MISS, type PageNumber, View } from "../transaction.ts";
-import { probeAfterMiss } from "../transactions/prefetch.ts";
 import { type BytePlace, childCount, childHolding, childPage, countBefore, enterByteChild } from "./inner-page.ts";
 import {
   BYTES,
@@ -80,7 +79,7 @@ export class ByteTree extends PageTree {
     try {
       this.#overwrite(offset, buf, start, end);
     } catch (thrown) {
-      if (thrown === MISS) probeAfterMiss(() => this.missAlso(offset, offset + end - start));
+      if (thrown === MISS) this.tx.loads.probeAfterMiss(() => this.missAlso(offset, offset + end - start));
       throw thrown;
     }
   }

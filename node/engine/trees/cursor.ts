@@ -5,7 +5,6 @@
 
 import { present } from "../../base/assert.ts";
 import { MISS, type PageNumber, View } from "../transaction.ts";
-import { isPrefetching, prefetchWalk, walkPageLimit } from "../transactions/prefetch.ts";
 import { innerPageOf, isBuffer, spillPagesOf } from "./buffer-page.ts";
 import type { ElementTree } from "./element-tree.ts";
 import { childAtPosition, childCount, childHolding, childPage, countBefore, findChild } from "./inner-page.ts";
@@ -154,7 +153,7 @@ export class TreeCursor {
       const page = this.#readNext(level, step);
       this.indexes[level - 1] = step === 1 ? 0 : slotCount(page) - 1;
     }
-    if (isPrefetching()) this.#prefetch(step);
+    if (this.tree.tx.loads.isPrefetching) this.#prefetch(step);
     return this.show(this.index(0));
   }
 
@@ -162,9 +161,10 @@ export class TreeCursor {
   #prefetch(step: 1 | -1): void {
     // A short range may cross into a second leaf by chance.
     if (this.#turnCount < Math.max(2, this.#prefetchTurn)) return;
-    const pageCount = Math.min(READ_AHEAD * this.#turnCount, walkPageLimit());
+    const { loads } = this.tree.tx;
+    const pageCount = Math.min(READ_AHEAD * this.#turnCount, loads.walkPageLimit);
     this.#prefetchTurn = this.#turnCount + pageCount / 2;
-    prefetchWalk(pageCount, (count) => this.missAhead(1, step, count));
+    loads.prefetchWalk(pageCount, (count) => this.missAhead(1, step, count));
   }
 
   /** Reads the child page that the cursor moves to. On a miss it also reads ahead, because a long walk is likely to continue. */

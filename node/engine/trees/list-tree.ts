@@ -115,7 +115,9 @@ export class ListTree extends ElementTree {
 
   #makeSweep(isFromEnd: boolean): LeafSweep<number> {
     const step = isFromEnd ? -1 : 1;
-    return new LeafSweep((position, pageCount) => new TreeCursor().missFromRank(this, position, { step, pageCount }));
+    return new LeafSweep(this, (position, pageCount) =>
+      new TreeCursor().missFromRank(this, position, { step, pageCount }),
+    );
   }
 
   /** Like `goToPosition`, and reads ahead. */

@@ -6,8 +6,16 @@
 import { assert, present } from "../../base/assert.ts";
 import { readU32, readU48, writeU32, writeU48 } from "../../base/bytes/bytes.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
-import { MISS, PageChange, type PageNumber, type Transaction, type TreeId, View } from "../transaction.ts";
-import { isPrefetching, MAX_LOAD_ENTRIES, prefetch, probeAfterMiss, WALK_PAGES } from "../transactions/prefetch.ts";
+import {
+  MAX_LOAD_ENTRIES,
+  MISS,
+  PageChange,
+  type PageNumber,
+  type Transaction,
+  type TreeId,
+  View,
+  WALK_PAGES,
+} from "../transaction.ts";
 import { isBuffer, pagesOfBuffer } from "./buffer-page.ts";
 import { appendEntries, childPage, entriesContentBytes } from "./inner-page.ts";
 import { appendElements } from "./leaf-page.ts";
@@ -125,14 +133,14 @@ export function* walkFromRoot(
     } catch (thrown) {
       // The command starts again, so the load grows with the work that it must repeat.
       const pageCount = Math.min(MAX_LOAD_ENTRIES, WALK_PAGES + 4 * passedCount);
-      if (thrown === MISS) probeAfterMiss(() => missSubtrees({ tx, id }, waiting, pageCount));
+      if (thrown === MISS) tx.loads.probeAfterMiss(() => missSubtrees({ tx, id }, waiting, pageCount));
       throw thrown;
     }
     const below = pagesBelow(page);
     waiting.push(...below.reverse());
-    if (isPrefetching() && (below.length > 0 || !isPrefetched)) {
+    if (tx.loads.isPrefetching && (below.length > 0 || !isPrefetched)) {
       isPrefetched = true;
-      prefetch(missNext);
+      tx.loads.prefetch(missNext);
     }
     passedCount++;
     yield number;

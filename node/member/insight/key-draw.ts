@@ -7,7 +7,6 @@ import { Pace } from "../../base/time/pace.ts";
 import { countEvictable } from "../../engine/reads/record-sampler.ts";
 import { type AnswerOf, MAX_SAMPLE_KEYS, type QuestionOf, type SlotSample } from "../../meta/api/insight-relay.ts";
 import { MAX_SPLIT_KEY_BYTES } from "../../meta/tables/split-keys.ts";
-import { spaceOf } from "../../quota/quota-world.ts";
 import type { Candidate } from "../../shard/sampling/core/large-keys.ts";
 import { planDraw, type Stratum } from "./core/draw-plan.ts";
 import { measureKey, type SurveyWorld } from "./key-survey.ts";
@@ -31,7 +30,7 @@ export async function drawKeys(
   const untilMs = clock.monotonicMs() + LIMIT_MS;
   const led = [...shards.leading(question.table)].filter(({ isLeading }) => isLeading);
   const sizes = led.map((shard) => {
-    const space = spaceOf(shard);
+    const space = shard.data.space;
     return { slot: shard.slot, keys: countEvictable(space, false), bytes: space.usedBytes };
   });
   const { strata, reads } = planDraw(sizes, question, random);
@@ -44,7 +43,7 @@ export async function drawKeys(
     const shard = shards.find(question.table, slot);
     if (!shard?.isLeading) continue;
     const request = { count, among: "all", nowMs: clock.wallMs(), random: offset } as const;
-    for (const record of await engine.sampler.sample(spaceOf(shard), request)) {
+    for (const record of await engine.sampler.sample(shard.data.space, request)) {
       found.get(slot)?.set(nameOf(record), [shorten(record.key), record.sizeBytes]);
       keyBytes += Math.min(record.key.length, MAX_SPLIT_KEY_BYTES);
     }

@@ -17,7 +17,6 @@ import { MISS, View } from "../../engine/transaction.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS } from "../../meta/api/insight-api.ts";
 import { type AnswerOf, MAX_REPORTED_HOT_KEYS } from "../../meta/api/insight-relay.ts";
 import type { TableId } from "../../meta/ids.ts";
-import { spaceOf } from "../../quota/quota-world.ts";
 import { type Candidate, isSameKey } from "../../shard/sampling/core/large-keys.ts";
 import { parseKeyName } from "../../shard/sampling/key-sampler.ts";
 import type { Shards } from "../../shard/shards.ts";
@@ -95,7 +94,7 @@ async function drawRecords(
     if (!shard.isLeading) continue;
     const count = Math.min(DRAW.slotRecords, Math.ceil(share * shard.recordCount));
     const request = { count, among: "all", nowMs: clock.wallMs(), random: random() } as const;
-    const records = await engine.sampler.sample(spaceOf(shard), request);
+    const records = await engine.sampler.sample(shard.data.space, request);
     drawnCount += records.length;
     const leastBytes = largest[MAX_SHOWN_KEYS - 1]?.sizeBytes ?? 0;
     for (const { database, key, sizeBytes } of records) {

@@ -1,15 +1,16 @@
-/** Loads and pins what the probes of one command in steps have asked for (engine/transactions/prefetch.ts). It must be closed. */
+/** Loads and pins what the probes of one command in steps have asked for (engine/transactions/loads.ts). It must be closed. */
 
 import { RecentPins } from "../../engine/pins/recent-pins.ts";
-import type { MissedEntry } from "../../engine/reads/read-path.ts";
-import { type Load, type PrefetchState, runPrefetching } from "../../engine/transactions/prefetch.ts";
+import { type Load, Loads, type PrefetchState } from "../../engine/transactions/loads.ts";
 import type { SlotData } from "../slot-data.ts";
 
 export class Prefetcher implements PrefetchState {
+  /** The command's transactions must carry these. */
+  readonly loads = new Loads();
   slowReadCount = 0;
   walkCount = 1;
-  readonly wanted: Load<MissedEntry> = { entries: [] };
-  readonly wantedLater: Load<MissedEntry> = { entries: [] };
+  readonly wanted: Load = { entries: [] };
+  readonly wantedLater: Load = { entries: [] };
   readonly #pins: RecentPins;
 
   constructor(data: SlotData) {
@@ -22,7 +23,7 @@ export class Prefetcher implements PrefetchState {
 
   /** Runs one step of the command. */
   run<Result>(step: () => Result): Result {
-    return runPrefetching(this, step);
+    return this.loads.runStep(this, step);
   }
 
   /** Starts the reads that the last step has asked for. Returns a promise if the next step must wait. */
@@ -39,7 +40,7 @@ export class Prefetcher implements PrefetchState {
   }
 
   /** Never rejects, because the command's own read reports an error. */
-  #start({ entries, reads }: Load<MissedEntry>): Promise<void> | undefined {
+  #start({ entries, reads }: Load): Promise<void> | undefined {
     if (entries.length === 0) return undefined;
     for (const entry of entries) this.#pins.newest.pinMissed(entry);
     return reads?.loadAll(entries.splice(0)).catch(() => undefined);

@@ -96,20 +96,20 @@ export class Stages {
 
   /** Stops tracking a slot whose stage is gone, or that this node no longer leads. */
   forget(slot: RunSlot): void {
-    slot.data.discountStage?.(0);
+    slot.data.discountStage(0);
     this.#slots.delete(slot);
   }
 
   /** Looks for a leftover stage when a replica becomes the leader, or its table is promoted. No transaction may be open. */
   adopt(slot: RunSlot, missCount = 0): void {
     this.forget(slot);
-    if (slot.standby !== undefined || slot.data.hasInternalRecords !== true) return;
+    if (slot.standby !== undefined || !slot.data.hasInternalRecords) return;
     const { data } = slot;
     data.begin({ nowMs: 0, seed: 0, level: 1, mayMiss: missCount < MAX_LOADS });
     try {
       data.tx.database = INTERNAL_DATABASE;
       const value = copyRecord(data.tx, RUN_STAGE);
-      if (value) data.discountStage?.(RECORD_BYTES + stagedBytesOf(value.subarray(recordPayloadStart(value, 0))));
+      if (value) data.discountStage(RECORD_BYTES + stagedBytesOf(value.subarray(recordPayloadStart(value, 0))));
       data.rollback();
       if (value === undefined) return;
     } catch (thrown) {
@@ -180,7 +180,7 @@ export class Stages {
       data.rollback();
       throw thrown;
     }
-    data.discountStage?.(stagedBytes);
+    data.discountStage(stagedBytes);
     if (data.hasChanges()) slot.keepChanges();
     else data.rollback();
     this.#node.requestEnd();

@@ -29,8 +29,8 @@ import {
   recordTreeIds,
   recordType,
 } from "../../engine/format/record-format.ts";
-import { type PageNumber, type Transaction, type TreeId, View } from "../../engine/transaction.ts";
-import { isProbing, WALK_PAGES } from "../../engine/transactions/prefetch.ts";
+import { type PageNumber, type Transaction, type TreeId, View, WALK_PAGES } from "../../engine/transaction.ts";
+import type { Loads } from "../../engine/transactions/loads.ts";
 import { ReadOnlyTransaction } from "../../engine/transactions/read-only-transaction.ts";
 import { isStoredPage, TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
 import { FIRST_DRAFT_TREE, type ValueDraft } from "../../engine/transactions/value-draft.ts";
@@ -88,6 +88,12 @@ export function oneSlot(data: SlotData): StepSlots {
 
 export type StepStamp = Omit<TransactionStamp, "mayMiss">;
 
+interface SteppedDeps {
+  /** The loads of the command's `Prefetcher`. */
+  readonly loads: Loads;
+  readonly forgetPolls?: DataContext["forgetPolls"];
+}
+
 export class SteppedCommand {
   readonly trial: TrialTransaction;
   readonly #stamp: StepStamp;
@@ -101,14 +107,14 @@ export class SteppedCommand {
   #treeIds: readonly TreeId[] = [];
   #changesOldTrees = false;
 
-  constructor(slots: StepSlots, stamp: StepStamp, forgetPolls?: DataContext["forgetPolls"]) {
+  constructor(slots: StepSlots, stamp: StepStamp, { loads, forgetPolls }: SteppedDeps) {
     const data = slots.dataOf(slots.home);
     const reading = { ...stamp, mayMiss: false };
     data.begin(reading);
     const { hashKey } = data.tx;
     data.rollback();
     const transactionOf = (slot: number) => {
-      const reader = this.#readers.get(slot) ?? new SlotReader(slots.dataOf(slot), reading, hashKey);
+      const reader = this.#readers.get(slot) ?? new SlotReader(slots.dataOf(slot), reading, { hashKey, loads });
       this.#readers.set(slot, reader);
       return reader;
     };
@@ -118,7 +124,7 @@ export class SteppedCommand {
     this.#home = transactionOf(slots.home);
     this.trial = new TrialTransaction(
       { slotOf: slots.slotOf, transactionOf },
-      { nowMs: stamp.nowMs, random: new Prng(stamp.seed), hashKey },
+      { nowMs: stamp.nowMs, random: new Prng(stamp.seed), hashKey, loads },
     );
   }
 
@@ -164,12 +170,13 @@ export class SteppedCommand {
       const { tree, page, isOld } = pages[index] as PageWrite;
       if (isOld) this.#home.missInCache(tree, page);
     };
-    const ahead = new Lookahead({ from: 0, to: pages.length, lookUp });
+    const ahead = new Lookahead({ tx: this.#home, from: 0, to: pages.length, lookUp });
     for (let index = 0; index < pages.length; yield) {
       if (ahead.moveTo(index)) yield* ahead.load();
       const isFirst = this.#draft === undefined;
       this.#draft ??= this.#data.openDraft();
       const tx = this.#draft.begin(this.#stamp.nowMs);
+      tx.loads = this.#home.loads;
       tx.readSynchronously();
       try {
         for (let i = 0; isFirst && i < newCount; i++) tx.newTreeId();
@@ -277,16 +284,16 @@ class SlotReader extends ReadOnlyTransaction {
   readonly #pages = new Map<TreeId, Map<PageNumber, Buffer>>();
   #keptBytes = 0;
 
-  constructor(data: SlotData, stamp: TransactionStamp, hashKey: HashKey) {
-    super(stamp.nowMs, hashKey);
+  constructor(data: SlotData, stamp: TransactionStamp, { hashKey, loads }: { hashKey: HashKey; loads: Loads }) {
+    super(stamp.nowMs, hashKey, loads);
     this.#data = data;
     this.#stamp = stamp;
   }
 
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
-    if (!isProbing()) this.readCount++;
+    if (!this.loads.isProbing) this.readCount++;
     const data = this.#data;
-    data.begin(this.#stamp);
+    data.begin(this.#stamp, this.loads);
     try {
       data.tx.database = this.database;
       if (!data.tx.readRecord(buf, start, end, view)) return false;
@@ -302,7 +309,7 @@ class SlotReader extends ReadOnlyTransaction {
   }
 
   readPage(tree: TreeId, page: PageNumber, out: View): void {
-    if (!isProbing()) this.readCount++;
+    if (!this.loads.isProbing) this.readCount++;
     if (this.show(this.#pages.get(tree)?.get(page), out)) return;
     const bytes = this.#copyPage(tree, page);
     this.show(bytes, out);
@@ -319,7 +326,7 @@ class SlotReader extends ReadOnlyTransaction {
   /** Like `missAlso`, but ignores this reader's copies. */
   missInCache(tree: TreeId, page: PageNumber): boolean {
     const data = this.#data;
-    data.begin(this.#stamp);
+    data.begin(this.#stamp, this.loads);
     try {
       return data.tx.missAlso?.(tree, page) ?? false;
     } finally {
@@ -338,7 +345,7 @@ class SlotReader extends ReadOnlyTransaction {
 
   #copyPage(tree: TreeId, page: PageNumber): Buffer {
     const data = this.#data;
-    data.begin(this.#stamp);
+    data.begin(this.#stamp, this.loads);
     try {
       data.tx.readPage(tree, page, view);
       return copyOfRange(view.buf, view.start, view.end);

@@ -326,7 +326,8 @@ export class SteppedRun extends SlotRun {
     Object.assign(node.stamp, stamp, { mayMiss: false });
     try {
       for (const [slot, writes] of bySlot) {
-        slot.data.begin(node.stamp, open.length > 0);
+        if (open.length === 0) slot.data.begin(node.stamp);
+        else slot.data.beginBeside(node.stamp);
         open.push(slot);
         for (const { argv, stepped } of writes) {
           slot.data.tx.database = argv.database;
@@ -373,9 +374,10 @@ export class SteppedRun extends SlotRun {
   }
 
   #newCommand(slots: StepSlots, stamp: StepStamp): SteppedCommand {
-    const stepped = new SteppedCommand(slots, stamp, (database, key) =>
-      this.node.emptyPolls.forgetKeys({ table: this.host.log.table, database }, key),
-    );
+    const stepped = new SteppedCommand(slots, stamp, {
+      loads: this.#prefetcher.loads,
+      forgetPolls: (database, key) => this.node.emptyPolls.forgetKeys({ table: this.host.log.table, database }, key),
+    });
     this.#earlierUntilMs = this.#validUntilMs();
     this.#commands.push(stepped);
     return stepped;

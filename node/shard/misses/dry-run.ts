@@ -44,14 +44,15 @@ export function isInMemory({ command: { hasOneKey, keys }, argv }: KeyedCommand,
   if (data.space.isComplete) return true;
   if (!hasOneKey || keys.kind !== "range" || keys.first >= argv.count) return false;
   const key = { buf: argv.buf, start: argv.start(keys.first), end: argv.end(keys.first) };
-  const sizeBytes = data.peekBytes?.(argv.database, key) ?? 0;
+  const sizeBytes = data.peekBytes(argv.database, key);
   return sizeBytes > 0 && sizeBytes <= SMALL_VALUE_BYTES;
 }
 
 /** Returns false after a MISS. Other errors are left to the real execution. */
 export function dryRun({ command, argv }: KeyedCommand, { tx, slots, isAcross, stamp, reply }: DryRunPlace): boolean {
   const below = slots ?? { slotOf: () => 0, transactionOf: () => tx };
-  const trial = new TrialTransaction(below, { nowMs: tx.nowMs, hashKey: tx.hashKey, random: new Prng(stamp.seed) });
+  const { nowMs, hashKey, loads } = tx;
+  const trial = new TrialTransaction(below, { nowMs, hashKey, loads, random: new Prng(stamp.seed) });
   const mark = reply.mark();
   trial.database = argv.database;
   try {

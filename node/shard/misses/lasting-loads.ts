@@ -1,11 +1,14 @@
 /** Loads the data of a lasting transaction on a slow disk, for one command at a time. Held tables and their replays use it. */
 
 import { nextTurn } from "../../base/clock.ts";
+import { Loads } from "../../engine/transactions/loads.ts";
 import type { KeyedCommand } from "../long-runs/key-set.ts";
 import type { LastingTransaction } from "../slot-data.ts";
 import type { CallLoads, LoadRequest, NodeLoads } from "./call-loads.ts";
 
 export class LastingLoads {
+  /** The object that the run's transactions carry. */
+  readonly carried = new Loads();
   readonly #node: NodeLoads;
   readonly #request: Omit<LoadRequest, "steps">;
   /** Set from a command's first miss until `endCommand`. */

@@ -160,11 +160,11 @@ export function* replayLongBatch(
 ): Generator<Promise<unknown> | undefined, boolean> {
   const { data } = target.slot;
   const { header, bytes } = batch;
-  const lasting = data.beginLasting(stampOf(node, target, header));
-  const trailer = findSourceTrailer(bytes);
-  let isOpen = true;
   const dataOf = () => (data.space.isDropped ? undefined : data);
   const loads = new LastingLoads(node.loads, { table: tableId(header.table), kind: "replay", dataOf });
+  const lasting = data.beginLasting(stampOf(node, target, header), loads.carried);
+  const trailer = findSourceTrailer(bytes);
+  let isOpen = true;
   try {
     if (trailer !== undefined) {
       storeSourcePosition(data.tx, header.table, trailer);

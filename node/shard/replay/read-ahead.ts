@@ -111,7 +111,7 @@ export class ReplayReadAhead {
       if (data === undefined) continue;
       for (const position of findKeyPositions(command.keys, argv) ?? []) {
         if (this.#keysLeft-- <= 0) return hasCollection;
-        data.readAhead?.(
+        data.readAhead(
           argv.database,
           { buf: argv.buf, start: argv.start(position), end: argv.end(position) },
           needOf(command, argv),

@@ -32,7 +32,7 @@ export class SteppedReplay {
     this.#clock = clock;
     this.#prefetcher = new Prefetcher(data);
     this.#reply = new ReplyWriter(memory, { isLimited: false });
-    this.#stepped = new SteppedCommand(oneSlot(data), { nowMs, seed, level });
+    this.#stepped = new SteppedCommand(oneSlot(data), { nowMs, seed, level }, { loads: this.#prefetcher.loads });
     this.#steps = this.#prepare(this.#stepped);
   }
 

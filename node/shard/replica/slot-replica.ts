@@ -359,7 +359,7 @@ export class SlotReplica implements ReplicaLog {
     if (index + 1 < this.firstIndex) return { kind: "needsSnapshot" };
     const path = this.#hasOwnWrites ? await this.#lostTail.save(index + 1) : undefined;
     const isCut = await this.shard.rewind(index, async () => {
-      await this.shard.data.dropPagesAhead?.();
+      await this.shard.data.dropPagesAhead();
       await loadEntries(this, [index], this);
       // `positionAt` returns undefined if the entry at `index` was flushed and trimmed from the log.
       // In that case the data was rewound to exactly that entry, so `this.applied` is its position.

@@ -48,7 +48,7 @@ const NAME_HASH_KEY = { k0: 0x70696b61, k1: 0x6b657973 };
 /** The slot in which a sampled command ran. */
 export interface SampledSlot {
   readonly log: { readonly table: TableId; readonly slot: number };
-  readonly data: SlotData;
+  readonly data: Pick<SlotData, "peekBytes">;
 }
 
 interface SampledCommand {
@@ -114,7 +114,7 @@ export class KeySampler {
       hot.add({ name: nameOf(argv, position), slot, weight: gap * step, nowMs: this.#nowMs }, this.#capacity);
       if (!isMeasured) continue;
       const data = slot === place.log.slot ? place.data : this.#findData(table, slot);
-      const sizeBytes = data?.peekBytes?.(argv.database, key) ?? 0;
+      const sizeBytes = data?.peekBytes(argv.database, key) ?? 0;
       if (sizeBytes >= MIN_LARGE_BYTES)
         this.largeOf(table).offer({ slot, database: argv.database, key: argv.text(position), sizeBytes });
     }

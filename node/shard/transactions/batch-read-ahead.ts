@@ -29,7 +29,7 @@ export function readRecordsAhead(steps: readonly BatchStep[], slots: BatchSlots)
     const at = onlyKeyOf(step);
     if (at === undefined) continue;
     const key = { buf: argv.buf, start: argv.start(at), end: argv.end(at) };
-    slots.dataOf(slotOfKey(argv, at, slots.layout))?.readAhead?.(argv.database, key, needOf(step.command, argv));
+    slots.dataOf(slotOfKey(argv, at, slots.layout))?.readAhead(argv.database, key, needOf(step.command, argv));
   }
 }
 

@@ -39,7 +39,7 @@ import {
 import { unlogged } from "../../commands/table/unlogged.ts";
 import { lookups } from "../../datatypes/record.ts";
 import { MISS, type Transaction } from "../../engine/transaction.ts";
-import { isProbing } from "../../engine/transactions/prefetch.ts";
+import type { Loads } from "../../engine/transactions/loads.ts";
 import { type SlotTransactions, TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
 import { slotOf } from "../../meta/slot.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
@@ -122,6 +122,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   /** The loads of a `LastingRun`. `#loading` is the one for which its command has thrown UNFINISHED. */
   readonly #loads: LastingLoads | undefined;
   #loading: Promise<unknown> | undefined;
+  /** The object that all of the run's transactions carry. */
+  readonly #carried: Loads;
   /** Whether the transactions of a `LastingRun` may throw MISS now, because nothing is being written. */
   #mayMiss = false;
   #missed: Share[] = [];
@@ -154,13 +156,14 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     this.reach = reach;
     this.#node = node;
     this.#lastingStamp = lastingStamp;
-    this.#home = shareOf(home, lastingStamp && home.data.beginLasting(lastingStamp));
-    this.#shares = [this.#home];
-    this.#current = this.#home;
     const { table } = home.log;
     this.#loads =
       lastingStamp &&
       new LastingLoads(node.loads, { table, kind: "command", layout: reach, dataOf: node.ledDataOf(table) });
+    this.#carried = this.#loads?.carried ?? home.data.tx.loads;
+    this.#home = shareOf(home, lastingStamp && home.data.beginLasting(lastingStamp, this.#carried));
+    this.#shares = [this.#home];
+    this.#current = this.#home;
   }
 
   get memory(): WorkingMemory {
@@ -506,7 +509,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #enter(slot: number): Share {
     const share = slot === this.#home.log.slot ? this.#home : (this.#others?.get(slot) ?? this.#open(slot));
     // A probe follows a MISS, and `noteMiss` must still find the slot that threw it.
-    if (!isProbing()) this.#current = share;
+    if (!this.#carried.isProbing) this.#current = share;
     share.lasting?.resume(this.#mayMiss);
     share.slot.noteUse();
     return share;
@@ -539,9 +542,9 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     if (lastingStamp === undefined) {
       this.laterMs = slot.nowMs();
       if (this.laterMs > stamp.nowMs) throw TOO_EARLY;
-      slot.data.begin(stamp, true);
+      slot.data.beginBeside(stamp);
     }
-    const share = shareOf(slot, lastingStamp && slot.data.beginLasting(lastingStamp));
+    const share = shareOf(slot, lastingStamp && slot.data.beginLasting(lastingStamp, this.#carried));
     this.#shares.push(share);
     this.#others ??= new Map();
     this.#others.set(number, share);

@@ -80,7 +80,7 @@ export class LinkedNodes {
 
   /** The table's actual size on its leaders, regardless of the sizes that the nodes have reported to each other. */
   get usedBytes(): number {
-    return this.leaders.reduce((sum, { data }) => sum + (data.usedBytes ?? 0), 0);
+    return this.leaders.reduce((sum, { data }) => sum + data.usedBytes, 0);
   }
 
   node(index: number): LiveNode {

@@ -15,10 +15,10 @@ import { engineOptions } from "../../../node/engine/engine-options.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { ReplyWriter } from "../../../node/resp/reply.ts";
-import { EngineSlotData } from "../../../node/shard/engine-slot-data.ts";
 import type { Executors, Outcome, Refusal, SlotExecutor } from "../../../node/shard/executor.ts";
 import { ShardNode } from "../../../node/shard/shard-node.ts";
 import { Shards } from "../../../node/shard/shards.ts";
+import { SlotData } from "../../../node/shard/slot-data.ts";
 import { SlotShard } from "../../../node/shard/slot-shard.ts";
 import { TurnLogGate } from "../../../node/shard/turn-log-gate.ts";
 import { settle } from "../clocks/virtual-clock.ts";
@@ -176,7 +176,7 @@ export class MapExecutors implements Executors {
   }
 
   #open(table: TableId, slot: number): MapExecutor {
-    const data = new EngineSlotData(this.#engine, this.#engine.openSlot({ table, slot, hashKey: HASH_KEY }, REPLICA));
+    const data = new SlotData(this.#engine, this.#engine.openSlot({ table, slot, hashKey: HASH_KEY }, REPLICA));
     const log = this.#node.log.slot(table, slot, REPLICA);
     log.leadTerm = 1;
     const executor = new MapExecutor(this.#node, log, { data, state: data.state });

@@ -27,6 +27,7 @@ import {
   type TreeId,
   View,
 } from "../../../node/engine/transaction.ts";
+import { Loads } from "../../../node/engine/transactions/loads.ts";
 import { ALL_DATABASES } from "../../../node/meta/tables/databases.ts";
 
 const POISON = 0xaa;
@@ -88,6 +89,7 @@ export class MapTransaction implements Transaction {
   database = 0;
   replaced = { flushed: 0, swapped: 0 };
   readonly random = new CountingPrng(1);
+  readonly loads = new Loads();
   readonly hashKey: HashKey;
   readonly missEverything: boolean;
   /** The result of `hasKeyIndex`. */

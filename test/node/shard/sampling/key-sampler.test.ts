@@ -3,17 +3,17 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { KeySampler, parseKeyName } from "../../../../node/shard/sampling/key-sampler.ts";
-import type { SlotData } from "../../../../node/shard/slot-data.ts";
 
 /** Gives the commands to a `KeySampler` at a steady rate, and counts the samples that it takes. */
 function play(what: { perSecond: number; seconds: number; commandOf: (i: number) => Argv; tables?: number }) {
   const sampler = new KeySampler(() => undefined);
+  const data = { peekBytes: () => 0 };
   let sampleCount = 0;
   for (let i = 0; i < what.perSecond * what.seconds; i++) {
     sampler.noteTurn((1000 * i) / what.perSecond);
     if (--sampler.countdown > 0) continue;
     const argv = what.commandOf(i);
-    const place = { log: { table: tableId(1 + (i % (what.tables ?? 1))), slot: 0 }, data: {} as SlotData };
+    const place = { log: { table: tableId(1 + (i % (what.tables ?? 1))), slot: 0 }, data };
     sampler.sample(place, { command: commandNamed(argv.text(0)), argv });
     sampleCount++;
   }
