@@ -44,7 +44,7 @@ const PROJECTS = {
     ...REPETITIONS,
     "test/{sweep,stops,prometheus,image,flux,cloud,object-stores}/**",
     "test/{migration/migration,programs/logins,standby/standby}.test.ts",
-    "test/releases/{older-releases,archived-upgrade}.test.ts",
+    "test/releases/archived-upgrade.test.ts",
     "test/packaging/{installed-from-git,whole-release}.test.ts",
   ),
   cluster: matches("test/cluster/**"),

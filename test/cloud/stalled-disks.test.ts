@@ -6,7 +6,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { LONG_RECORD_BYTES } from "../../node/engine/long-records/head.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
-import { ProgramCopy } from "../releases/program-copy.ts";
 import { drawColdKey, fillColdKeys, Repeater, SMALL_CACHE } from "../support/cloud/disk-load.ts";
 import { DEFAULT_FAILOVER, printFigures, startInCloud } from "../support/cloud/scenario.ts";
 import { stallDiskCalls } from "../support/cloud/stall.ts";
@@ -102,30 +101,6 @@ test.each(Object.keys(TABLES).flatMap((kind) => ["blocking", "background"].map((
     expect([figures.leads, reader.errorCount]).toEqual([0, 0]);
   },
 );
-
-test.each([
-  ["manager", ["manager"], false],
-  ["leader", ["node-0"], false],
-  ["follower beside a current one", ["node-1"], true],
-])("a cluster with a 0.6.0 %s recovers from a stall", async (_, older, isReplaced) => {
-  const release = new ProgramCopy("f98ead51");
-  onTestFinished(() => release.remove());
-  await release.bundle();
-  const { cluster } = await startInCloud({ nodeCount: 0 });
-  const programOf = (name: string) => ({ program: older.includes(name) ? release.program : PIKA });
-  await cluster.end("SIGTERM");
-  await cluster.startManager({ ...programOf("manager"), store: ["--data-dir", cluster.dataOf("new-metadata")] });
-  for (const name of ["node-0", "node-1", "node-2"]) await cluster.startNode({ name, ...programOf(name) });
-  await cluster.create(TABLE, DEFAULT_FAILOVER);
-  const redis = cluster.client("node-2");
-  const writer = Repeater.start(100, () => Promise.all(KEYS.map((key) => redis.incr(key))));
-  await waitFor(() => writer.successCount > 30);
-  await stall(cluster, "node-0", { seconds: 13 });
-  await cluster.whenReady();
-  const { successCount } = writer;
-  await waitFor(() => writer.successCount > successCount);
-  expect((await cluster.leadsOf("node-0")) === 0).toBe(isReplaced);
-});
 
 test("pika status prints the manager's answer and exits, although listing a node's directory does not return", async () => {
   const cluster = await LocalClusterProcess.create("demo", 1);

@@ -13,7 +13,6 @@ import { HotSet } from "../support/cloud/hot-set.ts";
 import { printFigures, type Scenario, startInCloud } from "../support/cloud/scenario.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-const BASELINE = "f98ead51";
 const MOST_RATIO = 1.5;
 const SAMPLES = 11;
 const SLOTS = 64;
@@ -25,14 +24,13 @@ const hotSet = new HotSet({ type: "string", valueBytes: 1000, cacheMib: CACHE_MI
 test.each(["Together", "Spread"] as const)(
   "writes to a %s table pause about as long as without warming",
   async (leaders) => {
-    const start = async (release?: string) => {
-      const nodeFlags = ["--cache-bytes", `${CACHE_MIB}Mi`];
+    const start = async (handOvers: "cold" | "warm") => {
+      const nodeFlags = ["--cache-bytes", `${CACHE_MIB}Mi`, "--hand-over-cache", handOvers];
       const scenario = await startInCloud({
         nodeCount: 2,
         nodeFlags,
         volume: "unlimited",
         link: { delayMs: 1 },
-        release,
       });
       await scenario.cluster.create({ slots: SLOTS, replicas: 2, leaders });
       const commands = Array.from({ length: hotSet.keyCount }, (_, index) => hotSet.fill(index));
@@ -41,7 +39,7 @@ test.each(["Together", "Spread"] as const)(
       await measurePause(scenario);
       return scenario;
     };
-    const [baseline, current] = [await start(BASELINE), await start()];
+    const [baseline, current] = [await start("cold"), await start("warm")];
     const [baselineSamples, samples]: [Sample[], Sample[]] = [[], []];
     while (samples.length < SAMPLES) {
       baselineSamples.push(await measurePause(baseline));

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readFormatRows } from "../releases/format-rows.ts";
 import { releasePath, releasesWith } from "../releases/releases.ts";
+import { listWrittenFormats } from "./written-formats.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const UNRELEASED = "not released yet";
@@ -14,8 +15,8 @@ const rows = readFormatRows(readFileSync(join(ROOT, "docs/formats/README.md"), "
 const versionsIn = (path: string) =>
   [...readFileSync(path, "utf8").matchAll(/^format (.+)$/gm)].map(([, version = ""]) => version);
 
-test("each version that the program writes has its row in docs/formats/README.md", () => {
-  expect([...rows.keys()]).toEqual(expect.arrayContaining(versionsIn(join(ROOT, "test/releases/surface.txt"))));
+test("each version that the program writes has its row in docs/formats/README.md", async () => {
+  expect([...rows.keys()]).toEqual(expect.arrayContaining([...(await listWrittenFormats())]));
 });
 
 test("each row names the oldest release that has its version, or says that it is not released yet", () => {

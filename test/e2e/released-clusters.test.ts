@@ -1,4 +1,4 @@
 import { describeReleasedCluster } from "../releases/released-clusters.ts";
-import { NEWEST_RELEASE } from "../releases/releases.ts";
+import { RELEASES } from "../releases/releases.ts";
 
-describeReleasedCluster(NEWEST_RELEASE);
+for (const release of RELEASES) describeReleasedCluster(release);

@@ -1,4 +1,4 @@
 import { describeReleasedStandby } from "../releases/released-standbys.ts";
-import { outerReleasesWith } from "../releases/releases.ts";
+import { releasesWith } from "../releases/releases.ts";
 
-for (const release of outerReleasesWith("standby.tar.br")) describeReleasedStandby(release);
+for (const release of releasesWith("standby.tar.br")) describeReleasedStandby(release);

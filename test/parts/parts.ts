@@ -53,17 +53,14 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   logins: tests(["programs/logins.test.ts"], "real clients log in with only a password"),
   shapes: script("shapes/run.ts", 'data beyond the cache, through a failover and a scale-out: ARGS="--megabytes 400"'),
   cloud: {
-    about: 'real processes on limited volumes and links: ARGS="-t memory" RELEASE=f98ead51 MEGABYTES=800 SCALE=0.1',
+    about: 'real processes on limited volumes and links: ARGS="-t memory" RELEASE=4929c7fc MEGABYTES=800 SCALE=0.1',
     args: [VITEST, "run", "--maxWorkers=1", "test/cloud/"],
   },
   "ordered-keys": script("swarm/ordered-keys.ts", 'ordered keys beside their model, under faults: ARGS="--minutes 5"'),
   migration: tests(["migration/migration.test.ts"], 'live imports under load and faults: ARGS="-t SWAPDB"'),
   administrator: script("administrator/run.ts", 'imports, restores and promotions with mistakes: ARGS="--count 40"'),
   standby: tests(["standby/standby.test.ts"], 'standbys in a second cluster, under load and faults: ARGS="-t gap"'),
-  upgrades: tests(
-    ["releases/older-releases.test.ts", "releases/archived-upgrade.test.ts"],
-    "clusters of older releases, and an upgrade with a backup and a standby",
-  ),
+  upgrades: tests(["releases/archived-upgrade.test.ts"], "an upgrade and a rollback with a backup and a standby"),
   "git-install": tests(["packaging/installed-from-git.test.ts"], "the program, installed by npm from a git URL"),
   "stop-orders": tests(["stops/"], "a cluster stops under writers in every order of signals, and is restored"),
   "kill-sweep": {

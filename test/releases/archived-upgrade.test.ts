@@ -1,5 +1,5 @@
 /**
- * Starts a cluster of an old release, with a backup and a standby. Under load, the cluster is upgraded, rolled back, upgraded
+ * Starts a cluster of the previous release, with a backup and a standby. Under load, the cluster is upgraded, rolled back, upgraded
  * again, and raised to the current feature level. Its processes restart one at a time.
  * The standby's cluster (`spare`) runs under `pika up`, and also receives the restores. A redis-server (`model`) gets the same
  * writes, for comparison. The tests are consecutive stages of one scenario.
@@ -7,7 +7,7 @@
 
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { LONG_RECORDS_LEVEL, MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { RespClient, type Words } from "../support/clients/resp-client.ts";
 import { underLoad } from "../support/processes/cluster-load.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
@@ -18,16 +18,15 @@ import { findRedisServer } from "../support/redis/redis-releases.ts";
 import { RedisServer } from "../support/redis/redis-server.ts";
 import { createDiskStore } from "../support/storage/disk-stores.ts";
 import { readForms } from "../support/storage/stored-forms.ts";
-import { HASTY_LEVEL, NAMES, restartsWith } from "./mixed-versions.ts";
+import { HASTY_LEVEL } from "./level-rise.ts";
+import { NAMES, restartsWith } from "./mixed-versions.ts";
 import { hasCommit, ProgramCopy } from "./program-copy.ts";
 import { levelOf, NEWEST_RELEASE } from "./releases.ts";
 import { largeValues, type SizedValue, valuesAtLimits } from "./sized-values.ts";
 import { type Digests, readDigests } from "./value-digests.ts";
 
-/** The releases to upgrade from: 0.5.0, whose values change their storage format at feature level 6, and the newest release. */
-const UPGRADED = ["1636d83f", NEWEST_RELEASE];
+const HELD_LEVEL = levelOf(NEWEST_RELEASE);
 const TABLES = ["default", "consistent"];
-/** The slot count of the tables. It is low enough that `spec.restore` copies whole slots instead of single keys. */
 const SLOTS = 4;
 const PATIENCE = { timeout: 120_000, interval: 250 };
 /** Matches the keys of the background load. The load verifies them itself, and the reference Redis does not have them. */
@@ -140,7 +139,7 @@ async function checkAll(backup: string, level: number): Promise<void> {
   expect(await readSpare("standby")).toEqual(backups.get(`${backup} default`));
 }
 
-/** Restores a table in the standby's cluster and checks it. If `slots` differs from the source's, the restore goes key by key. */
+/** Restores a table in the standby's cluster, and checks it. */
 async function checkRestore(backup: string, table: string, slots: number): Promise<void> {
   const name = `restored-${Object.keys(spareTables).length}`;
   spareTables[name] = { slots, replicas: 1, restore: { url: spare.archiveUrl, table, backup } };
@@ -153,8 +152,8 @@ type Forms = readonly (readonly [string, Record<string, string>])[];
 
 const TYPES = ["hash", "set", "zset", "list"];
 
-/** Returns the expected storage formats of values that were created at feature level 6 or later. */
-function formsAtLevelSix(prefix: string): Forms {
+/** Returns the expected storage formats of the values with this prefix. */
+function expectedForms(prefix: string): Forms {
   const bySize = { "2046 bytes": "short", "2047 bytes": "split", "16384 bytes": "split", "16385 bytes": "tree" };
   const byCount = { "256 elements": "split", "257 elements": "tree" };
   return [
@@ -163,148 +162,114 @@ function formsAtLevelSix(prefix: string): Forms {
   ];
 }
 
-/** The expected storage formats of values created at feature level 5. A small tree becomes a single record only when written. */
-const FORMS_FROM_LEVEL_FIVE: Forms = [
-  ["released rising expiring-hash", { "2049 bytes": "tree" }],
-  [
-    "released rising list",
-    { "160 elements": "split", "161 elements": "tree", "11000 bytes": "split", "11265 bytes": "tree" },
-  ],
-  ...["hash", "set", "zset"].map(
-    (type) =>
-      [
-        `released rising ${type}`,
-        { "224 elements": "split", "225 elements": "tree", "14000 bytes": "split", "14337 bytes": "tree" },
-      ] as const,
-  ),
-  ...["released", "upgraded"].flatMap((prefix) =>
-    TYPES.map((type) => [`${prefix} unedited ${type}`, { "2048 bytes": "whole", "2049 bytes": "tree" }] as const),
-  ),
-];
+describe.runIf(hasCommit(NEWEST_RELEASE, "an upgrade with a backup and a standby"))(
+  `an archived cluster of ${NEWEST_RELEASE}`,
+  () => {
+    beforeAll(async () => {
+      [values, backups, spareTables, spareLevel, archiver] = [[], new Map(), {}, `${HELD_LEVEL}`, undefined];
+      released = new ProgramCopy(NEWEST_RELEASE);
+      source = new ProcessCluster();
+      spare = await LocalClusterProcess.create("spare", 1);
+      model = await RedisServer.start({}, findRedisServer("7.4"));
+      await released.bundle();
+    });
+    afterAll(async () => {
+      await Promise.all([source?.remove(), model?.stop()]);
+      await spare?.remove();
+      released?.remove();
+    });
+    let hasFailed = false;
+    beforeEach(({ skip, onTestFailed }) => {
+      skip(hasFailed, "an earlier stage has failed");
+      onTestFailed(() => {
+        hasFailed = true;
+      });
+    });
 
-function describeStory(release: string): void {
-  const heldLevel = levelOf(release);
-  describe.runIf(hasCommit(release, "an upgrade with a backup and a standby"))(
-    `an archived cluster of ${release}`,
-    () => {
-      beforeAll(async () => {
-        [values, backups, spareTables, spareLevel, archiver] = [[], new Map(), {}, `${heldLevel}`, undefined];
-        released = new ProgramCopy(release);
-        source = new ProcessCluster();
-        spare = await LocalClusterProcess.create("spare", 1);
-        model = await RedisServer.start({}, findRedisServer("7.4"));
-        await released.bundle();
-      });
-      afterAll(async () => {
-        await Promise.all([source?.remove(), model?.stop()]);
-        await spare?.remove();
-        released?.remove();
-      });
-      let hasFailed = false;
-      beforeEach(({ skip, onTestFailed }) => {
-        skip(hasFailed, "an earlier stage has failed");
-        onTestFailed(() => {
-          hasFailed = true;
-        });
-      });
+    test("is filled with values of every size, and gets a standby", async () => {
+      const { program } = released;
+      await source.startManager({ program });
+      for (const name of NAMES) await source.startNode({ name, program });
+      await source.create({ slots: SLOTS, replicas: 2 }, { featureLevel: HELD_LEVEL, backup: { tables: ["default"] } });
+      await source.putTable("consistent", { slots: SLOTS, replicas: 3, consistency: "Consistent" });
+      await source.whenReady();
+      await create([...largeValues(), ...valuesAtLimits("released")]);
+      await restartArchiver(program);
+      spareTables.standby = { replicas: 1, replicaOf: { url: spare.archiveUrl, table: "default" } };
+      await restartSpare(program);
+      await load([() => source.whenReady()]);
+      await checkAll("released", HELD_LEVEL);
+    });
 
-      test("is filled with values of every size, and gets a standby", async () => {
-        const { program } = released;
-        await source.startManager({ program });
-        for (const name of NAMES) await source.startNode({ name, program });
-        await source.create(
-          { slots: SLOTS, replicas: 2 },
-          { featureLevel: heldLevel, backup: { tables: ["default"] } },
-        );
-        await source.putTable("consistent", { slots: SLOTS, replicas: 3, consistency: "Consistent" });
-        await source.whenReady();
-        await create([...largeValues(), ...valuesAtLimits("released")]);
-        await restartArchiver(program);
-        spareTables.standby = { replicas: 1, replicaOf: { url: spare.archiveUrl, table: "default" } };
-        await restartSpare(program);
-        await load([() => source.whenReady()]);
-        await checkAll("released", heldLevel);
-      });
+    test("is upgraded while its level is held", async () => {
+      // Archive `consistent` only now, so that the current program writes the base copy that the old
+      // release must restore later.
+      const archiveAll = (): Promise<void> => source.putCluster({ featureLevel: HELD_LEVEL, backup: {} });
+      await load([...changeTo(PIKA), () => create(valuesAtLimits("upgraded")).then(archiveAll)]);
+      await checkAll("upgraded", HELD_LEVEL);
+    });
 
-      test("is upgraded while its level is held", async () => {
-        // Archive `consistent` only now, so that the current program writes the base copy that the old
-        // release must restore later.
-        const archiveAll = (): Promise<void> => source.putCluster({ featureLevel: heldLevel, backup: {} });
-        await load([...changeTo(PIKA), () => create(valuesAtLimits("upgraded")).then(archiveAll)]);
-        await checkAll("upgraded", heldLevel);
-      });
+    test("is rolled back, and copies slots between the versions on the way", async () => {
+      const addReplicas = (): Promise<unknown> =>
+        source.putTable("default", { slots: SLOTS, replicas: 3 }).then(() => source.whenReady());
+      await load(changeTo(released.program).toReversed().toSpliced(2, 0, addReplicas));
+      await checkAll("rolled-back", HELD_LEVEL);
+    });
 
-      test("is rolled back, and copies slots between the versions on the way", async () => {
-        const addReplicas = (): Promise<unknown> =>
-          source.putTable("default", { slots: SLOTS, replicas: 3 }).then(() => source.whenReady());
-        await load(changeTo(released.program).toReversed().toSpliced(2, 0, addReplicas));
-        await checkAll("rolled-back", heldLevel);
-      });
+    test("is restored by the release from what today's program has archived", async () => {
+      await expectSuccess(run(released.program, ["backup", "verify", "--url", spare.archiveUrl]));
+      await checkRestore("rolled-back", "consistent", SLOTS);
+    });
 
-      test("is restored by the release from what today's program has archived", async () => {
-        await expectSuccess(run(released.program, ["backup", "verify", "--url", spare.archiveUrl]));
-        await checkRestore("rolled-back", "consistent", SLOTS);
-      });
+    test("is upgraded again", async () => {
+      await load(changeTo(PIKA));
+      await checkAll("upgraded-again", HELD_LEVEL);
+    });
 
-      test("is upgraded again", async () => {
-        await load(changeTo(PIKA));
-        await checkAll("upgraded-again", heldLevel);
-      });
+    test("rises to today's level after its standby", async () => {
+      const raiseSpare = async (): Promise<void> => {
+        spareLevel = "";
+        await expectSuccess(spare.apply(writeSpareManifest()));
+        await expect.poll(() => spare.ask(), PATIENCE).toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
+      };
+      const raiseSource = async (): Promise<void> => {
+        await source.putCluster({ backup: {} });
+        await expect
+          .poll(() => source.ask((client) => client.status()), PATIENCE)
+          .toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
+      };
+      // Restart at the end, so that the nodes must read the new storage formats back from disk.
+      await load([raiseSpare, raiseSource, () => create(valuesAtLimits("raised")), ...restartsWith(source, PIKA)]);
+      await checkAll("raised", MAX_FEATURE_LEVEL);
+    });
 
-      test("rises to today's level after its standby", async () => {
-        const raiseSpare = async (): Promise<void> => {
-          spareLevel = "";
-          await expectSuccess(spare.apply(writeSpareManifest()));
-          await expect.poll(() => spare.ask(), PATIENCE).toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
-        };
-        const raiseSource = async (): Promise<void> => {
-          await source.putCluster({ backup: {} });
-          await expect
-            .poll(() => source.ask((client) => client.status()), PATIENCE)
-            .toMatchObject({ featureLevel: MAX_FEATURE_LEVEL });
-          // Wait until each node knows of level 6, which changes the storage formats. Only then does it accept PKPATTERNMATCHDEL.
-          for (const name of NAMES)
-            await expect
-              .poll(() => source.at(name, (redis) => redis.call("PKPATTERNMATCHDEL", "none")), PATIENCE)
-              .toBe(0);
-        };
-        // Restart at the end, so that the nodes must read the new storage formats back from disk.
-        await load([raiseSpare, raiseSource, () => create(valuesAtLimits("raised")), ...restartsWith(source, PIKA)]);
-        await checkAll("raised", MAX_FEATURE_LEVEL);
-      });
+    test("is restored from the release's base copy and the log of both versions", async () => {
+      await expectSuccess(run(PIKA, ["backup", "verify", "--url", spare.archiveUrl]));
+      await checkRestore("raised", "default", SLOTS);
+      await checkRestore("raised", "default", 2 * SLOTS);
+      await checkRestore("rolled-back", "default", SLOTS);
+    });
 
-      test("is restored from the release's base copy and the log of both versions", async () => {
-        await expectSuccess(run(PIKA, ["backup", "verify", "--url", spare.archiveUrl]));
-        await checkRestore("raised", "default", SLOTS);
-        await checkRestore("raised", "default", 2 * SLOTS);
-        await checkRestore("rolled-back", "default", SLOTS);
-      });
+    test("is replaced by its promoted standby", async () => {
+      await expectSuccess(spare.pika("promote", "standby"));
+      expect(await readSpare("standby")).toEqual(backups.get("raised default"));
+    });
 
-      test("is replaced by its promoted standby", async () => {
-        await expectSuccess(spare.pika("promote", "standby"));
-        expect(await readSpare("standby")).toEqual(backups.get("raised default"));
-      });
-
-      test("has stored each value in the form that its size and its level call for", async () => {
-        await archiver?.stop();
-        await source.end("SIGTERM");
-        const held =
-          heldLevel < LONG_RECORDS_LEVEL ? FORMS_FROM_LEVEL_FIVE : ["released", "upgraded"].flatMap(formsAtLevelSix);
-        const expected = Object.fromEntries(
-          [...held, ...formsAtLevelSix("raised")].flatMap(([start, forms]) =>
-            Object.entries(forms).map(([size, form]) => [`${start} ${size}`, form]),
-          ),
-        );
-        for (const name of NAMES) {
-          const store = createDiskStore("RocksDB", join(source.dataOf(name), "database"));
-          await store.open();
-          const { forms, bufferCount } = await readForms(store).finally(() => store.close());
-          expect(forms).toMatchObject(expected);
-          expect(bufferCount).toBeGreaterThan(0);
-        }
-      });
-    },
-  );
-}
-
-for (const release of UPGRADED) describeStory(release);
+    test("has stored each value in the form that its size calls for", async () => {
+      await archiver?.stop();
+      await source.end("SIGTERM");
+      const expected = Object.fromEntries(
+        ["released", "upgraded", "raised"]
+          .flatMap(expectedForms)
+          .flatMap(([start, forms]) => Object.entries(forms).map(([size, form]) => [`${start} ${size}`, form])),
+      );
+      for (const name of NAMES) {
+        const store = createDiskStore("RocksDB", join(source.dataOf(name), "database"));
+        await store.open();
+        const { forms, bufferCount } = await readForms(store).finally(() => store.close());
+        expect(forms).toMatchObject(expected);
+        expect(bufferCount).toBeGreaterThan(0);
+      }
+    });
+  },
+);

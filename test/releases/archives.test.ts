@@ -1,4 +1,4 @@
 import { describeReleasedArchive } from "./released-archives.ts";
-import { outerReleasesWith } from "./releases.ts";
+import { releasesWith } from "./releases.ts";
 
-for (const release of outerReleasesWith("archive.tar.br")) describeReleasedArchive(release);
+for (const release of releasesWith("archive.tar.br")) describeReleasedArchive(release);

@@ -3,20 +3,28 @@
  *
  * Usage: node test/releases/make-release.ts COMMIT [SET …]
  *
- * It needs etcd (`make test-tools`), and overwrites existing files. The commit's examples, CRDs and surface.txt are always
+ * List the commit in releases.ts first. The script needs etcd (`make test-tools`), and overwrites existing files. The commit's examples, CRDs and surface.txt are always
  * copied. Each SET names a data set to create, and the default is all of them. The set `none` creates no data.
  */
 
-import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { hasEtcd, startEtcd } from "../support/managers/etcd.ts";
 import { putTableRequest } from "../support/managers/managers.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
-import { conditionLines } from "../support/reference/surface-conditions.ts";
 import { readFormatRows } from "./format-rows.ts";
 import { ProgramCopy } from "./program-copy.ts";
-import { connectTable, NODES, packSet, type ReleaseContents, readAlone, readCluster, tablesAt } from "./release-set.ts";
+import {
+  APPROXIMATE_FLAGS,
+  connectTable,
+  NODES,
+  packSet,
+  type ReleaseContents,
+  readAlone,
+  readCluster,
+  tablesAt,
+} from "./release-set.ts";
 import { levelOf } from "./releases.ts";
 import { makeArchive } from "./sample-archive.ts";
 import { writeBufferedHash, writeStagedPages } from "./sample-level-five.ts";
@@ -31,6 +39,11 @@ type End = "SIGTERM" | "SIGKILL";
 interface Release {
   readonly program: string;
   readonly level: number;
+}
+
+interface AloneOptions {
+  readonly end: End;
+  readonly flags?: readonly string[];
 }
 
 /** From level 6 on, the standalone node and one node of each cluster write zstd. The others keep the default, LZ4. */
@@ -49,9 +62,9 @@ async function keep(file: string, make: (cluster: ProcessCluster) => Promise<Rel
 }
 
 /** Fills a standalone node in two runs. The first run ends with SIGTERM, and the second with the signal `end`. */
-async function fillAlone(cluster: ProcessCluster, { program, level }: Release, end: End) {
+async function fillAlone(cluster: ProcessCluster, { program, level }: Release, { end, flags = [] }: AloneOptions) {
   const withRedis = async <T>(use: (redis: Redis) => Promise<T>): Promise<T> => {
-    await cluster.startAlone({ program, flags: zstdFlags(level) });
+    await cluster.startAlone({ program, flags: [...zstdFlags(level), ...flags] });
     return await cluster.atAlone(use);
   };
   if (level >= 3) cluster.setPassword("only-for-tests");
@@ -142,30 +155,17 @@ async function fillWithEtcd(cluster: ProcessCluster, release: Release) {
 
 /** The data sets that are stored for a release, each with the function that creates it. */
 const SETS: Readonly<Record<string, (cluster: ProcessCluster, release: Release) => Promise<ReleaseContents>>> = {
-  "alone-stopped": (cluster, release) => fillAlone(cluster, release, "SIGTERM"),
-  "alone-killed": (cluster, release) => fillAlone(cluster, release, "SIGKILL"),
+  "alone-stopped": (cluster, release) => fillAlone(cluster, release, { end: "SIGTERM" }),
+  "alone-killed": (cluster, release) => fillAlone(cluster, release, { end: "SIGKILL" }),
+  "alone-approximate": (cluster, release) => fillAlone(cluster, release, { end: "SIGKILL", flags: APPROXIMATE_FLAGS }),
   "cluster-stopped": (cluster, release) => fillCluster(cluster, release, { end: "SIGTERM" }),
   "cluster-killed": fillWithEtcd,
 };
 
-/** Stores the commit's surface.txt. Up to 0.2.0, it lacks conditions and reasons, so those are read from the commit's source. */
-function keepSurface(copy: ProgramCopy, file: string): void {
-  // Releases up to 0.5.0 have surface.txt in docs/reference.
-  const own = ["test/releases", "docs/reference"].map((folder) => copy.path(`${folder}/surface.txt`)).find(existsSync);
-  const listed = readFileSync(own ?? file, "utf8")
-    .trimEnd()
-    .split("\n");
-  const added = listed.some((line) => line.startsWith("condition ")) ? [] : conditionLines(copy.path(""));
-  writeFileSync(file, `${[...listed, ...added].sort().join("\n")}\n`);
-}
-
-/** Writes formats.txt, with all format versions that the commit knows. surface.txt has only those that a new cluster writes. */
+/** Writes formats.txt, with all format versions that the commit knows. */
 function keepFormats(copy: ProgramCopy, target: string): void {
-  const page = copy.path("docs/formats/README.md");
-  const documented = existsSync(page) ? [...readFormatRows(readFileSync(page, "utf8")).keys()] : [];
-  const written = readFileSync(join(target, "surface.txt"), "utf8").match(/^format .+$/gm) ?? [];
-  const lines = new Set([...written, ...documented.map((version) => `format ${version}`)]);
-  writeFileSync(join(target, "formats.txt"), `${[...lines].sort().join("\n")}\n`);
+  const versions = readFormatRows(readFileSync(copy.path("docs/formats/README.md"), "utf8")).keys();
+  writeFileSync(join(target, "formats.txt"), [...versions.map((version) => `format ${version}\n`)].sort().join(""));
 }
 
 async function main(commit: string, wanted: readonly string[]): Promise<void> {
@@ -180,10 +180,10 @@ async function main(commit: string, wanted: readonly string[]): Promise<void> {
     mkdirSync(join(target, "crds"), { recursive: true });
     for (const name of readdirSync(copy.path("crds")))
       copyFileSync(copy.path(`crds/${name}`), join(target, "crds", name));
-    keepSurface(copy, join(target, "surface.txt"));
+    copyFileSync(copy.path("test/releases/surface.txt"), join(target, "surface.txt"));
     keepFormats(copy, target);
     const level = levelOf(commit);
-    const known = [...Object.keys(SETS), ...(level >= 3 ? ["archive"] : [])];
+    const known = [...Object.keys(SETS), "archive"];
     for (const name of wanted.length === 0 ? known : wanted.filter((set) => set !== "none")) {
       if (!known.includes(name)) throw new Error(`there is no set ${name}, but ${known.join(", ")}`);
       const [fill, file] = [SETS[name], join(target, `${name}.tar.br`)];

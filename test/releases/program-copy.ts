@@ -31,10 +31,7 @@ export class ProgramCopy {
   /** @param paths further files and folders to extract from the commit, in addition to the program. */
   constructor(commit: string, paths: readonly string[] = []) {
     const archive = join(this.#directory, "program.tar");
-    // Older releases lack some of the folders.
-    const listed = ["bin", "node", "operator", "backup", "migrate", "console", "package.json", ...paths];
-    const found = execFileSync("git", ["ls-tree", "--name-only", commit, ...listed], { cwd: ROOT, encoding: "utf8" });
-    const wanted = found.trimEnd().split("\n");
+    const wanted = ["bin", "node", "operator", "backup", "migrate", "console", "package.json", ...paths];
     execFileSync("git", ["archive", "--format=tar", "-o", archive, commit, ...wanted], { cwd: ROOT });
     execFileSync("tar", ["-xf", archive, "-C", this.#directory]);
     rmSync(archive);

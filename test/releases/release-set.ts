@@ -21,6 +21,9 @@ const PASSWORD_HASH = "f3c861bac0dd0cc0db35cc0d19fb3945dd72fd5d28b62a5e2c1e9a9d3
 
 export const NODES = ["node-0", "node-1", "node-2"];
 
+/** The standalone node of the set `alone-approximate` needs these flags at every start. */
+export const APPROXIMATE_FLAGS = ["--key-count", "Approximate"];
+
 /** The maximum size of a tar archive before compression. */
 const MAX_BYTES = 256 * 1024 * 1024;
 
@@ -64,6 +67,10 @@ const LEVEL_SIX_TABLES: typeof TABLES = {
   },
 };
 
+const LEVEL_SEVEN_TABLES: typeof TABLES = {
+  approximate: { slots: 4, replicas: 2, keyCount: "Approximate", passwordHashes: [PASSWORD_HASH] },
+};
+
 /** The tables of a release with this feature level. */
 export function tablesAt(level: number): typeof TABLES {
   return {
@@ -71,6 +78,7 @@ export function tablesAt(level: number): typeof TABLES {
     ...(level >= 2 && LEVEL_TWO_TABLES),
     ...(level >= 3 && LEVEL_THREE_TABLES),
     ...(level >= 6 && LEVEL_SIX_TABLES),
+    ...(level >= 7 && LEVEL_SEVEN_TABLES),
   };
 }
 

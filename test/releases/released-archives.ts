@@ -12,7 +12,7 @@ import { PIKA, run } from "../support/processes/program.ts";
 import { unorderedKeys } from "./opened-release.ts";
 import { type ReleaseContents, readAlone, unpackSet } from "./release-set.ts";
 import { levelOf, releasePath } from "./releases.ts";
-import { ARCHIVED_TABLES } from "./sample-archive.ts";
+import { archivedTables } from "./sample-archive.ts";
 
 const FILE = "archive.tar.br";
 const MOMENTS = { first: ["--backup", "first"], latest: [] };
@@ -33,7 +33,7 @@ async function checkRestores(release: string): Promise<void> {
   const port = target.portOf("alone");
   const redis = new Redis({ host: "127.0.0.1", port });
   onTestFinished(() => redis.disconnect());
-  for (const table of Object.keys(ARCHIVED_TABLES)) {
+  for (const table of Object.keys(archivedTables(levelOf(release)))) {
     for (const [moment, flags] of Object.entries(MOMENTS)) {
       const restored = await run(PIKA, [
         "restore",

@@ -1,6 +1,7 @@
 /**
  * Starts the current version on the data and metadata of a released cluster, from test/releases/. All data must be there in the
- * same order, and the passwords must still apply. New writes must succeed and survive a restart.
+ * same order, and the passwords must still apply. The cluster must reach the highest feature level.
+ * New writes must succeed, and survive a failover and a restart.
  */
 
 import { readFileSync } from "node:fs";
@@ -8,6 +9,9 @@ import { join } from "node:path";
 import { Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { hasEtcd, startEtcd } from "../support/managers/etcd.ts";
+import { expectServed, fillSlots, keysLedBy } from "../support/processes/cluster-load.ts";
+import type { ProcessCluster } from "../support/processes/process-cluster.ts";
+import { awaitHighestLevel, HASTY_LEVEL } from "./level-rise.ts";
 import { change, comparable, OpenedRelease } from "./opened-release.ts";
 import { connectTable, NODES, readCluster } from "./release-set.ts";
 import { USER_PASSWORD } from "./sample-level-three.ts";
@@ -16,10 +20,18 @@ import { importKeys } from "./stored-keys.ts";
 /** The timeout is long because each test starts a cluster twice and reads all its tables. */
 const TIMEOUT_MS = 300_000;
 
+/** Kills a node that leads slots of the table `default`, and expects the other nodes to serve them. */
+async function checkFailover(cluster: ProcessCluster): Promise<void> {
+  expect(await keysLedBy(cluster, "node-1")).not.toEqual([]);
+  await fillSlots(cluster, "failed over");
+  await cluster.end("SIGKILL", ["node-1"]);
+  await expectServed(cluster, "node-0", "failed over");
+}
+
 /** @param store the manager's flags for its metadata store. By default, the metadata is stored next to the nodes' data. */
 async function check({ cluster, contents, level }: OpenedRelease, store?: readonly string[]): Promise<void> {
   const start = async () => {
-    await cluster.startManager({ store });
+    await cluster.startManager({ store, environment: HASTY_LEVEL });
     for (const name of NODES) await cluster.startNode({ name });
     await cluster.whenReady(NODES.length);
   };
@@ -35,15 +47,19 @@ async function check({ cluster, contents, level }: OpenedRelease, store?: readon
     await expect(stranger.get("plain")).rejects.toThrow("NOPERM");
   }
   stranger.disconnect();
+  await awaitHighestLevel(cluster);
   const changedTables = level >= 3 ? ["ledger", "ranges"] : ["orders"];
   for (const table of changedTables) {
     const redis = await connectTable(cluster, table);
     await change(redis, contents.tables[table] ?? [], level).finally(() => redis.disconnect());
   }
   const changed = await readCluster(cluster, level, changedTables);
+  await cluster.whenReady(NODES.length);
+  await checkFailover(cluster);
   await cluster.end("SIGTERM");
   await start();
   expect(await readCluster(cluster, level, changedTables)).toEqual(changed);
+  await expectServed(cluster, "node-0", "failed over");
 }
 
 export function describeReleasedCluster(release: string): void {

@@ -1,6 +1,7 @@
 /**
  * Checks that the stored samples of releases contain the storage formats that they are meant to cover. The samples of 0.5.0 have
- * the formats of feature level 5, which the current version converts to level 6. Those of 0.6.0 have long records and zstd.
+ * the formats of feature level 5, which the current version converts to level 6. Those of 0.6.0 have long records and zstd,
+ * and those of 0.7.0 have approximate slots.
  */
 
 import { globSync, readFileSync } from "node:fs";
@@ -13,7 +14,6 @@ import { createDiskStore } from "../support/storage/disk-stores.ts";
 import { readForms, type StoredForms } from "../support/storage/stored-forms.ts";
 import { countBuffers } from "../support/storage/stored-pages.ts";
 import { OpenedRelease, unorderedKeys } from "./opened-release.ts";
-import { hasCommit, ProgramCopy } from "./program-copy.ts";
 import { send } from "./sample-data.ts";
 import { readKey } from "./table-contents.ts";
 
@@ -60,50 +60,42 @@ test("the archive has write buffers and staged pages", async () => {
   expect(STAGED_PAGES.test(Buffer.concat(logs.flatMap(({ runs }) => runs)).toString("latin1"))).toBe(true);
 });
 
-test.runIf(hasCommit(RELEASE, "the folding of released trees"))(
-  "small trees fold at a write and not at a replay, keep their contents, and are then refused by 0.5.0",
-  async () => {
-    const opened = open("alone-killed");
-    const { cluster, contents, level } = opened;
-    const keys = [...COLLECTIONS, "medium-string", "medium-expiring-fields"];
-    const stopAndReadForms = async () => {
-      await cluster.end("SIGTERM");
-      const { forms } = await readStored(opened);
-      return keys.map((key) => forms[key]).join(" ");
-    };
-    await cluster.startAlone();
-    expect(await stopAndReadForms()).toBe("tree tree tree tree whole tree");
+test("small trees fold at a write and not at a replay, and keep their contents", async () => {
+  const opened = open("alone-killed");
+  const { cluster, contents, level } = opened;
+  const keys = [...COLLECTIONS, "medium-string", "medium-expiring-fields"];
+  const stopAndReadForms = async () => {
+    await cluster.end("SIGTERM");
+    const { forms } = await readStored(opened);
+    return keys.map((key) => forms[key]).join(" ");
+  };
+  await cluster.startAlone();
+  expect(await stopAndReadForms()).toBe("tree tree tree tree whole tree");
 
-    await cluster.startAlone();
-    await cluster.atAlone((redis) =>
-      send(redis, [
-        ["RPUSH", "medium-list", "more"],
-        ["RPOP", "medium-list"],
-        ["HSET", "medium-hash", "more", "1"],
-        ["HDEL", "medium-hash", "more"],
-        ["SADD", "medium-set", "more"],
-        ["SREM", "medium-set", "more"],
-        ["ZADD", "medium-zset", "1", "more"],
-        ["ZREM", "medium-zset", "more"],
-        ["SETRANGE", "medium-string", "0", "element"],
-        ["HSET", "medium-expiring-fields", "more", "1"],
-        ["HDEL", "medium-expiring-fields", "more"],
-      ]),
-    );
-    expect(await stopAndReadForms()).toBe("split split split split split tree");
+  await cluster.startAlone();
+  await cluster.atAlone((redis) =>
+    send(redis, [
+      ["RPUSH", "medium-list", "more"],
+      ["RPOP", "medium-list"],
+      ["HSET", "medium-hash", "more", "1"],
+      ["HDEL", "medium-hash", "more"],
+      ["SADD", "medium-set", "more"],
+      ["SREM", "medium-set", "more"],
+      ["ZADD", "medium-zset", "1", "more"],
+      ["ZREM", "medium-zset", "more"],
+      ["SETRANGE", "medium-string", "0", "element"],
+      ["HSET", "medium-expiring-fields", "more", "1"],
+      ["HDEL", "medium-expiring-fields", "more"],
+    ]),
+  );
+  expect(await stopAndReadForms()).toBe("split split split split split tree");
 
-    const released = new ProgramCopy(RELEASE);
-    onTestFinished(() => released.remove());
-    await expect(cluster.startAlone({ program: released.program })).rejects.toThrow(/version 3/);
-    await cluster.startAlone();
-    const found = await cluster.atAlone((redis) =>
-      Promise.all(keys.map((key) => readKey(redis, Buffer.from(key), level))),
-    );
-    expect(unorderedKeys(found)).toEqual(
-      unorderedKeys(contents.tables.default?.filter(({ key }) => keys.includes(key))),
-    );
-  },
-);
+  await cluster.startAlone();
+  const found = await cluster.atAlone((redis) =>
+    Promise.all(keys.map((key) => readKey(redis, Buffer.from(key), level))),
+  );
+  expect(unorderedKeys(found)).toEqual(unorderedKeys(contents.tables.default?.filter(({ key }) => keys.includes(key))));
+});
 
 function hasZstdFrame({ bytes }: { bytes: Buffer }): boolean {
   const at = bytes.indexOf(ZSTD_MAGIC);
@@ -127,4 +119,13 @@ test.each([
     expect(headRanges[key], key).toBeGreaterThan(0);
   expect(headRanges["long-patched"]).toBe(4);
   expect([forms["long-shortened"], forms["long-gone"]]).toEqual(["short", undefined]);
+});
+
+test.each([
+  ["alone-approximate", "alone"],
+  ["cluster-stopped", "node-0"],
+  ["cluster-killed", "node-0"],
+])("in %s of 0.7.0, %s has approximate slots", (set, node) => {
+  const [identity] = readFiles(open(set, "4929c7fc"), `${node}/identity.json`);
+  expect(JSON.parse(`${identity?.bytes}`)).toMatchObject({ formatVersion: 4 });
 });

@@ -1,4 +1,4 @@
 import { describeReleasedNode } from "./released-nodes.ts";
-import { outerReleasesWith } from "./releases.ts";
+import { releasesWith } from "./releases.ts";
 
-for (const release of outerReleasesWith("alone-killed.tar.br")) describeReleasedNode(release);
+for (const release of releasesWith("alone-killed.tar.br")) describeReleasedNode(release);

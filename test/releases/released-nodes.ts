@@ -1,10 +1,11 @@
 /** Checks that the current version opens the data directories that standalone nodes of each release left behind. */
 
-import { watch } from "node:fs";
+import { existsSync, watch } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import { change, comparable, OpenedRelease } from "./opened-release.ts";
-import { readAlone } from "./release-set.ts";
+import { APPROXIMATE_FLAGS, readAlone } from "./release-set.ts";
+import { releasePath } from "./releases.ts";
 
 /**
  * Starts the node, and kills it when its files change for the `change`th time. Returns whether it finished starting before that.
@@ -25,25 +26,28 @@ async function servesBefore(change: number, { directory, cluster }: OpenedReleas
   }
 }
 
+const SETS = ["alone-stopped", "alone-killed", "alone-approximate"];
+
 export function describeReleasedNode(release: string): void {
   describe(`a standalone node of ${release}`, () => {
     let opened: OpenedRelease | undefined;
     afterEach(() => opened?.remove());
 
-    test.each(["alone-stopped", "alone-killed"])(
+    test.each(SETS.filter((set) => existsSync(releasePath(release, `${set}.tar.br`))))(
       "%s: all data are there, take changes, and survive a restart",
       async (set) => {
         opened = new OpenedRelease(release, set);
         const { cluster, contents, level } = opened;
         const read = () => cluster.atAlone((redis) => readAlone(redis, level));
-        await cluster.startAlone();
+        const flags = set === "alone-approximate" ? APPROXIMATE_FLAGS : [];
+        await cluster.startAlone({ flags });
         const info = await cluster.atAlone((redis) => redis.info("persistence"));
-        if (set === "alone-killed") expect(info).toMatch(/^binlog_recovered_entries:[1-9]/m);
+        if (set !== "alone-stopped") expect(info).toMatch(/^binlog_recovered_entries:[1-9]/m);
         expect(comparable(await read())).toEqual(comparable(contents));
         await cluster.atAlone((redis) => change(redis, contents.tables.default ?? [], level));
         const changed = await read();
         await cluster.end("SIGTERM");
-        await cluster.startAlone();
+        await cluster.startAlone({ flags });
         expect(await read()).toEqual(changed);
       },
     );

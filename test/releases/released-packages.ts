@@ -3,7 +3,7 @@
  * RocksDB wrote files that the release's own cannot open.
  *
  * Only packages that the program can load count. The project's own version and the development tools make no difference.
- * Run as a script, this file installs the packages of every release that needs its own.
+ * Run as a script, this file installs the packages of the releases that tests run.
  */
 
 import { execFileSync } from "node:child_process";
@@ -12,7 +12,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, w
 import { delimiter, dirname, join } from "node:path";
 import { cacheFolder } from "../support/conda.ts";
 import { ROOT } from "../support/processes/program.ts";
-import { RELEASES } from "./releases.ts";
+import { RUN_RELEASES } from "./releases.ts";
 
 /** The texts of package.json and package-lock.json. */
 export interface PackageFiles {
@@ -56,7 +56,7 @@ export function installPackages({ manifest, lock }: PackageFiles, cache: string 
   mkdirSync(cache, { recursive: true });
   const staging = mkdtempSync(join(cache, ".packages-"));
   try {
-    // The project's own scripts need its sources. Those of its packages run, because one of them installs the Node of 0.1.0.
+    // The project's own scripts need its sources.
     writeFileSync(join(staging, "package.json"), JSON.stringify({ ...JSON.parse(manifest), scripts: {} }));
     writeFileSync(join(staging, "package-lock.json"), lock);
     // On an older Node, npm would skip RocksDB's optional binaries.
@@ -83,4 +83,4 @@ export function providePackages(commit: string): string {
   return installPackages({ manifest: show("package.json"), lock });
 }
 
-if (import.meta.main) for (const release of RELEASES) providePackages(release);
+if (import.meta.main) for (const release of RUN_RELEASES) providePackages(release);

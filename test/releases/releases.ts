@@ -1,22 +1,23 @@
-/** The releases that the current version must stay compatible with. make-release.ts creates a directory here for each of them. */
+/** The releases whose stored data the current version must open. make-release.ts creates a directory here for each of them. */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 /** The commit of each release, oldest first. */
-export const RELEASES: readonly string[] = ["a8365fb", "40b0731", "9e146d74", "b02eef9f", "1636d83f", "f98ead51"];
+export const RELEASES: readonly string[] = [
+  "a8365fb",
+  "40b0731",
+  "9e146d74",
+  "b02eef9f",
+  "1636d83f",
+  "f98ead51",
+  "4929c7fc",
+];
 
 export const NEWEST_RELEASE: string = RELEASES.at(-1) as string;
 
-/** The oldest and the newest release that have this file. CI opens their data directories, archives and standbys. */
-export function outerReleasesWith(name: string): readonly string[] {
-  return releasesWith(name).filter((release) => !middleReleasesWith(name).includes(release));
-}
-
-/** Returns the releases that have this file, except the oldest and the newest. Only the nightly run tests these. */
-export function middleReleasesWith(name: string): readonly string[] {
-  return releasesWith(name).slice(1, -1);
-}
+/** The releases whose programs tests run: 0.5.0, which stands for those that are too old for a rolling upgrade, and the newest. */
+export const RUN_RELEASES: readonly string[] = ["1636d83f", NEWEST_RELEASE];
 
 /** Releases that have this file or directory. */
 export function releasesWith(name: string): readonly string[] {
@@ -29,10 +30,8 @@ export function releasePath(release: string, name: string): string {
   return join(import.meta.dirname, release, name);
 }
 
-/** The highest feature level that the release knows. */
+/** The highest feature level that the release knows. Each release has added one. */
 export function levelOf(release: string): number {
-  const [, level] =
-    /^format feature-level (\d+)$/m.exec(readFileSync(releasePath(release, "surface.txt"), "utf8")) ?? [];
-  if (level === undefined) throw new Error(`the surface of ${release} has no feature level`);
-  return Number(level);
+  if (!RELEASES.includes(release)) throw new Error(`${release} is not listed in test/releases/releases.ts`);
+  return RELEASES.indexOf(release) + 1;
 }

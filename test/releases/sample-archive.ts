@@ -18,17 +18,20 @@ import { type KeyContents, readLibraries, readTable } from "./table-contents.ts"
 
 const NODE_COUNT = 3;
 
-/** The archived tables, with their specs. */
-export const ARCHIVED_TABLES: Readonly<Record<string, string>> = {
-  orders: "slots: 4, replicas: 1",
-  ledger: "slots: 2, consistency: Consistent",
-  ranges: "distribution: Range, splitKeys: [large-set, small]",
-};
+/** Returns the archived tables of a release with this feature level, and their specs. */
+export function archivedTables(level: number): Readonly<Record<string, string>> {
+  return {
+    orders: "slots: 4, replicas: 1",
+    ledger: "slots: 2, consistency: Consistent",
+    ranges: "distribution: Range, splitKeys: [large-set, small]",
+    ...(level >= 7 && { approximate: "slots: 2, replicas: 1, keyCount: Approximate" }),
+  };
+}
 
-function manifest(backup: string): string {
+function manifest(level: number, backup: string): string {
   const document = (kind: string, name: string, spec: string) =>
     `apiVersion: pika.io/v1alpha1\nkind: ${kind}\nmetadata: {name: ${name}}\nspec: {${spec}}\n`;
-  const tables = Object.entries(ARCHIVED_TABLES).map(([name, spec]) =>
+  const tables = Object.entries(archivedTables(level)).map(([name, spec]) =>
     document("PikaTable", name, `clusterRef: {name: sample}, leaders: Together, ${spec}`),
   );
   return [document("PikaCluster", "sample", `nodes: {replicas: ${NODE_COUNT}}, ${backup}`), ...tables].join("---\n");
@@ -66,7 +69,7 @@ async function fill(cluster: LocalClusterProcess, level: number, standbyFile: st
   const tables: Record<string, readonly KeyContents[]> = {};
   const libraries: Record<string, readonly string[]> = {};
   const writeAll = async (moment: string, write: (redis: Redis) => Promise<void>) => {
-    for (const username of Object.keys(ARCHIVED_TABLES)) {
+    for (const username of Object.keys(archivedTables(level))) {
       const redis = new Redis({ port: cluster.clientPort(0), host: "127.0.0.1", username, password: "any" });
       try {
         await write(redis);
@@ -80,7 +83,7 @@ async function fill(cluster: LocalClusterProcess, level: number, standbyFile: st
     }
   };
   await writeAll("first", (redis) => writeFirstPart(redis, level));
-  check(await cluster.apply(cluster.write("sample.yaml", manifest(`backup: {url: "${cluster.archiveUrl}"}`))));
+  check(await cluster.apply(cluster.write("sample.yaml", manifest(level, `backup: {url: "${cluster.archiveUrl}"}`))));
   await cluster.restorable(Date.now());
   check(await cluster.pika("backup", "create", "first", "--wait"));
   if (level >= 4) await makeStandby(cluster, level, standbyFile);
@@ -97,7 +100,7 @@ export async function makeArchive(program: string, level: number, file: string):
   const cluster = await LocalClusterProcess.create("sample", NODE_COUNT);
   cluster.program = program;
   try {
-    check(await cluster.up(cluster.write("sample.yaml", manifest(""))));
+    check(await cluster.up(cluster.write("sample.yaml", manifest(level, ""))));
     const contents = await fill(cluster, level, join(dirname(file), "standby.tar.br"));
     check(await cluster.down());
     packSet(fileURLToPath(cluster.archiveUrl), contents, file);

@@ -14,11 +14,8 @@ export const FILTER_PROBES: readonly string[] = items(0, 2 * LARGE);
 export const EDITED_KEY = "edited-document";
 const BEFORE_EDITS = '{"tasks":[{"done":true},{"done":false},{}],"ids":[9223372036854775808]}';
 
-/** The document that `writeLevelledEdits` produces, by the feature level at which its commands ran. */
-export const EDITED_AT_LEVEL: Readonly<Record<number, string>> = {
-  4: '{"tasks":[{"done":true},{}],"ids":[9.223372036854778e18],"vector":[1.0996094]}',
-  5: '{"tasks":[{"done":true}],"ids":[9223372036854777857],"vector":[1.1]}',
-};
+/** The document that `writeLevelledEdits` produces. At feature level 4, its commands gave another one. */
+export const EDITED_DOCUMENT = '{"tasks":[{"done":true}],"ids":[9223372036854777857],"vector":[1.1]}';
 
 export async function writeLevelledEdits(redis: Redis, key: string): Promise<void> {
   await send(redis, [

@@ -4,6 +4,7 @@ import type { Redis } from "ioredis";
 import { writeFirst, writeSecond } from "./sample-data.ts";
 import { writeFirstAtLevelFive, writeSecondAtLevelFive, writeStagedPages } from "./sample-level-five.ts";
 import { writeFirstAtLevelFour, writeSecondAtLevelFour } from "./sample-level-four.ts";
+import { writeFirstAtLevelSeven, writeSecondAtLevelSeven } from "./sample-level-seven.ts";
 import { writeFirstAtLevelSix, writeSecondAtLevelSix } from "./sample-level-six.ts";
 import { writeFirstAtLevelThree, writeSecondAtLevelThree } from "./sample-level-three.ts";
 import { writeAcrossSlots, writeFirstAtLevelTwo, writeSecondAtLevelTwo } from "./sample-level-two.ts";
@@ -15,6 +16,7 @@ export async function writeFirstPart(redis: Redis, level: number): Promise<void>
   if (level >= 4) await writeFirstAtLevelFour(redis);
   if (level >= 5) await writeFirstAtLevelFive(redis);
   if (level >= 6) await writeFirstAtLevelSix(redis);
+  if (level >= 7) await writeFirstAtLevelSeven(redis);
 }
 
 export async function writeSecondPart(redis: Redis, level: number, hasOneLeader: boolean): Promise<void> {
@@ -25,5 +27,6 @@ export async function writeSecondPart(redis: Redis, level: number, hasOneLeader:
   if (level >= 5) await writeSecondAtLevelFive(redis);
   if (level >= 5 && hasOneLeader) await writeStagedPages(redis);
   if (level >= 6) await writeSecondAtLevelSix(redis);
+  if (level >= 7) await writeSecondAtLevelSeven(redis);
   if (level >= 4) await writeSecondAtLevelFour(redis);
 }

@@ -1,8 +1,7 @@
 /**
- * The compatibility rules for test/releases/surface.txt, which lists the public interface. Every line of a release must remain,
- * and no new required field may make previously valid input invalid. There are three exceptions:
+ * The compatibility rules for test/releases/surface.txt, which lists the public interface. Every line of the previous release must remain,
+ * and no new required field may make previously valid input invalid. There are two exceptions:
  * - A command's arity may change if the command still accepts every argument count that it accepted before.
- * - A format may get a newer version, because other tests check that the data of releases can be opened.
  * - A required field may become optional.
  */
 
@@ -23,17 +22,15 @@ function isNeed(line: string): boolean {
   return / needs \S+$/.test(line);
 }
 
-/** Whether `now` lists the same command or format as `line`, with an arity or a version that is compatible with the old one. */
+/** Whether `now` lists the same command as `line`, with an arity that is compatible with the old one. */
 function isWider(line: string, now: ReadonlySet<string>): boolean {
-  const [, what = "", number = ""] = /^(command .+ arity|format \S+) (-?\d+)$/.exec(line) ?? [];
+  const [, what = "", number = ""] = /^(command .+ arity) (-?\d+)$/.exec(line) ?? [];
   if (what === "") return false;
   const old = Number(number);
   const found = [...now]
     .filter((other) => other.startsWith(`${what} `))
     .map((other) => Number(other.slice(what.length)));
-  if (!what.startsWith("format")) return found.some((current) => current < 0 && -current <= Math.abs(old));
-  // A protocol has two lines, for the oldest and the newest version that it supports. The old version must lie between them.
-  return Math.max(...found) >= old && (found.length === 1 || Math.min(...found) <= old);
+  return found.some((current) => current < 0 && -current <= Math.abs(old));
 }
 
 /** Whether the old release already had the parent of a newly required field. Old manifests may then lack that field. */

@@ -5,13 +5,13 @@ import { isProxyVariable } from "../../node/base/network/proxy-choice.ts";
 import { Application } from "../migration/application.ts";
 import { listDifferences, readContents } from "../migration/checker.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
+import { NEWEST_RELEASE } from "../releases/releases.ts";
 import { type S3Proxy, startS3Proxy } from "../support/backup/s3-proxy.ts";
 import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
 import { eventually, waitFor } from "../support/wait-for.ts";
 import { Bank, connect } from "./bank.ts";
 import { expectSuccess, PATIENCE_MS, Region, type RegionShape } from "./region.ts";
 
-const RELEASE = "9e146d74";
 /** Every source table is configured to lose no acknowledged write in a failover, so none may be missing after a switchover. */
 const TABLES = {
   together: { prefix: "", shape: { slots: 8, leaders: "Together" }, primary: { consistency: "Consistent" } },
@@ -223,10 +223,10 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     expect(await call(west.urlOf("bank"), "SET", "k", "v")).toBe("OK");
   });
 
-  test.runIf(hasCommit(RELEASE, "a standby of a released source"))(
-    "can follow a 0.3.0 source with a delay, and be promoted to the moment before a mistake",
+  test.runIf(hasCommit(NEWEST_RELEASE, "a standby of a released source"))(
+    "can follow a source of the previous release with a delay, and be promoted to the moment before a mistake",
     async () => {
-      const released = new ProgramCopy(RELEASE);
+      const released = new ProgramCopy(NEWEST_RELEASE);
       onTestFinished(() => released.remove());
       const [east, west] = [await createRegion("east", { nodeCount: 1 }), await createRegion("west", { nodeCount: 1 })];
       east.cluster.program = released.program;

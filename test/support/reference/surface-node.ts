@@ -1,11 +1,10 @@
-/** Lists the lines of surface.txt that only a running node can provide: CONFIG parameters, INFO fields and format versions. */
+/** Lists the lines of surface.txt that only a running node can provide: CONFIG parameters and INFO fields. */
 
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { describeNode } from "../../../node/status/node-info.ts";
-import { encodeFirstDump } from "../commands/first-dump.ts";
 import { createWholeNode } from "../nodes/whole-node.ts";
 
 /** Starts a standalone node, collects its lines for surface.txt, and then removes the node and its data. */
@@ -21,16 +20,10 @@ export async function runningNodeLines(): Promise<readonly string[]> {
       await redis.call("NO-SUCH-COMMAND").catch(() => {});
       const config = (await redis.config("GET", "*")) as string[];
       const info = await redis.info("everything");
-      const dump = await redis.dumpBuffer("key");
-      // Only RESTORE knows the first format, so no command returns such a payload.
-      const firstDump = encodeFirstDump(1, Buffer.alloc(0));
       return [
         ...config.filter((_, i) => i % 2 === 0).map((name) => `config ${name}`),
         ...infoLines(info),
         ...followerLines(),
-        `format dump ${firstDump.readUInt16BE(firstDump.length - 6)}`,
-        `format dump-rdb ${dump.readUInt16LE(dump.length - 10)}`,
-        ...(await fileVersions(dataDir)),
       ];
     } finally {
       redis.disconnect();
@@ -71,11 +64,4 @@ function followerLines(): readonly string[] {
   } as unknown as Parameters<typeof describeNode>[1];
   const lines = Object.entries(describeNode("replication", sources));
   return lines.flatMap(([name, value]) => fieldLines("replication", name, String(value)));
-}
-
-async function fileVersions(dataDir: string): Promise<readonly string[]> {
-  const identity = JSON.parse(await readFile(join(dataDir, "identity.json"), "utf8")) as { formatVersion: number };
-  const [segment = ""] = await readdir(join(dataDir, "binlog"));
-  const header = await readFile(join(dataDir, "binlog", segment));
-  return [`format data-directory ${identity.formatVersion}`, `format binlog ${header.readUInt32BE(8)}`];
 }

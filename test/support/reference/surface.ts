@@ -1,7 +1,7 @@
 /**
- * Generates test/releases/surface.txt, the list of everything that users' programs, manifests and dashboards can depend on.
+ * Generates test/releases/surface.txt, the list of what the user docs promise to programs, manifests and dashboards.
  * Each item has its own line, so a diff shows what was added or removed.
- * The tests in test/releases/ check that the lines of every released commit are still there.
+ * The tests in test/releases/ check that the lines of the previous release are still there.
  */
 
 import { readdirSync, readFileSync } from "node:fs";
@@ -10,21 +10,16 @@ import type { Command as CommandLine } from "commander";
 import { parse } from "yaml";
 import { archiverOptions } from "../../../backup/archiver/archiver-options.ts";
 import { replicatorOptions } from "../../../backup/standby/replicator-options.ts";
-import { MANAGER_PROTOCOL_VERSION } from "../../../node/base/auth/request-proof.ts";
 import { type DescribedMetric, Metrics } from "../../../node/base/metrics.ts";
 import { environmentName, type OptionTable } from "../../../node/base/options.ts";
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../node/commands/registry.ts";
 import type { Command } from "../../../node/commands/table/command.ts";
-import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { encodeAssignment } from "../../../node/meta/topology/assignment-codec.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
-import { NEWEST_PROTOCOL_VERSION, OLDEST_PROTOCOL_VERSION } from "../../../node/wire/protocol-version.ts";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
 import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
 import { etcdMemberOptions } from "../../../operator/etcd-member-options.ts";
 import { makeOpenApi } from "../../../operator/manager/api/openapi.ts";
-import { encodeRecord } from "../../../operator/manager/store/records.ts";
 import { managerOptions } from "../../../operator/manager-options.ts";
 import { operatorOptions } from "../../../operator/operator-options.ts";
 import { listVerbs, nameOf } from "./cli-page.ts";
@@ -47,6 +42,9 @@ const PROCESSES: Readonly<Record<string, OptionTable>> = {
 /** The HTTP paths that the node, the manager and the operator all serve, outside the manager's API. */
 const PLAIN_ROUTES = ["/healthz", "/readyz", "/metrics"];
 
+/** The routes of the manager's API that the user docs show. Only our own processes and tools call the others. */
+const DOCUMENTED_ROUTES = ["PUT /v1/cluster", "PUT /v1/tables/{name}"];
+
 /** Returns the text of surface.txt, with sorted lines. @param metrics the metrics of each process, by the process's name. */
 export async function surfaceText(metrics: Readonly<Record<string, readonly DescribedMetric[]>>): Promise<string> {
   const lines = [
@@ -59,7 +57,6 @@ export async function surfaceText(metrics: Readonly<Record<string, readonly Desc
     ...customResourceDefinitions().flatMap((definition) => resourceLines(definition as unknown as Definition)),
     ...conditionLines(join(import.meta.dirname, "../../..")),
     ...readdirSync(CHARTS).flatMap(chartLines),
-    ...formatLines(),
     ...(await runningNodeLines()),
   ];
   return `${[...new Set(lines)].sort().join("\n")}\n`;
@@ -112,7 +109,6 @@ async function processMetricLines(): Promise<readonly string[]> {
 interface Operation {
   readonly parameters: readonly { readonly name: string; readonly in: string; readonly required: boolean }[];
   readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: unknown }>> };
-  readonly responses: { readonly "200": { readonly content: Readonly<Record<string, { readonly schema: unknown }>> } };
 }
 
 const JSON_TYPE = "application/json";
@@ -120,24 +116,22 @@ const JSON_TYPE = "application/json";
 function routeLines(): readonly string[] {
   const { paths } = makeOpenApi("") as { paths: Record<string, Record<string, Operation>> };
   const calls = Object.entries(paths).flatMap(([path, operations]) =>
-    Object.entries(operations).flatMap(([method, { parameters, requestBody, responses }]) => {
-      const route = `http manager ${method.toUpperCase()} ${path}`;
+    Object.entries(operations).flatMap(([method, { parameters, requestBody }]) => {
+      const call = `${method.toUpperCase()} ${path}`;
+      if (!DOCUMENTED_ROUTES.includes(call)) return [];
+      const route = `http manager ${call}`;
       const query = parameters.filter((parameter) => parameter.in === "query");
       return [
         route,
         ...query.map(({ name, required }) => `${route} ${required ? "needs" : "takes"} ?${name}`),
         ...schemaLines(requestBody?.content[JSON_TYPE]?.schema ?? {}).map(taken(route)),
-        // For responses, omit which fields are required or nullable. The surface tracks only their names, types and values.
-        ...schemaLines(responses["200"].content[JSON_TYPE]?.schema ?? {})
-          .filter((line) => !line.startsWith("needs ") && !line.endsWith(" null"))
-          .map((line) => `${route} answers ${line}`),
       ];
     }),
   );
   const plain = ["node", "manager", "operator"].flatMap((process) =>
     PLAIN_ROUTES.map((path) => `http ${process} GET ${path}`),
   );
-  return [...calls, ...plain, "http node GET /pulse", "http node GET /servingz", "http manager GET /openapi.json"];
+  return [...calls, ...plain, "http node GET /servingz"];
 }
 
 /** Returns a function that prefixes the schema line of an input field with its owner, such as a route, a resource or a chart. */
@@ -179,17 +173,4 @@ function chartLines(folder: string): readonly string[] {
   const schema: unknown = JSON.parse(readFileSync(join(CHARTS, folder, "values.schema.json"), "utf8"));
   const { name } = parse(readFileSync(join(CHARTS, folder, "Chart.yaml"), "utf8")) as { name: string };
   return [`chart ${name}`, ...schemaLines(schema).map(taken(`chart ${name}`))];
-}
-
-/** Lists the versions of the stored formats and the protocols. Some are read from bytes that the program encodes. */
-function formatLines(): readonly string[] {
-  const { version } = JSON.parse(encodeRecord("epoch", { epoch: 1 }).toString()) as { version: number };
-  return [
-    `format metadata ${version}`,
-    `format assignment ${encodeAssignment([])[0]}`,
-    `format peer-protocol ${OLDEST_PROTOCOL_VERSION}`,
-    `format peer-protocol ${NEWEST_PROTOCOL_VERSION}`,
-    `format manager-protocol ${MANAGER_PROTOCOL_VERSION}`,
-    `format feature-level ${MAX_FEATURE_LEVEL}`,
-  ];
 }

@@ -5,7 +5,7 @@
 
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { RELEASES } from "../../releases/releases.ts";
+import { RUN_RELEASES } from "../../releases/releases.ts";
 import { hasMicromamba, MICROMAMBA_ADVICE } from "../conda.ts";
 
 function succeeds(program: string, ...args: readonly string[]): boolean {
@@ -21,7 +21,7 @@ const lacks = [
   !hasMicromamba() && MICROMAMBA_ADVICE,
   !succeeds("go", "version") && "Go (https://go.dev/dl/)",
   !succeeds("python3", "-c", "import ensurepip") && "Python 3 with venv (Debian: apt-get install python3-venv)",
-  !succeeds("git", "rev-list", "--no-walk", ...RELEASES) && "the released commits (git fetch --unshallow)",
+  !succeeds("git", "rev-list", "--no-walk", ...RUN_RELEASES) && "the released commits (git fetch --unshallow)",
 ].filter((lack) => lack !== false);
 
 if (lacks.length > 0) {

@@ -1,0 +1,48 @@
+# A three-node cluster with two tables. On this machine:  bin/pika up -f examples/quickstart.yaml
+# It is for a trial only: `default` has no password, and the password of `orders` is public. See production.yaml.
+apiVersion: pika.io/v1alpha1
+kind: PikaCluster
+metadata:
+  name: demo
+spec:
+  nodes:
+    replicas: 3
+  etcd:
+    managed:
+      # GKE's Hyperdisk refuses a smaller volume.
+      storage: {size: 4Gi}
+---
+# The table of connections without AUTH. For a second cluster in the same namespace, change metadata.name.
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata:
+  name: default
+spec:
+  clusterRef:
+    name: demo
+  tableName: default
+  # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.
+  leaders: Together
+  # It reports Redis 7.4, which client-side caching in redis-py and Jedis needs.
+  redisVersion: "7.4"
+---
+# A separate keyspace with a password. Its leaders are spread over all nodes:  redis-cli --user orders --pass quick-start-only
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata:
+  name: orders
+spec:
+  clusterRef:
+    name: demo
+  slots: 16
+  replicas: 2
+  passwordSecretRef:
+    name: orders-password
+    key: password
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: orders-password
+stringData:
+  password: quick-start-only
