@@ -1,5 +1,5 @@
 /**
- * Compares the write pause of a hand-over with cache warming against release 0.6.0, which has none. The two clusters take turns.
+ * Compares the write pause of a hand-over with cache warming against one without. The two clusters take turns.
  * A sample is the longest gap between two acknowledged writes of one client, from the request until the old leader has no slots.
  */
 

@@ -10,7 +10,7 @@ const TODAY = readFileSync(join(import.meta.dirname, "surface.txt"), "utf8");
 const REMEDY =
   "These lines break programs, manifests or dashboards of the previous release. If users gain by that, give the upgrade step in CHANGELOG.md, and list the lines with the reason in test/releases/breaks.json:";
 
-const accepted = breaks.flatMap(({ lines }) => lines);
+const accepted: readonly string[] = breaks.flatMap(({ lines }) => lines);
 const broken = brokenPromises(readFileSync(releasePath(NEWEST_RELEASE, "surface.txt"), "utf8"), TODAY);
 
 test("nothing has left that the previous release had", () => {
