@@ -133,7 +133,7 @@ export class LogFollower {
     const { clock, links } = this.#context;
     if (this.#findAssignments() !== undefined) return;
     const nodes = [...new Set(this.#assignments.flatMap(({ replicas }) => replicas.map(({ node }) => node)))];
-    const isAwaited = (node: NodeId): boolean => links.reportsEnds(node) && this.#findEnded(node) === undefined;
+    const isAwaited = (node: NodeId): boolean => links.isLinked(node) && this.#findEnded(node) === undefined;
     const untilMs = clock.monotonicMs() + DELETION_MS;
     while (nodes.some(isAwaited) && clock.monotonicMs() < untilMs) await delay(clock, POLL_MS, signal);
   }

@@ -10,7 +10,6 @@ import type { NodeId } from "../../node/meta/ids.ts";
 import type { Channel } from "../../node/replication/channel.ts";
 import { Gate } from "../../node/replication/gate.ts";
 import type { HandlersOf } from "../../node/wire/messages.ts";
-import { ARCHIVE_END_VERSION, ARCHIVE_VERSION } from "../../node/wire/protocol-version.ts";
 import {
   ALL_TABLES,
   type ArchiveCopy,
@@ -79,7 +78,7 @@ export class NodeLinks {
   onOpen(channel: Channel): void {
     this.#links.set(channel.peer as NodeId, new Link(channel));
     this.#openings.set(channel.peer as NodeId, ++this.openedCount);
-    if (this.reportsEnds(channel.peer as NodeId)) channel.send("archiveHold", 0, {});
+    channel.send("archiveHold", 0, {});
   }
 
   onClose(channel: Channel): void {
@@ -97,10 +96,8 @@ export class NodeLinks {
     return this.#links.values().some(({ isStopping }) => isStopping);
   }
 
-  /** Whether the node is connected, and is recent enough to notify the archiver before it stops or drops a table. */
-  reportsEnds(node: NodeId): boolean {
-    const channel = this.#links.get(node)?.channel;
-    return channel !== undefined && (channel.version ?? ARCHIVE_END_VERSION) >= ARCHIVE_END_VERSION;
+  isLinked(node: NodeId): boolean {
+    return this.#links.has(node);
   }
 
   /** Whether a link to the node was opened since `openedCount` had this value. */
@@ -150,8 +147,7 @@ export class NodeLinks {
 
   /** Notifies the node which log entries to keep. The message is dropped if there is no link. */
   keep(node: NodeId, keep: ArchiveKeep): void {
-    const channel = this.#links.get(node)?.channel;
-    if (channel !== undefined && servesArchivers(channel)) channel.send("archiveKeep", 0, keep);
+    this.#links.get(node)?.channel.send("archiveKeep", 0, keep);
   }
 
   #noteEnding(channel: Channel, id: number, { table, isFinal }: ArchiveEnding): void {
@@ -166,16 +162,11 @@ export class NodeLinks {
   #link(node: NodeId): Link {
     const link = this.#links.get(node);
     if (link === undefined) throw linkMissing(this.#explain(node));
-    if (servesArchivers(link.channel)) return link;
-    throw new OperatingError("NodeTooOld", "it runs a release without backups; upgrade it");
+    return link;
   }
 
   #replies(channel: Channel, id: number): Replies<Reply> | undefined {
     const link = this.#links.get(channel.peer as NodeId);
     return link?.channel === channel ? link.repliesTo(id) : undefined;
   }
-}
-
-function servesArchivers({ version = ARCHIVE_VERSION }: Channel): boolean {
-  return version >= ARCHIVE_VERSION;
 }

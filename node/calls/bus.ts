@@ -14,7 +14,6 @@ import type { NodeId } from "../meta/ids.ts";
 import { type BusMessage, TOPICS, type TopicName } from "../wire/bus/bus.ts";
 import type { MessageCodec } from "../wire/message-codec.ts";
 import { readWhole } from "../wire/pieces.ts";
-import { APPLICATIONS_VERSION } from "../wire/protocol-version.ts";
 import { type BusLink, OutboundPeer } from "./outbound-peer.ts";
 
 const NO_BYTES: Buffer = Buffer.alloc(0);
@@ -82,7 +81,6 @@ export class Bus {
         this.#topics.get(topic)?.takeBack?.(link.peer as NodeId, payload),
     },
     onOpen: (link: BusLink): void => {
-      if (link.version < APPLICATIONS_VERSION) return;
       const peer = new OutboundPeer(link);
       this.#outbound.set(link.peer as NodeId, peer);
       this.#greet(peer);

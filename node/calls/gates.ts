@@ -45,8 +45,6 @@ export interface GatePace {
    * thread on small commands. For a local client, the connection does that.
    */
   readonly mayForward?: boolean;
-  /** Set for the Watch message of old peer protocols, which must be answered at once. */
-  readonly cannotWait?: boolean;
   /** Delays the lane's writes while the database is behind. Absent if the lane's writes are never delayed. */
   readonly throttle?: WriteThrottle | undefined;
 }
@@ -78,11 +76,7 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
     (isWrite && deps.executors.changes.locks.isAny && findLock(call, deps) && "locked") ||
     // One of the call's keys is reserved for a blocked pop, while the leader checks that the pop's client is still there.
     // A script with exclusive use of the table ignores the reservation, because the pop is waiting for that script.
-    (deps.reserved.isAny &&
-      !pace.cannotWait &&
-      deps.reserved.holds(call) &&
-      holds.find(table.id) === undefined &&
-      "reserved") ||
+    (deps.reserved.isAny && deps.reserved.holds(call) && holds.find(table.id) === undefined && "reserved") ||
     // The slot has fewer followers than the table's `minInSyncReplicas`, so a write must wait.
     (isWrite && needsFollowers(call) && !deps.held.admits(call) && "fewFollowers") ||
     // Other calls have used up this turn.

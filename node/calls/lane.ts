@@ -4,8 +4,8 @@
  *
  * Invariants
  * 1. Calls begin in order. No call begins while another is `working`, that is, waiting for the disk or running in steps.
- *    As an exception, reads forwarded by a peer may wait for the disk concurrently. They must be for different slots, unless
- *    the lane is shared by many clients. A read that may use other slots than its own, such as an EXEC, is never among them.
+ *    As an exception, reads forwarded by a peer may wait for the disk concurrently. They must be for different slots.
+ *    A read that may use other slots than its own, such as an EXEC, is never among them.
  * 2. If the leader or term of a slot changes while the lane has a forwarded call in flight for it, no further call begins
  *    until all forwarded calls are answered. Changes to other slots do not stop the lane. But a call that may use any slot,
  *    such as an EXEC in a `Together` table, stops the lane whenever a hand-over gives that table more than one leader.
@@ -61,10 +61,9 @@ export interface Caller {
  * The source of a lane's calls.
  * - `client`: a client that is connected to this node.
  * - `peer`: one client of a peer, which forwards the calls.
- * - `shared`: many clients of an old peer, which does not identify them by lane numbers.
  * - `part`: a command that makes sub-calls, such as an MGET over several slots.
  */
-export type LaneKind = "client" | "peer" | "shared" | "part";
+export type LaneKind = "client" | "peer" | "part";
 
 const PATIENT_CALLER: Caller = { hasRoomFor: () => true };
 
@@ -140,7 +139,7 @@ export class Lane implements CallLane, Pace {
     this.#kind = kind;
     this.mayForward = kind === "client" || kind === "part";
     this.takesTurns = kind !== "part";
-    this.throttle = kind === "client" || kind === "peer" ? new WriteThrottle() : undefined;
+    this.throttle = kind === "part" ? undefined : new WriteThrottle();
   }
 
   get isIdle(): boolean {
@@ -388,7 +387,7 @@ export class Lane implements CallLane, Pace {
     else if (state === "working") {
       this.#workingCount += change;
       if (worksAlone(open.call) || this.mayForward) this.#isTaken = change > 0;
-      else if (this.#kind === "peer") this.#workingSlots = changed(this.#workingSlots, open.call.slot, change);
+      else this.#workingSlots = changed(this.#workingSlots, open.call.slot, change);
     } else if (state === "parked") this.#parked = changed(this.#parked, open, change);
   }
 

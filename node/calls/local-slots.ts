@@ -215,7 +215,7 @@ export class LocalSlots {
     const isIntact = call.kind === "batch" ? call.watch?.isIntactHere(executor) : undefined;
     if (isIntact === "watchLoad") return isIntact;
     if (call.kind === "watch") {
-      const added = call.watch.addHere(this.#deps.executors, call.keys, !this.#pace?.cannotWait);
+      const added = call.watch.addHere(this.#deps.executors, call.keys);
       if (added !== true) return added || "elsewhere";
       reply.ok();
     } else if (call.kind === "command") {

@@ -27,7 +27,7 @@ const MAX_UNCONFIRMED_BYTES = 48 * 1024 * 1024;
 const MESSAGE_BYTES = 64;
 const MAX_ID = 2 ** 30 - 1;
 
-export type BusLink = Pick<PeerLink, "peer" | "version" | "queuedBytes" | "close" | "send" | "flush">;
+export type BusLink = Pick<PeerLink, "peer" | "queuedBytes" | "close" | "send" | "flush">;
 /** Receives the peer's answer, or undefined if the message was dropped or the peer is unavailable. */
 export type TakeAnswer = (answer: Buffer | undefined) => void;
 

@@ -60,7 +60,7 @@ export class Routes {
     return present(this.#topology, "topology");
   }
 
-  /** Whether this cluster supports failovers and hand-overs. Both require leases in the topology. */
+  /** Whether slots can change their leader. False on a standalone node, whose topology has no leases. */
   get hasFailover(): boolean {
     return this.#topology?.leases !== undefined;
   }

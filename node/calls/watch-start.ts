@@ -54,13 +54,13 @@ export class WatchStart {
    * Returns true once all keys have a version, and false if a key's slot is not served here.
    * If it returns a promise, call it again when that has resolved.
    */
-  advance(mayWait: boolean): boolean | Promise<void> {
+  advance(): boolean | Promise<void> {
     const { keys, versions } = this;
     while (versions.length < keys.length) {
       const key = keys[versions.length] as DatabaseKey;
       const executor = this.#findLeader(key);
       if (!executor?.isServing) return false;
-      const loaded = mayWait && this.#loadCount++ < MAX_KEY_LOADS ? executor.loadForWatch(key) : undefined;
+      const loaded = this.#loadCount++ < MAX_KEY_LOADS ? executor.loadForWatch(key) : undefined;
       if (loaded !== undefined) {
         this.#readAhead();
         return loaded;

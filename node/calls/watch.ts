@@ -5,7 +5,6 @@
  *
  * The fallback is impossible in the following cases, so EXEC replies nil:
  * - A WATCH has no mark, for example because its keys are in several slots.
- * - The current leader uses an older peer protocol without marks.
  * - A failover or a restart may have lost writes that the client has read. The topology cannot always distinguish a restart from
  *   a hand-over. So a new term counts as a restart if a link of the client's node has also broken.
  */
@@ -17,7 +16,6 @@ import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { PeerLink } from "../peers/peer-link.ts";
 import type { Executors, SlotExecutor } from "../shard/executor.ts";
 import type { WatchMade, WatchSince } from "../wire/forwarding/watch.ts";
-import { WATCH_MARKS_VERSION } from "../wire/protocol-version.ts";
 import { watchedBytesOf } from "./watch-limit.ts";
 import { type Version, WatchStart } from "./watch-start.ts";
 
@@ -93,7 +91,7 @@ export class Watch {
    * Returns false and changes nothing if a key's slot is not served here.
    * After `watchLoad`, call it again with the same array.
    */
-  addHere(executors: Executors, keys: readonly DatabaseKey[], mayWait = true): boolean | "watchLoad" {
+  addHere(executors: Executors, keys: readonly DatabaseKey[]): boolean | "watchLoad" {
     const { table, slot } = this.#target;
     const home = executors.find(table.id, slot);
     if (this.#start?.keys !== keys || !this.#start.isValid) this.#forgetStart();
@@ -101,7 +99,7 @@ export class Watch {
     this.#start ??= new WatchStart(keys, home, ({ key }) =>
       executors.find(table.id, slotOf(key, 0, key.length, table)),
     );
-    const progress = this.#start.advance(mayWait);
+    const progress = this.#start.advance();
     if (progress === true) this.#adopt(this.#start, home);
     else if (progress === false) this.#forgetStart();
     return this.#noteLoad(progress);
@@ -159,7 +157,7 @@ export class Watch {
       return { watchId };
     }
     this.#forgetThere();
-    const since = link.version >= WATCH_MARKS_VERSION ? this.#since() : undefined;
+    const since = this.#since();
     return since && { since };
   }
 

@@ -20,11 +20,6 @@ interface Waiting {
 }
 
 export class JoinQueue {
-  /**
-   * Whether the peer's protocol version has lanes. If so, later Forward messages may overtake a large Forward while it is being
-   * joined, because the sender has made sure that their order does not matter.
-   */
-  hasLanes = false;
   #waiting: Waiting[] = [];
   #sizeBytes = 0;
   #joined: Buffer | undefined;
@@ -34,14 +29,17 @@ export class JoinQueue {
     return this.#waiting.length === 0;
   }
 
-  /** Whether the link may read more messages. Reading stops if the queue is full, or if its last message must not be overtaken. */
+  /**
+   * Whether the link may read more messages. Reading stops if the queue is full, or if its last message must not be overtaken.
+   * A large Forward may be overtaken, because the sender has made sure that its order does not matter.
+   */
   get hasRoom(): boolean {
     const waiting = this.#waiting;
     if (waiting.length === 0) return true;
     const behindBytes = this.#sizeBytes - (waiting[0] as Waiting).sizeBytes;
     const isFull = behindBytes >= MAX_WAITING_BYTES || waiting.length >= MAX_WAITING_MESSAGES;
     const { type } = waiting.at(-1) as Waiting;
-    return !isFull && (this.holds(type) || (this.hasLanes && type === MESSAGES.forward.type));
+    return !isFull && (this.holds(type) || type === MESSAGES.forward.type);
   }
 
   /**

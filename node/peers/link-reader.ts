@@ -10,7 +10,6 @@ import { messageOf } from "../base/errors.ts";
 import { noteChunk } from "../base/network/large-reads.ts";
 import { FrameReader, MAX_FRAME_PAYLOAD_BYTES, type ReceivedMessage } from "../wire/frame.ts";
 import { MAX_HANDSHAKE_PAYLOAD_BYTES } from "../wire/handshake-messages.ts";
-import { LANES_VERSION } from "../wire/protocol-version.ts";
 import { isProtocolError } from "./inbound-table.ts";
 import { JoinQueue } from "./join-queue.ts";
 
@@ -61,9 +60,8 @@ export class LinkReader {
     return this.#isPaused;
   }
 
-  /** Called after the handshake, with the agreed protocol version. Lifts the handshake's small limit on the frame size. */
-  open(version: number): void {
-    this.#joins.hasLanes = version >= LANES_VERSION;
+  /** Called after the handshake. Lifts the handshake's small limit on the frame size. */
+  open(): void {
     this.#frames.maxPayloadBytes = MAX_FRAME_PAYLOAD_BYTES;
   }
 

@@ -45,8 +45,6 @@ export interface LinkWriterDeps {
 }
 
 export class LinkWriter {
-  /** Whether to send Marks and obey the window. False if the peer's protocol version has no Mark messages. */
-  sendsMarks = false;
   /** The table for which `add` queues bulk messages. */
   share: BulkShare = NO_TABLE;
   readonly #window: LinkWindow;
@@ -185,14 +183,12 @@ export class LinkWriter {
     const chunk = this.#chunks.shift();
     const sizeBytes = (chunk ?? this.#small).length;
     this.#smallBytesWritten += sizeBytes;
-    if (this.sendsMarks) {
-      const isMarkDue = this.#window.isMarkDue(sizeBytes);
-      const promptBytes = Math.min(sizeBytes, this.#promptBytes);
-      if (isMarkDue) this.#probe();
-      this.#promptBytes -= promptBytes;
-      this.#window.noteWritten(sizeBytes, promptBytes);
-      if (isMarkDue && chunk === undefined) this.#writeMark(this.#small);
-    }
+    const isMarkDue = this.#window.isMarkDue(sizeBytes);
+    const promptBytes = Math.min(sizeBytes, this.#promptBytes);
+    if (isMarkDue) this.#probe();
+    this.#promptBytes -= promptBytes;
+    this.#window.noteWritten(sizeBytes, promptBytes);
+    if (isMarkDue && chunk === undefined) this.#writeMark(this.#small);
     if (chunk === undefined) this.#writeOut(this.#small);
     else {
       this.#chunkBytes -= chunk.length;
@@ -213,12 +209,10 @@ export class LinkWriter {
     (this.#wasLargeLast ? this.#large : this.#bulk).takeFrames(part, written, window.partBytes);
     this.#smallBytesAtLastPart = written;
     this.#turnBytes += part.length;
-    if (this.sendsMarks) {
-      const isMarkDue = window.isMarkDue(part.length);
-      if (isMarkDue) this.#probe();
-      window.noteWritten(part.length, part.length);
-      if (isMarkDue) this.#writeMark(part);
-    }
+    const isMarkDue = window.isMarkDue(part.length);
+    if (isMarkDue) this.#probe();
+    window.noteWritten(part.length, part.length);
+    if (isMarkDue) this.#writeMark(part);
     this.#writeOut(part);
     if (this.#turnBytes >= TURN_WRITE_BYTES) setImmediate(this.#beginTurn);
     return true;

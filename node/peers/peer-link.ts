@@ -97,7 +97,6 @@ const FAREWELL_MS = 1000;
 const BYTES_AN_INTERVAL = 16 * 1024 * 1024;
 /** After this many ping intervals of silence, the link starts to probe whether the peer is merely busy, once per interval. */
 const PROBE_FROM_INTERVALS = 2;
-const MARKS_FROM_VERSION = 4;
 const PEER_CLOSED = "the peer closed the connection";
 
 /** The flow-control messages, which PeerLink handles itself on both ends of a link. */
@@ -433,8 +432,7 @@ export class PeerLink {
     this.#state = "open";
     this.#peer = peer;
     this.#version = version;
-    this.#writer.sendsMarks = version >= MARKS_FROM_VERSION;
-    this.#reader.open(version);
+    this.#reader.open();
     this.#handshakeTimer?.cancel();
     this.#timer = every(this.#options.clock, this.#options.limits.pingIntervalMs, () => this.#tick());
     this.#options.events.onOpen?.(this);

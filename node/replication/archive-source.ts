@@ -12,11 +12,9 @@
 import { assert } from "../base/assert.ts";
 import { codeOf } from "../base/errors.ts";
 import type { ReadWait } from "../binlog/reader.ts";
-import { LONG_RECORDS_LEVEL } from "../meta/protocol-version.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 import type { ReplicaLog } from "../shard/replica/replica-log.ts";
 import { protocolError } from "../wire/protocol-error.ts";
-import { LONG_RECORDS_VERSION } from "../wire/protocol-version.ts";
 import type { ArchiveCopy, ArchiveFetch, ArchiveKeep, ArchiveTable, SlotAnswer } from "../wire/replication/archive.ts";
 import type { LogPosition } from "../wire/replication/binlog-sync.ts";
 import type { SnapshotAck } from "../wire/replication/snapshot.ts";
@@ -136,14 +134,6 @@ export class ArchiveSource {
   #copy(channel: Channel, id: number, ask: ArchiveCopy): void {
     const senders = this.#copies.getOrInsertComputed(channel, () => new Map());
     if (senders.has(id) || senders.size >= MAX_OPEN_COPIES) throw protocolError("more base copies than are allowed");
-    // Refuse an archiver older than 0.6.0 once the data may contain long records. It would label the copy as feature level 5.
-    // A node of 0.5.0 would then accept the copy, and corrupt the long records in it.
-    const isOlder = channel.version !== undefined && channel.version < LONG_RECORDS_VERSION;
-    if (isOlder && (this.#topology()?.featureLevel ?? 0) >= LONG_RECORDS_LEVEL) {
-      const text = `base copies of feature level ${LONG_RECORDS_LEVEL} need an archiver of 0.6.0 or later: upgrade it`;
-      channel.send("snapshotAbort", id, { text });
-      return;
-    }
     const log = this.#isArchived(ask) ? this.#host.find(ask.table, ask.slot) : undefined;
     if (log === undefined || log.role === "recovering" || log.applied.index < ask.leastIndex) {
       const text = log === undefined ? "the node has no such replica" : "the replica has not caught up";

@@ -10,8 +10,6 @@ import type { MessageName, MessageOf } from "../wire/messages.ts";
 export interface Channel {
   /** The node at the other side; known once it is open. */
   readonly peer: NodeId | undefined;
-  /** The peer protocol version that the link uses. If absent, the newest version is assumed. */
-  readonly version?: number;
   readonly isOpen: boolean;
   /** Whether the link has room for more bulk data. The listener's `onDrain` is called when there is room again. */
   readonly hasBulkRoom: boolean;

@@ -149,16 +149,19 @@ export function optional<T>(field: Layout<T>): Layout<T | undefined> {
   };
 }
 
-/** An optional last field that a later protocol version added. If the payload ends before it, the field is absent. */
-export function trailing<const N extends string, T>(name: N, field: Layout<T>): Layout<{ readonly [K in N]?: T }> {
-  type Fields = { readonly [K in N]?: T };
+/** The field, followed by unused bytes. They are written as zeros, and skipped when they are read. */
+export function padded<T>(field: Layout<T>, paddingBytes: number): Layout<T> {
   return {
-    leastBytes: 0,
-    write(out, fields) {
-      const value: T | undefined = fields[name];
-      if (value !== undefined) field.write(out, value);
+    leastBytes: field.leastBytes + paddingBytes,
+    write(out, value) {
+      field.write(out, value);
+      for (let i = 0; i < paddingBytes; i++) out.u8(0);
     },
-    read: (input) => (input.remaining > 0 ? { [name]: field.read(input) } : {}) as Fields,
+    read(input) {
+      const value = field.read(input);
+      input.skip(paddingBytes);
+      return value;
+    },
   };
 }
 

@@ -1,7 +1,8 @@
 /**
  * The protocol between nodes as one table: number, sender and codec of each message (docs/formats/peer-wire.md).
  * Handlers are records keyed by the table's names, so a message without a handler does not compile.
- * Numbers are never reused. Reserved: 0x39–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x57 migration, 0x5f archive, 0x60–0x6f topology.
+ * Numbers are never reused. Retired: 0x0c, 0x13, 0x14.
+ * Reserved: 0x39–0x3f hand-overs, 0x49–0x4f consensus, 0x52–0x57 migration, 0x5f archive, 0x60–0x6f topology.
  */
 
 import { busMessageCodec, rawCodec } from "./bus/bus.ts";
@@ -10,9 +11,9 @@ import { forwardCodec } from "./forwarding/forward.ts";
 import { forwardReplyCodec } from "./forwarding/forward-reply.ts";
 import { forwardRunCodec, forwardRunReplyCodec } from "./forwarding/forward-run.ts";
 import { outputLimitCodec } from "./forwarding/output-limit.ts";
-import { laneWatchCodec, unwatchCodec, watchCodec, watchMadeCodec, watchReplyCodec } from "./forwarding/watch.ts";
+import { laneWatchCodec, unwatchCodec, watchMadeCodec } from "./forwarding/watch.ts";
 import { challengeCodec, handshakeRefusedCodec, helloCodec, proofCodec } from "./handshake-messages.ts";
-import { grantSetCodec, heartbeatCodec, heartbeatReplyCodec } from "./heartbeat.ts";
+import { heartbeatCodec, heartbeatReplyCodec } from "./heartbeat.ts";
 import { emptyCodec, type MessageCodec } from "./message-codec.ts";
 import { applyAskCodec } from "./replication/apply.ts";
 import {
@@ -85,14 +86,11 @@ export const MESSAGES = {
   pong: { type: 0x09, sentBy: "acceptor", codec: emptyCodec },
   heartbeat: { type: 0x0a, sentBy: "dialer", codec: heartbeatCodec },
   heartbeatReply: { type: 0x0b, sentBy: "acceptor", codec: heartbeatReplyCodec },
-  grantSet: { type: 0x0c, sentBy: "dialer", codec: grantSetCodec },
   mark: { type: 0x0d, sentBy: "both", codec: emptyCodec },
   markRead: { type: 0x0e, sentBy: "both", codec: emptyCodec },
   forward: { type: 0x10, sentBy: "dialer", codec: forwardCodec },
   forwardReply: { type: 0x11, sentBy: "acceptor", codec: forwardReplyCodec },
   cancel: { type: 0x12, sentBy: "dialer", codec: emptyCodec },
-  watch: { type: 0x13, sentBy: "dialer", codec: watchCodec },
-  watchReply: { type: 0x14, sentBy: "acceptor", codec: watchReplyCodec },
   unwatch: { type: 0x15, sentBy: "dialer", codec: unwatchCodec },
   forwardRun: { type: 0x16, sentBy: "dialer", codec: forwardRunCodec },
   forwardRunReply: { type: 0x17, sentBy: "acceptor", codec: forwardRunReplyCodec },

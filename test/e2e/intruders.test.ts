@@ -101,7 +101,6 @@ async function expectRefused(who: { cluster: ClusterId; node: NodeId; secret: st
         forwardReply: ignore,
         forwardRunReply: ignore,
         forwardRunLargeReply: ignore,
-        watchReply: ignore,
         watchMade: ignore,
       },
       listeners: [],

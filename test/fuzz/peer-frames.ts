@@ -71,7 +71,7 @@ const forward = fc
     commands: fc.array(command, { maxLength: 3 }),
     isExec: fc.boolean(),
     watchId: fc.option(smallId, { nil: undefined, freq: 2 }),
-    lane: fc.option(u32, { nil: undefined }),
+    lane: u32,
     since: fc.option(since, { nil: undefined, freq: 2 }),
   })
   .map(({ id, slot: where, ...rest }) => messageFrame("forward", id, { ...rest, scope: { slot: where } }));
@@ -81,19 +81,17 @@ const forwardRun = fc
     table,
     epoch: u64,
     protocol,
-    lanes: fc.constantFrom([], undefined),
     members: fc.array(fc.tuple(slot, command, u32), { maxLength: 5 }),
   })
   .map(({ id, members, ...rest }) => {
     const body = new ByteWriter(64);
     for (const [where, argv, lane] of members) {
-      if (rest.lanes !== undefined) writeRunLane(body, lane);
+      writeRunLane(body, lane);
       writeRunCommand(body, where, argv);
     }
-    return messageFrame("forwardRun", id, { ...rest, count: members.length, slots: [], commands: [], body });
+    return messageFrame("forwardRun", id, { ...rest, count: members.length, lanes: [], slots: [], commands: [], body });
   });
 const watching = fc.oneof(
-  fc.tuple(smallId, fc.record({ table, slot, keys })).map(([id, message]) => messageFrame("watch", id, message)),
   fc
     .tuple(smallId, fc.record({ table, slot, keys, epoch: u64, lane: u32 }))
     .map(([id, message]) => messageFrame("laneWatch", id, message)),
@@ -101,16 +99,7 @@ const watching = fc.oneof(
   smallId.map((id) => messageFrame("cancel", id, {})),
 );
 const grants = fc.oneof(
-  fc
-    .record({ sequence: u32, epoch: u64, grantMs: u32, grantSet: u32 })
-    .map((message) => messageFrame("heartbeat", 0, message)),
-  fc
-    .record({
-      grantSet: u32,
-      isBeginning: fc.boolean(),
-      slots: fc.array(fc.record({ table, slot, replica: u64, term: u64 }), { maxLength: 5 }),
-    })
-    .map((message) => messageFrame("grantSet", 0, message)),
+  fc.record({ sequence: u32, epoch: u64, grantMs: u32 }).map((message) => messageFrame("heartbeat", 0, message)),
   fc
     .record({
       epoch: u64,

@@ -294,6 +294,7 @@ test("the peer server stops reading from a peer that reads no replies, and then 
       table: 1,
       scope: { slot: 0 },
       epoch: 1,
+      lane: id,
       protocol: 2,
       commands,
       isExec: true,

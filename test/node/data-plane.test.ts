@@ -136,12 +136,15 @@ async function withClosedDatabase(): Promise<{ node: TestDataPlane; makeRoom: ()
   return { node, makeRoom };
 }
 
-test("a WATCH that cannot wait while a full disk keeps the database closed aborts only its own transaction", async () => {
+test("a WATCH that has stopped waiting while a full disk keeps the database closed aborts only its own transaction", async () => {
   const { node, makeRoom } = await withClosedDatabase();
   const { shard } = node.replica(0);
   const routes = new Routes(nodeIdOf(1), node.clock);
   const watch = new Watch(routes, { table: { id: TABLE, ...hashLayout(1) }, slot: 0 });
-  watch.addHere(node.plane.executors, [{ database: 0, key: Buffer.from("a") }], false);
+  const keys = [{ database: 0, key: Buffer.from("a") }];
+  let added = watch.addHere(node.plane.executors, keys);
+  while (added === "watchLoad") added = watch.addHere(node.plane.executors, keys);
+  expect(added).toBe(true);
   expect(watch.lastMark).toBeUndefined();
   expect(watch.isIntactHere(shard)).toBe(false);
   expect(await node.run(1, "GET", "b")).toBe("$1\r\n1\r\n");

@@ -13,7 +13,6 @@ import type { Topology } from "../../../node/meta/topology/topology.ts";
 import type { Channel } from "../../../node/replication/channel.ts";
 import type { StandbySlot } from "../../../node/shard/standby/standby-slot.ts";
 import type { HandlersOf } from "../../../node/wire/messages.ts";
-import { RETIMING_VERSION, STANDBY_VERSION } from "../../../node/wire/protocol-version.ts";
 import type { StandbyAddress } from "../../../node/wire/replication/standby.ts";
 import { defaultHandlers, linkMissing, type Replies, SILENCE_MS } from "../../archiver/request-link.ts";
 import type { StandbySlots } from "../ports.ts";
@@ -86,12 +85,7 @@ export class StandbyLinks implements StandbySlots {
       seal: async (claim, cut) => {
         await link().call("standbySeal", { ...at, claim, cut }, DONE);
       },
-      retime: async (mode) => {
-        const leader = link();
-        if ((leader.channel.version ?? RETIMING_VERSION) < RETIMING_VERSION)
-          throw new OperatingError("EntryTooNew", `a node before 0.5.0 cannot ${mode} expiries`);
-        return await leader.call("standbyRetime", { ...at, mode }, { reply: "retimed" });
-      },
+      retime: async (mode) => await link().call("standbyRetime", { ...at, mode }, { reply: "retimed" }),
       confirm: async (waitMs) => {
         const timeoutMs = Math.max(0, Math.ceil(waitMs));
         const options = { reply: "confirmed", silenceMs: timeoutMs + SILENCE_MS } as const;
@@ -106,9 +100,7 @@ export class StandbyLinks implements StandbySlots {
     if (node === undefined) throw new OperatingError("NotLeading", `slot ${slot} has no leader`);
     const link = this.#links.get(node);
     if (link === undefined) throw failureAt(this.#nameOf(node), linkMissing(this.#deps.explain(node)));
-    if ((link.channel.version ?? STANDBY_VERSION) >= STANDBY_VERSION) return link;
-    const text = "it runs a release without standby tables; upgrade it to 0.4.0 or later";
-    throw failureAt(this.#nameOf(node), new OperatingError("NodeTooOld", text));
+    return link;
   }
 
   #nameOf(node: NodeId): string {

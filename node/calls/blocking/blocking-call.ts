@@ -201,13 +201,12 @@ export class BlockingCall extends OpenCall {
 
   override onLost(why: string): void {
     if (this.state !== "sent") return;
-    const { routes, clock } = this.lane.world;
     if (!this.call.isWrite) {
       if (this.checkDeadline()) this.answer(this.#blocking.released ?? [errorReply(UNREACHABLE)]);
       else this.#waitOn();
-    } else if (routes.hasFailover && mayPopAgain(this.call)) {
+    } else if (mayPopAgain(this.call)) {
       this.recall = undefined;
-      this.#awaitTakeover(why, clock.monotonicMs());
+      this.#awaitTakeover(why, this.lane.world.clock.monotonicMs());
     } else super.onLost(why);
   }
 
@@ -235,11 +234,11 @@ export class BlockingCall extends OpenCall {
   /**
    * Closes the client's connection instead of replying `outcome unknown` to a blocked pop. An idle job-queue worker is always
    * blocked in a pop, so it would get that error at every failover. Some workers, such as Python RQ's, exit on the error, but
-   * reconnect after a closed connection, as they must with Redis. At feature level 1, the error is still sent, for compatibility.
+   * reconnect after a closed connection, as they must with Redis.
    */
   protected override failInDoubt(why: string): void {
     this.recall = undefined;
-    if (this.lane.world.routes.hasFailover) this.taker?.hangUp?.(why);
+    this.taker?.hangUp?.(why);
     if (this.state !== "done") super.failInDoubt(why);
   }
 

@@ -16,10 +16,9 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import type { Forward } from "../../wire/forwarding/forward.ts";
 import type { ForwardRun } from "../../wire/forwarding/forward-run.ts";
-import type { LaneWatch, Watch as WatchMessage } from "../../wire/forwarding/watch.ts";
+import type { LaneWatch } from "../../wire/forwarding/watch.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
-import { CLOSED_CLIENTS_VERSION } from "../../wire/protocol-version.ts";
 import { BlockingCall } from "../blocking/blocking-call.ts";
 import type { OfferedNode, PopClient } from "../blocking/offer.ts";
 import type { CallWorld } from "../call-world.ts";
@@ -31,14 +30,13 @@ import type { Tables, TableView } from "../tables.ts";
 import { Watch } from "../watch.ts";
 import { watchedBytesOf } from "../watch-limit.ts";
 import { MAX_IN_FLIGHT } from "./forward-room.ts";
-import { laneKey, PeerLanes } from "./peer-lanes.ts";
+import { PeerLanes } from "./peer-lanes.ts";
 import { RunReplies, sendForwardReply } from "./peer-replies.ts";
 import type { PeerRequests, Requested } from "./peer-requests.ts";
 
 /**
  * The most unfinished calls that this node accepts from one link. A correct peer stays below this, although its tables together
- * may somewhat exceed `MAX_IN_FLIGHT`. The margin also allows for peers with protocol version 3, which stop counting a call when
- * they cancel it.
+ * may somewhat exceed `MAX_IN_FLIGHT`.
  */
 export const MAX_OPEN_CALLS = 2 * MAX_IN_FLIGHT;
 /** The link is not read while the total weight of its open calls exceeds this. */
@@ -99,7 +97,7 @@ export class AnsweredPeer implements OfferedNode {
     world.turn.isWriting = true;
     for (let i = 0; i < run.count; i++) {
       const slot = run.slots[i] as number;
-      const key = laneKey(run.lanes?.[i], run.table, slot);
+      const key = run.lanes[i] as number;
       const start = reply.length;
       const requested = table && requests.ofRun({ table, slot, protocol }, run.commands[i] as Argv);
       const open = this.#call(key, requested, reply);
@@ -123,12 +121,11 @@ export class AnsweredPeer implements OfferedNode {
     const watch = kept ?? (target && this.#watchByMarks(target, forward));
     this.lanes.askedEpoch = forward.epoch;
     const requested = target && requests.ofForward(target, forward, watch);
-    this.#answerAlone({ id, key: laneKey(forward.lane, forward.table, slot) }, requested, (reply, hasBlocked) => {
+    this.#answerAlone({ id, key: forward.lane }, requested, (reply, hasBlocked) => {
       const link = this.#link;
       const { epoch } = world.routes;
       watch?.end();
-      if (hasBlocked && reply.length === 0 && link.version >= CLOSED_CLIENTS_VERSION)
-        link.send("forwardReply", id, { kind: "refused", epoch, hasBlocked: true });
+      if (hasBlocked && reply.length === 0) link.send("forwardReply", id, { kind: "refused", epoch, hasBlocked: true });
       else sendForwardReply({ link, id, epoch }, reply, watch !== undefined);
     });
   }
@@ -142,14 +139,6 @@ export class AnsweredPeer implements OfferedNode {
     if (!(open instanceof BlockingCall)) return;
     if (isWaiting) open.claim();
     else open.decline();
-  }
-
-  onWatch(id: number, message: WatchMessage): void {
-    const call = this.#watchCallOf(message);
-    const attempt = (reply: ReplyWriter) => call && this.#deps.world.local.attempt(call, AT_ONCE, reply);
-    const isMade =
-      call !== undefined && this.#hasRoomFor(call) && render(this.#deps.world.memory, 2, attempt).length > 0;
-    this.#link.send("watchReply", id, { watchId: isMade ? this.#keep(call) : undefined });
   }
 
   onLaneWatch(id: number, message: LaneWatch): void {
@@ -244,16 +233,15 @@ export class AnsweredPeer implements OfferedNode {
 
   #popClientOf(id: number, { call }: OpenCall): PopClient | undefined {
     const link = this.#link;
-    if (!call.isWrite || !isBlocking(call) || link.version < CLOSED_CLIENTS_VERSION) return undefined;
+    if (!call.isWrite || !isBlocking(call)) return undefined;
     return { node: this, isLocal: false, ask: () => link.send("popOffer", id, {}) };
   }
 
   #await({ id, key }: { id: number; key: number }, open: OpenCall, send: (reply: Reply) => void): void {
     const { call } = open;
     // The link is not read while its open calls exceed `MAX_OPEN_BYTES`. Tasks and blocking commands are not counted, because
-    // they may wait forever. Large calls are counted only for an old peer that sends no lane numbers (`key < 0`).
-    // Newer peers limit their large calls themselves.
-    const isCounted = call.kind !== "task" && !isBlocking(call) && (key < 0 || call.weightBytes <= LARGE_BYTES);
+    // they may wait forever. Nor are large calls, which the peer limits itself.
+    const isCounted = call.kind !== "task" && !isBlocking(call) && call.weightBytes <= LARGE_BYTES;
     let weightBytes = isCounted ? call.weightBytes : 0;
     this.#countOpen(1, weightBytes);
     open.begin({
@@ -295,7 +283,7 @@ export class AnsweredPeer implements OfferedNode {
    * Returns the call for a watch message, or undefined if the request must be refused.
    * The keys are copied, so that the watch does not retain the message's whole frame.
    */
-  #watchCallOf({ table: tableId, slot, keys }: WatchMessage): WatchCall | undefined {
+  #watchCallOf({ table: tableId, slot, keys }: LaneWatch): WatchCall | undefined {
     const table = this.#tableOf(tableId);
     if (table === undefined || slot >= table.slots) return undefined;
     const target = { table, slot, protocol: 2 as const };
@@ -324,5 +312,3 @@ export class AnsweredPeer implements OfferedNode {
     return this.#lastWatchId;
   }
 }
-
-const AT_ONCE = { takesTurns: false, cannotWait: true };

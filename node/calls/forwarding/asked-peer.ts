@@ -11,13 +11,6 @@ import type { ForwardReply } from "../../wire/forwarding/forward-reply.ts";
 import type { ForwardRunReply } from "../../wire/forwarding/forward-run.ts";
 import type { WatchMade } from "../../wire/forwarding/watch.ts";
 import { MAX_MESSAGE_BYTES } from "../../wire/frame.ts";
-import {
-  CLOSED_CLIENTS_VERSION,
-  LANES_VERSION,
-  OUTPUT_LIMIT_VERSION,
-  WATCH_MARKS_VERSION,
-} from "../../wire/protocol-version.ts";
-import { outcomeUnknownText } from "../replies/refusals.ts";
 import { renderShort } from "../replies/replies.ts";
 import { isBlocking, LARGE_BYTES, LED_SLOTS, type SlotCall } from "../slot-call.ts";
 import { AbandonedCall, type AskedCall, AskedRuns } from "./asked-runs.ts";
@@ -89,7 +82,7 @@ export class AskedPeer {
    * Call this before `send`.
    */
   sendOutputLimit(bytes: number): void {
-    if (bytes === this.#sentLimitBytes || this.link.version < OUTPUT_LIMIT_VERSION) return;
+    if (bytes === this.#sentLimitBytes) return;
     this.#sentLimitBytes = bytes;
     this.#runs.send();
     this.link.send("outputLimit", 0, { bytes: Number.isFinite(bytes) ? bytes : 0 });
@@ -102,8 +95,7 @@ export class AskedPeer {
     if (call.kind === "watch") {
       const id = this.#register(asked);
       const message = { table: call.table.id, slot: call.slot, keys: call.keys };
-      if (this.link.version < WATCH_MARKS_VERSION) this.link.send("watch", id, message);
-      else this.link.send("laneWatch", id, { ...message, epoch: asked.epoch, lane: asked.laneNumber });
+      this.link.send("laneWatch", id, { ...message, epoch: asked.epoch, lane: asked.laneNumber });
     } else if (call.kind === "batch") {
       const watch = call.watch === undefined ? NO_WATCH : call.watch.takeFor(this.link);
       const commands = call.steps.map(({ argv }) => argv);
@@ -118,8 +110,7 @@ export class AskedPeer {
     if (reply.kind === "reply") asked.onReply(reply.buf, reply.start, reply.end);
     else if (reply.kind === "longReply") asked.onLongReply(reply.pieces);
     else if (reply.kind === "watchBroken") answerWatchBroken(asked);
-    else if (reply.kind === "unknown") answerError(asked, outcomeUnknownText(reply.error));
-    else asked.onRefused(reply.kind === "refused" && reply.hasBlocked === true);
+    else asked.onRefused(reply.hasBlocked === true);
   }
 
   onOffer(id: number): void {
@@ -136,7 +127,6 @@ export class AskedPeer {
    * a batch has no id of its own.
    */
   cancelReads(lane: number): void {
-    if (this.link.version < CLOSED_CLIENTS_VERSION) return;
     this.#runs.send();
     this.link.send("cancelReads", 0, { lane });
   }
@@ -146,7 +136,7 @@ export class AskedPeer {
     this.#answerGoodbye();
   }
 
-  onWatchReply(id: number, reply: WatchMade): void {
+  onWatchMade(id: number, reply: WatchMade): void {
     const asked = this.#take(id);
     if (asked instanceof AbandonedCall) {
       if (reply.watchId !== undefined) this.link.send("unwatch", 0, { watchId: reply.watchId });
@@ -197,7 +187,7 @@ export class AskedPeer {
       commands,
       isExec: call.kind === "batch",
       watchId,
-      lane: link.version >= LANES_VERSION ? asked.laneNumber : undefined,
+      lane: asked.laneNumber,
       since,
     };
     const id = this.#register(asked);
@@ -205,8 +195,7 @@ export class AskedPeer {
     else {
       link.send("forward", id, message);
       asked.recall = () => link.send("cancel", id, {});
-      if (call.isWrite && isBlocking(call) && link.version >= CLOSED_CLIENTS_VERSION)
-        asked.onSentAsPop?.(() => link.send("popAnswer", id, { isWaiting: false }));
+      if (call.isWrite && isBlocking(call)) asked.onSentAsPop?.(() => link.send("popAnswer", id, { isWaiting: false }));
     }
   }
 

@@ -14,7 +14,6 @@ import {
   writeRunLane,
 } from "../../wire/forwarding/forward-run.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
-import { LANES_VERSION } from "../../wire/protocol-version.ts";
 import type { Reply } from "../replies/replies.ts";
 import { isBlocking, type SlotCall } from "../slot-call.ts";
 import type { ForwardRoom } from "./forward-room.ts";
@@ -27,7 +26,7 @@ export interface AskedCall {
   /** Asks the peer to hand the call back unexecuted. Undefined if the call cannot be recalled. */
   recall: (() => void) | undefined;
   /**
-   * Called when a blocking pop is sent to a peer that makes offers.
+   * Called when a blocking pop is sent to a peer.
    * `decline` reports to the peer that the client has stopped sending.
    */
   onSentAsPop?(decline: () => void): void;
@@ -90,7 +89,6 @@ export class AskedRuns {
   readonly #body = new ByteWriter(2 * FULL_RUN_BYTES);
   readonly #link: PeerLink;
   readonly #room: ForwardRoom;
-  readonly #hasLanes: boolean;
   #gathered: AskedCall[] = [];
   #isScheduled = false;
   /** Commands that have no answer yet, sent or not. */
@@ -104,7 +102,6 @@ export class AskedRuns {
   constructor(link: PeerLink, newId: () => number, room: ForwardRoom) {
     this.#link = link;
     this.#room = room;
-    this.#hasLanes = link.version >= LANES_VERSION;
     this.#newId = newId;
   }
 
@@ -118,7 +115,7 @@ export class AskedRuns {
     if (call.kind !== "command" || isBlocking(call) || call.weightBytes > MAX_COMMAND_BYTES) return false;
     const first = this.#gathered[0];
     if (first !== undefined && !isAlike(first, one)) this.send();
-    if (this.#hasLanes) writeRunLane(this.#body, one.laneNumber);
+    writeRunLane(this.#body, one.laneNumber);
     writeRunCommand(this.#body, call.slot, call.argv);
     this.#gathered.push(one);
     this.commandCount++;
@@ -145,7 +142,7 @@ export class AskedRuns {
       epoch: first.epoch,
       protocol,
       count: waiters.length,
-      lanes: this.#hasLanes ? [] : undefined,
+      lanes: [],
       slots: [],
       commands: [],
       body: this.#body,

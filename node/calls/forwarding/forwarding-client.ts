@@ -9,7 +9,7 @@ import { isBarred, type LeaseRules } from "../../meta/lease-rules.ts";
 import type { PeerLink, PeerLinkEvents } from "../../peers/peer-link.ts";
 import type { ForwardReply } from "../../wire/forwarding/forward-reply.ts";
 import type { ForwardRunReply } from "../../wire/forwarding/forward-run.ts";
-import type { WatchMade, WatchReply } from "../../wire/forwarding/watch.ts";
+import type { WatchMade } from "../../wire/forwarding/watch.ts";
 import type { SlotSets } from "../core/takeovers.ts";
 import type { Turn } from "../scheduling/turn.ts";
 import { Waiters } from "../scheduling/waiters.ts";
@@ -50,8 +50,7 @@ export class ForwardingClient implements PeerLinkEvents {
     forwardRunReply: (link: PeerLink, id: number, reply: ForwardRunReply) => this.#onRunReply(link, id, reply),
     forwardRunLargeReply: (link: PeerLink, id: number, reply: ForwardRunReply) =>
       this.#peerOf(link)?.onRunReply(id, reply),
-    watchReply: (link: PeerLink, id: number, reply: WatchReply) => this.#peerOf(link)?.onWatchReply(id, reply),
-    watchMade: (link: PeerLink, id: number, reply: WatchMade) => this.#peerOf(link)?.onWatchReply(id, reply),
+    watchMade: (link: PeerLink, id: number, reply: WatchMade) => this.#peerOf(link)?.onWatchMade(id, reply),
     popOffer: (link: PeerLink, id: number) => this.#peerOf(link)?.onOffer(id),
     goodbye: (link: PeerLink) => this.#peerOf(link)?.onGoodbye(),
   };

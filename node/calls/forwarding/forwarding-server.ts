@@ -6,8 +6,7 @@ import type { CancelReads, PopAnswer } from "../../wire/forwarding/closed-client
 import type { Forward } from "../../wire/forwarding/forward.ts";
 import type { ForwardRun } from "../../wire/forwarding/forward-run.ts";
 import type { OutputLimit } from "../../wire/forwarding/output-limit.ts";
-import type { LaneWatch, Unwatch, Watch } from "../../wire/forwarding/watch.ts";
-import { LANES_VERSION } from "../../wire/protocol-version.ts";
+import type { LaneWatch, Unwatch } from "../../wire/forwarding/watch.ts";
 import { AnsweredPeer, type AnsweredPeerDeps } from "./answered-peer.ts";
 
 /** At shutdown, the longest time that the node waits for its peers to receive their remaining replies and stop forwarding. */
@@ -34,7 +33,6 @@ export class ForwardingServer implements PeerLinkEvents {
     cancelReads: (link: PeerLink, _id: number, { lane }: CancelReads) => this.#peers.get(link)?.lanes.cancelReads(lane),
     popAnswer: (link: PeerLink, id: number, { isWaiting }: PopAnswer) =>
       this.#peers.get(link)?.onPopAnswer(id, isWaiting),
-    watch: (link: PeerLink, id: number, message: Watch) => this.#peers.get(link)?.onWatch(id, message),
     laneWatch: (link: PeerLink, id: number, message: LaneWatch) => this.#peers.get(link)?.onLaneWatch(id, message),
     unwatch: (link: PeerLink, _id: number, { watchId }: Unwatch) => this.#peers.get(link)?.takeWatch(watchId)?.end(),
     outputLimit: (link: PeerLink, _id: number, { bytes }: OutputLimit) => {
@@ -93,10 +91,8 @@ export class ForwardingServer implements PeerLinkEvents {
   }
 
   #sayGoodbye(link: PeerLink, peer: AnsweredPeer): void {
-    if (link.version >= LANES_VERSION) {
-      this.#leaving.add(link);
-      link.send("goodbye", 0, {});
-    }
+    this.#leaving.add(link);
+    link.send("goodbye", 0, {});
     peer.refuseAll();
   }
 

@@ -1,8 +1,8 @@
 /**
  * Sorts the forwarded calls of one peer link into lanes. The peer gives each client a lane number, so a client's calls wait only
- * for each other. A peer with protocol version 3 sends no numbers, so all its calls for one slot share a lane.
+ * for each other.
  *
- * A numbered lane can be cut off. It then returns all its waiting and future calls unexecuted, and the peer resends them under a
+ * A lane can be cut off. It then returns all its waiting and future calls unexecuted, and the peer resends them under a
  * new number. This happens in two cases:
  * - One of its calls is refused. Later calls must not overtake that call.
  * - Its replies are far larger than the peer can have expected. A client that does not read could otherwise fill a node's memory.
@@ -32,14 +32,6 @@ const MAX_EXCESS_BYTES = 16 * 1024 * 1024;
  */
 const MAX_REMEMBERED = 32_768;
 
-/**
- * Returns the key of a lane, which is its number. If the peer sends no lane numbers, the key is a negative number that identifies
- * the table and slot.
- */
-export function laneKey(number: number | undefined, table: number, slot: number): number {
-  return number ?? -2 - (table * 65_536 + slot);
-}
-
 export class PeerLanes {
   /** The topology epoch in the peer's latest request. */
   askedEpoch = 0;
@@ -51,27 +43,25 @@ export class PeerLanes {
   readonly #busy = new Map<number, Lane>();
   /**
    * For each lane, the total size of its replies that were larger than `COUNTED_REPLY_BYTES`.
-   * A numbered lane is cut off when this exceeds `CUT_BYTES`. A refused call sets it to Infinity, to cut the lane off at once.
+   * A lane is cut off when this exceeds `CUT_BYTES`. A refused call sets it to Infinity, to cut the lane off at once.
    */
   #replied = new Map<number, number>();
-  /** Reusable idle lanes. Nearly all calls finish at once, and so need no lane of their own. */
+  /** A reusable idle lane. Nearly all calls finish at once, and so need no lane of their own. */
   #spare: Lane;
-  #spareShared: Lane;
   #excessBytes = 0;
 
   constructor(world: CallWorld, link: PeerLink) {
     this.#world = world;
     this.#link = link;
     this.#spare = new Lane(world, "peer");
-    this.#spareShared = new Lane(world, "shared");
   }
 
   /** Like `Lane.call`, in the lane `key`. The caller must call `noteAnswer` for every outcome of the call. */
   call(key: number, call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     const repliedBytes = this.#replied.size === 0 ? 0 : (this.#replied.get(key) ?? 0);
-    if (repliedBytes > CUT_BYTES && key >= 0) return undefined;
+    if (repliedBytes > CUT_BYTES) return undefined;
     const busy = this.#busy.size === 0 ? undefined : this.#busy.get(key);
-    const lane = busy ?? (key >= 0 ? this.#spare : this.#spareShared);
+    const lane = busy ?? this.#spare;
     lane.askedEpoch = this.askedEpoch;
     lane.askedLimitBytes = this.askedLimitBytes;
     lane.origin = key < FIRST_TRACKED_LANE ? undefined : { peer: this.#link.peer as NodeId, lane: key };
@@ -87,7 +77,7 @@ export class PeerLanes {
    */
   noteAnswer(key: number, sizeBytes: number, isLong: boolean): void {
     if (sizeBytes > LARGE_BYTES && !isLong && !this.#link.hasLargeRoom) this.#excessBytes += sizeBytes;
-    if (sizeBytes === 0 ? key >= 0 : sizeBytes > COUNTED_REPLY_BYTES) this.#count(key, sizeBytes || Infinity);
+    if (sizeBytes === 0 || sizeBytes > COUNTED_REPLY_BYTES) this.#count(key, sizeBytes || Infinity);
     if (this.#busy.size > 0 && this.#busy.get(key)?.isIdle) this.#busy.delete(key);
   }
 
@@ -115,7 +105,7 @@ export class PeerLanes {
     if (before > CUT_BYTES) return;
     if (this.#replied.size >= MAX_REMEMBERED) this.#replied = new Map([...this.#replied].slice(MAX_REMEMBERED / 2));
     this.#replied.set(key, before + sizeBytes);
-    if (key >= 0 && before + sizeBytes > CUT_BYTES) this.#busy.get(key)?.cancel(({ state }) => state === "waiting");
+    if (before + sizeBytes > CUT_BYTES) this.#busy.get(key)?.cancel(({ state }) => state === "waiting");
   }
 
   #keep(key: number, lane: Lane): void {
@@ -123,7 +113,6 @@ export class PeerLanes {
       hasRoomFor: (reply) => this.#link.hasRoom && this.#hasRoom(reply === "long" || this.#replied.has(key)),
     };
     this.#busy.set(key, lane);
-    if (key >= 0) this.#spare = new Lane(this.#world, "peer");
-    else this.#spareShared = new Lane(this.#world, "shared");
+    this.#spare = new Lane(this.#world, "peer");
   }
 }

@@ -13,7 +13,6 @@ import { forwardReplyPieces } from "../../wire/forwarding/forward-reply.ts";
 import { runReplyPieces } from "../../wire/forwarding/forward-run.ts";
 import { MAX_MESSAGE_BYTES } from "../../wire/frame.ts";
 import { sizeOfPieces } from "../../wire/pieces.ts";
-import { LANES_VERSION } from "../../wire/protocol-version.ts";
 import { errorReply } from "../replies/refusals.ts";
 import { joined, type Reply, settledForPeer } from "../replies/replies.ts";
 import type { Lapse, TurnParticipant } from "../scheduling/turn.ts";
@@ -25,7 +24,7 @@ const TOO_LARGE: Reply = [errorReply("ERR the command was executed, but its repl
 
 /** Identifies the request to answer. `epoch` is this node's topology epoch, which the peer gets with a refusal. */
 export interface ReplyAddress {
-  readonly link: Pick<PeerLink, "send" | "sendLarge" | "version">;
+  readonly link: Pick<PeerLink, "send" | "sendLarge">;
   readonly id: number;
   readonly epoch: number;
 }
@@ -104,10 +103,10 @@ export class RunReplies implements TurnParticipant {
   #sendAlone(first: number, reply: Reply): void {
     const { link, id, epoch } = this.#address;
     const sizeBytes = sizeOfPieces(reply);
-    // Send a large reply under a separate message type, if the peer knows that type. The link keeps messages of the same type and
-    // id in order. With a single type, the batch's small replies would wait until all fragments of the large one were sent.
-    const largeName = link.version >= LANES_VERSION ? "forwardRunLargeReply" : "forwardRunReply";
-    if (sizeBytes > LARGE_BYTES) link.sendLarge(largeName, id, runReplyPieces(first, epoch, fitted(reply)));
+    // Send a large reply under a separate message type. The link keeps messages of the same type and id in order.
+    // With a single type, the batch's small replies would wait until all fragments of the large one were sent.
+    if (sizeBytes > LARGE_BYTES)
+      link.sendLarge("forwardRunLargeReply", id, runReplyPieces(first, epoch, fitted(reply)));
     else
       link.send("forwardRunReply", id, { first, epoch, count: 1, lengths: [sizeBytes], buf: joined(reply), start: 0 });
   }

@@ -64,9 +64,9 @@ export class PeerRequests {
     const argv = forward.commands[0] as Argv;
     const limits = readWaitLimits(argv);
     if (limits !== undefined) {
-      if (target.slot === LED_SLOTS && routes.hasFailover && forward.epoch !== routes.epoch) return undefined;
+      if (target.slot === LED_SLOTS && forward.epoch !== routes.epoch) return undefined;
       // Refuse a peer with an older topology. It cannot know whether a later failover has lost the writes that WAIT asks about.
-      if (routes.hasFailover && forward.epoch < routes.epoch) return undefined;
+      if (forward.epoch < routes.epoch) return undefined;
       const isValid = limits.count >= 0 && limits.timeoutMs >= 0 && (limits.sync?.leaderCount ?? 0) >= 0;
       return isValid ? waits.callOf(target, routes.self, limits) : ERRORS.notInteger;
     }

@@ -18,10 +18,7 @@ import { errorReply } from "../replies/refusals.ts";
 import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
 import { Parts } from "./parts.ts";
 
-/**
- * The internal result of a walk that was stopped, because its client has gone or its node is shutting down. No client sees it.
- * A peer below protocol version 10 sends this text over the link. A newer peer sends an empty reply instead.
- */
+/** The internal result of a walk that was stopped, because its client has gone or its node is shutting down. No client sees it. */
 export const STOPPED = errorReply("TRYAGAIN the scan was stopped");
 /** The number of values that are read before other work may run. */
 const STEP_VALUES = 128;

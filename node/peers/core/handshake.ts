@@ -173,7 +173,8 @@ export class AcceptorHandshake implements Handshake {
     const version = chooseVersion(VERSIONS, { oldest: hello.oldestVersion, newest: hello.newestVersion });
     if (version === undefined) {
       const theirs = `${hello.oldestVersion} to ${hello.newestVersion}`;
-      return this.#refuse("version", `this node speaks protocol ${VERSIONS_TEXT}, the dialer ${theirs}`);
+      const text = `the acceptor speaks peer protocol ${VERSIONS_TEXT}, and the dialer ${theirs}`;
+      return this.#refuse("version", `${text}: upgrade the older one, because only neighbouring releases can link`);
     }
     const refusal = this.#check(hello);
     if (refusal !== undefined) return this.#refuse(refusal.code, refusal.text);

@@ -153,7 +153,8 @@ export class Consensus {
       logLost: (channel: Channel): void => this.#noteLogLost(channel),
     },
     onOpen: (channel: Channel): void => {
-      if (this.#world.dialled.add(channel) && this.isInUse) this.#world.witness.sendMark(channel);
+      this.#world.dialled.add(channel);
+      if (this.isInUse) this.#world.witness.sendMark(channel);
     },
     onClose: (channel: Channel): void => {
       if (!this.#world.dialled.remove(channel)) return;
@@ -181,7 +182,8 @@ export class Consensus {
       logLost: this.dialled.handlers.logLost,
     },
     onOpen: (channel: Channel): void => {
-      if (!this.#accepted.add(channel) || !this.isInUse) return;
+      this.#accepted.add(channel);
+      if (!this.isInUse) return;
       this.#world.witness.sendMark(channel);
       this.#world.announcements.greet(channel);
     },

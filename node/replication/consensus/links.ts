@@ -1,17 +1,13 @@
-/** A set of open links, either dialled or accepted, to peers whose protocol supports consistent tables. */
+/** A set of open links, either dialled or accepted, by peer. */
 
 import type { NodeId } from "../../meta/ids.ts";
-import { CONSENSUS_VERSION } from "../../wire/protocol-version.ts";
 import type { Channel } from "../channel.ts";
 
 export class Links {
   readonly #byNode = new Map<NodeId, Channel>();
 
-  /** Adds the link. Returns false instead if the peer's protocol is too old. */
-  add(channel: Channel): boolean {
-    const isKnown = (channel.version ?? CONSENSUS_VERSION) >= CONSENSUS_VERSION;
-    if (isKnown) this.#byNode.set(channel.peer as NodeId, channel);
-    return isKnown;
+  add(channel: Channel): void {
+    this.#byNode.set(channel.peer as NodeId, channel);
   }
 
   /** Removes the link. Returns false if it was not the peer's current link. */

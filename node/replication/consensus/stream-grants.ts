@@ -15,7 +15,7 @@ import { BOUND_MS, GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import type { Lease } from "../../shard/replica/lease.ts";
 import type { StreamGrant } from "../../wire/replication/consensus.ts";
 import type { Channel } from "../channel.ts";
-import { IdleSchedule, maySkipOn } from "../core/idle-links.ts";
+import { IdleSchedule } from "../core/idle-links.ts";
 import type { Links } from "./links.ts";
 
 /** The number of recent requests whose send times are kept. A lease vote in reply to an older request would already have expired. */
@@ -107,7 +107,7 @@ export class StreamGrants {
   #maySkip(channel: Channel, nowMs: number): boolean {
     const { hasStreamsOn, keptEpoch } = this.#deps;
     // Skip a node that follows no slot of this node. A grant covers only streams, so that node's grant would be useless.
-    if (!hasStreamsOn(channel)) return maySkipOn(channel);
+    if (!hasStreamsOn(channel)) return true;
     const asked = this.#asked.get(channel);
     // Do not skip until the peer's grant reports the current epoch, because voter changes and hand-overs wait for that report.
     return asked?.schedule.nextRound(channel, nowMs) === true && (asked.grant?.keptEpoch ?? 0) >= keptEpoch();

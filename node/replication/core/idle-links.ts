@@ -8,7 +8,6 @@
  */
 
 import { GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
-import { IDLE_LINKS_VERSION } from "../../wire/protocol-version.ts";
 import type { Channel } from "../channel.ts";
 
 /** A cluster with at most this many nodes never skips heartbeats, even on idle links. */
@@ -24,10 +23,6 @@ export const IDLE_ROUNDS = GRANT_MS / RENEW_MS - 1;
  */
 const MAX_AGE_MS = (IDLE_ROUNDS - 1) * RENEW_MS + RENEW_MS / 3;
 
-export function maySkipOn(channel: Pick<Channel, "version">): boolean {
-  return (channel.version ?? IDLE_LINKS_VERSION) >= IDLE_LINKS_VERSION;
-}
-
 /** The schedule of one kind of request on one link. */
 export class IdleSchedule {
   #round: number;
@@ -42,12 +37,12 @@ export class IdleSchedule {
   }
 
   /** Advances the schedule by one heartbeat round. Returns whether this round's request may be skipped. */
-  nextRound(channel: Pick<Channel, "version" | "workCount">, nowMs: number): boolean {
+  nextRound(channel: Pick<Channel, "workCount">, nowMs: number): boolean {
     const isIdle = channel.workCount === this.#workCount && !this.#isWanted;
     const isDue = ++this.#round % IDLE_ROUNDS === 0 || nowMs - this.#askedMs >= MAX_AGE_MS;
     this.#workCount = channel.workCount;
     this.#isWanted = false;
-    return isIdle && !isDue && this.#isAnswered && maySkipOn(channel);
+    return isIdle && !isDue && this.#isAnswered;
   }
 
   noteAsked(nowMs: number): void {

@@ -12,8 +12,7 @@ import type { NodeId } from "../../meta/ids.ts";
 import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../../meta/lease-rules.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
-import type { Heartbeat, HeartbeatReply } from "../../wire/heartbeat.ts";
-import { CLOCK_VERSION, CLOUD_LINKS_VERSION } from "../../wire/protocol-version.ts";
+import type { Heartbeat } from "../../wire/heartbeat.ts";
 import type { Channel } from "../channel.ts";
 import type { BehindStreams } from "../streams/behind-streams.ts";
 import type { ClockWatch } from "./clock-watch.ts";
@@ -23,8 +22,6 @@ interface ReplySources {
   readonly clocks: Pick<ClockWatch, "read">;
   readonly behind: Pick<BehindStreams, "take">;
 }
-
-type Reply = { -readonly [K in keyof HeartbeatReply]: HeartbeatReply[K] };
 
 export class Granter {
   readonly #source: TopologySource;
@@ -42,9 +39,6 @@ export class Granter {
 
   /** The message handlers for the links that this node accepts. */
   readonly handlers = {
-    // Old nodes with peer protocol 3 send this message to list the slots that they lead.
-    // Ignore it, because they serve without lease votes.
-    grantSet: (): void => {},
     heartbeat: (channel: Channel, _id: number, message: Heartbeat): void => this.#answer(channel, message),
   };
 
@@ -59,16 +53,18 @@ export class Granter {
       .map(({ id }) => [id, Math.max(0, Math.ceil((this.#grantedMs.get(id) ?? this.#startedMs) + BOUND_MS - nowMs))]);
   }
 
-  #answer(channel: Channel, { sequence, grantMs: askedMs, grantSet, epoch }: Heartbeat): void {
+  #answer(channel: Channel, { sequence, grantMs: askedMs, epoch }: Heartbeat): void {
     const node = channel.peer as NodeId;
     const topology = this.#source.current();
     const isMember = (topology?.nodes.get(node)?.state ?? "retired") !== "retired";
     const grantMs = isMember && mayHoldLease(topology?.leases, node, epoch) ? Math.min(askedMs, GRANT_MS) : 0;
     if (grantMs > 0) this.#grantedMs.set(node, this.#clock.monotonicMs());
-    const { version = CLOUD_LINKS_VERSION } = channel;
-    const reply: Reply = { sequence, epoch: topology?.epoch ?? 0, grantMs, grantSet, refused: [] };
-    if (version >= CLOCK_VERSION) reply.clock = this.#sources.clocks.read();
-    if (version >= CLOUD_LINKS_VERSION) reply.behind = this.#sources.behind.take(channel);
-    channel.sendUrgent("heartbeatReply", 0, reply);
+    channel.sendUrgent("heartbeatReply", 0, {
+      sequence,
+      epoch: topology?.epoch ?? 0,
+      grantMs,
+      clock: this.#sources.clocks.read(),
+      behind: this.#sources.behind.take(channel),
+    });
   }
 }

@@ -26,7 +26,7 @@ import type { Topology } from "../../meta/topology/topology.ts";
 import type { Lease } from "../../shard/replica/lease.ts";
 import type { BehindStream, HeartbeatReply } from "../../wire/heartbeat.ts";
 import type { Channel } from "../channel.ts";
-import { FULL_RATE_NODES, IDLE_ROUNDS, IdleSchedule, maySkipOn } from "../core/idle-links.ts";
+import { FULL_RATE_NODES, IDLE_ROUNDS, IdleSchedule } from "../core/idle-links.ts";
 import { type HeartbeatAnswer, NO_ANSWER } from "../core/leader-end.ts";
 import { grantedByPeersUntilMs } from "../core/lease.ts";
 import type { ManagerPort } from "../manager-port.ts";
@@ -49,7 +49,7 @@ export interface LeaseRenewerDeps {
   /** Called when `node` has been silent for the failure detection time. */
   readonly onMissed?: ((node: NodeId) => void) | undefined;
   /** Called for each reply to a heartbeat. `answer` is valid only during the call. */
-  readonly onAnswer?: (channel: Channel, answer: Readonly<HeartbeatAnswer>, behind?: readonly BehindStream[]) => void;
+  readonly onAnswer?: (channel: Channel, answer: Readonly<HeartbeatAnswer>, behind: readonly BehindStream[]) => void;
 }
 
 /**
@@ -340,8 +340,8 @@ export class LeaseRenewer {
     peer.sent.set(sequence, { leaseMs, monotonicMs: this.#deps.clock.monotonicMs() });
     peer.sent.delete(sequence - MAX_REMEMBERED);
     assert(peer.sent.size <= MAX_REMEMBERED, "a bounded number of heartbeats is remembered");
-    peer.channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#carriedEpoch, grantMs: GRANT_MS, grantSet: 0 });
-    if (this.isLarge && maySkipOn(peer.channel)) peer.channel.skipPing?.();
+    peer.channel.sendUrgent("heartbeat", 0, { sequence, epoch: this.#carriedEpoch, grantMs: GRANT_MS });
+    if (this.isLarge) peer.channel.skipPing?.();
   }
 
   #granted(channel: Channel, { sequence, epoch, grantMs, clock, behind }: HeartbeatReply): void {
@@ -361,7 +361,7 @@ export class LeaseRenewer {
     peer.answer.isLate = peer.sequence - sequence >= LATE_ROUNDS;
     this.#deps.onAnswer?.(channel, peer.answer, behind);
     if (sent === undefined || peer.sequence - sequence >= EXPIRED_ROUNDS) return;
-    if (clock !== undefined) this.#deps.clocks.take(node, clock, sent.monotonicMs);
+    this.#deps.clocks.take(node, clock, sent.monotonicMs);
     if (grantMs === 0) return;
     const wasCounted = peer.untilMs > this.#peersUntilMs;
     peer.untilMs = Math.max(peer.untilMs, sent.leaseMs + Math.min(grantMs, GRANT_MS));

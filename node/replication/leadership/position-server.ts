@@ -17,7 +17,6 @@ import { type NodeId, type ReplicaId, type TableId, tableId } from "../../meta/i
 import { isBarred } from "../../meta/lease-rules.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
-import { SUSPECT_VERSION } from "../../wire/protocol-version.ts";
 import type { AskedSlot, PositionsAsk, SlotStanding, StandingKind } from "../../wire/replication/positions.ts";
 import type { Channel } from "../channel.ts";
 import { isLearnerIn } from "../core/learners.ts";
@@ -116,7 +115,6 @@ export class PositionServer {
     // Wait for the end of the turn, because `log.last` does not include the current turn's entries.
     await nextTurn();
     const standings: SlotStanding[] = [];
-    const knowsSuspects = (channel.version ?? SUSPECT_VERSION) >= SUSPECT_VERSION;
     const tornTables = [...new Set(slots.map(({ table }) => tableId(table)))].filter((table) => this.#isTorn(table));
     for (const asked of slots) {
       const log = this.#deps.host.find(tableId(asked.table), asked.slot);
@@ -127,7 +125,7 @@ export class PositionServer {
       }
       const isWithheld = tornTables.includes(log.table) && needsSnapshot(asked, log);
       const usual = this.#kindOf(log, refused.has(asked), isWithheld);
-      const kind = usual === "standing" && knowsSuspects && this.#deps.isSuspect(log.replica) ? "suspect" : usual;
+      const kind = usual === "standing" && this.#deps.isSuspect(log.replica) ? "suspect" : usual;
       const { term, last } = log;
       if (kind !== "standing" || term > asked.term || last.index !== asked.last.index || last.crc !== asked.last.crc) {
         standings.push({ table, slot, kind, term, last });

@@ -7,16 +7,12 @@
 import { type NodeId, tableId } from "../../meta/ids.ts";
 import type { TermHistory } from "../../shard/replica/term-history.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
-import { HISTORY_VERSION } from "../../wire/protocol-version.ts";
 import type { HistoryAnswer, HistoryAsk } from "../../wire/replication/history.ts";
 import type { Channel } from "../channel.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 
-/**
- * A slot's history, or the reason why there is none. `unanswered` means that the node has no link or does not lead.
- * `unsupported` means that it runs a release before 0.4.0.
- */
-export type AskedHistory = TermHistory | "unanswered" | "unsupported";
+/** A slot's history, or `unanswered` if the node has no link or does not lead. */
+export type AskedHistory = TermHistory | "unanswered";
 
 export class Histories {
   readonly #host: ReplicaFinder;
@@ -59,7 +55,6 @@ export class Histories {
   async ask(node: NodeId, { table, slot }: HistoryAsk): Promise<AskedHistory> {
     const channel = this.#channels.get(node);
     if (channel === undefined) return "unanswered";
-    if ((channel.version ?? HISTORY_VERSION) < HISTORY_VERSION) return "unsupported";
     const { promise, resolve } = Promise.withResolvers<AskedHistory>();
     this.#asked.get(channel)?.set(++this.#lastId, resolve);
     channel.send("historyAsk", this.#lastId, { table, slot });

@@ -6,7 +6,6 @@
  * Invariants
  * 1. A replica is dropped only after that comparison, unless its table is gone or the slot's term is still
  *    that of its last entry.
- *    A leader older than 0.4.0 does not support the comparison, and is assumed to have every entry.
  * 2. During the comparison, the replica neither leads nor follows.
  */
 
@@ -106,8 +105,8 @@ export class RemovedReplicas {
       if (assignment === undefined || assignment.replicas.some(({ id }) => id === log.replica)) return;
       try {
         const history = await this.#askLeader(log, assignment, attempt);
-        if (typeof history !== "string") await this.#saves.run(() => this.#save(log, assignment, history));
         if (history !== "unanswered") {
+          await this.#saves.run(() => this.#save(log, assignment, history));
           this.#compared.set(log, log.last.crc);
           return;
         }

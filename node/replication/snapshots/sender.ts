@@ -22,7 +22,7 @@ import type { CopyThrottle } from "./copy-throttle.ts";
  * It also stays below 128 KiB, because the allocator maps each larger buffer separately (see bin/pika).
  */
 const CHUNK_BYTES = 96 * 1024;
-/** The most unacknowledged chunks. It is the number that a node of release 0.1.0 can queue. */
+/** The most unacknowledged chunks. The receiver must be able to queue them all. */
 const WINDOW_CHUNKS = 32;
 /** The window is also limited in bytes, because one element of a collection may be far larger than `CHUNK_BYTES`. */
 const WINDOW_BYTES = WINDOW_CHUNKS * CHUNK_BYTES;

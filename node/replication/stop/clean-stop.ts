@@ -9,7 +9,6 @@
  * Invariants
  * 1. Final positions are sent only after this process has stopped both writing and receiving log entries.
  * 2. Every wait has a timeout. A peer that misses the positions has no stop record, so its slots wait for this node to return.
- * 3. Nothing is sent below feature level 4.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -17,11 +16,9 @@ import type { Clock } from "../../base/clock.ts";
 import { MAX_POSITIONS, type StopRecordReport } from "../../meta/api/manager-api.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import { FOLLOWER_LAG_MS } from "../../meta/lease-rules.ts";
-import { STOP_RECORD_LEVEL } from "../../meta/protocol-version.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
-import { STOP_NOTICE_VERSION } from "../../wire/protocol-version.ts";
 import {
   type FinalPosition,
   type FinalPositions,
@@ -102,7 +99,6 @@ export class CleanStop {
       },
     },
     onOpen: (channel: Channel): void => {
-      if (!knowsNotices(channel)) return;
       this.#channels.set(channel.peer as NodeId, channel);
       if (this.#notice !== undefined) channel.send("stopping", 0, this.#notice);
     },
@@ -161,7 +157,7 @@ export class CleanStop {
     const isSent = () =>
       leader.lags().every((lag) => lag.lagEntries === 0 || !(lag.isInSync || this.#isStopping(lag.node)));
     await waitForProgress(isSent, { timeoutMs: LAST_ENTRIES_MS }, { source: leader, clock });
-    if (!this.#isEnabled) return;
+    if (this.#deps.own === undefined) return;
     this.#send({ isDrained: true });
     if (this.#announcedMs !== undefined) {
       this.#peersUntilMs = clock.monotonicMs() + PEERS_LIMIT_MS;
@@ -179,7 +175,7 @@ export class CleanStop {
   /** Sends the final log positions to the peers. Call it only after every replica has stopped following. */
   async finish(): Promise<void> {
     const { clock, host, own } = this.#deps;
-    if (own === undefined || !this.#isEnabled) return;
+    if (own === undefined) return;
     assert(!host.lease.isHeld, "a node that sends its final positions serves no slot");
     for (const [node, positions] of this.#groupPositions()) {
       const channel = this.#channels.get(node);
@@ -198,10 +194,6 @@ export class CleanStop {
     }
     await this.#waitUntil(clock.monotonicMs() + KEPT_LIMIT_MS, () => this.#unconfirmed.size === 0);
     await this.#waitUntil(this.#peersUntilMs + KEPT_LIMIT_MS, () => !this.#hasPeerAt("drained"));
-  }
-
-  get #isEnabled(): boolean {
-    return this.#deps.own !== undefined && (this.#deps.source.current()?.featureLevel ?? 1) >= STOP_RECORD_LEVEL;
   }
 
   /** The replicas of asynchronous tables. */
@@ -224,7 +216,7 @@ export class CleanStop {
   }
 
   #send(notice: Stopping): void {
-    if (!this.#isEnabled) return;
+    if (this.#deps.own === undefined) return;
     this.#notice = notice;
     for (const channel of this.#channels.values()) channel.send("stopping", 0, notice);
   }
@@ -264,8 +256,4 @@ export class CleanStop {
   #notify(): void {
     for (const changed of [...this.#listeners]) changed();
   }
-}
-
-function knowsNotices({ version = STOP_NOTICE_VERSION }: Channel): boolean {
-  return version >= STOP_NOTICE_VERSION;
 }

@@ -174,14 +174,11 @@ export class ReplicationFollower {
       this.#stream(channel, id)?.onSnapshotAbort(message.text),
   };
 
-  /**
-   * Takes the reply to a heartbeat. The streams that `behind` does not name had all of their leader's entries.
-   * A leader before peer protocol 11 names none, so only its streams' own messages show that they are behind.
-   */
-  readonly onAnswer = (channel: Channel, answer: Readonly<HeartbeatAnswer>, behind?: readonly BehindStream[]): void => {
+  /** Takes the reply to a heartbeat. The streams that `behind` does not name had all of their leader's entries. */
+  readonly onAnswer = (channel: Channel, answer: Readonly<HeartbeatAnswer>, behind: readonly BehindStream[]): void => {
     const streams = this.#channels.get(channel);
     if (streams === undefined) return;
-    for (const { stream, lastIndex } of behind ?? []) {
+    for (const { stream, lastIndex } of behind) {
       const end = streams.byId.get(stream)?.leaderEnd;
       if (lastIndex === STREAM_ENDED) end?.end();
       else end?.raise(lastIndex);

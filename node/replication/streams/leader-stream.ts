@@ -9,7 +9,6 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
 import { loadEntries } from "../../shard/replica/load-entries.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
-import { CLOUD_LINKS_VERSION } from "../../wire/protocol-version.ts";
 import type {
   BinlogSyncOpen,
   BinlogSyncProbeAsk,
@@ -194,9 +193,8 @@ export class LeaderStream {
     const { log, track } = this.#options;
     if (this.#isClosed || this.#isLoading || track.mode !== "streaming") return false;
     if (track.sentIndex >= log.last.index) return false;
-    // A long link needs more than the follower's window. Only a follower of this protocol version expects that.
-    const { version = CLOUD_LINKS_VERSION, windowBytes = 0 } = this.channel;
-    if (version >= CLOUD_LINKS_VERSION) track.linkWindowBytes = windowBytes;
+    // A long link needs more than the follower's window.
+    track.linkWindowBytes = this.channel.windowBytes ?? 0;
     return track.roomBytes > 0;
   }
 

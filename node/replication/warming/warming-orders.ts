@@ -9,7 +9,6 @@ import type { Logger } from "../../base/log.ts";
 import type { WarmingOrder, WarmingReport } from "../../meta/api/warming-api.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import type { ReplicaWarming } from "../../shard/replica/replica-warming.ts";
-import { CLOUD_LINKS_VERSION, NEWEST_PROTOCOL_VERSION } from "../../wire/protocol-version.ts";
 import type { WarmAnswer } from "../../wire/replication/warming.ts";
 import type { Channel } from "../channel.ts";
 import type { ManagerPort } from "../manager-port.ts";
@@ -100,7 +99,7 @@ export class WarmingOrders {
   #createSender({ to, slots }: WarmingOrder): WarmSender | undefined {
     const { clock, host, warming } = this.#deps;
     const channel = this.#channels.get(to);
-    if (channel === undefined || (channel.version ?? NEWEST_PROTOCOL_VERSION) < CLOUD_LINKS_VERSION) return undefined;
+    if (channel === undefined) return undefined;
     const logs = slots.flatMap(([table, numbers]) => numbers.flatMap((slot) => host.find(table, slot) ?? []));
     return new WarmSender({
       clock,

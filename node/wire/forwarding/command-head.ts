@@ -5,8 +5,7 @@
  *   00  database:u8  count:varint                                               a command in another database
  *   00  (0x80 + database):u8  login:text  rules:text  client:u64  count:varint  a script that an ACL user runs
  *
- * `count` is the number of arguments. The second form is used from feature level 2 on, when every peer can read it.
- * The third is used from level 3 on, which introduces users. An older peer rejects it as a protocol error, and runs nothing.
+ * `count` is the number of arguments.
  *
  * Example: a command of two arguments in database 9 begins with `00 09 02`.
  */

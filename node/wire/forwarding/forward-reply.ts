@@ -13,8 +13,7 @@ import { protocolError } from "../protocol-error.ts";
 const REPLY = 0;
 const REFUSED = 1;
 const WATCH_BROKEN = 2;
-const UNREACHABLE = 3;
-const UNKNOWN = 4;
+// The kinds 3 and 4 are retired.
 const REFUSED_BLOCKED = 5;
 
 export type ForwardReply =
@@ -22,15 +21,9 @@ export type ForwardReply =
   | { readonly kind: "reply"; readonly buf: Buffer; readonly start: number; readonly end: number }
   /** A `reply` that arrived in several frames. */
   | { readonly kind: "longReply"; readonly pieces: readonly Buffer[] }
-  /**
-   * The command was refused and not executed. `hasBlocked` is set for a blocking pop that had already begun to wait.
-   * That flag needs peer protocol 10.
-   */
+  /** The command was refused and not executed. `hasBlocked` is set for a blocking pop that had already begun to wait. */
   | { readonly kind: "refused"; readonly epoch: number; readonly hasBlocked?: true }
-  | { readonly kind: "watchBroken" }
-  /** The command was not executed. */
-  | { readonly kind: "unreachable"; readonly error: string }
-  | { readonly kind: "unknown"; readonly error: string };
+  | { readonly kind: "watchBroken" };
 
 export const forwardReplyCodec: MessageCodec<ForwardReply> = {
   write(out, m) {
@@ -49,14 +42,6 @@ export const forwardReplyCodec: MessageCodec<ForwardReply> = {
       case "watchBroken":
         out.u8(WATCH_BROKEN);
         return;
-      case "unreachable":
-        out.u8(UNREACHABLE);
-        out.text(m.error);
-        return;
-      case "unknown":
-        out.u8(UNKNOWN);
-        out.text(m.error);
-        return;
       default:
         unreachable(m);
     }
@@ -71,8 +56,6 @@ export const forwardReplyCodec: MessageCodec<ForwardReply> = {
     if (kind === REFUSED) return { kind: "refused", epoch: input.u64() };
     if (kind === REFUSED_BLOCKED) return { kind: "refused", epoch: input.u64(), hasBlocked: true };
     if (kind === WATCH_BROKEN) return { kind: "watchBroken" };
-    if (kind === UNREACHABLE) return { kind: "unreachable", error: input.text() };
-    if (kind === UNKNOWN) return { kind: "unknown", error: input.text() };
     throw protocolError(`a forward's reply of the unknown kind ${kind}`);
   },
   readPieces(pieces) {

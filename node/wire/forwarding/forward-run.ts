@@ -3,8 +3,8 @@
  * ForwardRunReply carries the replies to consecutive commands of a run (docs/formats/peer-wire.md).
  * Invariant: decoding copies nothing and reuses its objects, so a result is valid only until the next run is decoded.
  *
- * Example: `GET k` for slot 3, as the only command for table 1 at epoch 9, RESP2:
- * `00 00 00 01  00 00 00 00 00 00 00 09  00  01  00 03 02 03 47 45 54 01 6b`; its reply `+OK` by a node of epoch 9:
+ * Example: `GET k` for slot 3 in lane 2, as the only command for table 1 at epoch 9, RESP2:
+ * `00 00 00 01  00 00 00 00 00 00 00 09  02  01  00 00 00 02 00 03 02 03 47 45 54 01 6b`; its reply `+OK` by a node of epoch 9:
  * `00  01  00 00 00 00 00 00 00 09  05  2b 4f 4b 0d 0a`.
  */
 
@@ -17,6 +17,7 @@ import { protocolError } from "../protocol-error.ts";
 import { readArgumentCount, readCommandContext, writeCommandHead } from "./command-head.ts";
 
 const FLAG_RESP3 = 1;
+/** Always set. */
 const FLAG_LANES = 2;
 /** The largest header of a ForwardRunReply that has a single reply. */
 const MAX_HEADER_BYTES = 32;
@@ -35,19 +36,15 @@ export interface ForwardRunHeader {
  */
 export interface ForwardRun extends ForwardRunHeader {
   readonly count: number;
-  /** The slot of each command in `commands`. Both arrays are filled only in a received message. A sender uses `body` instead. */
+  /** The lane number and slot of each command in `commands`. The arrays are filled only in a received message. */
+  readonly lanes: readonly number[];
   readonly slots: readonly number[];
   readonly commands: readonly Argv[];
-  /**
-   * The lane number of each command. Absent before peer protocol 4.
-   * A sender writes the numbers into `body`, and sets this to any array to signal that it has done so.
-   */
-  readonly lanes?: readonly number[] | undefined;
   /** The encoded commands. Set only for sending. */
   readonly body: ByteWriter | undefined;
 }
 
-/** Writes a command's lane. In a run with lanes, call it before each `writeRunCommand`. */
+/** Writes a command's lane. Call it before each `writeRunCommand`. */
 export function writeRunLane(body: ByteWriter, lane: number): void {
   body.u32(lane);
 }
@@ -66,7 +63,7 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
   write(out, m) {
     out.u32(m.table);
     out.u64(m.epoch);
-    out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | (m.lanes === undefined ? 0 : FLAG_LANES));
+    out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | FLAG_LANES);
     out.varint(m.count);
     if (m.body !== undefined) out.raw(m.body.buf, 0, m.body.length);
   },
@@ -75,17 +72,17 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
     const epoch = input.u64();
     const flags = input.u8();
     if (flags > (FLAG_RESP3 | FLAG_LANES)) throw protocolError("a run of forwards with unknown flags");
+    if (!(flags & FLAG_LANES)) throw protocolError("a run of forwards without lanes");
     const count = input.count(4);
     if (count === 0 || count > MAX_RUN_COMMANDS) throw protocolError(`a run of ${count} forwards`);
-    const lanes = flags & FLAG_LANES ? readLanes : undefined;
     const commands: Argv[] = [];
     for (let i = 0; i < count; i++) {
-      if (lanes !== undefined) lanes[i] = input.u32();
+      readLanes[i] = input.u32();
       readSlots[i] = input.u16();
       commands.push(readCommand(input));
     }
     const protocol = flags & FLAG_RESP3 ? 3 : 2;
-    return { table, epoch, protocol, count, lanes, slots: readSlots, commands, body: undefined };
+    return { table, epoch, protocol, count, lanes: readLanes, slots: readSlots, commands, body: undefined };
   },
 };
 

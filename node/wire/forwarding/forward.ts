@@ -2,8 +2,8 @@
  * Forward: commands of a client, sent to the node that leads their slot (docs/formats/peer-wire.md).
  * Invariant: reading copies no argument; the commands point into the frame.
  *
- * Example: `GET k` for slot 3 of table 1 at epoch 9, RESP2:
- * `00 00 00 01  00 03  00 00 00 00 00 00 00 09  00  01  02  03 47 45 54  01 6b`.
+ * Example: `GET k` for slot 3 of table 1 at epoch 9 in lane 2, RESP2:
+ * `00 00 00 01  00 03  00 00 00 00 00 00 00 09  08  00 00 00 02  01  02  03 47 45 54  01 6b`.
  */
 
 import { Argv } from "../../base/argv.ts";
@@ -18,6 +18,7 @@ const EVERY_LED_SLOT = 0xffff;
 const FLAG_RESP3 = 1;
 const FLAG_EXEC = 2;
 const FLAG_WATCH = 4;
+/** Always set. */
 const FLAG_LANE = 8;
 const FLAG_SINCE = 16;
 const KNOWN_FLAGS = FLAG_RESP3 | FLAG_EXEC | FLAG_WATCH | FLAG_LANE | FLAG_SINCE;
@@ -34,11 +35,11 @@ export interface Forward {
   readonly commands: readonly Argv[];
   readonly isExec: boolean;
   readonly watchId: number | undefined;
-  /** The number of the client's lane, which keeps that client's calls in order. Absent before peer protocol 4. */
-  readonly lane?: number | undefined;
+  /** The number of the client's lane, which keeps that client's calls in order. */
+  readonly lane: number;
   /**
    * The log positions at the client's WATCH, from which the receiver checks the watched keys for changes.
-   * It is sent instead of `watchId` if the receiver does not hold the watch, as after a change of leader. Needs peer protocol 5.
+   * It is sent instead of `watchId` if the receiver does not hold the watch, as after a change of leader.
    */
   readonly since?: WatchSince | undefined;
 }
@@ -61,8 +62,9 @@ export const forwardCodec: MessageCodec<Forward> = {
     const epoch = input.u64();
     const flags = input.u8();
     if (flags > KNOWN_FLAGS) throw protocolError("a forward with unknown flags");
+    if (!(flags & FLAG_LANE)) throw protocolError("a forward without a lane");
     const watchId = flags & FLAG_WATCH ? input.u32() : undefined;
-    const lane = flags & FLAG_LANE ? input.u32() : undefined;
+    const lane = input.u32();
     const since = flags & FLAG_SINCE ? WATCH_SINCE.read(input) : undefined;
     const commands = readCommands(input);
     const isExec = (flags & FLAG_EXEC) !== 0;
@@ -104,13 +106,10 @@ function writeHeader(out: ByteWriter, m: Forward): void {
   out.u32(m.table);
   out.u16(m.scope.slot === "leading" ? EVERY_LED_SLOT : m.scope.slot);
   out.u64(m.epoch);
-  const following =
-    (m.watchId === undefined ? 0 : FLAG_WATCH) |
-    (m.since === undefined ? 0 : FLAG_SINCE) |
-    (m.lane === undefined ? 0 : FLAG_LANE);
+  const following = (m.watchId === undefined ? 0 : FLAG_WATCH) | (m.since === undefined ? 0 : FLAG_SINCE) | FLAG_LANE;
   out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | (m.isExec ? FLAG_EXEC : 0) | following);
   if (m.watchId !== undefined) out.u32(m.watchId);
-  if (m.lane !== undefined) out.u32(m.lane);
+  out.u32(m.lane);
   if (m.since !== undefined) WATCH_SINCE.write(out, m.since);
   out.varint(m.commands.length);
 }

@@ -1,14 +1,14 @@
 /**
- * The messages with which a node forwards a WATCH to a slot's leader: Watch, WatchReply and Unwatch (docs/formats/peer-wire.md).
- * From protocol 5 on, LaneWatch replaces Watch, and WatchMade replaces WatchReply.
- * WatchMade also returns the log position (the mark), from which a later leader can check the watch.
+ * The messages with which a node forwards a WATCH to a slot's leader: LaneWatch, WatchMade and Unwatch (docs/formats/peer-wire.md).
+ * WatchMade returns the watch's id and the log position (the mark), from which a later leader can check the watch.
  *
- * Example: watch `k` in slot 3 of table 1 = `00 00 00 01  00 03  01  01 6b`; the reply with watch id 7 = `01 00 00 00 07`.
+ * Example: watch `k` in slot 3 of table 1, at epoch 9 in lane 2 = `00 00 00 00 00 00 00 09  00 00 00 02  00 00 00 01  00 03  01  01 6b`.
+ * The reply with watch id 7 and no mark = `01 00 00 00 07  00`.
  */
 
 import { DATABASE_COUNT, type DatabaseKey } from "../../meta/tables/databases.ts";
 import type { WatchMark } from "../../meta/watch-mark.ts";
-import { BOOLEAN, joined, type Layout, list, record, U16, U32, U64, type ValueOf } from "../layout.ts";
+import { BOOLEAN, type Layout, list, optional, record, U16, U32, U64, type ValueOf } from "../layout.ts";
 import type { MessageCodec } from "../message-codec.ts";
 import { protocolError } from "../protocol-error.ts";
 import { POSITION } from "../replication/binlog-sync.ts";
@@ -43,48 +43,35 @@ const KEYS: Layout<readonly DatabaseKey[]> = {
 };
 
 const MARK: Layout<WatchMark> = record({ position: POSITION, lastExpiredMs: U64, nextExpiryMs: U64 });
-
-export const watchCodec = record({ table: U32, slot: U16, keys: KEYS });
-export type Watch = ValueOf<typeof watchCodec>;
+const OPTIONAL_MARK = optional(MARK);
 
 /**
- * A Watch request that travels in its client's lane, and so stays in order with the client's forwarded commands.
+ * A WATCH that travels in its client's lane, and so stays in order with the client's forwarded commands.
  * Like those commands, it can be delayed or refused.
  */
-export const laneWatchCodec = joined(record({ epoch: U64, lane: U32 }), watchCodec);
+export const laneWatchCodec = record({ epoch: U64, lane: U32, table: U32, slot: U16, keys: KEYS });
 export type LaneWatch = ValueOf<typeof laneWatchCodec>;
 
 export const unwatchCodec = record({ watchId: U32 });
 export type Unwatch = ValueOf<typeof unwatchCodec>;
 
-export interface WatchReply {
+export interface WatchMade {
   /** The id of the new watch, or undefined if no watch was created. */
   readonly watchId: number | undefined;
-}
-
-export const watchReplyCodec: MessageCodec<WatchReply> = {
-  write(out, m) {
-    BOOLEAN.write(out, m.watchId !== undefined);
-    out.u32(m.watchId ?? 0);
-  },
-  read(input) {
-    const isMade = BOOLEAN.read(input);
-    const watchId = input.u32();
-    return { watchId: isMade ? watchId : undefined };
-  },
-};
-
-export interface WatchMade extends WatchReply {
   readonly mark?: WatchMark | undefined;
 }
 
 export const watchMadeCodec: MessageCodec<WatchMade> = {
   write(out, m) {
-    watchReplyCodec.write(out, m);
-    BOOLEAN.write(out, m.mark !== undefined);
-    if (m.mark !== undefined) MARK.write(out, m.mark);
+    BOOLEAN.write(out, m.watchId !== undefined);
+    out.u32(m.watchId ?? 0);
+    OPTIONAL_MARK.write(out, m.mark);
   },
-  read: (input) => ({ ...watchReplyCodec.read(input), mark: BOOLEAN.read(input) ? MARK.read(input) : undefined }),
+  read(input) {
+    const isMade = BOOLEAN.read(input);
+    const watchId = input.u32();
+    return { watchId: isMade ? watchId : undefined, mark: OPTIONAL_MARK.read(input) };
+  },
 };
 
 /**

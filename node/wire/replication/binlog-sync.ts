@@ -22,7 +22,7 @@ const OPEN_FLAGS = flags([
   "wantsSnapshot",
   // The sender is about to become the leader, and asks another follower for the log entries that it lacks.
   "isFetch",
-  // The follower has kept a part of an earlier snapshot. This is sent only from feature level 2 on.
+  // The follower has kept a part of an earlier snapshot.
   "canResume",
 ]);
 

@@ -44,7 +44,7 @@ const STANDING_KIND = oneOf("standing of a replica", [
   "absent",
   // The replica refuses the promise. It already knows the requested term or a higher one, or it knows another leader.
   "refusing",
-  // Like `standing`, but the replica's log may have lost acknowledged entries. Sent only from peer protocol 7 on.
+  // Like `standing`, but the replica's log may have lost acknowledged entries.
   "suspect",
 ]);
 export type StandingKind = ValueOf<typeof STANDING_KIND>;

@@ -37,9 +37,9 @@ const TERM_ENDS = list(record({ term: U64, index: U64 }));
 const DATABASE_STATE = record({ keyspace: U32, keyCount: U64, expiringCount: U64 });
 
 export interface SnapshotBegin extends ValueOf<typeof BEGIN> {
-  /** The last log index of each earlier term. Present only from feature level 2 on, when all peers can decode the field. */
+  /** The last log index of each earlier term. Absent if the slot has recorded none. */
   readonly termEnds?: ValueOf<typeof TERM_ENDS> | undefined;
-  /** The state of the slot's numbered databases. Like `termEnds`, it exists only from feature level 2 on. */
+  /** The state of the slot's numbered databases. Absent if the slot uses none. */
   readonly databases?: SlotDatabases | undefined;
 }
 

@@ -13,12 +13,11 @@ import { openHarness } from "../../support/nodes/open-nodes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 /** Starts two nodes. Node 0 leads the key b, and node 1 leads the key c. Only the slot of b is slow. */
-async function start(node: number, read: string, version = 10) {
+async function start(node: number, read: string) {
   const clock = new VirtualClock();
   const harness = await openHarness({
     nodeCount: 2,
     clock,
-    links: { version },
     tables: [{ name: "default", slots: 4 }],
   });
   onTestFinished(() => void vi.restoreAllMocks());
@@ -132,12 +131,4 @@ test("a client that keeps retrying a read does not keep restarting it, so two ex
     clock.advance(MAX_SHARED_WAIT_MS);
   }
   expect(await finish(clients)).toEqual({ replies: clients.map(() => expected), executionCount: 2 });
-});
-
-test("a leader with peer protocol 9 executes each forwarded retry separately", async () => {
-  const { expected, abandon, finish } = await start(1, "LRANGE b 0 -1", 9);
-  expect(await finish([await abandon(), await abandon()])).toEqual({
-    replies: [expected, expected],
-    executionCount: 2,
-  });
 });

@@ -2,14 +2,13 @@ import { expect, it } from "vitest";
 import { Bus } from "../../../node/calls/bus.ts";
 import type { BusLink } from "../../../node/calls/outbound-peer.ts";
 import { type BusMessage, rawCodec } from "../../../node/wire/bus/bus.ts";
-import { APPLICATIONS_VERSION } from "../../../node/wire/protocol-version.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const [A, B] = [nodeIdOf(1), nodeIdOf(2)];
 const MIB = Buffer.alloc(1024 * 1024);
 
 /** Connects bus A, which sends, to bus B. The link's frames arrive only when the test calls `deliver`. */
-function link(version = APPLICATIONS_VERSION) {
+function link() {
   const [a, b] = [new Bus(), new Bus()];
   const heard: string[] = [];
   const frames: (() => void)[] = [];
@@ -23,7 +22,6 @@ function link(version = APPLICATIONS_VERSION) {
   });
   const end = (peer: BusLink["peer"], arrive: (id: number, message: unknown) => void): BusLink => ({
     peer,
-    version,
     queuedBytes: 0,
     close() {},
     flush() {},
@@ -46,12 +44,6 @@ it("a peer receives the sender's state first and then its messages in order, and
   expect(await answers).toEqual(new Map([[B, Buffer.from("seen")]]));
   b.accepted.onClose(accepted);
   expect(heard).toEqual(["state", "one", "two", "forget"]);
-});
-
-it("the bus neither sends to nor waits for a peer with an older protocol", async () => {
-  const { topic, frames } = link(APPLICATIONS_VERSION - 1);
-  expect(await topic.askAll(Buffer.from("one"))).toEqual(new Map());
-  expect(frames).toEqual([]);
 });
 
 it("a pending request resolves to undefined when its link closes", async () => {

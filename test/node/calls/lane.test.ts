@@ -92,26 +92,20 @@ test("a new topology pauses a pipeline only if it changes a slot that has comman
   await client.expect(":1\r\n:2\r\n:3\r\n");
 });
 
-test.each([
-  { version: 4, replies: /^\+OK\r\n\+OK\r\n\$1\r\n2\r\n$/ },
-  { version: 3, replies: /^-TRYAGAIN not executed.*\r\n\+OK\r\n\$1\r\n2\r\n$/ },
-])(
-  "a refused write is never executed after a later write of its client, in peer protocol $version",
-  async ({ version, replies }) => {
-    const { own, executorOf } = await start({ links: { version } });
-    const release = own.links.hold("answers");
-    const client = await own.client(0);
-    for (const value of [1, 2]) {
-      executorOf(1).isServing = value === 2;
-      client.send(command("SET", KEYS[1], value));
-      await waitFor(() => own.links.arrived.length === value);
-    }
-    release();
-    client.send(command("GET", KEYS[1]));
-    await waitFor(() => /\$1\r\n.\r\n/.test(client.received));
-    expect(client.received).toMatch(replies);
-  },
-);
+test("a refused write is never executed after a later write of its client", async () => {
+  const { own, executorOf } = await start();
+  const release = own.links.hold("answers");
+  const client = await own.client(0);
+  for (const value of [1, 2]) {
+    executorOf(1).isServing = value === 2;
+    client.send(command("SET", KEYS[1], value));
+    await waitFor(() => own.links.arrived.length === value);
+  }
+  release();
+  client.send(command("GET", KEYS[1]));
+  await waitFor(() => /\$1\r\n.\r\n/.test(client.received));
+  expect(client.received).toBe("+OK\r\n+OK\r\n$1\r\n2\r\n");
+});
 
 test.each([0, 1])("a pipelined read never sees older data than the read before it, at node %i", async (node) => {
   const { own, stall } = await start();

@@ -1,7 +1,7 @@
 /** Tests WATCH and EXEC while the watched slot changes its leader. */
 
 import fc from "fast-check";
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, test } from "vitest";
 import type { RespClient } from "../../support/clients/resp-client.ts";
 import { MovingSlots } from "../../support/nodes/moving-slots.ts";
 import { budget, hangLimitMs } from "../../support/random-budget.ts";
@@ -21,8 +21,8 @@ afterEach(async () => {
 });
 
 /** Starts the cluster, and returns two clients of `node`. Node 0 leads slot 0, which has `b` and all keys tagged `{b}`. */
-async function start(node: number, { minInSync = 0, version = 5 } = {}) {
-  cluster = await new MovingSlots({ version }).start(minInSync);
+async function start(node: number, { minInSync = 0 } = {}) {
+  cluster = await new MovingSlots().start(minInSync);
   return { client: await cluster.harness.client(node), other: await cluster.harness.client(node) };
 }
 
@@ -119,16 +119,6 @@ describe.each([0, 1])("for a client at node %i", (node) => {
     await client.send("WATCH b\r\n").expect(OK);
     cluster.raiseTerm(0);
     await client.send(EXEC).expect(NIL);
-  });
-
-  test("EXEC returns nil if the watched slot is handed over to a node with peer protocol 4", async () => {
-    const { client } = await start(node, { version: 4 });
-    await client.send("WATCH b\r\n").expect(OK);
-    cluster.move(0, 2);
-    await client.send(EXEC).expect(NIL);
-    await client.send("WATCH b\r\n").expect(OK);
-    await expectOneRun(client.send(EXEC));
-    expect(cluster.harness.links.watchCount).toBe(0);
   });
 });
 

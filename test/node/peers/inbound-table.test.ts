@@ -25,7 +25,6 @@ function tableOf(seen: unknown[]) {
     forward: ignore,
     forwardRun: ignore,
     cancel: ignore,
-    watch: ignore,
     laneWatch: ignore,
     unwatch: (source, id, message) => seen.push([source, id, message.watchId]),
   });

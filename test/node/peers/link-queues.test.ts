@@ -11,8 +11,11 @@ import { TRANSPORTS } from "../../support/replication/transports.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const { pingIntervalMs, maxSilentIntervals } = DEFAULT_LINK_LIMITS;
-/** The payload of a Watch message for one key of 2^17 bytes, which is half of `PART_BYTES`. */
-const WATCH = [Buffer.from("00000001" + "0000" + "01" + "808008", "hex"), Buffer.alloc(PART_BYTES / 2)];
+/** The payload of a LaneWatch message for one key of 2^17 bytes, which is half of `PART_BYTES`. */
+const WATCH = [
+  Buffer.from("0000000000000001" + "00000000" + "00000001" + "0000" + "01" + "808008", "hex"),
+  Buffer.alloc(PART_BYTES / 2),
+];
 
 /** Runs enough event-loop iterations for all data in flight to arrive over loopback. */
 async function flow(): Promise<void> {
@@ -23,7 +26,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
   async function linked() {
     const clock = new VirtualClock();
     const arrived: string[] = [];
-    const handlers = { watch: () => void arrived.push("large"), cancel: () => void arrived.push("small") };
+    const handlers = { laneWatch: () => void arrived.push("large"), cancel: () => void arrived.push("small") };
     const [near, far] = [new PeerNode({ tls, clock, number: 1 }), new PeerNode({ tls, clock, number: 2, handlers })];
     for (const node of [near, far]) {
       await node.start();
@@ -38,7 +41,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     const { arrived, near, dialer, acceptor } = await linked();
     acceptor.hold();
     let count = 0;
-    for (; dialer.hasLargeRoom; count++) dialer.sendLarge("watch", count, WATCH);
+    for (; dialer.hasLargeRoom; count++) dialer.sendLarge("laneWatch", count, WATCH);
     await flow();
     expect(dialer.hasRoom).toBe(true);
     dialer.send("cancel", 0, {});

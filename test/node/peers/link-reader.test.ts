@@ -4,7 +4,6 @@ import { Readable } from "node:stream";
 import { expect, it } from "vitest";
 import { LinkReader, TURN_READ_BYTES } from "../../../node/peers/link-reader.ts";
 import { MESSAGES } from "../../../node/wire/messages.ts";
-import { LANES_VERSION } from "../../../node/wire/protocol-version.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { framesOf, payloadOf } from "../../support/replication/link-ends.ts";
 
@@ -16,7 +15,7 @@ const { forward, forwardReply, binlogSync } = MESSAGES;
  * Gives all chunks to a `LinkReader` at once, with one message in each.
  * Returns the messages, each with the event-loop iteration in which the reader delivered it.
  */
-async function read(chunks: readonly Buffer[], messageMs = 0, version = 3) {
+async function read(chunks: readonly Buffer[], messageMs = 0) {
   const socket = new Readable({ objectMode: true, read: () => {} });
   const clock = new VirtualClock();
   const taken: { id: number; turn: number; isCut: boolean; payload: Buffer }[] = [];
@@ -30,23 +29,19 @@ async function read(chunks: readonly Buffer[], messageMs = 0, version = 3) {
     },
     onFault: (reason) => expect.fail(reason),
   });
-  reader.open(version);
+  reader.open();
   for (const chunk of chunks) socket.push(chunk);
   socket.on("data", (chunk) => reader.push(chunk));
   for (; taken.length < chunks.length; turn++) await new Promise(setImmediate);
   return taken;
 }
 
-it("in protocol 3, a forwarded command does not overtake a large one that is still being reassembled", async () => {
-  const [long, short] = await read([framesOf(forward.type, 1, LONG), framesOf(forward.type, 2, SHORT)]);
-  expect([long?.isCut, long?.payload.equals(LONG), short?.id]).toEqual([false, true, 2]);
-  expect(long?.turn).toBeGreaterThanOrEqual(3);
-});
-
-it("in protocol 4, other commands may overtake a command that is being reassembled, but a Cancel may not", async () => {
+it("other commands may overtake a command that is being reassembled, but a Cancel may not", async () => {
   const large = [framesOf(forward.type, 1, LONG), framesOf(MESSAGES.cancel.type, 2, SHORT)];
-  const taken = await read([...large, framesOf(forward.type, 3, SHORT)], 0, 4);
+  const taken = await read([...large, framesOf(forward.type, 3, SHORT)]);
   expect(taken.map(({ id }) => id)).toEqual([3, 1, 2]);
+  expect([taken[1]?.isCut, taken[1]?.payload.equals(LONG)]).toEqual([false, true]);
+  expect(taken[1]?.turn).toBeGreaterThanOrEqual(3);
 });
 
 it("a reply may overtake a replication message that is being reassembled, but another replication message may not", async () => {
@@ -77,7 +72,7 @@ it("after a socket error, the reader still delivers every message that had fully
     take: (message) => taken.push([message.id, payloadOf(message).length]),
     onFault: (reason) => expect.fail(reason),
   });
-  reader.open(LANES_VERSION);
+  reader.open();
   const failed = new Promise<typeof taken>((resolve) => {
     socket.on("error", () => {
       expect(taken).toEqual([]);

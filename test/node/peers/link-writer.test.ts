@@ -14,19 +14,19 @@ const rowOf = (type: number): MessageRow<Buffer> => ({
 const REPLY = rowOf(MESSAGES.forwardReply.type);
 const LOG = rowOf(MESSAGES.binlogSync.type);
 
-/** Creates a `LinkWriter` on a fake socket that accepts every write immediately. */
+/** Creates a `LinkWriter` on a fake socket that accepts every write immediately. Nothing answers its Marks, so the tests ignore the window. */
 function open() {
   const written: Buffer[] = [];
   const socket = { writableLength: 0, write: (bytes: Buffer) => written.push(Buffer.from(bytes)) };
   const writer: LinkWriter = new LinkWriter(socket as unknown as Socket, {
     window: new LinkWindow(new SharedWindows()),
     clock: { monotonicMs: () => 0 },
-    pumpAgain: () => writer.pump(),
+    pumpAgain: () => writer.pump(true),
   });
   const arrived = async () => {
-    writer.pump();
+    writer.pump(true);
     while (writer.largeBytes + writer.bulkBytes > 0) await new Promise(setImmediate);
-    return messagesIn(Buffer.concat(written));
+    return messagesIn(Buffer.concat(written)).filter(({ type }) => type !== MESSAGES.mark.type);
   };
   return { writer, written, arrived, order: async () => (await arrived()).map(({ id }) => id) };
 }
@@ -35,9 +35,9 @@ it("a large message is written in bounded parts per tick, so small messages can 
   const { writer, written, order } = open();
   writer.addLarge(REPLY.type, 1, [Buffer.alloc(5 * MIB)]);
   writer.addLarge(REPLY.type, 2, [Buffer.alloc(1)]);
-  writer.pump();
+  writer.pump(true);
   writer.add(REPLY, 3, Buffer.alloc(1));
-  writer.pump();
+  writer.pump(true);
   expect(Buffer.concat(written).length).toBeLessThan(TURN_WRITE_BYTES + PART_BYTES);
   expect(await order()).toEqual([3, 1, 2]);
 });
@@ -45,7 +45,7 @@ it("a large message is written in bounded parts per tick, so small messages can 
 it("a small message does not overtake a partly written message with the same type and id", async () => {
   const { writer, arrived } = open();
   writer.addLarge(REPLY.type, 1, [Buffer.alloc(3 * MIB)]);
-  writer.pump();
+  writer.pump(true);
   writer.add(REPLY, 1, Buffer.alloc(1));
   expect((await arrived()).map(({ payload }) => payload.length)).toEqual([3 * MIB, 1]);
 });
@@ -70,7 +70,7 @@ it("a tick's small replication messages and replies are sent in one socket write
   const { writer, written } = open();
   writer.add(LOG, 1, Buffer.alloc(100));
   writer.add(REPLY, 2, Buffer.alloc(5));
-  writer.pump();
+  writer.pump(true);
   expect(written.map((bytes) => messagesIn(bytes).length)).toEqual([2]);
 });
 
@@ -78,7 +78,7 @@ it("a message with a large log entry is written in bounded parts per tick, and a
   const { writer, written, arrived } = open();
   const message = { term: 1, lastIndex: 3, entries: [Buffer.from("a"), Buffer.alloc(3 * MIB, "bc"), Buffer.from("d")] };
   writer.add(MESSAGES.binlogSync, 1, message);
-  writer.pump();
+  writer.pump(true);
   expect(Buffer.concat(written).length).toBeLessThan(TURN_WRITE_BYTES + PART_BYTES);
   const whole = new FrameWriter();
   MESSAGES.binlogSync.codec.write(whole, message);
@@ -96,7 +96,6 @@ it("steady short log messages on a long link do not starve a large reply", () =>
   };
   const clock = { monotonicMs: () => nowMs };
   const writer = new LinkWriter({ writableLength: 0, write } as unknown as Socket, { window, clock, pumpAgain() {} });
-  writer.sendsMarks = true;
   const logFor = (durationMs: number): void => {
     for (const endMs = nowMs + durationMs; nowMs < endMs; nowMs += 10) {
       for (; (answerTimes[0] ?? endMs) <= nowMs; answerTimes.shift()) window.noteAnswer(nowMs);

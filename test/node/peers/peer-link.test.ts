@@ -196,7 +196,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
 
   it("stays open while a message is arriving slowly, and times out when no bytes arrive", async () => {
     const clock = new VirtualClock();
-    // Disable the send window, as for a peer of protocol 3, so that the peer sends nothing while the message is in flight.
+    // Disable the send window, so that the peer sends nothing while the message is in flight.
     const limits = { pingIntervalMs: 100, maxSilentIntervals: 5, hasWindow: false };
     const sizes: number[] = [];
     const handlers = answering((argv) => {

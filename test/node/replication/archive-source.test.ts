@@ -73,23 +73,6 @@ test("a reply to the archiver stops at its byte limit, and leaves the other slot
   expect(connect(world, 0).fetch()).toMatchObject([{ state: "more" }]);
 });
 
-test.each([
-  [6, 9, true],
-  [5, 9, false],
-  [6, 10, false],
-])(
-  "a base copy needs protocol 10 from feature level 6: level %i, protocol %i, refused %s",
-  async (level, version, isRefused) => {
-    const world = await ArchiverWorld.create();
-    world.featureLevel = level;
-    const { source, channel, sent } = connect(world, 0);
-    const link = { ...channel, version };
-    source.handlers.archiveCopy(link, 2, { ...TABLE, slot: 0, leastIndex: 0 });
-    expect(sent.some(({ name }) => name === "snapshotAbort")).toBe(isRefused);
-    source.onClose(link);
-  },
-);
-
 test.each([false, true])(
   "an archiver that is far behind makes the node read its log about once, without blocking: acceptsFollower=%s",
   async (acceptsFollower) => {

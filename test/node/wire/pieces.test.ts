@@ -28,6 +28,7 @@ it("a request that is encoded in pieces has the same bytes as one encoded at onc
         commands,
         isExec: true,
         watchId: 4,
+        lane: 5,
       };
       return Buffer.concat(forwardPieces(message)).equals(encodeMessage(forwardCodec, message));
     }),

@@ -15,6 +15,6 @@ it("chooseVersion returns the newest common protocol version, or undefined", () 
   expect(chooseVersion(ours, { oldest: 9, newest: 1 })).toBeUndefined();
 });
 
-it("the supported protocol versions range from the first released version, 3, to 11", () => {
-  expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([3, 11]);
+it("the supported protocol versions are those of the previous release and of this one", () => {
+  expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([11, 12]);
 });

@@ -8,8 +8,6 @@ import type { ForwardRun } from "../../../node/wire/forwarding/forward-run.ts";
 import { PeerNode } from "../replication/peer-node.ts";
 
 export interface HarnessLinkOptions {
-  /** The version of the peer protocol that the nodes use. Defaults to the newest. */
-  readonly version?: number;
   readonly limits?: Partial<PeerLinkLimits>;
   readonly tls?: TlsSource | undefined;
 }

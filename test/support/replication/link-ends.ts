@@ -7,11 +7,11 @@ export function payloadOf(message: ReceivedMessage): Buffer {
 }
 
 /** Returns the complete messages in a stream of frames, in the order of their last frames. */
-export function messagesIn(stream: Buffer): { id: number; payload: Buffer }[] {
+export function messagesIn(stream: Buffer): { type: number; id: number; payload: Buffer }[] {
   const reader = new FrameReader();
   reader.push(stream);
   const messages = [];
-  while (reader.next()) messages.push({ id: reader.id, payload: payloadOf(reader) });
+  while (reader.next()) messages.push({ type: reader.type, id: reader.id, payload: payloadOf(reader) });
   return messages;
 }
 

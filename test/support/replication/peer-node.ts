@@ -61,7 +61,6 @@ export const IGNORED_BY_DIALER = {
 
 export const IGNORED_BY_ACCEPTOR = {
   heartbeat: ignore,
-  grantSet: ignore,
   voteAsk: ignore,
   outranked: ignore,
   streamGrant: ignore,
@@ -114,8 +113,6 @@ export interface PeerNodeOptions {
   readonly calls?: Calls;
   /** Message handlers that override those of `calls.forwardingServer`. */
   readonly handlers?: Partial<Calls["forwardingServer"]["handlers"]>;
-  /** Forces this protocol version on the node's links, whichever version their handshake negotiated. */
-  readonly version?: number;
   readonly limits?: Partial<PeerLinkLimits>;
   readonly clock?: Clock;
   readonly logger?: Logger;
@@ -133,7 +130,6 @@ export class PeerNode implements PeerLinkEvents {
   readonly calls: Calls;
   /** The open links, both dialed and accepted. */
   readonly links = new Set<PeerLink>();
-  readonly #version: number | undefined;
   /** The close reason of each link that has ended, whether it was dialed or accepted. */
   readonly closed: string[] = [];
   /** How often a congested link has drained, and so could send again. */
@@ -149,7 +145,6 @@ export class PeerNode implements PeerLinkEvents {
     const { tls, explainsSilence } = options;
     const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
     this.calls = options.calls ?? createCalls();
-    this.#version = options.version;
     const { forwardingClient, forwardingServer, bus } = this.calls;
     this.server = new PeerServer(
       { identity, host: "127.0.0.1", port: options.port ?? 0, limits },
@@ -197,7 +192,6 @@ export class PeerNode implements PeerLinkEvents {
 
   onOpen(link: PeerLink): void {
     this.links.add(link);
-    if (this.#version !== undefined) Object.defineProperty(link, "version", { value: this.#version });
   }
   onDrain(): void {
     this.drainCount++;

@@ -125,13 +125,13 @@ describe("a replicator's links to real nodes", () => {
 });
 
 describe("a replicator's link to a node that does not answer", () => {
-  function open(version = 8) {
+  function open() {
     const clock = new VirtualClock();
     const links = new StandbyLinks({ clock, explain: () => undefined });
     const node = topologyNode(1);
     const ids: number[] = [];
     const send = (_name: string, id: number) => void ids.push(id);
-    const channel: Channel = { peer: node.id, version, isOpen: true, hasBulkRoom: true, send, sendUrgent: send };
+    const channel: Channel = { peer: node.id, isOpen: true, hasBulkRoom: true, send, sendUrgent: send };
     const slots = [{ term: 1, leader: 0, replicas: [{ id: replicaId(1), node: node.id }] }];
     links.apply({ nodes: new Map([[node.id, node]]), assignments: new Map([[TABLE, slots]]) } as unknown as Topology);
     links.onOpen(channel);
@@ -142,15 +142,6 @@ describe("a replicator's link to a node that does not answer", () => {
     };
     return { clock, links, channel, ids, answer, slot: links.at(TABLE, 0) };
   }
-
-  test("a call to a node with peer protocol 7 fails with NodeTooOld without being sent", async () => {
-    const { slot, ids } = open(7);
-    await expect(slot.status()).rejects.toMatchObject({
-      code: "NodeTooOld",
-      message: expect.stringContaining("upgrade"),
-    });
-    expect(ids).toEqual([]);
-  });
 
   test("apply waits for as long as the link is open, and other calls fail after two minutes", async () => {
     const { clock, links, channel, slot } = open();

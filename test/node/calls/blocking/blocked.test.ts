@@ -157,13 +157,20 @@ it("CLIENT UNBLOCK ends a blocked pop with CLUSTERDOWN while its slot has no lea
 });
 
 it("CLIENT UNBLOCK does not lose an element that the leader has already popped", async () => {
-  const own = await start({ nodeCount: 2, links: { version: 9 } });
+  const own = await start({ nodeCount: 2 });
   const [pusher, forwarder, client] = [await own.client(0), await own.client(1), await own.client(1)];
   client.send(command("BLPOP", "l", 0));
   await waitFor(() => own.links.arrived.length === 1);
   await waitFor(() => own.nodes[1]?.server.clients.blockedCount === 1);
+  // Let the leader's offer through, and hold back the reply that follows its acceptance.
+  const dialer = await waitFor(() => own.links.peers[1]?.links.values().find(({ role }) => role === "dialer"));
+  const { workCount } = dialer;
+  const passAcceptance = own.links.hold("requests");
+  await pusher.send(command("RPUSH", "l", 1)).expect(":1\r\n");
+  await waitFor(() => dialer.workCount > workCount);
   const release = own.links.hold("answers");
-  await pusher.send(command("RPUSH", "l", 1) + command("LLEN", "l")).expect(":1\r\n:0\r\n");
+  passAcceptance();
+  await pusher.send(command("LLEN", "l")).expect(":0\r\n");
   await forwarder.send(command("CLIENT", "UNBLOCK", own.clientId(1, 2))).expect(":1\r\n");
   release();
   await client.expect("*2\r\n$1\r\nl\r\n$1\r\n1\r\n");

@@ -10,15 +10,14 @@ import type { Hold } from "../../../../node/calls/scripts/table-holds.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import { block, keepsJob, QUEUE_KINDS } from "../../../support/clients/stopping-workers.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
-import type { HarnessLinkOptions } from "../../../support/nodes/harness-links.ts";
 import { MovingSlots } from "../../../support/nodes/moving-slots.ts";
 import { openHarness, openNodes } from "../../../support/nodes/open-nodes.ts";
 import { seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-async function start(links: HarnessLinkOptions = {}) {
-  const slots = await new MovingSlots(links).start();
+async function start() {
+  const slots = await new MovingSlots().start();
   const { harness } = slots;
   onTestFinished(() => slots.stop());
   const neighbours = await Promise.all([0, 1, 2].map((node) => harness.client(node)));
@@ -88,15 +87,12 @@ test.each([
   },
 );
 
-test.each([9, 10])(
-  "a push serves the blocked clients of all nodes in order before the next command runs, in peer protocol %i",
-  async (version) => {
-    const { wait, producer } = await start({ version });
-    const waiters = [await wait(1), await wait(0), await wait(2, "BLMPOP 0 1 b LEFT COUNT 2"), await wait(1)];
-    expect(await producer.askAll(["RPUSH b 1 2 3 4 5 6", "LPOP b", "EXISTS b"])).toEqual([6, "6", 0]);
-    expect((await Promise.all(waiters.map(({ reply }) => reply))).map(String)).toEqual(["b,1", "b,2", "b,3,4", "b,5"]);
-  },
-);
+test("a push serves the blocked clients of all nodes in order before the next command runs", async () => {
+  const { wait, producer } = await start();
+  const waiters = [await wait(1), await wait(0), await wait(2, "BLMPOP 0 1 b LEFT COUNT 2"), await wait(1)];
+  expect(await producer.askAll(["RPUSH b 1 2 3 4 5 6", "LPOP b", "EXISTS b"])).toEqual([6, "6", 0]);
+  expect((await Promise.all(waiters.map(({ reply }) => reply))).map(String)).toEqual(["b,1", "b,2", "b,3,4", "b,5"]);
+});
 
 test("in a consistent table, jobs go only to workers that are still connected", async () => {
   const nodes = await openNodes({ slots: 4, isConsistent: true });
@@ -263,14 +259,6 @@ test.each([0, 2])(
     expect(await replies).toEqual(["OK", 0, "OK", "QUEUED", [1]]);
   },
 );
-
-test("in peer protocol 4, WATCH succeeds without waiting for a pending pop of its key", async () => {
-  const { slots, harness, wait } = await start({ version: 4 });
-  slots.node(0).calls.sockets.pollThreads = () => {};
-  await wait(0);
-  const client = await harness.client(1, "RPUSH b x");
-  expect((await client.askAll(["WATCH b", "MULTI", "INCR {b}count", "EXEC"])).at(-1)).toEqual([1]);
-});
 
 test.each(["RENAME {b}new b", "COPY {b}new b", "SORT {b}new ALPHA STORE b"])(
   "a blocked worker at the leader is served only after the I/O threads have checked for closed sockets: %s",

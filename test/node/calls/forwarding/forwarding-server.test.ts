@@ -4,11 +4,12 @@ import { afterEach, expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { MAX_OPEN_BYTES, MAX_OPEN_CALLS, MAX_WATCHES } from "../../../../node/calls/forwarding/answered-peer.ts";
 import { RunReplies } from "../../../../node/calls/forwarding/peer-replies.ts";
+import { LARGE_BYTES } from "../../../../node/calls/slot-call.ts";
 import type { PeerLink } from "../../../../node/peers/peer-link.ts";
 import type { Forward } from "../../../../node/wire/forwarding/forward.ts";
 import type { ForwardReply } from "../../../../node/wire/forwarding/forward-reply.ts";
 import type { ForwardRunReply } from "../../../../node/wire/forwarding/forward-run.ts";
-import type { WatchReply } from "../../../../node/wire/forwarding/watch.ts";
+import type { WatchMade } from "../../../../node/wire/forwarding/watch.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { createCalls } from "../../../support/nodes/test-calls.ts";
@@ -26,7 +27,7 @@ class RecordingLink {
   hasLargeRoom = true;
   isHeld = false;
 
-  send(_name: string, id: number, message: ForwardReply | ForwardRunReply | WatchReply): void {
+  send(_name: string, id: number, message: ForwardReply | ForwardRunReply | WatchMade): void {
     const texts = this.answers.get(id) ?? [];
     this.messageCount++;
     if ("watchId" in message) texts.push(String(message.watchId));
@@ -83,16 +84,21 @@ async function start(options: HarnessOptions & { readonly knowsNoTables?: boolea
       Object.assign(executor, { missNext: 1, loaded: () => promise });
       return resolve;
     },
-    run: (lines: readonly string[], lanes?: readonly number[]) => {
+    run: (lines: readonly string[], lanes: readonly number[] = lines.map(() => 0)) => {
       const run = { ...about, count: lines.length, lanes, slots: lines.map(() => 0), commands: parse(lines) };
       return ask((id) => serving.handlers.forwardRun(link, id, { ...run, body: undefined }));
     },
     forward: (lines: readonly string[], over: Partial<Forward> = {}) => {
       const forward = { ...about, scope: { slot: 0 }, commands: parse(lines), isExec: lines.length !== 1 };
-      return ask((id) => serving.handlers.forward(link, id, { ...forward, watchId: undefined, ...over }));
+      return ask((id) => serving.handlers.forward(link, id, { ...forward, watchId: undefined, lane: 0, ...over }));
     },
-    watch: (key: Buffer) =>
-      Number(ask((id) => serving.handlers.watch(link, id, { table: 1, slot: 0, keys: [{ database: 0, key }] }))[0]),
+    /** Resolves with the watch's id, or with NaN if the node has made none. */
+    watch: async (key: Buffer) => {
+      const watch = { ...about, lane: 0, slot: 0, keys: [{ database: 0, key }] };
+      const texts = ask((id) => serving.handlers.laneWatch(link, id, watch));
+      while (texts.length === 0) await turn.ended();
+      return Number(texts[0]);
+    },
   };
 }
 
@@ -136,27 +142,14 @@ test("once a client's command is refused, its later commands are refused too, ev
   await expectAnswers(run(["INCR b", "INCR b"], [1, 2]), ["refused", "-MISCONF no log"]);
 });
 
-test.each([
-  { peer: "only its own client", lanes: [1, 1, 2], early: [":1"], all: [":2", ":3", ":1"] },
-  { peer: "its whole slot in peer protocol 3", lanes: undefined, early: [], all: [":1", ":2", ":3"] },
-])("a forwarded write that waits for the disk delays $peer", async ({ lanes, early, all }) => {
+test("a forwarded write that waits for the disk delays only its own client", async () => {
   const { run, stall, turn } = await start();
   const load = stall();
-  const texts = run(["INCR b", "INCR b", "INCR b"], lanes);
+  const texts = run(["INCR b", "INCR b", "INCR b"], [1, 1, 2]);
   await turn.ended();
-  expect(texts.filter(Boolean)).toEqual(early);
+  expect(texts.filter(Boolean)).toEqual([":1"]);
   load();
-  await expectAnswers(texts, all);
-});
-
-test("in peer protocol 3, a read that waits for the disk can be overtaken by reads but not by writes", async () => {
-  const { run, stall, turn } = await start();
-  const load = stall();
-  const texts = run(["EXISTS b", "EXISTS c", "INCR b"]);
-  await turn.ended();
-  expect(Object.keys(texts)).toEqual(["1"]);
-  load();
-  await expectAnswers(texts, [":0", ":0", ":1"]);
+  await expectAnswers(texts, [":2", ":3", ":1"]);
 });
 
 test("write throttling delays forwarded writes, but not the reads of other clients", async () => {
@@ -217,8 +210,9 @@ test("a peer that exceeds its limit of commands in flight causes a protocol erro
 test("the node stops reading from a link while its pending commands use too much memory", async () => {
   const { forward, stall, link } = await start();
   const load = stall();
-  const commands = [Argv.of("SETNX", "b", Buffer.alloc(MIB))];
-  for (let i = 0; i < MAX_OPEN_BYTES / MIB; i++) {
+  const sizeBytes = LARGE_BYTES / 2;
+  const commands = [Argv.of("SETNX", "b", Buffer.alloc(sizeBytes))];
+  for (let i = 0; i < MAX_OPEN_BYTES / sizeBytes; i++) {
     expect(link.isHeld).toBe(false);
     forward([""], { commands });
   }
@@ -229,7 +223,7 @@ test("the node stops reading from a link while its pending commands use too much
 
 test("a watch id is valid for only one EXEC", async () => {
   const { forward, watch } = await start();
-  const watchId = watch(Buffer.from("b"));
+  const watchId = await watch(Buffer.from("b"));
   await expectAnswers(forward([], { watchId: watchId + 1 }), ["watchBroken"]);
   await expectAnswers(forward([], { watchId }), ["*0"]);
   await expectAnswers(forward([], { watchId }), ["watchBroken"]);
@@ -243,10 +237,12 @@ test.each([
   async (count, sizeBytes) => {
     const { watch, serving, link } = await start();
     const key = Buffer.alloc(sizeBytes);
-    for (let i = 1; i < count; i++) watch(key);
-    expect([watch(key), watch(key)]).toEqual([count, Number.NaN]);
+    for (let i = 1; i < count; i += 1024) {
+      await Promise.all(Array.from({ length: Math.min(1024, count - i) }, () => watch(key)));
+    }
+    expect([await watch(key), await watch(key)]).toEqual([count, Number.NaN]);
     for (let i = 0; i < 2; i++) serving.handlers.unwatch(link, 0, { watchId: 5 });
-    expect([watch(key), watch(key)]).toEqual([count + 1, Number.NaN]);
+    expect([await watch(key), await watch(key)]).toEqual([count + 1, Number.NaN]);
   },
 );
 
@@ -266,7 +262,7 @@ test("a forwarded WATCH that is waiting counts against the link's limit until it
   serving.handlers.cancel(link, 101);
   await expectAnswers(held, ["refused"]);
   executor.isServing = true;
-  expect(watch(key)).toBe(2);
+  expect(await watch(key)).toBe(2);
 });
 
 test("a reply that is too large for a message becomes an error", () => {
@@ -274,7 +270,7 @@ test("a reply that is too large for a message becomes an error", () => {
   const sendLarge = (_name: string, _id: number, pieces: readonly Buffer[]) => {
     sent = String(pieces.at(-1));
   };
-  new RunReplies({ link: { version: 4, send() {}, sendLarge }, id: 1, epoch: 1 }).senderOf(0)(
+  new RunReplies({ link: { send() {}, sendLarge }, id: 1, epoch: 1 }).senderOf(0)(
     new Array(1024).fill(Buffer.alloc(MIB)),
   );
   expect(sent).toBe("-ERR the command was executed, but its reply is too large to be forwarded\r\n");

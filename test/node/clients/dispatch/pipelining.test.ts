@@ -6,7 +6,6 @@ import { present } from "../../../../node/base/assert.ts";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { declaredRules } from "../../../../node/meta/acl/rules.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { NEWEST_PROTOCOL_VERSION } from "../../../../node/wire/protocol-version.ts";
 import { type Command, command, type RespClient } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { MovingSlots, SLOT_KEYS } from "../../../support/nodes/moving-slots.ts";
@@ -16,8 +15,6 @@ import { type Harness, sha256 } from "../../../support/nodes/server-harness.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-/** The peer protocol of release 0.6.0. */
-const OLD_VERSION = 10;
 const range = (count: number) => Array.from({ length: count }, (_, i) => i);
 const keysOf = (i: number, count: number) => range(count).map((at) => `k${(7 * i + at) % 200}`);
 const pairsOf = (i: number, count: number) => keysOf(i, count).flatMap((key) => [key, i]);
@@ -36,8 +33,8 @@ async function openFourSlots(leaders?: "Together") {
   return { own, stall, forwarder: own.node(0).calls.forwardingClient };
 }
 
-async function openMovingSlots(version = NEWEST_PROTOCOL_VERSION): Promise<MovingSlots> {
-  const cluster = new MovingSlots({ version });
+async function openMovingSlots(): Promise<MovingSlots> {
+  const cluster = new MovingSlots();
   onTestFinished(() => cluster.stop());
   return await cluster.start();
 }
@@ -135,12 +132,8 @@ describe("pipelines get the replies of sequential execution under leader changes
   const kinds = fc.constantFrom(...Object.keys(commandsOf), "mget", "mset", "exec", ...faults);
   const steps = fc.array(fc.tuple(kinds, picks), { minLength: 60, maxLength: 120 });
 
-  test.each([
-    ["Spread", NEWEST_PROTOCOL_VERSION],
-    ["Spread", OLD_VERSION],
-    ["Together", NEWEST_PROTOCOL_VERSION],
-  ])("in a %s table, with peer protocol %i", async (leaders, version) => {
-    const cluster = await openMovingSlots(version);
+  test.each(["Spread", "Together"])("in a %s table", async (leaders) => {
+    const cluster = await openMovingSlots();
     const own = cluster.harness;
     const leaderOf = [0, 1, 2, 0];
     const slotsWith = (slot: number) => (leaders === "Together" ? range(4) : [slot]);

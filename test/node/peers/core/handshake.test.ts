@@ -89,8 +89,8 @@ describe("the peer handshake", () => {
 
   it("opens the link on both sides after four messages", () => {
     const { a, b, said } = talk(dialer(), acceptor());
-    expect(a).toEqual({ kind: "open", peer: B, version: 11 });
-    expect(b).toEqual({ kind: "open", peer: A, version: 11 });
+    expect(a).toEqual({ kind: "open", peer: B, version: 12 });
+    expect(b).toEqual({ kind: "open", peer: A, version: 12 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 
@@ -98,8 +98,8 @@ describe("the peer handshake", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
-      "8dafb3509474facc892ee922231554084f05136b8c152069044666280318eed2",
-      "f90de7d866eb2fd30a389d1c2ff295806b7bfce0bdc1416bc14dd07adfdb777b",
+      "45b37e6a0fd905ed4fdd60f6c811105bad39d5797a2b7345e8222773729c0ad1",
+      "5e37695f2e3b5e6ca18015c7353e9226831c369913d076e176fbc61a882e45ea",
     ]);
   });
 
@@ -117,16 +117,20 @@ describe("the peer handshake", () => {
     expect(b).toMatchObject({ kind: "close", failure });
   });
 
-  it("fails if the two sides have no protocol version in common", () => {
+  it.each([
+    [3, 10],
+    [98, 99],
+  ])("refuses a dialer that speaks protocol %i to %i, and names the remedy on both sides", (oldest, newest) => {
     const { a, b } = talk(dialer(), acceptor(), (frame) => {
       if (frame.type !== 1) return frame;
       const payload = Buffer.from(frame.payload);
-      payload.writeUInt16BE(98, 4);
-      payload.writeUInt16BE(99, 6);
+      payload.writeUInt16BE(oldest, 4);
+      payload.writeUInt16BE(newest, 6);
       return { type: 1, payload };
     });
-    expect(b).toMatchObject({ kind: "close", failure: "version", text: expect.stringContaining("98 to 99") });
-    expect(a).toMatchObject({ kind: "close", failure: "version" });
+    const text = expect.stringContaining(`11 to 12, and the dialer ${oldest} to ${newest}: upgrade the older one`);
+    expect(b).toMatchObject({ kind: "close", failure: "version", text });
+    expect(a).toMatchObject({ kind: "close", failure: "version", text });
   });
 
   it("fails if the acceptor does not know the secret", () => {

@@ -12,7 +12,6 @@ import { Granter } from "../../../../node/replication/leadership/granter.ts";
 import { LeaseRenewer } from "../../../../node/replication/leadership/lease-renewer.ts";
 import { BehindStreams } from "../../../../node/replication/streams/behind-streams.ts";
 import { Lease } from "../../../../node/shard/replica/lease.ts";
-import { NEWEST_PROTOCOL_VERSION } from "../../../../node/wire/protocol-version.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { nodeIdOf, topologyNode } from "../../../support/topology-arbitrary.ts";
 
@@ -51,7 +50,7 @@ function setUp(count: number) {
   });
   renewer.apply(source.current());
   renewer.start();
-  const link = (number: number, version = NEWEST_PROTOCOL_VERSION) => {
+  const link = (number: number) => {
     const source = sourceOf(count);
     const peer = {
       source,
@@ -69,7 +68,6 @@ function setUp(count: number) {
     };
     const channel = {
       peer: nodeIdOf(number),
-      version,
       workCount: 0,
       sendUrgent: ask,
       skipPing: () => peer.skippedPings++,
@@ -210,20 +208,19 @@ test("a peer that answers just before the detection time is not reported as miss
 });
 
 /** Links all peers, and advances the clock past the initial period in which heartbeats are sent at the full rate. */
-async function setUpIdle(count: number, version?: number) {
+async function setUpIdle(count: number) {
   const all = setUp(count);
-  const peers = Array.from({ length: count - 1 }, (_, i) => all.link(i + 1, version));
+  const peers = Array.from({ length: count - 1 }, (_, i) => all.link(i + 1));
   await all.isHeldAfter(4510);
   for (const peer of peers) peer.askedCount = 0;
   return { ...all, peers };
 }
 
 test.each([
-  { nodes: 12, version: 8, heartbeats: 30 },
-  { nodes: 13, version: 7, heartbeats: 30 },
-  { nodes: 13, version: 8, heartbeats: 10 },
-])("among $nodes nodes, an idle link of protocol $version has $heartbeats heartbeats in 30 rounds", async (row) => {
-  const { world, peers, isHeldAfter } = await setUpIdle(row.nodes, row.version);
+  { nodes: 12, heartbeats: 30 },
+  { nodes: 13, heartbeats: 10 },
+])("among $nodes nodes, an idle link has $heartbeats heartbeats in 30 rounds", async (row) => {
+  const { world, peers, isHeldAfter } = await setUpIdle(row.nodes);
   for (let ms = 0; ms < 4500; ms += 10) expect(await isHeldAfter(10)).toBe(true);
   expect(new Set(peers.map(({ askedCount }) => askedCount))).toEqual(new Set([row.heartbeats]));
   expect(new Set(peers.map(({ skippedPings }) => skippedPings > 0))).toEqual(new Set([row.heartbeats < 30]));

@@ -97,11 +97,9 @@ it("a reply lists a slot only if its position differs from the candidate's, or i
   expect(replica.promised).toBeUndefined();
 });
 
-it("a replica is reported as suspect only to peers whose protocol supports that state", async () => {
+it("a suspect replica is reported even if its position equals the candidate's", async () => {
   isSuspect = true;
   expect(await ask(asked(5), false)).toMatchObject({ slots: [{ kind: "suspect" }] });
-  Object.assign(channel, { version: 6 });
-  expect(await ask(asked(5), false)).toEqual({ slots: [] });
 });
 
 it("the reported position includes entries appended in the current tick", async () => {

@@ -61,12 +61,9 @@ test("a removed replica is kept until the leader has answered and its lost write
   expect(removed.needsComparison(log)).toBe(false);
 });
 
-test.each<[string, AskedHistory]>([
-  ["has all its entries", [{ term: 1, index: 5 }]],
-  ["runs an older release", "unsupported"],
-])("a removed replica saves no lost writes if the leader %s", async (_, answer) => {
+test("a removed replica saves no lost writes if the leader has all its entries", async () => {
   const { log, removed, leader, passMinute } = await removedLeader();
-  leader.answer = answer;
+  leader.answer = [{ term: 1, index: 5 }];
   removed.compare(log);
   expect(await passMinute()).toEqual({ isKept: false, lostCount: 0 });
 });

@@ -18,7 +18,6 @@ const KEY_COUNT = 300;
 /** One end of a link. Its messages wait in `sent` until the test delivers them. */
 class End<Message> implements Channel {
   readonly peer = SUCCESSOR;
-  version = 11;
   isOpen = true;
   hasBulkRoom = true;
   hasSpareRoom = true;
@@ -175,12 +174,9 @@ test.each<[string, (scene: Scene) => unknown]>([
   expect(scene.orders.totals.sent).toBeLessThan(KEY_COUNT);
 });
 
-test.each<[string, (scene: Scene) => unknown]>([
-  ["speaks protocol 10", ({ out }) => (out.version = 10)],
-  ["has no link", ({ orders, out }) => orders.onClose(out)],
-])("an order is done at once if the successor %s", async (_, prepare) => {
+test("an order is done at once if the successor has no link", async () => {
   const scene = await start();
-  prepare(scene);
+  scene.orders.onClose(scene.out);
   scene.orders.follow([ORDER]);
   await scene.pass(1);
   expect([scene.isDone(), scene.out.sent]).toEqual([true, []]);

@@ -13,8 +13,6 @@ describeCodec<ForwardReply>({
     anyU64.map((epoch) => ({ kind: "refused" as const, epoch })),
     anyU64.map((epoch) => ({ kind: "refused" as const, epoch, hasBlocked: true as const })),
     fc.constant({ kind: "watchBroken" as const }),
-    fc.string().map((error) => ({ kind: "unreachable" as const, error })),
-    fc.string({ unit: "grapheme" }).map((error) => ({ kind: "unknown" as const, error })),
   ),
   normalize: (m) => (m.kind === "reply" ? m.buf.toString("hex", m.start, m.end) : m),
 });

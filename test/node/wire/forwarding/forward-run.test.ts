@@ -6,6 +6,7 @@ import {
   forwardRunCodec,
   forwardRunReplyCodec,
   writeRunCommand,
+  writeRunLane,
 } from "../../../../node/wire/forwarding/forward-run.ts";
 import { FrameWriter } from "../../../../node/wire/frame.ts";
 import { protocolError } from "../../../../node/wire/protocol-error.ts";
@@ -22,8 +23,11 @@ function framed(type: number, write: (out: FrameWriter) => void): string {
 
 function runOf(...commands: readonly [slot: number, argv: Argv][]) {
   const body = new ByteWriter();
-  for (const [slot, argv] of commands) writeRunCommand(body, slot, argv);
-  return { table: 1, epoch: 9, protocol: 2 as const, count: commands.length, slots: [], commands: [], body };
+  for (const [slot, argv] of commands) {
+    writeRunLane(body, 2);
+    writeRunCommand(body, slot, argv);
+  }
+  return { table: 1, epoch: 9, protocol: 2 as const, count: commands.length, lanes: [], slots: [], commands: [], body };
 }
 
 function read<T>(codec: { read(input: ByteReader): T }, bytes: Buffer): T {
@@ -39,7 +43,7 @@ const REPLY = { first: 0, count: 1, epoch: 9, lengths: [5], buf: Buffer.from("+O
 it("ForwardRun and its reply are encoded as documented", () => {
   expect(framed(0x16, (out) => forwardRunCodec.write(out, runOf([3, Argv.of("GET", "k")])))).toBe(
     hex(
-      "00 00 00 17 f6 60 49 17 16 00 00 00 00 00 00 07 00 00 00 01 00 00 00 00 00 00 00 09 00 01 00 03 02 03 47 45 54 01 6b",
+      "00 00 00 1b 92 ad 36 b0 16 00 00 00 00 00 00 07 00 00 00 01 00 00 00 00 00 00 00 09 02 01 00 00 00 02 00 03 02 03 47 45 54 01 6b",
     ),
   );
   expect(framed(0x17, (out) => forwardRunReplyCodec.write(out, REPLY))).toBe(
@@ -62,11 +66,16 @@ it("a batch of forwarded commands and its replies round-trip through encoding", 
 });
 
 it.each([
-  ["an empty batch", forwardRunCodec, "00000001 0000000000000009 00 00"],
-  ["unknown flags", forwardRunCodec, "00000001 0000000000000009 02 01 0003 01 0141"],
-  ["a command without a name", forwardRunCodec, "00000001 0000000000000009 00 01 0003 00 00"],
-  ["a truncated batch", forwardRunCodec, "00000001 0000000000000009 00 01 0003 02 0141"],
-  ["a batch with too many commands", forwardRunCodec, `00000001 0000000000000009 00 8110 ${"00030101".repeat(2100)}`],
+  ["an empty batch", forwardRunCodec, "00000001 0000000000000009 02 00"],
+  ["unknown flags", forwardRunCodec, "00000001 0000000000000009 06 01 00000002 0003 01 0141"],
+  ["a batch without lanes", forwardRunCodec, "00000001 0000000000000009 00 01 0003 01 0141"],
+  ["a command without a name", forwardRunCodec, "00000001 0000000000000009 02 01 00000002 0003 00 00"],
+  ["a truncated batch", forwardRunCodec, "00000001 0000000000000009 02 01 00000002 0003 02 0141"],
+  [
+    "a batch with too many commands",
+    forwardRunCodec,
+    `00000001 0000000000000009 02 8110 ${"0000000200030101".repeat(2100)}`,
+  ],
   ["an empty list of replies", forwardRunReplyCodec, "00 00 0000000000000009"],
   ["replies beyond the maximum batch size", forwardRunReplyCodec, "ff07 02 0000000000000009 0000"],
   ["a truncated reply", forwardRunReplyCodec, "00 01 0000000000000009 05 2b4f"],

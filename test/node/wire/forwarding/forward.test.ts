@@ -32,7 +32,7 @@ const anyHeader = fc.record({
   epoch: anyU64,
   protocol: fc.constantFrom(2 as const, 3 as const),
   watchId: fc.option(anyU32, { nil: undefined }),
-  lane: fc.option(anyU32, { nil: undefined }),
+  lane: anyU32,
 });
 const anyForward: fc.Arbitrary<Forward> = fc
   .tuple(anyHeader, anyCommands)
@@ -60,8 +60,9 @@ describeCodec({
       commands: [Argv.of("GET", "k")],
       isExec: false,
       watchId: undefined,
+      lane: 2,
     },
-    hex: "00000001 0003 0000000000000009 00 01 02 03474554 016b",
+    hex: "00000001 0003 0000000000000009 08 00000002 01 02 03474554 016b",
   },
   arbitrary: fc
     .tuple(anyForward, fc.option(anySince, { nil: undefined }))
@@ -89,6 +90,7 @@ it.each([0, 2])("a Forward message that is not an EXEC is rejected if it has %i 
     commands,
     isExec: false,
     watchId: undefined,
+    lane: 2,
   });
   input.reset(bytes, 0, bytes.length);
   expect(() => forwardCodec.read(input)).toThrow(`${count} commands that are no EXEC`);

@@ -1,11 +1,5 @@
 import fc from "fast-check";
-import {
-  laneWatchCodec,
-  unwatchCodec,
-  watchCodec,
-  watchMadeCodec,
-  watchReplyCodec,
-} from "../../../../node/wire/forwarding/watch.ts";
+import { laneWatchCodec, unwatchCodec, watchMadeCodec } from "../../../../node/wire/forwarding/watch.ts";
 import {
   anyU16,
   anyU32,
@@ -14,23 +8,6 @@ import {
   anyWatchMark,
   describeCodec,
 } from "../../../support/replication/codec-suite.ts";
-
-describeCodec({
-  name: "watch",
-  codec: watchCodec,
-  golden: {
-    message: { table: 1, slot: 3, keys: [{ database: 0, key: Buffer.from("k") }] },
-    hex: "00000001 0003 01 016b",
-  },
-  arbitrary: fc.record({ table: anyU32, slot: anyU16, keys: anyWatchedKeys }),
-});
-
-describeCodec({
-  name: "watch reply",
-  codec: watchReplyCodec,
-  golden: { message: { watchId: 7 }, hex: "01 00000007" },
-  arbitrary: fc.record({ watchId: fc.option(anyU32, { nil: undefined }) }),
-});
 
 describeCodec({
   name: "unwatch",
