@@ -24,6 +24,10 @@ export const THIS_RELEASE: Release = { version: "0.8.0", featureLevel: 8, peerPr
 export const TRANSITIONS = [
   /** The managers' status has no `notes`. 0.7.0 refuses a status without that field. */
   { name: "statusWithoutNotes", introducedIn: "0.8.0" },
+  /** An image runs only at level 7 or above. A cluster of 0.7.0 can be at any lower level, and its spec may hold it there. */
+  { name: "minimumLevel", introducedIn: "0.8.0" },
+  /** An image has only RocksDB, and converts LevelDB at its start. Nodes of 0.7.0 can run either engine. */
+  { name: "onlyRocksDb", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

@@ -10,8 +10,6 @@
 import { crc32 } from "node:zlib";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { BACKUP_LEVEL } from "../../node/meta/api/backup-api.ts";
-import type { NodeReply } from "../../node/meta/api/manager-api.ts";
 import { type LeadingManager, SETTLING } from "./core/cluster-observation.ts";
 import type { ManagerPort } from "./manager-port.ts";
 
@@ -47,17 +45,10 @@ const TRANSIENT_CODES: ReadonlySet<string | undefined> = new Set(["ManagerUnavai
 
 const JUST_ELECTED = "a manager was just elected and has not heard from all nodes yet";
 
-/**
- * A poll fetches the details of at most this many draining nodes. The details say how many replicas of each table a node holds.
- * The status uses them to explain a scale-in that is blocked because the managers cannot move replicas.
- */
-const MAX_DESCRIBED = 4;
-
 const READS: ReadonlySet<string | symbol> = new Set([
   "status",
   "cluster",
   "nodes",
-  "node",
   "tables",
   "backups",
   "restartSafety",
@@ -178,27 +169,14 @@ export function isTransient(error: unknown): boolean {
 /** Runs one poll. The status is fetched first, so that the other replies are at least as new as its epoch. */
 async function ask(port: ManagerPort): Promise<ManagerPoll> {
   const status = await port.status();
-  if (status.isSettling) throw new OperatingError(SETTLING, status.notes[0] ?? JUST_ELECTED);
-  const isArchived = status.backup !== undefined && status.featureLevel >= BACKUP_LEVEL;
+  if (status.isSettling) throw new OperatingError(SETTLING, JUST_ELECTED);
   const [cluster, nodes, tables, backups] = await Promise.all([
     port.cluster(),
     port.nodes(),
     port.tables(),
-    isArchived ? port.backups() : undefined,
+    status.backup && port.backups(),
   ]);
   // Check `isSettling` again, because a new manager may have been elected since the status was fetched.
   if ([...nodes, ...tables].some(({ isSettling }) => isSettling)) throw new OperatingError(SETTLING, JUST_ELECTED);
-  return {
-    status,
-    cluster,
-    nodes: status.moves ? nodes : await withTables(port, nodes),
-    tables,
-    ...(backups && { backups }),
-  };
-}
-
-async function withTables(port: ManagerPort, nodes: readonly NodeReply[]): Promise<readonly NodeReply[]> {
-  const holding = nodes.filter(({ state, replicas }) => state === "draining" && replicas > 0).slice(-MAX_DESCRIBED);
-  const described = new Map(await Promise.all(holding.map(async ({ id }) => [id, await port.node(id)] as const)));
-  return nodes.map((node) => described.get(node.id) ?? node);
+  return { status, cluster, nodes, tables, ...(backups && { backups }) };
 }

@@ -3,8 +3,6 @@
  * in the background. If sending fails, the error is logged and the event is dropped.
  *
  * Events are written through the core API. Only that API accepts the legacy fields by which kubectl, Lens and k9s sort events.
- * The RBAC roles of older operator releases forbid the core API.
- * The recorder then uses events.k8s.io, which stores the same objects.
  */
 
 import { BoundedQueue } from "../../node/base/bounded-queue.ts";
@@ -37,7 +35,6 @@ export interface EventSink {
 }
 
 const EVENTS: Resource = { group: "", version: "v1", plural: "events", kind: "Event", isNamespaced: true };
-const NEWER_EVENTS: Resource = { ...EVENTS, group: "events.k8s.io" };
 /** Events beyond this backlog are dropped, since nobody would read such a flood. */
 const MAX_QUEUED = 1000;
 /** The API's limit on the length of an Event's message. */
@@ -102,16 +99,6 @@ export class EventRecorder implements EventSink {
     const { name = "", namespace = "default", uid, resourceVersion } = input.object.metadata;
     const nowMs = clock.wallMs();
     this.#lastStamp = Math.max(this.#lastStamp + 1, nowMs * 1000 + Math.floor(random() * 1000));
-    const about = {
-      // Events about a cluster-scoped object go into the namespace `default`.
-      metadata: { namespace, name: `${name.slice(0, 200)}.${this.#lastStamp.toString(16)}` },
-      eventTime: microTime(nowMs),
-      reportingInstance: this.#options.instance.slice(0, 128),
-      action: input.action,
-      reason: input.reason,
-      type: input.type,
-    };
-    const message = input.message.slice(0, MAX_NOTE_CHARS);
     const object = {
       apiVersion: apiVersionOf(input.resource),
       kind: input.resource.kind,
@@ -124,28 +111,23 @@ export class EventRecorder implements EventSink {
     const event = {
       apiVersion: apiVersionOf(EVENTS),
       kind: EVENTS.kind,
-      ...about,
+      // Events about a cluster-scoped object go into the namespace `default`.
+      metadata: { namespace, name: `${name.slice(0, 200)}.${this.#lastStamp.toString(16)}` },
+      eventTime: microTime(nowMs),
+      reportingInstance: this.#options.instance.slice(0, 128),
+      action: input.action,
+      reason: input.reason,
+      type: input.type,
       involvedObject: object,
-      message,
+      message: input.message.slice(0, MAX_NOTE_CHARS),
       reportingComponent: controller,
       source: { component: controller },
       firstTimestamp: formatMoment(nowMs),
       lastTimestamp: formatMoment(nowMs),
       count: 1,
     };
-    const newer = {
-      apiVersion: apiVersionOf(NEWER_EVENTS),
-      kind: NEWER_EVENTS.kind,
-      ...about,
-      regarding: object,
-      note: message,
-      reportingController: controller,
-    };
     try {
-      await orNewer(
-        () => client.create(EVENTS, event),
-        () => client.create(NEWER_EVENTS, newer),
-      );
+      await client.create(EVENTS, event);
       this.#series.created(key, event.metadata.name);
     } catch (error) {
       this.#series.forget(key);
@@ -159,24 +141,11 @@ export class EventRecorder implements EventSink {
     const scope = { namespace, name };
     const nowMs = clock.wallMs();
     const series = { count, lastObservedTime: microTime(nowMs) };
-    await orNewer(
-      () => client.merge(EVENTS, { scope, body: { series, count, lastTimestamp: formatMoment(nowMs) } }),
-      () => client.merge(NEWER_EVENTS, { scope, body: { series } }),
-    );
+    await client.merge(EVENTS, { scope, body: { series, count, lastTimestamp: formatMoment(nowMs) } });
   }
 
   #forgetGone(key: string, error: unknown): void {
     if (statusOf(error) === 404) this.#series.forget(key);
     throw error;
-  }
-}
-
-/** Sends the request to the core API, and falls back to events.k8s.io if that is forbidden. */
-async function orNewer(core: () => Promise<unknown>, newer: () => Promise<unknown>): Promise<void> {
-  try {
-    await core();
-  } catch (error) {
-    if (statusOf(error) !== 403) throw error;
-    await newer();
   }
 }

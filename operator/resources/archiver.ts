@@ -3,12 +3,12 @@
  * the archive, so its pod can be replaced at any time. It authenticates as a node does. Pure.
  */
 
-import { ARCHIVE_CHECKS_SINCE, type BackupSpec } from "../api/v1alpha1/backup.ts";
+import type { BackupSpec } from "../api/v1alpha1/backup.ts";
 import { managerUrls } from "./addresses.ts";
 import { backupTemplateOf, withArchive } from "./archive-access.ts";
 import { labelsOf, nameOf, PORTS, secretNames, selectorOf } from "./child-names.ts";
-import { childMetadata, type PlannedChild, runsAtLeast } from "./cluster-blueprint.ts";
-import { handlesDisruptions, withQuickReplacement } from "./disruptions.ts";
+import { childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
+import { withQuickReplacement } from "./disruptions.ts";
 import { DEPLOYMENTS, SERVICE_ACCOUNTS } from "./kinds.ts";
 import {
   asArguments,
@@ -44,7 +44,7 @@ export function archiverChildren(place: PodPlace, backup: BackupSpec, credential
   const metadata = childMetadata(place, nameOf(name, "archiver"), labelsOf(name, "archiver"));
   const deployment = {
     replicas: spec.suspend ? 0 : 1,
-    strategy: handlesDisruptions(place) ? REPLACE_AT_ONCE : { type: "Recreate" },
+    strategy: REPLACE_AT_ONCE,
     revisionHistoryLimit: 1,
     selector: { matchLabels: selectorOf(name, "archiver") },
     template: restrictedPod(place, withArchive(partsOf(place, backup), { location: backup, credentialsHash })),
@@ -57,21 +57,19 @@ export function archiverChildren(place: PodPlace, backup: BackupSpec, credential
 
 function partsOf(place: PodPlace, { schedule, retentionDays, verifyPeriodHours }: BackupSpec): PodParts {
   const { flags: ofPeer, ...parts } = peerParts(place);
-  const { version } = place;
-  const hasChecks = version === undefined || runsAtLeast({ version }, ARCHIVE_CHECKS_SINCE);
   const flags = {
     ...ofPeer,
     schedule,
     "retention-days": retentionDays,
-    "verify-period-hours": (hasChecks && verifyPeriodHours) || undefined,
+    "verify-period-hours": verifyPeriodHours || undefined,
   };
   return {
     role: "archiver",
-    template: handlesDisruptions(place) ? withQuickReplacement(backupTemplateOf(place)) : backupTemplateOf(place),
+    template: withQuickReplacement(backupTemplateOf(place)),
     image: place.image,
     args: ["backup", "run", ...asArguments(flags)],
     ...parts,
-    ...(handlesDisruptions(place) ? ORDERLY_STOP : { graceSeconds: 30 }),
+    ...ORDERLY_STOP,
   };
 }
 

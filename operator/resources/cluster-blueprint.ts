@@ -6,7 +6,6 @@
 
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import type { KubeObject, Resource } from "../kube/core/api-object.ts";
-import { isNewer } from "./version-order.ts";
 
 export interface ClusterBlueprint {
   readonly namespace: string;
@@ -44,8 +43,6 @@ export interface ClusterBlueprint {
   readonly hasDefaultRequests?: boolean | undefined;
   /** Whether pod specs omit the user and group ids, so that the platform can assign them. OpenShift requires this. */
   readonly omitsUserIds?: boolean | undefined;
-  /** Whether each Pika node is passed the name of the machine that its pod runs on. Releases before 0.3.0 do not use that name. */
-  readonly reportsMachine?: boolean;
   /** The engine that nodes convert their data to at startup. If undefined, each node keeps its engine. */
   readonly engine?: PikaCluster["spec"]["nodes"]["storage"]["engine"];
   /** Node options that need a restart, by flag name. */
@@ -74,13 +71,4 @@ export function childMetadata(
 /** Whether the operator runs the cluster's etcd. */
 export function etcdIsManaged({ spec }: Pick<ClusterBlueprint, "spec">): boolean {
   return spec.etcd?.external === undefined;
-}
-
-/**
- * Whether the cluster's version is `since` or later.
- * Guard every new pod setting with this check,
- * so that upgrading the operator does not change the pod templates of older clusters.
- */
-export function runsAtLeast({ version }: Pick<ClusterBlueprint, "version">, since: string): boolean {
-  return !isNewer(since, version);
 }

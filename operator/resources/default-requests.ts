@@ -5,8 +5,6 @@
 
 import type { Component } from "./child-names.ts";
 
-export const DEFAULT_REQUESTS_SINCE = "0.7.0";
-
 /** A node's memory follows its cache (node-memory.ts). The pods of tables have requests of their own (table-pods.ts). */
 export const REQUESTS: Readonly<Partial<Record<Component, Readonly<Record<string, string>>>>> = {
   node: { cpu: "100m" },

@@ -1,17 +1,6 @@
 /** The settings that help archiver, restore and replicator pods survive shutdowns, evictions and machine failures. Pure. */
 
-import { runsAtLeast } from "./cluster-blueprint.ts";
-import type { PodPlace, UserTemplate } from "./pods.ts";
-
-const DISRUPTIONS_SINCE = "0.4.0";
-
-/**
- * Whether archiver, restore and replicator pods get the settings for surviving evictions and machine failures.
- * Only clusters from version 0.4.0 on do, so that upgrading the operator restarts no pod of an older cluster.
- */
-export function handlesDisruptions({ version }: PodPlace): boolean {
-  return version !== undefined && runsAtLeast({ version }, DISRUPTIONS_SINCE);
-}
+import type { UserTemplate } from "./pods.ts";
 
 /**
  * How long a pod tolerates a dead machine.

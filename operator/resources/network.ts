@@ -15,7 +15,7 @@ import {
 } from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, etcdIsManaged, type PlannedChild } from "./cluster-blueprint.ts";
 import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICE_ACCOUNTS, SERVICES } from "./kinds.ts";
-import { followsPlatformRules, MESH_TUNNEL_PORT } from "./platforms.ts";
+import { MESH_TUNNEL_PORT } from "./platforms.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 /**
@@ -68,7 +68,7 @@ function clientService(blueprint: ClusterBlueprint): PlannedChild {
         // AKS Automatic refuses two Services with the same selector.
         // `NODE_POOL` makes this selector differ from the headless Service's.
         // All node pods have that label, so both Services still select the same pods.
-        selector: { ...selectorOf(name, "node"), ...(followsPlatformRules(blueprint) && NODE_POOL) },
+        selector: { ...selectorOf(name, "node"), ...NODE_POOL },
         ports: servicePorts([CLIENT_PORT]).map((port) => ({ ...port, targetPort })),
         ...(externalTrafficPolicy && type !== "ClusterIP" ? { externalTrafficPolicy } : {}),
         // Always send PreferClose. PreferSameZone is a newer alias, which older API servers refuse.
@@ -207,7 +207,7 @@ const HTTP_PORTS: Readonly<Record<Role | Peer, number>> = {
 function ingressOf(blueprint: ClusterBlueprint, role: Role | Peer): IngressRule[] {
   // Istio's ambient mode needs its tunnel port in each rule, except in the rule that opens the HTTP port to everybody.
   // The tunnel reaches every port of a pod, so opening it to everybody would bypass `networkPolicy.clients`.
-  const tunnel = followsPlatformRules(blueprint) ? allow(MESH_TUNNEL_PORT).ports : [];
+  const tunnel = allow(MESH_TUNNEL_PORT).ports;
   const rules = trafficRulesOf(blueprint, role).map((rule) => ({ ...rule, ports: [...rule.ports, ...tunnel] }));
   return [...rules, allow(HTTP_PORTS[role])];
 }
@@ -225,8 +225,8 @@ function trafficRulesOf(blueprint: ClusterBlueprint, role: Role | Peer): Ingress
       const external = spec.service.announce && named?.length !== 0 ? [allow(PORTS.external, named)] : [];
       // Managers send liveness probes to the nodes' HTTP port. That port is open to all, but in Istio's ambient mode the probes
       // arrive on the tunnel port. So managers need a rule here, to which `ingressOf` adds the tunnel port.
-      const probes = followsPlatformRules(blueprint) ? [allow(PORTS.nodeHttp, [pods("manager")])] : [];
-      return [...mayConnect, ...external, allow(PORTS.peer, [pods("node"), ...peers]), ...probes];
+      const probes = allow(PORTS.nodeHttp, [pods("manager")]);
+      return [...mayConnect, ...external, allow(PORTS.peer, [pods("node"), ...peers]), probes];
     }
     case "manager":
       return [allow(PORTS.manager, [pods("node"), pods("manager"), pods("etcd"), ...peers, OPERATOR])];

@@ -3,19 +3,7 @@
  * service meshes and the cluster autoscaler (docs/operations/platforms.md). Pure.
  */
 
-import { runsAtLeast } from "./cluster-blueprint.ts";
-
 type Fields = Readonly<Record<string, unknown>>;
-
-const PLATFORM_RULES_SINCE = "0.6.0";
-
-/**
- * Whether the cluster's objects get the settings in this file, which is the case from version 0.6.0 on.
- * Older clusters do not get them, so that upgrading the operator leaves their objects unchanged.
- */
-export function followsPlatformRules({ version }: { readonly version?: string | undefined }): boolean {
-  return version !== undefined && runsAtLeast({ version }, PLATFORM_RULES_SINCE);
-}
 
 const EVICTABLE_VOLUMES = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
 

@@ -23,7 +23,7 @@ import type { ClusterBlueprint } from "./cluster-blueprint.ts";
 import { REQUESTS } from "./default-requests.ts";
 import { inheritedOf } from "./inherited-metadata.ts";
 import { withMemory } from "./node-memory.ts";
-import { followsPlatformRules, withEvictableVolumes } from "./platforms.ts";
+import { withEvictableVolumes } from "./platforms.ts";
 import { inputHash } from "./pod-inputs.ts";
 
 export type UserTemplate = PikaCluster["spec"]["nodes"]["podTemplate"];
@@ -84,7 +84,7 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts & { rea
 export type PodPlace = Pick<
   ClusterBlueprint,
   "namespace" | "name" | "spec" | "image" | "clusterDomain" | "omitsUserIds" | "hasDefaultRequests"
-> & { readonly version?: string | undefined };
+>;
 
 export function restrictedPod(
   blueprint: PodPlace,
@@ -108,7 +108,7 @@ export function restrictedPod(
   const merged = withInherited(metadata, inheritedOf(blueprint.spec));
   const ownVolumes = [{ name: "tmp", emptyDir: {} }, ...parts.volumes];
   return {
-    metadata: followsPlatformRules(blueprint) ? withEvictableVolumes(merged, ownVolumes) : merged,
+    metadata: withEvictableVolumes(merged, ownVolumes),
     spec: {
       ...user,
       serviceAccountName: template?.serviceAccountName ?? nameOf(name, role),
@@ -182,11 +182,6 @@ function firstContainer({ template }: PodParts, first: NonNullable<PodParts["fir
 /** A probe of an HTTP path. */
 export function httpProbe(path: string, port: number, limits: Fields): Fields {
   return { httpGet: { path, port }, ...limits };
-}
-
-/** A probe of an HTTPS path. The kubelet does not verify the certificate. */
-export function httpsProbe(path: string, port: number, limits: Fields): Fields {
-  return { httpGet: { path, port, scheme: "HTTPS" }, ...limits };
 }
 
 /** Where a role's internal certificate is mounted. */

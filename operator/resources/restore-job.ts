@@ -10,9 +10,9 @@ import { canonicalJson } from "../kube/core/intent.ts";
 import { nanosOf } from "../kube/core/quantity.ts";
 import { type ArchiveAccess, withArchive } from "./archive-access.ts";
 import { INPUT_HASH, labelsOf, nameOf, PORTS, secretNames, TABLE_LABEL } from "./child-names.ts";
-import { type ChildIntent, childMetadata, runsAtLeast } from "./cluster-blueprint.ts";
-import { handlesDisruptions, withQuickReplacement } from "./disruptions.ts";
-import { followsPlatformRules, JOB_PROBES } from "./platforms.ts";
+import { type ChildIntent, childMetadata } from "./cluster-blueprint.ts";
+import { withQuickReplacement } from "./disruptions.ts";
+import { JOB_PROBES } from "./platforms.ts";
 import { asArguments, type PodParts, type PodPlace, restrictedPod, secretVolume } from "./pods.ts";
 import { findEphemeral, SCRATCH_FOLDER, scratchVolume, tableTemplateOf, withScratchRequest } from "./table-pods.ts";
 
@@ -34,7 +34,6 @@ export interface RestoreBlueprint extends ArchiveAccess {
   readonly tls: TargetTls | undefined;
 }
 
-const OWN_CLUSTER_SINCE = "0.5.0";
 const PASSWORD_FOLDER = "/etc/pika/target-password";
 const CA_FOLDER = "/etc/pika/target-ca";
 const CERTIFICATE_FOLDER = "/etc/pika/target-certificate";
@@ -69,20 +68,15 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   const { objectName, tableName, restore, password, tls } = blueprint;
   const certificate = tls && restore.clientCertificateSecretRef;
   const template = tableTemplateOf(place, restore, blueprint.location);
-  const isCurrent = handlesDisruptions(place);
-  const limit = isCurrent && !restore.scratch ? findEphemeral(template, "limits") : undefined;
+  const limit = restore.scratch ? undefined : findEphemeral(template, "limits");
   const limitNanos = limit === undefined ? undefined : nanosOf(limit);
-  const { version } = place;
   const isInPlace = (restore.url ?? restore.clusterID) === undefined && (restore.table ?? tableName) === tableName;
   const flags = {
     table: restore.table ?? tableName,
     ...flagsOfRestore(restore),
     backup: restore.backup,
     "cluster-id": restore.clusterID,
-    "own-cluster-id":
-      isInPlace && version !== undefined && runsAtLeast({ version }, OWN_CLUSTER_SINCE)
-        ? blueprint.clusterId
-        : undefined,
+    "own-cluster-id": isInPlace ? blueprint.clusterId : undefined,
     "scratch-dir": SCRATCH_FOLDER,
     // Tell the restore the pod's ephemeral-storage limit. The restore cannot detect it, because the limit does not reduce the
     // file system's free space. The kubelet just evicts a pod that exceeds it.
@@ -115,12 +109,12 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint): PodParts {
   }
   return {
     role: "restore",
-    template: isCurrent ? withQuickReplacement(restore.scratch ? template : withScratchRequest(template)) : template,
+    template: withQuickReplacement(restore.scratch ? template : withScratchRequest(template)),
     labels: { [TABLE_LABEL]: objectName },
     image: place.image,
     args: ["restore", target, "--once", ...asArguments(flags)],
     env: [],
-    ...(followsPlatformRules(place) && { probes: JOB_PROBES }),
+    probes: JOB_PROBES,
     mounts,
     volumes,
     graceSeconds: 30,

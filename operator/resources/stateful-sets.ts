@@ -32,21 +32,13 @@ import {
   UNFILLED,
   ZONE_LABEL,
 } from "./child-names.ts";
-import {
-  type ChildIntent,
-  type ClusterBlueprint,
-  childMetadata,
-  type PlannedChild,
-  runsAtLeast,
-} from "./cluster-blueprint.ts";
+import { type ChildIntent, type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
 import { STATEFUL_SETS } from "./kinds.ts";
-import { followsPlatformRules } from "./platforms.ts";
 import { quotaSizeOf } from "./pod-inputs.ts";
 import {
   asArguments,
   clientTlsParts,
   httpProbe,
-  httpsProbe,
   LEAVING_SECONDS,
   LIVENESS,
   podTemplate,
@@ -87,34 +79,26 @@ export interface SetChoice {
 const DATA = "/data";
 const MACHINE = { name: "PIKA_MACHINE", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } };
 
-/** The first Pika version whose pods support IPv6 and service meshes. */
-const ANY_NETWORK_SINCE = "0.3.0";
-
-/**
- * Whether to set an option for IPv6 or service mesh support.
- * False if the version is too old, or if the user sets the option's environment variable.
- */
-function setsNetworkOption(blueprint: ClusterBlueprint, template: UserTemplate, variable: string): boolean {
-  return runsAtLeast(blueprint, ANY_NETWORK_SINCE) && !template?.env?.some(({ name }) => name === variable);
+/** Whether the user's template sets the environment variable, which one of our flags would override. */
+function hasVariable(template: UserTemplate, variable: string): boolean {
+  return template?.env?.some(({ name }) => name === variable) ?? false;
 }
 
 /**
  * Returns the `host` flag that makes a process listen on all IPv4 and IPv6 addresses.
  * The value is "" and not `::`, because `::` fails on a kernel without IPv6.
- * Returns no flag if the cluster's version is too old for it, or if the user's template sets `PIKA_HOST`.
+ * Returns no flag if the user's template sets `PIKA_HOST`.
  */
-function listenFlags(blueprint: ClusterBlueprint, template: UserTemplate): Readonly<Record<string, string>> {
-  return setsNetworkOption(blueprint, template, "PIKA_HOST") ? { host: "" } : {};
+function listenFlags(template: UserTemplate): Readonly<Record<string, string>> {
+  return hasVariable(template, "PIKA_HOST") ? {} : { host: "" };
 }
 
-const KEEPALIVE_SINCE = "0.7.0";
 /**
  * Load balancers and firewalls forget a connection that is idle for a few minutes, such as that of a blocked worker.
  * Keepalive probes prevent that. `spec.nodes.config.tcpKeepalive` overrides this flag without a restart.
  */
 const KEEPALIVE_SECONDS = 60;
 
-const WARMING_SINCE = "0.7.0";
 /** The shortest termination grace period that has room for the preStop sleep, warming and the slowest hand-over. */
 const WARMING_GRACE_SECONDS = 30;
 
@@ -122,7 +106,7 @@ const WARMING_GRACE_SECONDS = 30;
 function stopFlags(blueprint: ClusterBlueprint): Readonly<Record<string, number>> {
   const seconds = blueprint.spec.nodes.podTemplate?.terminationGracePeriodSeconds;
   const isShort = seconds !== undefined && seconds < WARMING_GRACE_SECONDS;
-  return isShort && runsAtLeast(blueprint, WARMING_SINCE) ? { "stop-warming-seconds": 0 } : {};
+  return isShort ? { "stop-warming-seconds": 0 } : {};
 }
 
 /** Builds the StatefulSet of a zone's nodes. `zone` is "" in a cluster without zones. */
@@ -136,7 +120,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
   const flags = {
     name: "$(POD_NAME)",
     "announce-host": podHost("$(POD_NAME)", service, blueprint),
-    ...listenFlags(blueprint, spec.nodes.podTemplate),
+    ...listenFlags(spec.nodes.podTemplate),
     ...ports,
     "data-dir": DATA,
     "secret-file": `${SECRET_FILES}/secret`,
@@ -145,7 +129,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     ...(zone === "" ? {} : { zone }),
     ...forClients.flags,
     ...engineFlagsOf(blueprint.engine),
-    ...(runsAtLeast(blueprint, KEEPALIVE_SINCE) && { "tcp-keepalive": KEEPALIVE_SECONDS }),
+    "tcp-keepalive": KEEPALIVE_SECONDS,
     ...stopFlags(blueprint),
     ...blueprint.nodeFlags,
   };
@@ -156,7 +140,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     annotations: { ...forClients.annotations, ...(blueprint.engine && { [ENGINE]: blueprint.engine }) },
     image: blueprint.image,
     args: ["node", ...asArguments(flags)],
-    env: blueprint.reportsMachine ? [MACHINE] : [],
+    env: [MACHINE],
     ports: [
       { name: "redis", containerPort: PORTS.client },
       { name: "peer", containerPort: PORTS.peer },
@@ -201,7 +185,7 @@ export function managerSet(blueprint: ClusterBlueprint, choice: SetChoice): Plan
   const service = nameOf(name, "manager");
   const external = spec.etcd?.external;
   const flags = {
-    ...listenFlags(blueprint, spec.manager.podTemplate),
+    ...listenFlags(spec.manager.podTemplate),
     port: PORTS.manager,
     "metrics-port": PORTS.managerHttp,
     "announce-url": `https://${podHost("$(POD_NAME)", service, blueprint)}:${PORTS.manager}`,
@@ -226,25 +210,17 @@ export function managerSet(blueprint: ClusterBlueprint, choice: SetChoice): Plan
       { name: "http", containerPort: PORTS.manager },
       { name: "metrics", containerPort: PORTS.managerHttp },
     ],
+    // The probes use the HTTP port, which the NetworkPolicy opens to all. The API port would fail in Istio's ambient mode, where
+    // probes come from a link-local address that the policy does not admit.
     probes: {
-      readiness: managerProbe(blueprint, "/readyz", READINESS),
-      liveness: managerProbe(blueprint, "/healthz", LIVENESS),
+      readiness: httpProbe("/readyz", PORTS.managerHttp, READINESS),
+      liveness: httpProbe("/healthz", PORTS.managerHttp, LIVENESS),
     },
     mounts: [{ name: "secret", mountPath: SECRET_FILES, readOnly: true }, ...tls.mounts, ...credentials.mounts],
     volumes: [secretVolume("secret", secretNames.cluster(name)), ...tls.volumes, ...credentials.volumes],
     graceSeconds: 15,
   });
   return planned(statefulSet(blueprint, { role: "manager", name: service, template, choice }));
-}
-
-/**
- * Builds a kubelet probe for a manager. From version 0.6.0 on, it uses the HTTP port, which the NetworkPolicy opens to all.
- * The API port would fail in Istio's ambient mode, where probes come from a link-local address that the policy does not admit.
- */
-function managerProbe(blueprint: ClusterBlueprint, path: string, limits: Fields): Fields {
-  return followsPlatformRules(blueprint)
-    ? httpProbe(path, PORTS.managerHttp, limits)
-    : httpsProbe(path, PORTS.manager, limits);
 }
 
 /** Managers authenticate to the managed etcd with their ordinary internal certificate. */
@@ -325,7 +301,7 @@ export function etcdSet(blueprint: ClusterBlueprint, choice: SetChoice): Planned
     ],
     probes: {
       readiness: httpProbe("/health", PORTS.etcdHttp, { ...READINESS, timeoutSeconds: 5 }),
-      ...(followsPlatformRules(blueprint) && { liveness: ETCD_LIVENESS }),
+      liveness: ETCD_LIVENESS,
     },
     mounts: [{ name: DATA_CLAIM, mountPath: DATA }, ...tls.mounts],
     volumes: [secretVolume("secret", secretNames.cluster(name)), ...tls.volumes],
@@ -393,7 +369,7 @@ function etcdTlsFlags(blueprint: ClusterBlueprint) {
   const template = blueprint.spec.etcd?.managed?.podTemplate;
   // Turn off etcd's check that a peer's source address matches its certificate.
   // In a service mesh, the source address is the sidecar's.
-  const skipsSourceCheck = setsNetworkOption(blueprint, template, "ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION");
+  const skipsSourceCheck = !hasVariable(template, "ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION");
   return {
     "cert-file": certificate,
     "key-file": key,

@@ -11,7 +11,7 @@ import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
 import { INPUT_HASH, labelsOf, nameOf } from "./child-names.ts";
 import { type ChildIntent, childMetadata } from "./cluster-blueprint.ts";
-import { followsPlatformRules, JOB_PROBES } from "./platforms.ts";
+import { JOB_PROBES } from "./platforms.ts";
 import { type PodParts, type PodPlace, restrictedPod } from "./pods.ts";
 import { SCRATCH_FOLDER, scratchVolume } from "./table-pods.ts";
 
@@ -40,7 +40,7 @@ export function volumeTrialJob(place: PodPlace): ChildIntent {
     },
     image: place.image,
     args: ["--version"],
-    ...(followsPlatformRules(place) && { probes: JOB_PROBES }),
+    probes: JOB_PROBES,
     mounts: [{ name: "scratch", mountPath: SCRATCH_FOLDER }],
     volumes: [scratchVolume({ scratch: storage ?? { size: DEFAULT_ETCD_SIZE } }, undefined)],
     graceSeconds: 1,

@@ -30,7 +30,6 @@ import {
   TABLES,
   TIME,
   table,
-  zoned,
 } from "./custom-resources/specs.ts";
 
 type Custom = KubeObject & { readonly spec: Spec; readonly status?: Spec };
@@ -133,7 +132,6 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     const elsewhere = [
       "metadata.name must",
       "a table may not be called",
-      "a zone that still has nodes",
       "spec.restore cannot be removed",
       "once status.restore.time is set",
       "once the source has been found",
@@ -153,31 +151,6 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
     expect(without).toEqual([]);
     const helpless = rules.filter(({ message }) => !/: |must be|; /.test(message));
     expect(helpless).toEqual([]);
-  });
-
-  test("at feature level 1, a zone can be removed only if it has no nodes", async () => {
-    const { metadata } = await create(CLUSTERS, zoned("a", "b"));
-    const name = metadata.name ?? "";
-    const report = (zones: readonly Spec[], featureLevel = "1") =>
-      api.client.merge<Custom>(CLUSTERS, {
-        scope: { namespace, name, subresource: "status" },
-        body: { status: { featureLevel, nodes: { zones } } },
-      });
-    const change = (spec: Spec) => api.client.merge<Custom>(CLUSTERS, { scope: { namespace, name }, body: { spec } });
-    await report([
-      { name: "a", nodes: 2 },
-      { name: "b", nodes: 1 },
-    ]);
-    await expect(change(zoned("a"))).rejects.toThrow("a zone that still has nodes cannot be removed");
-    await expect(change(zoned("a", "c"))).rejects.toThrow("a zone that still has nodes cannot be removed");
-    expect((await change(zoned("c", "b", "a"))).spec).toMatchObject(zoned("c", "b", "a"));
-    await report([
-      { name: "a", nodes: 2 },
-      { name: "b", nodes: 0 },
-    ]);
-    expect((await change(zoned("a"))).spec).toMatchObject(zoned("a"));
-    await report([{ name: "a", nodes: 2 }], "2");
-    expect((await change(zoned("c"))).spec).toMatchObject(zoned("c"));
   });
 
   test("forbid removing spec.restore or changing its source while the restore runs", async () => {

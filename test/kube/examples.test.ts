@@ -207,7 +207,7 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
       NetworkPolicy: "networking.k8s.io/v1",
     };
     const cluster = readObjects("production.yaml").find(({ kind }) => kind === "PikaCluster");
-    for (const child of renderChildren(cluster?.spec, "0.6.0")) {
+    for (const child of renderChildren(cluster?.spec)) {
       const apiVersion = versions[child.kind];
       const metadata = { ...child.metadata, namespace: "default" };
       if (apiVersion) await expect(dryRun({ ...child, apiVersion, metadata })).resolves.toBeDefined();

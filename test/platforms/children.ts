@@ -1,6 +1,7 @@
 /** Renders every object that the operator creates for a cluster `demo` with a restore and a standby. */
 
 import assert from "node:assert/strict";
+import { THIS_RELEASE } from "../../node/base/transitions.ts";
 import * as clusters from "../../operator/api/v1alpha1/pika-cluster.ts";
 import * as tables from "../../operator/api/v1alpha1/pika-table.ts";
 import * as archiver from "../../operator/resources/archiver.ts";
@@ -9,11 +10,23 @@ import * as monitoring from "../../operator/resources/monitoring/monitoring-chil
 import * as replicator from "../../operator/resources/replicator.ts";
 import * as restores from "../../operator/resources/restore-job.ts";
 import type { Rendered } from "../chart/helm.ts";
+import type { ProgramCopy } from "../releases/program-copy.ts";
 
 const TODAY = { ...clusters, ...tables, ...archiver, ...children, ...monitoring, ...replicator, ...restores };
 
+/** Imports the builder functions of an earlier release. */
+export async function importBuilders(copy: ProgramCopy): Promise<Partial<typeof TODAY>> {
+  const files = ["resources/children", "resources/archiver", "resources/replicator", "resources/restore-job"];
+  const paths = [...files, "api/v1alpha1/pika-cluster"].map((file) => copy.path(`operator/${file}.ts`));
+  return Object.assign({}, ...(await Promise.all(paths.map((path) => import(path)))));
+}
+
 /** @param released builder functions from an earlier release, to use instead of the current ones. */
-export function renderChildren(written: unknown, version: string, released: Partial<typeof TODAY> = {}): Rendered[] {
+export function renderChildren(
+  written: unknown,
+  version: string = THIS_RELEASE.version,
+  released: Partial<typeof TODAY> = {},
+): Rendered[] {
   const builders = { ...TODAY, ...released };
   const spec = builders.clusterSpec.parse(written);
   const blueprint = {
@@ -29,8 +42,9 @@ export function renderChildren(written: unknown, version: string, released: Part
     etcdImage: "localhost/etcd:test",
     clusterDomain: "cluster.local",
     etcdCas: ["a1"],
-    // The builders of releases up to 0.5.0 read `etcdAuthorities` instead of `etcdCas`.
+    // Only the builders of earlier releases read these two fields.
     etcdAuthorities: ["a1"],
+    reportsMachine: true,
     hasEtcdCertificate: true,
     nodeFlags: {},
   };

@@ -8,5 +8,5 @@ import { listViolations } from "./platform-rules.ts";
 test.runIf(hasHelm())("the chart for a cluster violates no rule with its default values", () => {
   const objects = readObjects(helm(["template", "demo", CLUSTER_CHART]));
   const cluster = objects.find(({ kind }) => kind === "PikaCluster");
-  expect(listViolations([...objects, ...renderChildren(cluster?.spec, "0.6.0")])).toEqual([]);
+  expect(listViolations([...objects, ...renderChildren(cluster?.spec)])).toEqual([]);
 });

@@ -7,7 +7,8 @@ import { valueAt } from "../../operator/api/v1alpha1/cluster/stored-spec.ts";
 import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
 import { listLowLimits } from "../../operator/controllers/core/memory-limits.ts";
 import { type Rendered, readObjects } from "../chart/helm.ts";
-import { renderChildren } from "./children.ts";
+import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
+import { importBuilders, renderChildren } from "./children.ts";
 import { listViolations } from "./platform-rules.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
@@ -28,19 +29,21 @@ function pick(objects: readonly Rendered[], kind: string, path: string): unknown
 test.each(FILES)("%s and its children violate no rule", (name) => {
   const objects = readObjects(readFileSync(join(EXAMPLES, name), "utf8")).filter(({ metadata }) => metadata);
   const specs = pick(objects, "PikaCluster", "spec");
-  expect(listViolations([...objects, ...specs.flatMap((spec) => renderChildren(spec, "0.6.0"))])).toEqual([]);
+  expect(listViolations([...objects, ...specs.flatMap((spec) => renderChildren(spec))])).toEqual([]);
   expect(specs.flatMap((spec) => listLowLimits(clusterSpec.parse(spec)))).toEqual([]);
 });
 
 test("with all optional objects, only the default size of etcd's volumes violates a rule", () => {
-  expect(listViolations(renderChildren(EVERYTHING, "0.6.0"))).toEqual(["Hyperdisk needs 4Gi: demo-etcd"]);
+  expect(listViolations(renderChildren(EVERYTHING))).toEqual(["Hyperdisk needs 4Gi: demo-etcd"]);
 });
 
-test("the rules find the violations of production.yaml in release 0.5.0", () => {
-  const [cluster] = readObjects(
-    readFileSync(join(EXAMPLES, "../test/releases/1636d83f/examples/production.yaml"), "utf8"),
-  );
-  expect(listViolations(renderChildren(cluster?.spec, "0.5.0"))).toEqual(
+const OLD_COMMIT = "1636d83f";
+const OLD_VIOLATIONS = "the rules find the violations of production.yaml in release 0.5.0";
+test.runIf(hasCommit(OLD_COMMIT, OLD_VIOLATIONS))(OLD_VIOLATIONS, { timeout: 120_000 }, async ({ onTestFinished }) => {
+  const copy = new ProgramCopy(OLD_COMMIT, ["examples"]);
+  onTestFinished(() => copy.remove());
+  const [cluster] = readObjects(readFileSync(copy.path("examples/production.yaml"), "utf8"));
+  expect(listViolations(renderChildren(cluster?.spec, "0.5.0", await importBuilders(copy)))).toEqual(
     expect.arrayContaining([
       "Autopilot needs 500m for required anti-affinity: demo-manager",
       "AKS needs unique selectors: demo-nodes",
@@ -53,15 +56,8 @@ test("the rules find the violations of production.yaml in release 0.5.0", () => 
   );
 });
 
-test("the Service for clients selects the node pods of release 0.1.0, so an upgrade leaves it its endpoints", () => {
-  const released = readFileSync(join(EXAMPLES, "../test/operator/resources/golden/stateful-sets-0.1.0.yaml"), "utf8");
-  const nodes = readObjects(released).find(({ metadata }) => metadata.name === "demo-nodes");
-  const [selector] = pick(renderChildren({ nodes: {} }, "0.6.0"), "Service", "spec.selector");
-  expect(nodes).toMatchObject({ spec: { template: { metadata: { labels: selector } } } });
-});
-
 test("with networkPolicy.clients, no pod's tunnel port is open to everybody", () => {
-  const rules = pick(renderChildren(EVERYTHING, "0.6.0"), "NetworkPolicy", "spec.ingress").flat();
+  const rules = pick(renderChildren(EVERYTHING), "NetworkPolicy", "spec.ingress").flat();
   const open = rules.filter((rule) => valueAt(rule, ["from"]) === undefined);
   expect(open).toHaveLength(5);
   expect(JSON.stringify(open)).not.toContain("15008");
@@ -70,7 +66,7 @@ test("with networkPolicy.clients, no pod's tunnel port is open to everybody", ()
 test("the user's list of evictable volumes is kept, and the user's volumes are not listed otherwise", () => {
   const key = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
   const listed = (spec: object) =>
-    valueAt(pick(renderChildren(spec, "0.6.0"), "StatefulSet", "spec.template.metadata.annotations").at(-1), [key]);
+    valueAt(pick(renderChildren(spec), "StatefulSet", "spec.template.metadata.annotations").at(-1), [key]);
   const annotations = { [key]: "tmp,logs" };
   expect(listed({ nodes: { podTemplate: { volumes: [{ name: "logs", emptyDir: {} }] } } })).toBe("tmp");
   expect(listed({ nodes: { podTemplate: { annotations } } })).toBe("tmp,logs");
@@ -80,7 +76,7 @@ test("the user's list of evictable volumes is kept, and the user's volumes are n
 // OpenShift's Prometheus for user workloads confines monitors and rules to their own namespace, through
 // its settings ignoreNamespaceSelectors and enforcedNamespaceLabel.
 test("a cluster's own monitor and alerts need nothing from another namespace", () => {
-  const objects = renderChildren(EVERYTHING, "0.6.0");
+  const objects = renderChildren(EVERYTHING);
   expect(new Set(objects.map(({ metadata }) => metadata.namespace))).toEqual(new Set(["team"]));
   expect(pick(objects, "ServiceMonitor", "spec.namespaceSelector")).toEqual([undefined]);
   const rules = pick(objects, "PrometheusRule", "spec.groups.0.rules").flat();

@@ -28,7 +28,7 @@ describe.runIf(hasHelm())("the operator's chart", () => {
 
   test("prints a trial cluster that violates no rule", () => {
     const [cluster] = readObjects(/<<END\n(.*)\nEND/s.exec(notesOf({}))?.[1] ?? "");
-    expect(listViolations(renderChildren(cluster?.spec, "0.6.0"))).toEqual([]);
+    expect(listViolations(renderChildren(cluster?.spec))).toEqual([]);
   });
 
   test("warns of a memory limit that is too small for the operator", () => {

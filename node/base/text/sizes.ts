@@ -29,7 +29,10 @@ export function formatSize(bytes: number): string {
   return `${bytes / factor}${unit}`;
 }
 
-/** Rewrites a fractional size as a whole one, because releases before 0.4.0 refuse fractions. Returns any other text unchanged. */
+/**
+ * Rewrites a fractional size as a whole one, and returns any other text unchanged.
+ * Stored statuses and the input hashes of running pods have this spelling, so another one would restart those pods.
+ */
 export function toWholeSize(text: string): string {
   const bytes = text.includes(".") ? parseSize(text) : undefined;
   return bytes !== undefined && Number.isSafeInteger(bytes) ? formatSize(bytes) : text;

@@ -98,16 +98,3 @@ export function parseSchedule(expression: string): Schedule {
     throw new OperatingError("BadSchedule", `is not a valid cron expression: ${reason}`, { cause });
   }
 }
-
-/**
- * Whether the Croner library rejects the cron expression as written, so that its fields must first be expanded into lists of
- * values. The archiver of 0.3.0 cannot run such a schedule.
- */
-export function needsExpansion(expression: string): boolean {
-  try {
-    compile(expression);
-    return false;
-  } catch {
-    return true;
-  }
-}

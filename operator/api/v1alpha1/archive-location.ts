@@ -8,8 +8,6 @@
 import { z } from "zod";
 import { nameRef, secretKeyRef, type ValidationRule } from "./fields.ts";
 
-/** The first version that supports `addressingStyle`, `serverSideEncryption` and a proxy for the object store. */
-export const STORE_SETTINGS_SINCE = "0.4.0";
 export const ADDRESSING_STYLES = ["VirtualHost", "Path"] as const;
 
 /** The patterns that an archive URL must not match, each with its error message. Each pattern is also valid in CEL. */
@@ -50,7 +48,7 @@ export const accessFields = {
     .enum(ADDRESSING_STYLES)
     .optional()
     .describe(
-      "Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one. Needs version 0.4.0.",
+      "Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one.",
     ),
   credentialsSecretRef: nameRef
     .optional()

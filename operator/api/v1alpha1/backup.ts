@@ -8,7 +8,7 @@ import { z } from "zod";
 import { messageOf } from "../../../node/base/errors.ts";
 import { isProxyVariable } from "../../../node/base/network/proxy-choice.ts";
 import { NO_ZONE_FAULT, parseTime, TIME_PATTERNS } from "../../../node/base/text/typed-time.ts";
-import { needsExpansion, parseSchedule, UNSUPPORTED_SCHEDULES } from "../../../node/base/time/cron-schedule.ts";
+import { parseSchedule, UNSUPPORTED_SCHEDULES } from "../../../node/base/time/cron-schedule.ts";
 import { backupNameSchema } from "../../../node/meta/api/backup-api.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
@@ -25,19 +25,6 @@ import {
 import { ATOMIC_LIST, nameRef, quantity, resourceName, withRules } from "./fields.ts";
 import { podTemplate } from "./pod-template.ts";
 
-/**
- * The first version that supports `spec.backup` and `spec.restore`: its image has `pika backup run` and `pika restore`, and its
- * managers accept these settings.
- */
-export const BACKUP_SINCE = "0.3.0";
-/** The first version whose `pika restore` has `--expiries` and `--clock`. */
-export const EXPIRIES_SINCE = "0.4.0";
-/**
- * The first version with these two features for verifying an archive:
- * - The archiver accepts `--verify-period-hours`.
- * - `pika backup verify` accepts the flags for connecting to the managers.
- */
-export const ARCHIVE_CHECKS_SINCE = "0.4.0";
 /** The keys that the Secret in `credentialsSecretRef` must have. They have the same names as the AWS SDK's environment variables. */
 export const CREDENTIAL_KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] as const;
 export const OPTIONAL_CREDENTIAL_KEYS = ["AWS_SESSION_TOKEN"] as const;
@@ -91,7 +78,7 @@ export const backupSpec = z
     ...accessFields,
     serverSideEncryption: serverSideEncryption
       .optional()
-      .describe("Asks the store to encrypt each new object. Defaults to the bucket's setting. Needs version 0.4.0."),
+      .describe("Asks the store to encrypt each new object. Defaults to the bucket's setting."),
     schedule: z
       .string()
       .max(128)
@@ -113,7 +100,7 @@ export const backupSpec = z
       .max(8760)
       .optional()
       .describe(
-        "The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. If unset or 0, it only probes a few objects. Needs version 0.4.0.",
+        "The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. If unset or 0, it only probes a few objects.",
       ),
     tables: tableNames.optional().describe("Tables to archive, by their names in the cluster. Defaults to all."),
     podTemplate: podTemplate.optional().describe("Settings for the archiver's pod."),
@@ -130,9 +117,7 @@ export const backupSpec = z
       ...faultRules("schedule", UNSUPPORTED_SCHEDULES),
     ]),
   )
-  .describe(
-    "Continuous backup: an archiver stores base copies and the log of the tables. Needs version 0.3.0 and feature level 3.",
-  );
+  .describe("Continuous backup: an archiver stores base copies and the log of the tables.");
 export type BackupSpec = z.infer<typeof backupSpec>;
 
 /** Returns the archiver's flags for `serverSideEncryption`. Processes that only read the archive do not need them. */
@@ -140,18 +125,6 @@ export function encryptionFlagsOf({
   serverSideEncryption: encryption,
 }: Pick<BackupSpec, "serverSideEncryption">): Record<string, string | undefined> {
   return { "sse-algorithm": encryption?.algorithm, "sse-kms-key-id": encryption?.kmsKeyID };
-}
-
-/**
- * Finds a backup setting that images older than `STORE_SETTINGS_SINCE` do not support, and with which they would fail to start.
- * Returns its name, or undefined if `spec` has none.
- */
-export function findNewStoreSetting(
-  spec: Pick<BackupSpec, "addressingStyle" | "serverSideEncryption" | "schedule">,
-): string | undefined {
-  if (spec.addressingStyle !== undefined) return "addressingStyle";
-  if (spec.serverSideEncryption !== undefined) return "serverSideEncryption";
-  return spec.schedule !== undefined && needsExpansion(spec.schedule) ? `schedule "${spec.schedule}"` : undefined;
 }
 
 const CLOCK_NEEDS_TIME = "clock says whose time `time` is: set time, or remove clock";
@@ -222,13 +195,13 @@ export const restoreSpec = z
       .enum(["Table", "Store"])
       .optional()
       .describe(
-        "Needed only if the restore fails because a clock was wrong. Table: `time` is a time of the table's log. Store: restore what the store had at `time` by its own clock. Needs version 0.4.0.",
+        "Needed only if the restore fails because a clock was wrong. Table: `time` is a time of the table's log. Store: restore what the store had at `time` by its own clock.",
       ),
     expiries: z
       .enum(["Keep", "Shift", "Drop"])
       .optional()
       .describe(
-        "What becomes of the expiries of keys and hash fields. Keep (the default) leaves out what has expired since the moment. Shift gives each the time that it had left then. Drop removes them. Shift and Drop need version 0.4.0.",
+        "What becomes of the expiries of keys and hash fields. Keep (the default) leaves out what has expired since the moment. Shift gives each the time that it had left then. Drop removes them.",
       ),
     backup: backupNameSchema.optional().describe("Name of the backup to restore."),
     clusterID: archivedClusterId.optional(),
@@ -260,7 +233,7 @@ export const restoreSpec = z
     ]),
   )
   .describe(
-    "Fills the new table from an archive. Clients are refused until that is complete. It can be set only when the PikaTable is created. Needs version 0.3.0 and feature level 3.",
+    "Fills the new table from an archive. Clients are refused until that is complete. It can be set only when the PikaTable is created.",
   );
 export type RestoreSpec = z.infer<typeof restoreSpec>;
 
@@ -272,9 +245,8 @@ export function timeMsOfRestore({ time }: Pick<RestoreSpec, "time">): number | u
 
 /**
  * Returns the values of the flags `--time`, `--clock` and `--expiries` of `pika restore`.
- * The time is converted to RFC 3339, because version 0.3.0 accepts no other form.
- * A time that is already in RFC 3339 is not normalized. That would change the arguments of an existing restore Job, which the
- * operator would then replace.
+ * The time is converted to RFC 3339, unless it already has that form. Any other spelling would change the arguments of an
+ * existing restore Job, which the operator would then replace.
  */
 export function flagsOfRestore(restore: RestoreSpec): {
   time: string | undefined;

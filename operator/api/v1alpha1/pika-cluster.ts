@@ -3,6 +3,7 @@
  * field descriptions all derive from it. The CEL validation rules are in cluster/rules.ts.
  */
 
+import parseVersion from "semver/functions/parse.js";
 import { z } from "zod";
 import { replaceAfterSecondsSchema } from "../../../node/meta/api/replacement-api.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
@@ -60,7 +61,7 @@ const nodes = z
       .max(256)
       .optional()
       .describe(
-        "Lets the operator add nodes, up to this number, when disks that cannot grow are filling or threads stay busy. Lowering it removes nodes. A larger replicas wins. Needs version 0.4.0.",
+        "Lets the operator add nodes, up to this number, when disks that cannot grow are filling or threads stay busy. Lowering it removes nodes. A larger replicas wins.",
       ),
     zones: z
       .array(zone)
@@ -81,13 +82,13 @@ const nodes = z
         storageClassName,
         volumeAttributesClassName,
         replaceWith: replaceWith.describe(
-          "Permits another storageClassName or a smaller size, if the same edit repeats both values here. The operator adds a spare node, and then drains one node at a time and deletes its volume. Removing this field stops that. Needs feature level 2.",
+          "Permits another storageClassName or a smaller size, if the same edit repeats both values here. The operator adds a spare node, and then drains one node at a time and deletes its volume. Removing this field stops that.",
         ),
         engine: z
           .enum(STORAGE_ENGINES)
           .optional()
           .describe(
-            "Storage engine of the nodes. Nodes with the other engine restart and convert their data, one at a time. RocksDB waits for feature level 3. If unset, each node keeps its engine, and new nodes get RocksDB from level 3 on. Needs version 0.3.0.",
+            "Storage engine of the nodes. Version 0.8.0 has only RocksDB, and refuses LevelDB. On version 0.7.0, nodes with the other engine restart and convert their data, one at a time, and each node keeps its engine if this is unset.",
           ),
         onScaleIn: z
           .enum(["Retain", "Delete"])
@@ -210,7 +211,7 @@ const tls = z
       })
       .optional()
       .describe(
-        "Requires a certificate from every client, in addition to its password. Needs mode Required and version 0.3.0. Adding or removing this field restarts the nodes one at a time.",
+        "Requires a certificate from every client, in addition to its password. Needs mode Required. Adding or removing this field restarts the nodes one at a time.",
       ),
   })
   .refine(({ secretRef, certManager }) => !(secretRef && certManager), {
@@ -261,7 +262,7 @@ const placement = z
       .default(50)
       .describe("Bandwidth limit for all moves together, in MiB per second."),
   })
-  .describe("When and how fast replicas move. Needs feature level 2.");
+  .describe("When and how fast replicas move.");
 
 const failover = z
   .strictObject({
@@ -282,10 +283,10 @@ const failover = z
     replaceAfterSeconds: replaceAfterSecondsSchema
       .optional()
       .describe(
-        "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: never. Needs feature level 4.",
+        "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: never.",
       ),
   })
-  .describe("What happens when a leader fails. Needs feature level 2.");
+  .describe("What happens when a leader fails.");
 
 const update = z
   .strictObject({
@@ -302,7 +303,7 @@ const update = z
       .max(MAX_NODES)
       .optional()
       .describe(
-        "The most nodes that a rolling update restarts together. They share no slot, and a majority of all nodes stays. Other evictions stay at one. Needs version 0.4.0. If unset, 1.",
+        "The most nodes that a rolling update restarts together. They share no slot, and a majority of all nodes stays. Other evictions stay at one. If unset, 1.",
       ),
   })
   .describe("Rolling updates.");
@@ -321,16 +322,19 @@ const networkPolicy = z
   })
   .describe("Who may reach the pods.");
 
+const VERSION_FAULT = "must be a version such as 0.8.0";
+
 /** `spec` of a PikaCluster. */
 export const clusterSpec = z
   .strictObject({
     version: z
       .string()
       .max(64)
-      .regex(/^(\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?)?$/, "must be a version such as 0.1.0")
+      .regex(/^(\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?)?$/, VERSION_FAULT)
+      .refine((version) => version === "" || parseVersion(version) !== null, VERSION_FAULT)
       .default("")
       .describe(
-        "Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator. If empty, a new cluster gets the operator's version and keeps it.",
+        "Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator, or older than 0.7.0. A cluster that runs an older version must be suspended first. If empty, a new cluster gets the operator's version and keeps it.",
       ),
     image: z
       .string()
@@ -344,7 +348,7 @@ export const clusterSpec = z
       .max(16)
       .default("")
       .describe(
-        "Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down.",
+        "Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down. Version 0.8.0 can be held at 7 or 8.",
       ),
     inheritedMetadata: inheritedMetadata
       .optional()

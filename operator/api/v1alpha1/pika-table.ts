@@ -68,7 +68,7 @@ const user = z
       .enum(["Leader", "Local"])
       .optional()
       .describe(
-        "With Local, the node that the user is connected to answers its reads if that node has a fresh replica. Such a read can be a second old, so do not use it for locks or queues. Local needs feature level 6. Defaults to Leader.",
+        "With Local, the node that the user is connected to answers its reads if that node has a fresh replica. Such a read can be a second old, so do not use it for locks or queues. Defaults to Leader.",
       ),
     connectionSecret: connectionSecret.describe(
       "Name of a Secret that the operator maintains with this user's login, like the table's connectionSecret.",
@@ -87,7 +87,7 @@ const users = z
     }
   })
   .meta(listMap("name"))
-  .describe("Users with limited rights in this table. Needs feature level 3.");
+  .describe("Users with limited rights in this table.");
 
 const quota = z
   .strictObject({
@@ -109,16 +109,14 @@ const quota = z
       .int()
       .min(1)
       .optional()
-      .describe(
-        "Maximum number of the table's client connections at each node. Further ones are refused. Needs feature level 4.",
-      ),
+      .describe("Maximum number of the table's client connections at each node. Further ones are refused."),
   })
   .refine(({ maxBytes, evictionPolicy = "noeviction" }) => evictionPolicy === "noeviction" || maxBytes !== undefined, {
     message: EVICTION_NEEDS_LIMIT,
     path: ["evictionPolicy"],
   })
   .meta(withRules(QUOTA_RULES))
-  .describe("Limits of the table. Needs feature level 3.");
+  .describe("Limits of the table.");
 
 /**
  * The schema of `spec.splitKeys`. The limits in `.meta()` are enforced only by the API server, through the CRD.
@@ -162,40 +160,38 @@ export const tableSpec = z
       .describe(
         "Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node. A consistent table defaults to 3 and cannot have 2.",
       ),
-    // This field must have no default in the CRD. The API server would add a default to every stored PikaTable.
-    // After a rollback to 0.1.0, the operator would then refuse all of those tables.
     minInSyncReplicas: z
       .int()
       .min(0)
       .max(6)
       .optional()
       .describe(
-        "Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. Needs feature level 2. It has no effect in a consistent table.",
+        "Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. It has no effect in a consistent table.",
       ),
     consistency: z
       .enum(["Asynchronous", "Consistent"])
       .default("Asynchronous")
       .describe(
-        "Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, lets the replicas elect their leader, and needs feature level 3. It can be changed.",
+        "Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, and lets the replicas elect their leader. It can be changed.",
       ),
     distribution: z
       .enum(["Hash", "Range"])
       .default("Hash")
       .describe(
-        "How keys are spread over slots. Hash uses Redis Cluster's rule. Range gives each slot a range of keys between two splitKeys, implies orderedKeys, and needs feature level 3. It cannot be changed.",
+        "How keys are spread over slots. Hash uses Redis Cluster's rule. Range gives each slot a range of keys between two splitKeys, and implies orderedKeys. It cannot be changed.",
       ),
     splitKeys: splitKeys.optional(),
     orderedKeys: z
       .boolean()
       .optional()
       .describe(
-        "Keeps an ordered index of the keys, so that KEYS and SCAN with a prefix and the range commands read only what they return. It can be changed, and the index is built in the background. Defaults to false, to true with distribution Range, and to the source's value in a standby. Needs feature level 3.",
+        "Keeps an ordered index of the keys, so that KEYS and SCAN with a prefix and the range commands read only what they return. It can be changed, and the index is built in the background. Defaults to false, to true with distribution Range, and to the source's value in a standby.",
       ),
     keyCount: z
       .enum(KEY_COUNTS)
       .optional()
       .describe(
-        "Approximate overwrites strings without reading them from disk. DBSIZE and the table's size can then be too high, and expired keys are removed later. It excludes quota.maxBytes and ordered keys, and needs feature level 7. Defaults to Exact. It cannot be changed.",
+        "Approximate overwrites strings without reading them from disk. DBSIZE and the table's size can then be too high, and expired keys are removed later. It excludes quota.maxBytes and ordered keys. Defaults to Exact. It cannot be changed.",
       ),
     passwordSecretRef: secretKeyRef
       .optional()
@@ -216,40 +212,38 @@ export const tableSpec = z
       .enum(["Forward", "Redirect", "Standalone"])
       .default("Forward")
       .describe(
-        "Forward sends a command on to the slot's leader. Redirect redirects the client, as Redis Cluster does. Standalone forwards, describes the table as one Redis without cluster support, and needs feature level 3.",
+        "Forward sends a command on to the slot's leader. Redirect redirects the client, as Redis Cluster does. Standalone forwards, and describes the table as one Redis without cluster support.",
       ),
     redisVersion: z
       .enum(["7.0", "7.4"], { error: 'must be "7.0" or "7.4", in quotes' })
       .optional()
-      .describe(
-        "The Redis version that the table reports, and whose reply formats it uses. Defaults to 7.0. 7.4 needs feature level 3.",
-      ),
+      .describe("The Redis version that the table reports, and whose reply formats it uses. Defaults to 7.0."),
     modules: z
       .array(z.enum(TABLE_MODULES))
       .max(TABLE_MODULES.length)
       .meta(ATOMIC_LIST)
       .optional()
       .describe(
-        "The modules that MODULE LIST, HELLO and INFO name, for libraries that look there: json as ReJSON, and bloom as bf. The JSON and BF commands work without it. It can be changed, and needs feature level 4.",
+        "The modules that MODULE LIST, HELLO and INFO name, for libraries that look there: json as ReJSON, and bloom as bf. The JSON and BF commands work without it. It can be changed.",
       ),
     quota: quota.optional(),
     priority: z
       .enum(TABLE_PRIORITIES)
       .optional()
       .describe(
-        "Weight of the table when tables compete for a node's thread: 1 for Low, 4 for Normal and 16 for High. It can be changed. Defaults to Normal. Low and High need feature level 4.",
+        "Weight of the table when tables compete for a node's thread: 1 for Low, 4 for Normal and 16 for High. It can be changed. Defaults to Normal.",
       ),
     readOnly: z
       .boolean()
       .optional()
       .describe(
-        "If true, all nodes refuse writes with a READONLY error. The condition ReadOnly says when that is in force. Keys still expire. It can be changed. Defaults to false. True needs feature level 4.",
+        "If true, all nodes refuse writes with a READONLY error. The condition ReadOnly says when that is in force. Keys still expire. It can be changed. Defaults to false.",
       ),
     leaders: z
       .enum(["Spread", "Together"])
       .optional()
       .describe(
-        "Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed while the table is asynchronous.",
+        "Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader. Defaults to Spread. It can be changed while the table is asynchronous.",
       ),
     placement: z
       .strictObject({
@@ -267,9 +261,7 @@ export const tableSpec = z
           .describe("Nodes that may hold the table, by pod name. If empty, all nodes may."),
       })
       .optional()
-      .describe(
-        "Restricts the table to nodes that both lists allow. Replicas move when this changes. Needs feature level 2.",
-      ),
+      .describe("Restricts the table to nodes that both lists allow. Replicas move when this changes."),
     restore: restoreSpec.optional(),
     replicaOf: replicaOfSpec.optional(),
     deletionPolicy: z

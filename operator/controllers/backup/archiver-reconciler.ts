@@ -5,20 +5,19 @@
  */
 
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { STORE_SETTINGS_SINCE } from "../../api/v1alpha1/archive-location.ts";
-import { BACKUP_SINCE, type BackupSpec, findNewStoreSetting } from "../../api/v1alpha1/backup.ts";
+import type { BackupSpec } from "../../api/v1alpha1/backup.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import { controllerUidOf, keyOf } from "../../kube/core/api-object.ts";
 import { archiverChildren } from "../../resources/archiver.ts";
 import { nameOf } from "../../resources/child-names.ts";
-import { type ClusterBlueprint, runsAtLeast } from "../../resources/cluster-blueprint.ts";
+import type { ClusterBlueprint } from "../../resources/cluster-blueprint.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { DEPLOYMENTS, PIKA_BACKUPS, SERVICE_ACCOUNTS } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { BY_CLUSTER, type NamespaceCaches } from "../caches.ts";
 import { applyInOrder, ownerOf, refusalOf } from "../child-applier.ts";
 import type { ClusterObservation } from "../core/cluster-observation.ts";
-import { type Blocker, retry, waitFor } from "../core/task.ts";
+import { type Blocker, retry } from "../core/task.ts";
 import { describeForbidden } from "../forbidden.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { podsOf } from "../pods/core/node-sets.ts";
@@ -29,7 +28,7 @@ import { planHolds } from "./core/named-backups.ts";
 export interface ArchiverCall {
   readonly runtime: Pick<OperatorRuntime, "children" | "isLeading">;
   readonly caches: NamespaceCaches;
-  /** The resolved settings from which the cluster's objects are built. Undefined while the cluster's spec is refused. */
+  /** The resolved settings from which the cluster's objects are built. Undefined while its spec is refused or its version is too old. */
   readonly blueprint: ClusterBlueprint | undefined;
   readonly connect: () => ManagerPort | undefined;
   readonly signal: AbortSignal;
@@ -70,15 +69,6 @@ function describeFailure(error: unknown): Blocker {
 async function run({ live }: ClusterObservation, backup: BackupSpec, call: ArchiverCall): Promise<Blocker | undefined> {
   const { runtime, caches, blueprint, signal } = call;
   if (!blueprint) return undefined;
-  if (!runsAtLeast(blueprint, BACKUP_SINCE)) {
-    const message = `spec.backup needs version ${BACKUP_SINCE}, and the cluster runs ${blueprint.version}: set spec.version`;
-    return waitFor("NotSupported", message);
-  }
-  const setting = runsAtLeast(blueprint, STORE_SETTINGS_SINCE) ? undefined : findNewStoreSetting(backup);
-  if (setting !== undefined) {
-    const message = `spec.backup.${setting} needs version ${STORE_SETTINGS_SINCE}, and the cluster runs ${blueprint.version}: set spec.version`;
-    return waitFor("NotSupported", message);
-  }
   const store = caches.children.get(DEPLOYMENTS.plural);
   const forbidden = store && describeForbidden(DEPLOYMENTS, store);
   if (forbidden) return forbidden;

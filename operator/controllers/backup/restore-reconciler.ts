@@ -4,7 +4,6 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import { STORE_SETTINGS_SINCE } from "../../api/v1alpha1/archive-location.ts";
 import { archiveOfRestore, findProxyVariables, type RestoreSpec } from "../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { statusOf } from "../../kube/api-error.ts";
@@ -12,12 +11,12 @@ import type { ChildCall } from "../../kube/child-writer.ts";
 import { controllerUidOf, type Resource } from "../../kube/core/api-object.ts";
 import { SECRETS } from "../../kube/secret-reader.ts";
 import { secretNames } from "../../resources/child-names.ts";
-import { runsAtLeast } from "../../resources/cluster-blueprint.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { JOBS } from "../../resources/kinds.ts";
 import { restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
 import { CONFLICT_RETRY_MS, refusalOf } from "../child-applier.ts";
 import { SUSPENDED } from "../core/conditions.ts";
+import { blockOnOldCluster, isTooOld } from "../core/old-version.ts";
 import { type Blocker, fail, retry, waitFor } from "../core/task.ts";
 import { describeForbidden } from "../forbidden.ts";
 import type { TablePlan } from "../table/core/plan-table.ts";
@@ -88,6 +87,7 @@ class RestoreReconciler {
   async #ensureJob(restore: RestoreSpec): Promise<Blocker | undefined> {
     const { live, spec, cluster, clusterDomain, nowMs } = this.#observation;
     const { runtime, caches, omitsUserIds, signal } = this.#deps;
+    if (isTooOld(cluster)) return this.#job() ? undefined : blockOnOldCluster("no restore Job can be started");
     const forbidden = describeForbidden(JOBS, this.#call(JOBS).store);
     if (forbidden) return { ...forbidden, message: `spec.restore: ${forbidden.message}` };
     const ofCluster = specInForce(cluster);
@@ -95,8 +95,6 @@ class RestoreReconciler {
     const image = ofCluster?.image || cluster?.status?.images?.pika;
     if (!ofCluster || !location || !image) return undefined;
     const field = restore.url === undefined ? "spec.backup" : "spec.restore";
-    const version = cluster?.status?.version;
-    const usesProxy = version !== undefined && runsAtLeast({ version }, STORE_SETTINGS_SINCE);
     const credentialsHash = await hashArchiveSecrets(location, { owner: live, field, secrets: caches.secrets, signal });
     if (typeof credentialsHash !== "string") return credentialsHash;
     const uncertified = await this.#checkClientCertificate(restore, ofCluster.tls.clientCertificates !== undefined);
@@ -106,7 +104,6 @@ class RestoreReconciler {
       name: spec.clusterRef.name,
       spec: ofCluster,
       image,
-      version: cluster?.status?.version,
       clusterDomain,
       omitsUserIds,
     };
@@ -117,7 +114,7 @@ class RestoreReconciler {
       password: spec.passwordSecretRef,
       // Add the proxy variables only if the cluster has no spec.backup.
       // Otherwise the pod already gets them from the backup's pod template.
-      proxyVariables: usesProxy && !ofCluster.backup ? findProxyVariables(ofCluster) : [],
+      proxyVariables: ofCluster.backup ? [] : findProxyVariables(ofCluster),
     };
     const wanted = restoreJob(place, { ...table, restore, location, credentialsHash, tls: await this.#readTls() });
     const step = planJob(this.#facts(), wanted, nowMs);

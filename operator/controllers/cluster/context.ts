@@ -53,6 +53,9 @@ export const isGone = ({ outcome }: ClusterContext): boolean => outcome.blocker 
  */
 export const hasBlueprint = ({ plan }: PlannedCluster): boolean => plan.blueprint !== undefined;
 
+/** Whether the cluster runs a version for which the operator builds no pods. Its plan has no blueprint. */
+export const isVersionTooOld = ({ plan }: PlannedCluster): boolean => plan.tooOld !== undefined;
+
 /**
  * Whether the plan has children to apply.
  * It has none if nothing may be written, for example because this operator sees an outdated spec.

@@ -21,6 +21,7 @@ import {
   isGone,
   isLeading,
   isPlanned,
+  isVersionTooOld,
 } from "./context.ts";
 import { applyArchiver, applyMonitoring } from "./steps/add-ons.ts";
 import { applyChildren } from "./steps/apply-children.ts";
@@ -41,6 +42,7 @@ import { observeAndPlan } from "./steps/observe-and-plan.ts";
 import { pruneChildren, pruneClientCertificate } from "./steps/prune-children.ts";
 import { replaceVolumes } from "./steps/replace-volumes.ts";
 import { checkRestart, restartPods, retryStatefulSets, unlabelPods } from "./steps/restarts.ts";
+import { suspendOldVersion } from "./steps/suspend-old-version.ts";
 import { updateRevisions } from "./steps/update-revisions.ts";
 import { writeClusterStatus } from "./steps/write-status.ts";
 
@@ -54,6 +56,16 @@ const STEPS: Step<ClusterContext>[] = [
   observeAndPlan,
   when(isBlocked, [stop]),
   when(isPlanned, [
+    // An old version keeps its pods. Its plan has only certificates, Secrets, disruption budgets and the admin password.
+    when(isVersionTooOld, [
+      reportErrors([applyChildren, when(isGone, [stop]), when(isLeading, [unlabelPods, sendDesiredState])]),
+      when(isLeading, [
+        reportErrors([suspendOldVersion]),
+        deferErrors([applyArchiver]),
+        deferErrors([applyMonitoring]),
+      ]),
+      stop,
+    ]),
     reportErrors([
       // Check that the next pod may restart before `applyChildren` switches its StatefulSet to the new revision.
       checkRestart,

@@ -8,7 +8,7 @@ import type { Condition } from "../../kube/core/status-change.ts";
 import { SETTLING } from "./cluster-observation.ts";
 import type { ConditionType } from "./reasons/condition-types.ts";
 import type { AnyReason, ReportedName } from "./reasons/reported-reason.ts";
-import { type Blocker, hasDeadline, isFinal, WAITING_FOR_LEVEL } from "./task.ts";
+import { type Blocker, hasDeadline, isFinal } from "./task.ts";
 
 /** The `Ready` reason of a cluster that `spec.suspend` has stopped, and of its tables. */
 export const SUSPENDED = "Suspended";
@@ -116,7 +116,7 @@ function isBeginning({ before, isUnstarted }: Pick<ProgressInput, "before" | "is
 
 /** Whether the reason is a normal stage of starting up, rather than a real blocker such as a missing Secret. */
 function isProgressing({ reason }: Blocker, { failures = [] }: ProgressInput): boolean {
-  const isBegun = ["Applying", "Creating", "WaitingForNodes", WAITING_FOR_LEVEL].includes(reason);
+  const isBegun = ["Applying", "Creating", "WaitingForNodes"].includes(reason);
   return isBegun || (FIRST_REASONS.has(reason) && !failures.includes(reason));
 }
 

@@ -28,8 +28,7 @@ export type TaskName =
   | "scale in"
   | "slots"
   | "client certificate"
-  | "external access"
-  | "feature level";
+  | "external access";
 
 export type TaskResult =
   | { readonly kind: "Complete" }
@@ -64,12 +63,6 @@ export function retry(reason: AnyReason, message: string, afterMs: number = POLL
 }
 
 /**
- * The `Ready` reason while a spec field waits for the feature level to rise. No progress deadline applies.
- * The level rises ten minutes after an upgrade, so the default deadline of ten minutes would mark a normal wait as `Stalled`.
- */
-export const WAITING_FOR_LEVEL = "WaitingForFeatureLevel";
-
-/**
  * The `Ready` reason while a node converts its data to another storage engine.
  * No progress deadline applies, because the duration depends on the amount of data.
  */
@@ -88,17 +81,7 @@ export const WAITING_FOR_REPLAY = "WaitingForReplay";
 export const HANDING_OVER = "HandingOver";
 
 export function hasDeadline(reason: string | undefined): boolean {
-  return ![WAITING_FOR_LEVEL, CONVERTING_ENGINE, WAITING_FOR_REPLAY, HANDING_OVER].includes(reason ?? "");
-}
-
-/**
- * Returns a blocker saying that `field` needs a higher feature level.
- * The blocker asks for no retry, because the operator polls the managers regularly anyway, and so notices when the level rises.
- */
-export function waitForLevel(field: string, level: number): Blocker {
-  const remedy =
-    "it rises once the PikaCluster has run a spec.version that knows it for ten healthy minutes, unless spec.featureLevel holds it";
-  return waitFor(WAITING_FOR_LEVEL, `${field} needs feature level ${level}: ${remedy}`);
+  return ![CONVERTING_ENGINE, WAITING_FOR_REPLAY, HANDING_OVER].includes(reason ?? "");
 }
 
 /** The reasons why a spec cannot work. They last until the spec or another object changes. */
@@ -112,6 +95,7 @@ const FINAL_REASONS = [
   "NotSupported",
   "RestoreFailed",
   "UnsupportedVersion",
+  "VersionTooOld",
 ] as const;
 
 export function isFinal(reason: string): boolean {

@@ -9,7 +9,7 @@
  * the nodes that it reserved for the batch.
  */
 
-import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { listSome } from "../../../node/base/text/list-some.ts";
 import type { RestartBatchReply } from "../../../node/meta/api/restarts-api.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
@@ -62,7 +62,7 @@ async function reserve(
     return reply ? { ...reply, limit: reply.limit ?? prepared?.limit } : "no manager can be asked";
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error;
-    return codeOf(error) === "NotFound" ? "update.maxUnavailable needs managers of version 0.4.0" : messageOf(error);
+    return messageOf(error);
   }
 }
 

@@ -7,7 +7,7 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
-import { MACHINES_LEVEL, type MachineZones } from "../../../node/meta/api/machines-api.ts";
+import type { MachineZones } from "../../../node/meta/api/machines-api.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { KubeClient } from "../../kube/kube-client.ts";
@@ -58,11 +58,11 @@ export class MachineZoneReader {
   /**
    * Returns each machine's zone, to be sent to the managers. If a Node is gone or briefly unreadable, the zone that the managers
    * have stored is kept.
-   * Returns undefined if no zone is known, or if there is no leading manager that supports machine zones.
+   * Returns undefined if no zone is known, or if no manager leads.
    */
   async read(observation: ClusterObservation, signal: AbortSignal): Promise<MachineZones | undefined> {
     const { manager } = observation;
-    if (manager.kind === "Unavailable" || (manager.status.maxFeatureLevel ?? 1) < MACHINES_LEVEL) return undefined;
+    if (manager.kind === "Unavailable") return undefined;
     const nowMs = this.#deps.clock.monotonicMs();
     for (const [name, { untilMs }] of this.#readings) if (untilMs <= nowMs) this.#readings.delete(name);
     // Include the machines that the nodes last reported, so that a node keeps its zone while it has no scheduled pod.

@@ -25,6 +25,7 @@ import { refusalOf } from "../child-applier.ts";
 import type { Pod } from "../core/cluster-observation.ts";
 import { SUSPENDED, type Why } from "../core/conditions.ts";
 import { findUnusableLimit } from "../core/memory-limits.ts";
+import { blockOnOldCluster, isTooOld } from "../core/old-version.ts";
 import { describeForbidden } from "../forbidden.ts";
 import { podsOf } from "../pods/core/node-sets.ts";
 import type { TablePlan } from "../table/core/plan-table.ts";
@@ -92,7 +93,8 @@ class ReplicatorReconciler {
     // Create no replicator until the managers report this PikaTable's standby.
     // It could otherwise write into another PikaTable's standby.
     if (!deployment && !ownStandbyOf(observation, known)) return undefined;
-    const fault = await this.#run(spec.replicaOf, known);
+    if (isTooOld(cluster) && !deployment) return blockOnOldCluster("no replicator can be started");
+    const fault = isTooOld(cluster) ? undefined : await this.#run(spec.replicaOf, known);
     return fault ?? diagnoseDeployment({ deployment: this.#deployment(), pods: this.#pods() }, nowMs);
   }
 
@@ -139,8 +141,7 @@ class ReplicatorReconciler {
     const image = ofCluster?.image || cluster?.status?.images?.pika;
     if (!ofCluster || !image) return undefined;
     const name = spec.clusterRef.name;
-    const version = cluster?.status?.version;
-    const place = { namespace: this.#namespace, name, spec: ofCluster, image, version, clusterDomain, omitsUserIds };
+    const place = { namespace: this.#namespace, name, spec: ofCluster, image, clusterDomain, omitsUserIds };
     const wanted = replicatorDeployment(place, {
       ...access,
       // Add the proxy variables only if the cluster has no spec.backup.

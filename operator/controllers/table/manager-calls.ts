@@ -11,7 +11,7 @@ import type { Caller } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { eventsOfSpec } from "../status/core/status-events.ts";
 import { clusterKeyOf, type PlannedTable, type TableContext } from "./context.ts";
-import { acceptedLevelOf, judgeRefusal } from "./core/plan-table.ts";
+import { judgeRefusal } from "./core/plan-table.ts";
 import { type LiveTable, type TablesView, tableNameOf } from "./core/table-observation.ts";
 
 /** Identifies the table to the poller, which tracks each object's last write to the managers. */
@@ -32,8 +32,7 @@ export async function pollManagers(context: TableContext, cluster: LiveCluster |
   if (!port) return unavailable;
   try {
     const { cluster: stored, ...poll } = await poller.poll(port, tableCaller(live));
-    const acceptedLevel = acceptedLevelOf(poll);
-    return { ...poll, kind: "Leads", clusterId: stored.clusterId, isUndeclared: stored.spec === null, acceptedLevel };
+    return { ...poll, kind: "Leads", clusterId: stored.clusterId, isUndeclared: stored.spec === null };
   } catch (error) {
     const code = codeOf(error);
     const isBrief = poller.isBrief(keyOf(cluster), error);

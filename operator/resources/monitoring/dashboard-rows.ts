@@ -280,14 +280,11 @@ function byNode(names: Names) {
 function nodeSymptoms(names: Names): Panel[] {
   const { rated, share } = byNode(names);
   const p99 = (name: string): Query => [quantile(0.99, POD, node(`${name}_bucket`)), names.pod];
-  // Nodes before 0.4.0 lack `executed_commands_total`. For them, show `commands_total`, although it omits the commands that other
-  // nodes forward to them.
-  const executed: Query = [`${rated("executed_commands_total")[0]} or ${rated("commands_total")[0]}`, names.pod];
   return [
     chart(
       ["Commands by node", "ops"],
       "What each node executes, including forwarded commands. A line ends when its node is down.",
-      executed,
+      rated("executed_commands_total"),
     ),
     chart(["Latency by node, p99", "s"], "Includes forwarding to other nodes.", p99("command_duration_seconds")),
     chart(

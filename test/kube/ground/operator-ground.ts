@@ -22,6 +22,7 @@ import { parseAllDocuments } from "yaml";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { createLogger } from "../../../node/base/log.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
+import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
 import type { ManagerPort } from "../../../operator/controllers/manager-port.ts";
@@ -50,7 +51,11 @@ const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
  */
 const READY_MS = 150_000;
 
-const RELEASE = { programVersion: "0.1.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
+const RELEASE = {
+  programVersion: THIS_RELEASE.version,
+  image: "localhost/pika:test",
+  etcdImage: "localhost/etcd:test",
+};
 
 type Plural = "pikaclusters" | "pikatables" | "pikabackups";
 
@@ -104,7 +109,7 @@ export interface OperatorWraps {
   readonly leaseNamespace?: string;
   /** The operator's clock. The default is the system clock. */
   readonly clock?: Clock;
-  /** The operator's version and default images. The default version is 0.1.0. */
+  /** The operator's version and default images. The default version is this release's. */
   readonly release?: { readonly programVersion: string; readonly image: string; readonly etcdImage: string };
 }
 

@@ -16,7 +16,6 @@ import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
 
 const API = "pika.io/v1alpha1";
-const release = { programVersion: "0.3.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const ARCHIVE = { url: "s3://bucket/prefix", credentialsSecretRef: { name: "s3" } };
 const TIME = "2026-01-02T03:04:05.000Z";
 const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
@@ -89,7 +88,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
   test("spec.backup starts an archiver, which keeps a named backup for as long as its PikaBackup exists", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place);
-    const operator = await place.operator({ release, credentials: account.credentials });
+    const operator = await place.operator({ credentials: account.credentials });
     await place.apply([
       cluster({ backup: ARCHIVE }),
       table(),
@@ -172,7 +171,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
   test("a table is not Ready until its restore completes, and a restarted operator does not run the restore again", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place);
-    const operator = await place.operator({ release, credentials: account.credentials });
+    const operator = await place.operator({ credentials: account.credentials });
     const restore = { ...ARCHIVE, time: "2020-01-01T00:00:00Z" };
     await place.apply([cluster({ networkPolicy: { clients: [] } }), credentials("key"), table({ restore })]);
     const first = await nextPod(place, "restore");
@@ -210,7 +209,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     await operator.stop();
     await step("end", { timeMs: Date.parse(TIME), keyCount: 28 });
     await place.api.delete(`${place.path("batch/v1", "jobs", "orders-restore")}?propagationPolicy=Background`);
-    const next = await place.operator({ release, credentials: account.credentials });
+    const next = await place.operator({ credentials: account.credentials });
     expect((await place.ready("pikatables", "orders")).status?.restore).toMatchObject({
       phase: "Completed",
       percent: 100,
@@ -225,7 +224,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
   test("a table that is restored in place with the documented steps keeps its Secrets, users and quota", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place);
-    await place.operator({ release, credentials: account.credentials });
+    await place.operator({ credentials: account.credentials });
     const passwords = { ...credentials("sesame"), metadata: { name: "passwords" } };
     const login = { passwordSecretRef: { name: "passwords", key: "AWS_SECRET_ACCESS_KEY" } };
     const reader = { name: "reader", rules: "+@read ~*", connectionSecret: "reader", ...login };
@@ -272,7 +271,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     const account = await OperatorAccount.create(place, { without: ["deployments", "jobs"] });
     let isHidden = true;
     const wrapTransport = (transport: Transport) => hidingBackups(() => isHidden, transport);
-    await place.operator({ release, credentials: account.credentials, wrapTransport });
+    await place.operator({ credentials: account.credentials, wrapTransport });
     const clone = custom("PikaTable", "clone", {
       clusterRef: { name: "demo" },
       slots: 4,

@@ -89,7 +89,7 @@ describe.runIf(hasControlPlane())("the nodes' disruption budget", { timeout: 200
     await expect.poll(readLimit, POLLING).toEqual({ minAvailable: 5 });
   });
 
-  test("changes its form although another field manager owns the old field, as after a batch of 0.6.0", async () => {
+  test("changes its form although another field manager owns the old field, as after a manual edit", async () => {
     const share = (spec: object) =>
       place.api.apply(budgetPath(), { apiVersion: "policy/v1", kind: "PodDisruptionBudget", spec });
     await start({ replicas: 2 }, { paused: true });

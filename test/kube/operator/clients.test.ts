@@ -13,7 +13,6 @@ import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 
-const RELEASE = { programVersion: "0.2.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const TABLE = { clusterRef: { name: "demo" }, slots: 1, passwordSecretRef: { name: "password", key: "k" } };
 
@@ -33,7 +32,7 @@ describe.runIf(hasControlPlane())("for applications", () => {
   test("a table's connection Secret is updated when the password, the certificate or the TLS mode changes", async () => {
     const place = await ground.place();
     const { credentials } = await OperatorAccount.create(place);
-    const operator = await place.operator({ release: RELEASE, credentials });
+    const operator = await place.operator({ credentials });
     const read = async (name: string) => {
       const found = (await place.list("v1", "secrets")).find(({ metadata }) => metadata.name === name);
       return found && textsOf(found as never);

@@ -1,6 +1,7 @@
 /** Tests on a real API server that the operator turns manifests into a cluster in which every slot has a leader. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
@@ -57,7 +58,7 @@ describe.runIf(hasControlPlane())("creating a cluster", () => {
         .slice(0, firstChild)
         .some((write) => write.includes("pikaclusters/demo/status")),
     ).toBe(true);
-    expect(cluster.status).toMatchObject({ nodes: { summary: "3/3" }, version: "0.1.0" });
+    expect(cluster.status).toMatchObject({ nodes: { summary: "3/3" }, version: THIS_RELEASE.version });
     const progress = async () => {
       const now = await place.custom("pikaclusters", "demo");
       return [(now.status?.slots as { summary?: string } | undefined)?.summary, conditionOf(now, "Reconciling")];

@@ -1,5 +1,5 @@
 /**
- * Tests `spec.nodes.storage.engine` on a real API server.
+ * Tests `spec.nodes.storage.engine` for a cluster of 0.7.0, on a real API server.
  * A fake node reports the engine in its pod's `--engine` flag, or LevelDB without one.
  */
 
@@ -10,7 +10,7 @@ import type { Pod } from "../ground/fake-kubelet.ts";
 import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
 
 const API = "pika.io/v1alpha1";
-const RELEASE = { programVersion: "0.3.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
+const RELEASE = { programVersion: "0.7.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 
 function asksForRocks({ spec }: Pod): boolean {
   return spec.containers?.[0]?.args?.join(" ").includes("--engine rocksdb") ?? false;

@@ -12,7 +12,6 @@ import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, OperatorGround, type OperatorPlace, type RunningOperator } from "../ground/operator-ground.ts";
 
-const RELEASE = { programVersion: "0.3.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const API = "pika.io/v1alpha1";
 const WAIT_MS = 90_000;
 
@@ -55,7 +54,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     ground = await OperatorGround.open();
     place = await ground.place({ isPatient: true });
     account = await OperatorAccount.create(place, { values: { "rbac.readNodes": false } });
-    operator = await place.operator({ release: RELEASE, credentials: account.credentials });
+    operator = await place.operator({ credentials: account.credentials });
     const spec = { nodes: { replicas: 2 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
     await place.apply([
       { apiVersion: API, kind: "PikaCluster", metadata: { name: "demo" }, spec },

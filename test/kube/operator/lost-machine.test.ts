@@ -12,7 +12,6 @@ import { GROWING_CLASS } from "../ground/fake-volumes.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, OperatorGround, type OperatorPlace, readSpreadQuickstart } from "../ground/operator-ground.ts";
 
-const RELEASE = { programVersion: "0.4.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const WAIT = { timeoutMs: 120_000 };
 const NODE = "demo-nodes-2";
 const PODS = [NODE, "demo-etcd-1"];
@@ -73,7 +72,7 @@ describe.runIf(hasControlPlane() && hasHelm())("a lost machine", { timeout: 3 * 
       failover: { replaceAfterSeconds: 10 },
     };
     await place.apply(readSpreadQuickstart().map((one) => (one.kind === "PikaCluster" ? { ...one, spec } : one)));
-    await place.operator({ release: RELEASE, credentials: account.credentials });
+    await place.operator({ credentials: account.credentials });
     await place.ready("pikaclusters", "demo");
     const volumes = await Promise.all(PODS.map((pod) => pin(place, pod, namespace)));
     const { data } = await api.get<{ data: { secret: string } }>(place.path("v1", "secrets", "demo-secret"));

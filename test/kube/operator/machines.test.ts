@@ -8,7 +8,6 @@ import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, OperatorGround, readExample } from "../ground/operator-ground.ts";
 
-const RELEASE = { programVersion: "0.3.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const WAIT_MS = 120_000;
 
 describe.runIf(hasControlPlane() && hasHelm())("nodes that share machines", { timeout: 3 * WAIT_MS }, () => {
@@ -44,7 +43,7 @@ describe.runIf(hasControlPlane() && hasHelm())("nodes that share machines", { ti
     place.kubelet.machineOf = machineOf;
     const account = await OperatorAccount.create(place, { values: { "rbac.readNodes": readsNodes } });
     cleanUps.push(() => account.revoke());
-    await place.operator({ release: RELEASE, credentials: account.credentials });
+    await place.operator({ credentials: account.credentials });
     await place.apply(readExample("quickstart.yaml"));
     await place.ready("pikaclusters", "demo");
     const untilSpread = (reason: string) =>

@@ -6,7 +6,6 @@ import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
 
-const RELEASE = { programVersion: "0.3.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const GROUP = "monitoring.coreos.com";
 const KINDS = { servicemonitors: "ServiceMonitor", prometheusrules: "PrometheusRule" };
@@ -39,7 +38,7 @@ describe.runIf(hasControlPlane())("spec.monitoring", () => {
     async () => {
       const place = await ground.place();
       const account = await OperatorAccount.create(place);
-      const { metrics } = await place.operator({ release: RELEASE, credentials: account.credentials });
+      const { metrics } = await place.operator({ credentials: account.credentials });
       await place.apply([
         { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", metadata: { name: "demo" }, spec: SMALL },
       ]);

@@ -7,7 +7,6 @@ import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
 
 const GIB = 2 ** 30;
-const RELEASE = { programVersion: "0.4.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const SPEC = { nodes: { replicas: 2, maxReplicas: 3 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const TABLE = { clusterRef: { name: "demo" }, slots: 8, replicas: 1 };
 
@@ -23,7 +22,7 @@ describe.runIf(hasControlPlane())("maxReplicas", () => {
     const place = await ground.place({ isPatient: true });
     const disk = { state: "Ok", sizeBytes: 10 * GIB, availableBytes: 2.5 * GIB };
     place.kubelet.load = () => ({ disk, diskBytes: 7.5 * GIB, roomBytes: 2.5 * GIB });
-    const first = await place.operator({ release: RELEASE });
+    const first = await place.operator();
     await place.apply([
       { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", metadata: { name: "demo" }, spec: SPEC },
       { apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name: "default" }, spec: TABLE },
@@ -45,7 +44,7 @@ describe.runIf(hasControlPlane())("maxReplicas", () => {
       return (await place.ready("pikaclusters", "demo")).status;
     };
     await first.stop();
-    await place.operator({ release: RELEASE });
+    await place.operator();
     expect(await nodesAfter({ maxReplicas: null })).toMatchObject({ nodes: { desired: 3, current: 3 } });
     expect(await nodesAfter({ maxReplicas: 2 })).toMatchObject({ nodes: { desired: 2, current: 2 } });
   }, 180_000);

@@ -16,20 +16,17 @@ interface StatefulSet extends KubeObject {
 }
 
 const REST_MS = 120_000;
-/** These tests need version 0.2.0, because the operator does not send `spec.featureLevel` to managers of 0.1.0. */
-const RELEASE = { programVersion: "0.2.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 
 function cluster(
   replicas: number,
-  over: { readonly onScaleIn?: string; readonly zones?: readonly string[]; readonly featureLevel?: string } = {},
+  over: { readonly onScaleIn?: string; readonly zones?: readonly string[] } = {},
 ): Manifest {
-  const { onScaleIn = "Retain", zones = [], featureLevel = "" } = over;
+  const { onScaleIn = "Retain", zones = [] } = over;
   return {
     apiVersion: "pika.io/v1alpha1",
     kind: "PikaCluster",
     metadata: { name: "demo" },
     spec: {
-      featureLevel,
       nodes: { replicas, storage: { onScaleIn }, zones: zones.map((name) => ({ name })) },
       manager: { replicas: 1 },
       etcd: { managed: { replicas: 1 } },
@@ -57,7 +54,7 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
 
   const open = async (...manifests: readonly Manifest[]): Promise<void> => {
     place = await ground.place();
-    await place.operator({ release: RELEASE });
+    await place.operator();
     await place.apply(manifests);
     await place.ready("pikaclusters", "demo");
   };
@@ -154,31 +151,6 @@ describe.runIf(hasControlPlane())("adding and removing nodes", () => {
       (await place.list<KubeObject & { reason: string }>("v1", "events")).some(({ reason }) => reason === "MovesEnded");
     await waitFor(isReported, { timeoutMs: REST_MS, what: "the end to be reported" });
     expect(await members()).toEqual(before);
-  }, 600_000);
-
-  test("at feature level 1, where replicas cannot move, a scale-in reports DrainBlocked until it is reverted", async () => {
-    await open(cluster(3, { featureLevel: "1" }), table("orders", { replicas: 2 }));
-    await place.ready("pikatables", "orders");
-    await scale(2);
-    const blocked = await place.until("pikaclusters", "demo", {
-      type: "ScalingIn",
-      status: "True",
-      reason: "DrainBlocked",
-    });
-    const { message } = conditionOf(blocked, "ScalingIn") ?? { message: "" };
-    expect(message).toContain("demo-nodes-2 cannot go: it holds");
-    expect(message).toContain("(orders: ");
-    expect(message).toContain("set spec.nodes.replicas to 3 again");
-    expect(await statesOf("demo-nodes-2")).toEqual(["draining"]);
-    await place.apply([table("later", { replicas: 2 })]);
-    await place.ready("pikatables", "later");
-    const asked = await client();
-    const holder = await asked.node("demo-nodes-2").finally(() => asked.close());
-    expect(holder.tables?.map(({ table: name }) => name)).toEqual(["orders"]);
-    expect(await sizeOf()).toBe(3);
-    await scale(3);
-    await place.ready("pikaclusters", "demo");
-    expect(await statesOf("demo-nodes-2")).toEqual(["active"]);
   }, 600_000);
 
   test("a table with more replicas than the remaining nodes blocks the drain until its replicas are lowered", async () => {

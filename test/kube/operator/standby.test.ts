@@ -11,7 +11,6 @@ import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
 
-const release = { programVersion: "0.4.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const REPLICA_OF = { url: "s3://bucket/east", credentialsSecretRef: { name: "s3" } };
 const CREDENTIALS = {
@@ -38,7 +37,7 @@ describe.runIf(hasControlPlane() && hasHelm())("a standby", { timeout: 180_000 }
     const place = await ground.place({ isPatient: true });
     const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
     await place.api.patch(`/api/v1/namespaces/${place.namespace}`, { metadata: { labels } });
-    await place.operator({ release, credentials: (await OperatorAccount.create(place)).credentials });
+    await place.operator({ credentials: (await OperatorAccount.create(place)).credentials });
     const table = custom("PikaTable", "orders", { clusterRef: { name: "demo" }, replicaOf: REPLICA_OF });
     await place.apply([custom("PikaCluster", "demo", SMALL), table]);
     const until = (type: string, status: string, reason: string) =>

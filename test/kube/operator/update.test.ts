@@ -4,8 +4,8 @@
  */
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import type { PrepareRestartReply } from "../../../node/meta/api/restarts-api.ts";
-import { MAX_FEATURE_LEVEL, releaseOfLevel } from "../../../node/meta/protocol-version.ts";
 import type { ManagerPort } from "../../../operator/controllers/manager-port.ts";
 import { ApiError } from "../../../operator/kube/api-error.ts";
 import type { Transport } from "../../../operator/kube/transport.ts";
@@ -17,8 +17,7 @@ import { conditionOf, type Manifest, OperatorGround, type RunningOperator } from
 import { untilRolledOut } from "../ground/revisions.ts";
 
 const API = "pika.io/v1alpha1";
-/** The version of the highest feature level. The test's manager reaches that level, which no earlier version can run. */
-const VERSION = releaseOfLevel(MAX_FEATURE_LEVEL) as string;
+const VERSION = "99.0.0";
 const NEXT = { programVersion: VERSION, image: "mirror/pika@sha256:22", etcdImage: "mirror/etcd:next" };
 
 interface Pod extends KubeObject {
@@ -101,12 +100,12 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     const before = await uidsOf();
     const { status } = await place.custom("pikaclusters", "shop");
     const images = { pika: "localhost/pika:test", etcd: "localhost/etcd:test" };
-    expect(status).toMatchObject({ version: "0.1.0", images });
+    expect(status).toMatchObject({ version: THIS_RELEASE.version, images });
     await edit({ version: VERSION });
     const tooNew = { type: "Stalled", status: "True", reason: "UnsupportedVersion" };
     const refused = await place.until("pikaclusters", "shop", tooNew);
     expect(conditionOf(refused, "Stalled")?.message).toContain(`spec.version: ${VERSION} is newer than this operator`);
-    expect(refused.status).toMatchObject({ version: "0.1.0", images });
+    expect(refused.status).toMatchObject({ version: THIS_RELEASE.version, images });
     await edit({ version: "" });
     await place.ready("pikaclusters", "shop");
 
@@ -114,7 +113,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     operator = await place.operator({ release: NEXT });
     await reconcileTwice();
     const kept = await place.ready("pikaclusters", "shop");
-    expect(kept.status).toMatchObject({ version: "0.1.0", images });
+    expect(kept.status).toMatchObject({ version: THIS_RELEASE.version, images });
     // An upgrade in a spec that is refused for another field must not start. Reverting that spec must restart no pod either.
     await edit({ version: VERSION, featureLevel: "9" });
     await place.until("pikaclusters", "shop", { type: "Stalled", status: "True", reason: "NotSupported" });

@@ -18,7 +18,6 @@ import {
 } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 
-const RELEASE = { programVersion: "0.4.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
 const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const CERTIFICATE_CRD = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/certificates.cert-manager.io";
 
@@ -82,7 +81,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
   test("the users in spec.users reach the nodes, get connection Secrets, and can be removed", async () => {
     const place = await ground.place();
     const { credentials } = await OperatorAccount.create(place);
-    const operator = await place.operator({ release: RELEASE, credentials });
+    const operator = await place.operator({ credentials });
     const topology = () => place.kubelet.topologies().get("demo-nodes-0");
     const table = () => [...(topology()?.tables.values() ?? [])].find(({ name }) => name === "orders");
     const hashes = () => Object.fromEntries(table()?.users?.map((each) => [each.name, each.passwordHashes]) ?? []);
@@ -160,7 +159,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
 
   test("a quota that would evict most of a table waits for a confirming annotation, and the eviction emits an event", async () => {
     const place = await ground.place();
-    await place.operator({ release: RELEASE });
+    await place.operator();
     place.kubelet.load = (topology) => {
       const tables = [...(topology?.tables.values() ?? [])];
       const state = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 7 };
@@ -192,7 +191,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
 
   test("invalid fields in a cluster's spec block neither its valid changes nor the removal of a table's user", async () => {
     const place = await ground.place();
-    await place.operator({ release: RELEASE });
+    await place.operator();
     const table = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0];
     await place.apply([
       ...[secret("ann", { k: "a" }), secret("bob", { k: "b" })],
@@ -227,7 +226,6 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     );
     const values = { "rbac.secrets": "named", "rbac.secretNames": [...own, "bob", "bob-app"] };
     await place.operator({
-      release: RELEASE,
       credentials: (await OperatorAccount.create(place, { values })).credentials,
     });
     const spec = { clusterRef: { name: "demo" }, slots: 1, users: [user("ann"), user("bob")] };
@@ -266,7 +264,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
 
   test("on a new cluster, the quickstart's table `default` becomes Ready with redisVersion 7.4", async () => {
     const place = await ground.place();
-    await place.operator({ release: RELEASE });
+    await place.operator();
     await place.apply(readExample("quickstart.yaml"));
     await place.ready("pikatables", "default");
     expect((await place.ready("pikaclusters", "demo")).status?.featureLevel).toBe(String(MAX_FEATURE_LEVEL));
@@ -276,7 +274,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
 
   test("a restore needs a client certificate if the cluster requires client certificates", async () => {
     const place = await ground.place();
-    await place.operator({ release: RELEASE });
+    await place.operator();
     const { ca, cert, key } = await (await TestCa.create("ca")).identity("demo", { untilDays: 90 });
     const caSecretRef = { name: "cert", key: "ca.crt" };
     const tls = { mode: "Required", secretRef: { name: "cert" }, clientCertificates: { caSecretRef } };
@@ -305,7 +303,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     async () => {
       const place = await ground.place();
       const account = await OperatorAccount.create(place);
-      await place.operator({ release: RELEASE, credentials: account.credentials });
+      await place.operator({ credentials: account.credentials });
       const waitsFor = async (reason: string) =>
         conditionOf(await place.until("pikaclusters", "demo", { type: "Reconciling", status: "True", reason }), "Ready")
           ?.message;

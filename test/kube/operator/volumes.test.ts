@@ -133,8 +133,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     const [sizeBytes, roomBytes] = [200 * 2 ** 20, 50 * 2 ** 20];
     const disk = { state: "Ok", sizeBytes, availableBytes: roomBytes };
     place.kubelet.load = () => ({ roomBytes, diskBytes: sizeBytes - roomBytes, disk });
-    const release = { programVersion: "0.4.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
-    const first = await place.operator({ release });
+    const first = await place.operator();
     const spec = {
       nodes: { replicas: 1, maxReplicas: 2, storage: { size: "200Mi", maxSize: "400Mi", storageClassName } },
       manager: { replicas: 1 },
@@ -153,7 +152,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     await first.stop();
     await allow(true);
     await place.edit("pikaclusters", "demo", { spec: { nodes: { maxReplicas: 3 } } });
-    await place.operator({ release });
+    await place.operator();
     for (const name of ["data-demo-nodes-0", "data-demo-nodes-1"]) {
       const claim = () => place.api.get<Claim>(place.path("v1", "persistentvolumeclaims", name));
       const hasGrown = async () => (await claim()).spec.resources.requests.storage === "300Mi";

@@ -142,28 +142,6 @@ test("after a caller writes to a manager, its next poll fetches a new status ins
   expect(calls.filter((name) => name === "status")).toHaveLength(2);
 });
 
-test("a poll also fetches the tables on each draining node that holds replicas", async () => {
-  const { clock, port, poller } = setUp();
-  const nodes = [1, 2, 3, 4, 5, 6].map((n) => ({
-    id: `n${n}`,
-    state: n === 1 ? "active" : "draining",
-    replicas: n === 6 ? 0 : 3,
-  }));
-  const asked: string[] = [];
-  const over: Record<string, unknown> = {
-    nodes: async () => nodes,
-    node: async (id: string) => {
-      asked.push(id);
-      return { id, tables: ["t"] };
-    },
-  };
-  const draining = new Proxy(port, { get: (target, name) => over[String(name)] ?? Reflect.get(target, name) });
-  const poll = await poller.poll(draining, caller("a"));
-  expect(asked).toEqual(["n2", "n3", "n4", "n5"]);
-  expect(poll.nodes.map((node) => "tables" in node)).toEqual([false, true, true, true, true, false]);
-  await clock.advanceAsync(1);
-});
-
 test("after invalidate(), the caller starts a new poll instead of joining the poll in flight", async () => {
   const { clock, calls, port, poller, hold, letGo } = setUp();
   hold();

@@ -1,7 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import { ApiError } from "../../../operator/kube/api-error.ts";
 import { type EventInput, EventRecorder } from "../../../operator/kube/event-recorder.ts";
 import { KubeClient } from "../../../operator/kube/kube-client.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
@@ -66,22 +65,6 @@ test("the names of events from the same second sort in the order of recording", 
   await recorder.flush();
   const sorted = [...api.objects].toSorted(([a], [b]) => (a < b ? -1 : 1));
   expect(sorted.map(([, event]) => event.message)).toEqual(words);
-});
-
-test("events fall back to events.k8s.io if the operator has only an earlier release's permissions", async () => {
-  api.before = ({ path }) => {
-    if (path.startsWith("/api/v1/")) throw new ApiError("forbidden", { status: 403, reason: "Forbidden" });
-  };
-  recorder.record(eventInput("x"));
-  await recorder.flush();
-  clock.advance(60_000);
-  recorder.record(eventInput("x"));
-  await recorder.flush();
-  const [[path, event] = []] = [...api.objects];
-  expect(path).toMatch(/^\/apis\/events\.k8s\.io\/v1\/namespaces\/ns\/events\/a\./);
-  expect(event).toMatchObject({ note: "x", reportingController: "pika.io/operator", series: { count: 2 } });
-  // The events.k8s.io API refuses the fields of core/v1 Events.
-  expect(event).not.toHaveProperty("lastTimestamp");
 });
 
 test("repeats of an event update the `series` of one Event object instead of creating new objects", async () => {

@@ -42,24 +42,16 @@ function jobOf(spec: object, restore: RestoreSpec, more: Partial<RestoreBlueprin
   return restoreJob(place, { ...table, restore, location, credentialsHash: "hash", ...more });
 }
 
-test("from 0.5.0, a restore Job gets --own-cluster-id unless `spec.restore` names a URL, a cluster id or another table", () => {
+test("a restore Job gets --own-cluster-id unless `spec.restore` names a URL, a cluster id or another table", () => {
   const id = "c".repeat(32);
-  const namesOwn = (restore: RestoreSpec, version = "0.5.0") => {
+  const namesOwn = (restore: RestoreSpec) => {
     const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined, clusterId: id };
-    const job = restoreJob(
-      { ...placeOf({ backup: S3 }), version },
-      { ...table, restore, location: S3, credentialsHash: "" },
-    );
+    const job = restoreJob(placeOf({ backup: S3 }), { ...table, restore, location: S3, credentialsHash: "" });
     return argsOf(job).includes(`--own-cluster-id ${id}`);
   };
   expect(namesOwn({ backup: "nightly" })).toBe(true);
-  const others = [
-    namesOwn({}, "0.4.0"),
-    namesOwn({ url: S3.url }),
-    namesOwn({ clusterID: id }),
-    namesOwn({ table: "other" }),
-  ];
-  expect(others).toEqual([false, false, false, false]);
+  const others = [namesOwn({ url: S3.url }), namesOwn({ clusterID: id }), namesOwn({ table: "other" })];
+  expect(others).toEqual([false, false, false]);
 });
 
 test("a restore Job gets --time in ISO 8601 format, and no --expiries flag for the default value Keep", () => {
@@ -103,13 +95,9 @@ test("NetworkPolicies let replicators reach the managers and the nodes' peer por
   expect([admitted(true), admitted(false)]).toEqual([["9230", "9222"], []]);
 });
 
-test("the archiver gets --verify-period-hours only from version 0.4.0", () => {
-  const argsAt = (version: string) => {
-    const place = { ...placeOf({}), version };
-    return argsOf(archiverChildren(place, { ...S3, verifyPeriodHours: 24 }, "hash").at(-1)?.object as ChildIntent);
-  };
-  expect(argsAt("0.4.0")).toContain("--verify-period-hours 24");
-  expect(argsAt("0.3.0")).not.toContain("--verify-period-hours");
+test("the archiver gets --verify-period-hours", () => {
+  const children = archiverChildren(placeOf({}), { ...S3, verifyPeriodHours: 24 }, "hash");
+  expect(argsOf(children.at(-1)?.object as ChildIntent)).toContain("--verify-period-hours 24");
 });
 
 test("each field of spec.backup becomes a flag that the archiver knows", () => {

@@ -14,8 +14,8 @@ function blueprintOf(spec: object, over: Partial<ClusterBlueprint> = {}): Cluste
     spec: clusterSpec.parse({ nodes: {}, ...spec }),
     clusterId: "0123456789abcdef0123456789abcdef",
     isBootstrapped: true,
-    version: "0.1.0",
-    image: "localhost/pika:0.1.0",
+    version: "0.8.0",
+    image: "localhost/pika:0.8.0",
     etcdImage: "localhost/etcd:test",
     clusterDomain: "cluster.local",
     etcdCas: ["a1"],
@@ -83,18 +83,11 @@ describe("the objects of a cluster", () => {
     await expect(render(children)).toMatchFileSnapshot(golden("three-zones"));
   });
 
-  test("nodes get a TCP keepalive of 60 s from version 0.7.0 on", () => {
-    const textAt = (version: string) => render(childrenOf(blueprintOf({}, { version })));
-    expect(textAt("0.7.0")).toMatch(/--tcp-keepalive\s+- "60"/);
-    expect(textAt("0.6.0")).not.toContain("tcp-keepalive");
-  });
-
   test("nodes skip warming after SIGTERM if their termination grace period is too short for it", () => {
-    const textAt = (version: string, terminationGracePeriodSeconds: number) =>
-      render(childrenOf(blueprintOf({ nodes: { podTemplate: { terminationGracePeriodSeconds } } }, { version })));
-    expect(textAt("0.7.0", 29)).toMatch(/--stop-warming-seconds\s+- "0"/);
-    expect(textAt("0.7.0", 30)).not.toContain("stop-warming-seconds");
-    expect(textAt("0.6.0", 10)).not.toContain("stop-warming-seconds");
+    const textAt = (terminationGracePeriodSeconds: number) =>
+      render(childrenOf(blueprintOf({ nodes: { podTemplate: { terminationGracePeriodSeconds } } })));
+    expect(textAt(29)).toMatch(/--stop-warming-seconds\s+- "0"/);
+    expect(textAt(30)).not.toContain("stop-warming-seconds");
   });
 
   test("etcd members get no proxy variables, because their peer traffic would use the proxy", () => {
@@ -114,9 +107,8 @@ describe("the objects of a cluster", () => {
     expect(lifecycle({ terminationGracePeriodSeconds: 3 })).toEqual([]);
   });
 
-  test("from 0.3.0 on, nodes and managers listen on IPv6 too, unless the user names an address", () => {
-    const hostsOf = (spec: object) =>
-      render(childrenOf(blueprintOf(spec, { version: "0.3.0" }))).match(/- --host\n +- .*/g) ?? [];
+  test("nodes and managers listen on IPv6 too, unless the user names an address", () => {
+    const hostsOf = (spec: object) => render(childrenOf(blueprintOf(spec))).match(/- --host\n +- .*/g) ?? [];
     expect(hostsOf({}).map((lines) => lines.slice(-2))).toEqual(['""', '""']);
     expect(hostsOf({ nodes: { podTemplate: { env: [{ name: "PIKA_HOST", value: "::" }] } } })).toHaveLength(1);
   });
@@ -147,7 +139,7 @@ describe("the objects of a cluster", () => {
     expect(hashesOf(blueprintOf({ suspend: true, nodes: { replicas: 7 } }, { clusterDomain: "other" }))).toEqual(
       hashes,
     );
-    expect(hashesOf(blueprintOf({}, { version: "0.2.0" }))).toEqual([
+    expect(hashesOf(blueprintOf({}, { version: "0.7.0" }))).toEqual([
       hashes[0],
       expect.any(String),
       expect.any(String),

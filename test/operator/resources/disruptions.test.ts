@@ -10,20 +10,17 @@ const BACKUP = { url: "s3://bucket" };
 const UNREACHABLE = { key: "node.kubernetes.io/unreachable", tolerationSeconds: 30 };
 const QUICK = [{ key: "node.kubernetes.io/not-ready", tolerationSeconds: 30 }, UNREACHABLE];
 
-function placeOf(version: string) {
-  const spec = clusterSpec.parse({ nodes: {}, backup: BACKUP });
-  return { namespace: "team", name: "demo", spec, version, image: "pika:1", clusterDomain: "cluster.local" };
-}
+const spec = clusterSpec.parse({ nodes: {}, backup: BACKUP });
+const place = { namespace: "team", name: "demo", spec, image: "pika:1", clusterDomain: "cluster.local" };
 
-const deploymentOf = (version: string) => archiverChildren(placeOf(version), BACKUP, "").at(-1)?.object.spec;
-function jobOf(restore: RestoreSpec, version = "0.4.0") {
+function jobOf(restore: RestoreSpec) {
   const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined };
-  return restoreJob(placeOf(version), { ...table, restore, location: BACKUP, credentialsHash: "" }).spec;
+  return restoreJob(place, { ...table, restore, location: BACKUP, credentialsHash: "" }).spec;
 }
 
 test("the archiver's pod has a longer preStop sleep than the nodes, and is replaced quickly if its machine dies", () => {
   const containers = [{ lifecycle: { preStop: { sleep: { seconds: 10 } } } }];
-  expect(deploymentOf("0.4.0")).toMatchObject({
+  expect(archiverChildren(place, BACKUP, "").at(-1)?.object.spec).toMatchObject({
     strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },
     template: { spec: { terminationGracePeriodSeconds: 60, tolerations: QUICK, containers } },
   });
@@ -49,10 +46,4 @@ test("a restore Job requests ephemeral storage, and passes its ephemeral-storage
   // No request is set, because Kubernetes defaults the request to the limit.
   expect(limited).toContain(`"resources":${JSON.stringify(resources)}`);
   expect(JSON.stringify(jobOf({ scratch: { size: "5Gi" } }))).not.toMatch(/ephemeral-storage|scratch-size/);
-});
-
-test("on version 0.3.0, the archiver and restore pods get no preStop hook, tolerations or scratch size", () => {
-  const podTemplate = { resources: { limits: { "ephemeral-storage": "500Mi" } } };
-  const text = JSON.stringify([deploymentOf("0.3.0"), jobOf({}, "0.3.0"), jobOf({ podTemplate }, "0.3.0")]);
-  expect(text).not.toMatch(/preStop|tolerations|RollingUpdate|sizeLimit|scratch-size|1Gi/);
 });

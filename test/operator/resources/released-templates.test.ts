@@ -1,17 +1,22 @@
 /**
- * For a cluster that stays at a released version, today's operator renders the StatefulSets that release 0.2.0 rendered.
+ * An operator upgrade changes no object of a cluster that stays at the previous release.
  * Equal input hashes are not enough: a pod that cannot start is replaced as soon as its template differs.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { PREVIOUS_RELEASE } from "../../../node/base/transitions.ts";
 import * as api from "../../../operator/api/v1alpha1/pika-cluster.ts";
-import * as resources from "../../../operator/resources/children.ts";
-import { renderChildren } from "../../platforms/children.ts";
+import * as planning from "../../../operator/controllers/cluster/core/plan-cluster.ts";
+import type { ClusterObservation, StatefulSet } from "../../../operator/controllers/core/cluster-observation.ts";
+import { DEFAULT_REQUESTS, MEMORY_LIMITED } from "../../../operator/resources/child-names.ts";
+import { importBuilders, renderChildren } from "../../platforms/children.ts";
 import { hasCommit, ProgramCopy } from "../../releases/program-copy.ts";
+import { CLUSTER_ID, hashPassword, leads, observe, settings } from "../../support/operator/cluster-observations.ts";
 
-type Builders = Pick<typeof api, "clusterSpec"> & Pick<typeof resources, "clusterChildren">;
+type Planner = Pick<typeof api, "clusterSpec"> & Pick<typeof planning, "planCluster">;
 
-const RELEASE = "40b0731";
+const COMMIT = "4929c7fc";
+const { version } = PREVIOUS_RELEASE;
 const podTemplate = {
   labels: { team: "x" },
   annotations: { note: "y" },
@@ -22,87 +27,67 @@ const podTemplate = {
 const SPECS: Readonly<Record<string, object>> = {
   defaults: { nodes: {} },
   "pod templates": { nodes: { podTemplate }, manager: { podTemplate }, etcd: { managed: { podTemplate } } },
-  "zones and TLS": {
-    nodes: { zones: [{ name: "a" }], storage: { storageClassName: "fast" } },
-    tls: { mode: "Required", secretRef: { name: "certificate" } },
-  },
+  "fractional sizes": { nodes: { config: { cacheBytes: "1.5Gi" } }, etcd: { managed: { storage: { size: "1.5Gi" } } } },
+  "a low held level, and LevelDB": { featureLevel: "6", nodes: { storage: { engine: "LevelDB" } } },
+  zones: { nodes: { zones: [{ name: "a" }], storage: { storageClassName: "fast" } } },
+};
+const SPECS_WITH_SECRETS: Readonly<Record<string, object>> = {
+  TLS: { nodes: {}, tls: { mode: "Required", secretRef: { name: "certificate" } } },
   "external etcd": {
     nodes: {},
     etcd: { external: { endpoints: ["https://e:2379"], tlsSecretRef: { name: "t" }, authSecretRef: { name: "l" } } },
   },
 };
+/** The annotations by which the StatefulSets record the release that created the cluster. */
+const ORIGINS = {
+  "0.1.0": {},
+  "0.5.0": { [MEMORY_LIMITED]: "true" },
+  "0.7.0": { [MEMORY_LIMITED]: "true", [DEFAULT_REQUESTS]: "true" },
+};
 
-function statefulSetsOf({ clusterSpec, clusterChildren }: Builders, written: object, version: string) {
-  const spec = clusterSpec.parse(written);
-  const blueprint = {
-    namespace: "team",
-    name: "demo",
-    spec,
-    version,
-    clusterId: "0".repeat(32),
-    isBootstrapped: true,
-    image: `localhost/pika:${version}`,
-    etcdImage: "localhost/etcd:test",
-    clusterDomain: "cluster.local",
-    etcdCas: ["a1"],
-    // The builders of releases up to 0.5.0 call this field `etcdAuthorities` instead of `etcdCas`.
-    etcdAuthorities: ["a1"],
-    hasEtcdCertificate: true,
-    nodeMemoryBytes: 2 ** 30,
-    nodeFlags: {},
-  };
-  const children = clusterChildren(blueprint, {
-    secrets: { cluster: { value: "YQ==" }, admin: { value: "Yg==" } },
-    etcd: { replicas: 3 },
-    manager: { replicas: 3 },
-    nodes: new Map([[spec.nodes.zones[0]?.name ?? "", { replicas: 3 }]]),
-    memberCounts: { etcd: 3, manager: 3, node: 3 },
-    mayLoseNode: true,
-  });
-  return children.filter(({ resource }) => resource.kind === "StatefulSet").map(({ object }) => object);
+/** Plans the children of a running cluster of the previous release, whose StatefulSets have these annotations. */
+function planChildren({ clusterSpec, planCluster }: Planner, written: object, annotations: Record<string, string>) {
+  const sets: StatefulSet[] = ["etcd", "manager", "nodes"].map((role) => ({
+    metadata: { name: `demo-${role}`, annotations },
+  }));
+  const seen = observe(written, { sets, manager: leads(3, { featureLevel: 6, maxFeatureLevel: 7 }) });
+  const images = { pika: `localhost/pika:${version}`, etcd: "localhost/etcd:earlier" };
+  const status = { clusterID: CLUSTER_ID, version, images, epoch: 7, featureLevel: "6" };
+  const observation: ClusterObservation = { ...seen, spec: clusterSpec.parse(written), live: { ...seen.live, status } };
+  const fresh = { clusterId: CLUSTER_ID, clusterSecret: "", adminSecret: "" };
+  const { children, desired } = planCluster({ observation, settings, fresh, hashPassword });
+  return { children, desired };
 }
 
-describe.runIf(hasCommit(RELEASE, "the pod templates of release 0.2.0"))("an operator upgrade", () => {
-  const today: Builders = { ...api, ...resources };
-  let copy: ProgramCopy;
-  let released: Builders;
-  beforeAll(async () => {
-    copy = new ProgramCopy(RELEASE);
-    released = {
-      ...((await import(copy.path("operator/api/v1alpha1/pika-cluster.ts"))) as typeof api),
-      ...((await import(copy.path("operator/resources/children.ts"))) as typeof resources),
-    };
-  }, 60_000);
-  afterAll(() => copy?.remove());
+describe.runIf(hasCommit(COMMIT, `the objects of release ${version}`))(
+  `an operator upgrade leaves a cluster of ${version} alone`,
+  () => {
+    let copy: ProgramCopy;
+    let released: Planner & NonNullable<Parameters<typeof renderChildren>[2]>;
+    beforeAll(async () => {
+      copy = new ProgramCopy(COMMIT);
+      const planner = await import(copy.path("operator/controllers/cluster/core/plan-cluster.ts"));
+      released = { ...(await importBuilders(copy)), ...planner };
+    }, 60_000);
+    afterAll(() => copy?.remove());
 
-  test.each(Object.entries(SPECS))("changes no StatefulSet of 0.1.0 or 0.2.0: %s", (_what, spec) => {
-    for (const version of ["0.1.0", "0.2.0"]) {
-      expect(statefulSetsOf(today, spec, version)).toEqual(statefulSetsOf(released, spec, version));
-    }
-    expect(statefulSetsOf(today, spec, "0.3.0")).not.toEqual(statefulSetsOf(released, spec, "0.3.0"));
-  });
-});
+    test.each(Object.entries(SPECS))(
+      "its plan is the same, whichever release created the cluster: %s",
+      (_what, spec) => {
+        for (const annotations of Object.values(ORIGINS)) {
+          const planned = planChildren({ ...api, ...planning }, spec, annotations);
+          expect(planned.children.filter(({ resource }) => resource.kind === "StatefulSet").length).toBeGreaterThan(2);
+          expect(planned).toEqual(planChildren(released, spec, annotations));
+        }
+      },
+    );
 
-for (const [commit, version, next] of [
-  ["1636d83f", "0.5.0", "0.6.0"],
-  ["f98ead51", "0.6.0", "0.7.0"],
-] as const) {
-  test.runIf(hasCommit(commit, `the objects of release ${version}`))(
-    `an operator upgrade changes no workload, Service or NetworkPolicy of ${version}`,
-    async ({ onTestFinished }) => {
-      const copy = new ProgramCopy(commit);
-      onTestFinished(() => copy.remove());
-      const files = ["children", "archiver", "replicator", "restore-job"];
-      const released = Object.assign(
-        {},
-        ...(await Promise.all(files.map((file) => import(copy.path(`operator/resources/${file}.ts`))))),
-      );
-      for (const base of Object.values(SPECS)) {
+    test.each(Object.entries({ ...SPECS, ...SPECS_WITH_SECRETS }))(
+      "its workloads, Services and NetworkPolicies are the same: %s",
+      (_what, base) => {
         const spec = { ...base, backup: { url: "s3://bucket" } };
         expect(renderChildren(spec, version)).toEqual(renderChildren(spec, version, released));
-        expect(renderChildren(spec, next)).not.toEqual(renderChildren(spec, next, released));
-      }
-    },
-    60_000,
-  );
-}
+      },
+    );
+  },
+);

@@ -1,5 +1,6 @@
 /** Builds the observed state of a PikaCluster, for tests of the operator's plans and statuses. */
 
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
 import type { ClusterId } from "../../../node/meta/ids.ts";
@@ -8,11 +9,15 @@ import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import type {
   ClusterObservation,
   LeadingManager,
+  ManagerView,
   Pod,
 } from "../../../operator/controllers/core/cluster-observation.ts";
 import type { OperatorSettings } from "../../../operator/controllers/core/settings.ts";
+import type { TablesView } from "../../../operator/controllers/table/core/table-observation.ts";
 import { type CertificateObservation, joinNames } from "../../../operator/controllers/tls/core/certificate-facts.ts";
 import { CA_LIFE_MS, CERTIFICATE_LIFE_MS } from "../../../operator/controllers/tls/core/plan-certificates.ts";
+import { diagnose } from "../../../operator/diagnosis/diagnose.ts";
+import type { TableFacts } from "../../../operator/diagnosis/facts.ts";
 import { certificateNames, certificateRoles } from "../../../operator/resources/certificates.ts";
 
 export const CLUSTER_ID = "0123456789abcdef0123456789abcdef";
@@ -20,8 +25,8 @@ const CREATED = "2026-01-02T03:04:05Z";
 export const NOW_MS = Date.parse("2026-01-02T03:05:00Z");
 
 export const settings: OperatorSettings = {
-  programVersion: "0.1.0",
-  image: "localhost/pika:0.1.0",
+  programVersion: "0.8.0",
+  image: "localhost/pika:0.8.0",
   etcdImage: "localhost/etcd:test",
   clusterDomain: "cluster.local",
   nodeOptions,
@@ -34,7 +39,7 @@ export function observe(spec: object = {}, over: Partial<ClusterObservation> = {
     live: {
       metadata: { namespace: "team", name: "demo", uid: "uid-1", generation: 1, creationTimestamp: CREATED },
       spec,
-      status: { clusterID: CLUSTER_ID, version: "0.1.0", observedGeneration: 1 },
+      status: { clusterID: CLUSTER_ID, version: "0.8.0", observedGeneration: 1 },
     },
     spec: parsed,
     sets: [],
@@ -48,9 +53,34 @@ export function observe(spec: object = {}, over: Partial<ClusterObservation> = {
     certificates: certificates({ spec: parsed }),
     certificateSecrets: new Map(),
     userSecrets: new Map(),
-    manager: { kind: "Unavailable", message: "no manager is ready" },
     nowMs: NOW_MS,
     ...over,
+    manager: withFindings(over.manager ?? { kind: "Unavailable", message: "no manager is ready" }),
+  };
+}
+
+/**
+ * Adds the findings that a leading manager would derive from its replies. Findings that are already there stay.
+ * @param previous the findings of the last poll, which keep a finding from flapping near its threshold.
+ */
+export function withFindings<View extends ManagerView | TablesView>(
+  view: View,
+  previous: readonly Finding[] = [],
+): View {
+  if (view.kind === "Unavailable") return view;
+  const { status, nodes, tables } = view;
+  const holdersOf = ({ id, slots }: TableFacts) =>
+    new Map(
+      nodes.flatMap(({ name, isAlive, isReady, leads, load }): [string, number][] => {
+        if (load?.tables?.some(([table]) => table === id)) return [[name, Math.min(leads, slots.total)]];
+        return slots.underReplicated === 0 || (isAlive && isReady) ? [] : [[name, 0]];
+      }),
+    );
+  const diagnosis = diagnose({ status, nodes, tables, backups: [], previous, reported: [], holdersOf });
+  return {
+    ...view,
+    status: { ...status, findings: status.findings ?? diagnosis.ofCluster() },
+    tables: tables.map((table) => ({ ...table, findings: table.findings ?? diagnosis.ofTable(table) })),
   };
 }
 
@@ -147,7 +177,7 @@ export function leads(
     status: {
       clusterId,
       epoch: 7,
-      featureLevel: 1,
+      featureLevel: 8,
       leader: { id: "m", url: "http://demo-manager-1.demo-manager.team.svc.cluster.local:9230" },
       managers: [],
       nodes,
@@ -172,7 +202,7 @@ export function leads(
 
 export const hashPassword = (password: string): string => `hash of ${password}`;
 
-/** Returns a manager's summary of replica moves at feature level 2. Without `over`, the cluster is balanced and nothing moves. */
+/** Returns a manager's summary of replica moves. Without `over`, the cluster is balanced and nothing moves. */
 export function moveSummary(over?: Partial<MoveSummary>): MoveSummary {
   return { running: 0, pending: 0, bytes: 0, percent: 100, isBalanced: over === undefined, obstacles: [], ...over };
 }

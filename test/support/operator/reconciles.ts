@@ -3,6 +3,7 @@
  * Each reconcile computes a plan and a status, and sees the status from the previous one.
  */
 
+import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { type ClusterPlan, planCluster } from "../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation, ClusterStatus } from "../../../operator/controllers/core/cluster-observation.ts";
 import type { OperatorSettings } from "../../../operator/controllers/core/settings.ts";
@@ -13,7 +14,7 @@ import type { TablePlan } from "../../../operator/controllers/table/core/plan-ta
 import type { TableObservation, TableStatus } from "../../../operator/controllers/table/core/table-observation.ts";
 import { reportTable } from "../../../operator/controllers/table/core/table-status.ts";
 import { type Condition, withTransitionTimes } from "../../../operator/kube/core/status-change.ts";
-import { base64, hashPassword, observe, readyPods, settings } from "./cluster-observations.ts";
+import { base64, hashPassword, observe, readyPods, settings, withFindings } from "./cluster-observations.ts";
 
 const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("new"), adminSecret: base64("new") };
 
@@ -30,6 +31,7 @@ export class Reconciles {
   plan: ClusterPlan | undefined;
   spec: object;
   settings: OperatorSettings = settings;
+  #findings: readonly Finding[] = [];
 
   constructor(spec: object = {}) {
     this.spec = spec;
@@ -39,7 +41,9 @@ export class Reconciles {
   /** Reconciles once and returns the events, such as `Warning DiskFull`. */
   next(over: Partial<ClusterObservation>): string[] {
     const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", 3)];
-    const seen = observe(this.spec, { pods, ...over });
+    const manager = over.manager && withFindings(over.manager, this.#findings);
+    if (manager?.kind === "Leads") this.#findings = manager.status.findings ?? [];
+    const seen = observe(this.spec, { pods, ...over, ...(manager && { manager }) });
     const before = this.status;
     const observation = { ...seen, live: { ...seen.live, status: before } };
     const { settings } = this;

@@ -64,7 +64,7 @@ export class VolumeWorld {
   observe(): ClusterObservation {
     const nodes = { replicas: this.nodeCount, zones: this.zones.map((name) => ({ name })), storage: this.nodeStorage };
     const members = [...this.nodes.values()].map((node) => ({ ...node }));
-    const manager = leads(this.nodeCount, { featureLevel: 2, members });
+    const manager = leads(this.nodeCount, { members });
     manager.status.nodes.ready = members.filter(({ isAlive }) => isAlive).length;
     const sets = [...this.sets].map(([name, set]) => {
       const replicas = [...this.pods.keys()].filter((pod) => pod.startsWith(name)).length;
@@ -74,7 +74,7 @@ export class VolumeWorld {
       { nodes, manager: { replicas: 1 }, etcd: { managed: { storage: this.etcdStorage } }, ...this.spec },
       { sets, pods: [...this.pods.values()], claims: [...this.claims.values()], manager },
     );
-    const status = { ...seen.live.status, featureLevel: "2", volumes: this.volumes };
+    const status = { ...seen.live.status, volumes: this.volumes };
     return withSavedSets({ ...seen, live: { ...seen.live, status }, volumeTrial: this.#trial });
   }
 

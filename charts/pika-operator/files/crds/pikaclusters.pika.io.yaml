@@ -125,7 +125,7 @@ spec:
               properties:
                 version:
                   type: string
-                  description: Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator. If empty, a new cluster gets the operator's version and keeps it.
+                  description: Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator, or older than 0.7.0. A cluster that runs an older version must be suspended first. If empty, a new cluster gets the operator's version and keeps it.
                   maxLength: 64
                   pattern: ^(\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?)?$
                   default: ""
@@ -136,7 +136,7 @@ spec:
                   default: ""
                 featureLevel:
                   type: string
-                  description: Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down.
+                  description: Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down. Version 0.8.0 can be held at 7 or 8.
                   maxLength: 16
                   default: ""
                 inheritedMetadata:
@@ -176,7 +176,7 @@ spec:
                       default: 3
                     maxReplicas:
                       type: integer
-                      description: Lets the operator add nodes, up to this number, when disks that cannot grow are filling or threads stay busy. Lowering it removes nodes. A larger replicas wins. Needs version 0.4.0.
+                      description: Lets the operator add nodes, up to this number, when disks that cannot grow are filling or threads stay busy. Lowering it removes nodes. A larger replicas wins.
                       minimum: 1
                       maximum: 256
                     zones:
@@ -232,7 +232,7 @@ spec:
                           pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
                         replaceWith:
                           type: object
-                          description: Permits another storageClassName or a smaller size, if the same edit repeats both values here. The operator adds a spare node, and then drains one node at a time and deletes its volume. Removing this field stops that. Needs feature level 2.
+                          description: Permits another storageClassName or a smaller size, if the same edit repeats both values here. The operator adds a spare node, and then drains one node at a time and deletes its volume. Removing this field stops that.
                           required:
                             - size
                           properties:
@@ -251,7 +251,7 @@ spec:
                               x-kubernetes-int-or-string: true
                         engine:
                           type: string
-                          description: Storage engine of the nodes. Nodes with the other engine restart and convert their data, one at a time. RocksDB waits for feature level 3. If unset, each node keeps its engine, and new nodes get RocksDB from level 3 on. Needs version 0.3.0.
+                          description: Storage engine of the nodes. Version 0.8.0 has only RocksDB, and refuses LevelDB. On version 0.7.0, nodes with the other engine restart and convert their data, one at a time, and each node keeps its engine if this is unset.
                           enum:
                             - RocksDB
                             - LevelDB
@@ -991,7 +991,7 @@ spec:
                               default: cert-manager.io
                     clientCertificates:
                       type: object
-                      description: Requires a certificate from every client, in addition to its password. Needs mode Required and version 0.3.0. Adding or removing this field restarts the nodes one at a time.
+                      description: Requires a certificate from every client, in addition to its password. Needs mode Required. Adding or removing this field restarts the nodes one at a time.
                       required:
                         - caSecretRef
                       properties:
@@ -1045,7 +1045,7 @@ spec:
                         - PreferSameZone
                     announce:
                       type: object
-                      description: Creates a Service for each node, so that cluster and Sentinel clients outside Kubernetes get addresses that they can reach. A change restarts no pod. Needs version 0.3.0 and feature level 3.
+                      description: Creates a Service for each node, so that cluster and Sentinel clients outside Kubernetes get addresses that they can reach. A change restarts no pod.
                       x-kubernetes-validations:
                         - rule: "!has(self.hostTemplate) || self.hostTemplate == '' || self.hostTemplate.matches('^([-a-z0-9.]|[{](pod|ordinal|zone|cluster|namespace|machine)[}])+$')"
                           message: must be a host name without a port, in lower case, with the placeholders {pod}, {ordinal}, {zone}, {cluster}, {namespace}, {machine} only, such as {pod}.redis.example.com
@@ -1089,7 +1089,7 @@ spec:
                             maxLength: 64
                 placement:
                   type: object
-                  description: When and how fast replicas move. Needs feature level 2.
+                  description: When and how fast replicas move.
                   properties:
                     rebalance:
                       type: string
@@ -1112,7 +1112,7 @@ spec:
                       default: 50
                 failover:
                   type: object
-                  description: What happens when a leader fails. Needs feature level 2.
+                  description: What happens when a leader fails.
                   properties:
                     mode:
                       type: string
@@ -1129,12 +1129,12 @@ spec:
                       default: 2
                     replaceAfterSeconds:
                       type: integer
-                      description: "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: never. Needs feature level 4."
+                      description: "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: never."
                       minimum: 10
                       maximum: 2592000
                 backup:
                   type: object
-                  description: "Continuous backup: an archiver stores base copies and the log of the tables. Needs version 0.3.0 and feature level 3."
+                  description: "Continuous backup: an archiver stores base copies and the log of the tables."
                   required:
                     - url
                   x-kubernetes-validations:
@@ -1182,7 +1182,7 @@ spec:
                       pattern: ^[A-Za-z0-9][-A-Za-z0-9_]*$
                     addressingStyle:
                       type: string
-                      description: Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one. Needs version 0.4.0.
+                      description: Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one.
                       enum:
                         - VirtualHost
                         - Path
@@ -1221,7 +1221,7 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                     serverSideEncryption:
                       type: object
-                      description: Asks the store to encrypt each new object. Defaults to the bucket's setting. Needs version 0.4.0.
+                      description: Asks the store to encrypt each new object. Defaults to the bucket's setting.
                       required:
                         - algorithm
                       x-kubernetes-validations:
@@ -1252,7 +1252,7 @@ spec:
                       maximum: 36500
                     verifyPeriodHours:
                       type: integer
-                      description: The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. If unset or 0, it only probes a few objects. Needs version 0.4.0.
+                      description: The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. If unset or 0, it only probes a few objects.
                       minimum: 0
                       maximum: 8760
                     tables:
@@ -1452,7 +1452,7 @@ spec:
                       default: true
                     maxUnavailable:
                       type: integer
-                      description: The most nodes that a rolling update restarts together. They share no slot, and a majority of all nodes stays. Other evictions stay at one. Needs version 0.4.0. If unset, 1.
+                      description: The most nodes that a rolling update restarts together. They share no slot, and a majority of all nodes stays. Other evictions stay at one. If unset, 1.
                       minimum: 1
                       maximum: 1024
                 networkPolicy:
@@ -1542,7 +1542,7 @@ spec:
                       maxLength: 512
                 featureLevel:
                   type: string
-                  description: Feature level of the cluster. It never goes down; level 2 needs version 0.2.0 or later, level 3 needs 0.3.0, and so on.
+                  description: Feature level of the cluster. It never goes down. Level 8 needs version 0.8.0 or later.
                   maxLength: 16
                 clusterID:
                   type: string
@@ -2093,5 +2093,3 @@ spec:
               message: "spec.etcd.managed.storage.storageClassName cannot be changed, set or removed once a volume is bound: restore the previous value. To replace the volumes, name a class and repeat the new storageClassName and size in storage.replaceWith, in the same edit. The volume of a single member cannot be replaced"
             - rule: "quantity(has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.size) ? self.spec.etcd.managed.storage.size : '2Gi').compareTo(quantity(has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.managed) && has(oldSelf.spec.etcd.managed.storage) && has(oldSelf.spec.etcd.managed.storage.size) ? oldSelf.spec.etcd.managed.storage.size : '2Gi')) >= 0 || (has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.managed) && has(oldSelf.spec.etcd.managed.storage) && has(oldSelf.spec.etcd.managed.storage.replaceWith) && has(oldSelf.status) && has(oldSelf.status.volumes) && has(oldSelf.status.volumes.etcd) && has(oldSelf.status.volumes.etcd.size) && quantity(has(self.spec.etcd) && has(self.spec.etcd.managed) && has(self.spec.etcd.managed.storage) && has(self.spec.etcd.managed.storage.size) ? self.spec.etcd.managed.storage.size : '2Gi').compareTo(quantity(oldSelf.status.volumes.etcd.size)) >= 0)"
               message: "spec.etcd.managed.storage.size can only grow, because volumes cannot shrink: set the current size or a larger one"
-            - rule: "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || (has(self.status.featureLevel) && self.status.featureLevel != '1') || oldSelf.spec.nodes.zones.all(zone, (has(self.spec.nodes.zones) && self.spec.nodes.zones.exists(kept, kept.name == zone.name)) || !self.status.nodes.zones.exists(used, used.name == zone.name && has(used.nodes) && used.nodes > 0))"
-              message: "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: keep the zone until status.featureLevel is 2"

@@ -202,19 +202,19 @@ spec:
                   maximum: 7
                 minInSyncReplicas:
                   type: integer
-                  description: Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. Needs feature level 2. It has no effect in a consistent table.
+                  description: Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. It has no effect in a consistent table.
                   minimum: 0
                   maximum: 6
                 consistency:
                   type: string
-                  description: Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, lets the replicas elect their leader, and needs feature level 3. It can be changed.
+                  description: Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, and lets the replicas elect their leader. It can be changed.
                   enum:
                     - Asynchronous
                     - Consistent
                   default: Asynchronous
                 distribution:
                   type: string
-                  description: How keys are spread over slots. Hash uses Redis Cluster's rule. Range gives each slot a range of keys between two splitKeys, implies orderedKeys, and needs feature level 3. It cannot be changed.
+                  description: How keys are spread over slots. Hash uses Redis Cluster's rule. Range gives each slot a range of keys between two splitKeys, and implies orderedKeys. It cannot be changed.
                   enum:
                     - Hash
                     - Range
@@ -241,10 +241,10 @@ spec:
                         message: "a split key has at most 256 bytes in UTF-8: use a prefix of the key"
                 orderedKeys:
                   type: boolean
-                  description: Keeps an ordered index of the keys, so that KEYS and SCAN with a prefix and the range commands read only what they return. It can be changed, and the index is built in the background. Defaults to false, to true with distribution Range, and to the source's value in a standby. Needs feature level 3.
+                  description: Keeps an ordered index of the keys, so that KEYS and SCAN with a prefix and the range commands read only what they return. It can be changed, and the index is built in the background. Defaults to false, to true with distribution Range, and to the source's value in a standby.
                 keyCount:
                   type: string
-                  description: Approximate overwrites strings without reading them from disk. DBSIZE and the table's size can then be too high, and expired keys are removed later. It excludes quota.maxBytes and ordered keys, and needs feature level 7. Defaults to Exact. It cannot be changed.
+                  description: Approximate overwrites strings without reading them from disk. DBSIZE and the table's size can then be too high, and expired keys are removed later. It excludes quota.maxBytes and ordered keys. Defaults to Exact. It cannot be changed.
                   enum:
                     - Exact
                     - Approximate
@@ -275,7 +275,7 @@ spec:
                   description: Leaves the key ssl out of the connection Secrets of the table and its users. Spring Boot 3.1 and later needs this with Spring Cloud Bindings. Defaults to false.
                 users:
                   type: array
-                  description: Users with limited rights in this table. Needs feature level 3.
+                  description: Users with limited rights in this table.
                   maxItems: 128
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
@@ -321,7 +321,7 @@ spec:
                         maxLength: 4096
                       readFrom:
                         type: string
-                        description: With Local, the node that the user is connected to answers its reads if that node has a fresh replica. Such a read can be a second old, so do not use it for locks or queues. Local needs feature level 6. Defaults to Leader.
+                        description: With Local, the node that the user is connected to answers its reads if that node has a fresh replica. Such a read can be a second old, so do not use it for locks or queues. Defaults to Leader.
                         enum:
                           - Leader
                           - Local
@@ -332,7 +332,7 @@ spec:
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
                 clientRouting:
                   type: string
-                  description: Forward sends a command on to the slot's leader. Redirect redirects the client, as Redis Cluster does. Standalone forwards, describes the table as one Redis without cluster support, and needs feature level 3.
+                  description: Forward sends a command on to the slot's leader. Redirect redirects the client, as Redis Cluster does. Standalone forwards, and describes the table as one Redis without cluster support.
                   enum:
                     - Forward
                     - Redirect
@@ -340,13 +340,13 @@ spec:
                   default: Forward
                 redisVersion:
                   type: string
-                  description: The Redis version that the table reports, and whose reply formats it uses. Defaults to 7.0. 7.4 needs feature level 3.
+                  description: The Redis version that the table reports, and whose reply formats it uses. Defaults to 7.0.
                   enum:
                     - "7.0"
                     - "7.4"
                 modules:
                   type: array
-                  description: "The modules that MODULE LIST, HELLO and INFO name, for libraries that look there: json as ReJSON, and bloom as bf. The JSON and BF commands work without it. It can be changed, and needs feature level 4."
+                  description: "The modules that MODULE LIST, HELLO and INFO name, for libraries that look there: json as ReJSON, and bloom as bf. The JSON and BF commands work without it. It can be changed."
                   maxItems: 2
                   x-kubernetes-list-type: atomic
                   items:
@@ -356,7 +356,7 @@ spec:
                       - bloom
                 quota:
                   type: object
-                  description: Limits of the table. Needs feature level 3.
+                  description: Limits of the table.
                   x-kubernetes-validations:
                     - rule: "!has(self.evictionPolicy) || self.evictionPolicy == 'noeviction' || has(self.maxBytes)"
                       message: spec.quota.evictionPolicy needs quota.maxBytes, the size at which keys are evicted
@@ -388,28 +388,28 @@ spec:
                         - volatile-ttl
                     maxConnections:
                       type: integer
-                      description: Maximum number of the table's client connections at each node. Further ones are refused. Needs feature level 4.
+                      description: Maximum number of the table's client connections at each node. Further ones are refused.
                       minimum: 1
                       maximum: 9007199254740991
                 priority:
                   type: string
-                  description: "Weight of the table when tables compete for a node's thread: 1 for Low, 4 for Normal and 16 for High. It can be changed. Defaults to Normal. Low and High need feature level 4."
+                  description: "Weight of the table when tables compete for a node's thread: 1 for Low, 4 for Normal and 16 for High. It can be changed. Defaults to Normal."
                   enum:
                     - Low
                     - Normal
                     - High
                 readOnly:
                   type: boolean
-                  description: If true, all nodes refuse writes with a READONLY error. The condition ReadOnly says when that is in force. Keys still expire. It can be changed. Defaults to false. True needs feature level 4.
+                  description: If true, all nodes refuse writes with a READONLY error. The condition ReadOnly says when that is in force. Keys still expire. It can be changed. Defaults to false.
                 leaders:
                   type: string
-                  description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader, and needs feature level 2. Defaults to Spread. It can be changed while the table is asynchronous.
+                  description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader. Defaults to Spread. It can be changed while the table is asynchronous.
                   enum:
                     - Spread
                     - Together
                 placement:
                   type: object
-                  description: Restricts the table to nodes that both lists allow. Replicas move when this changes. Needs feature level 2.
+                  description: Restricts the table to nodes that both lists allow. Replicas move when this changes.
                   properties:
                     zones:
                       type: array
@@ -429,7 +429,7 @@ spec:
                         maxLength: 63
                 restore:
                   type: object
-                  description: Fills the new table from an archive. Clients are refused until that is complete. It can be set only when the PikaTable is created. Needs version 0.3.0 and feature level 3.
+                  description: Fills the new table from an archive. Clients are refused until that is complete. It can be set only when the PikaTable is created.
                   x-kubernetes-validations:
                     - rule: "!has(self.endpoint) || (has(self.url) && self.url.startsWith('s3://'))"
                       message: "endpoint is allowed only if url begins with s3://: remove it, or set such a url"
@@ -473,7 +473,7 @@ spec:
                       pattern: ^[A-Za-z0-9][-A-Za-z0-9_]*$
                     addressingStyle:
                       type: string
-                      description: Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one. Needs version 0.4.0.
+                      description: Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one.
                       enum:
                         - VirtualHost
                         - Path
@@ -527,13 +527,13 @@ spec:
                           message: "time has no time zone: add Z for UTC, or an offset such as +01:00"
                     clock:
                       type: string
-                      description: "Needed only if the restore fails because a clock was wrong. Table: `time` is a time of the table's log. Store: restore what the store had at `time` by its own clock. Needs version 0.4.0."
+                      description: "Needed only if the restore fails because a clock was wrong. Table: `time` is a time of the table's log. Store: restore what the store had at `time` by its own clock."
                       enum:
                         - Table
                         - Store
                     expiries:
                       type: string
-                      description: What becomes of the expiries of keys and hash fields. Keep (the default) leaves out what has expired since the moment. Shift gives each the time that it had left then. Drop removes them. Shift and Drop need version 0.4.0.
+                      description: What becomes of the expiries of keys and hash fields. Keep (the default) leaves out what has expired since the moment. Shift gives each the time that it had left then. Drop removes them.
                       enum:
                         - Keep
                         - Shift
@@ -615,7 +615,7 @@ spec:
                           maxLength: 253
                 replicaOf:
                   type: object
-                  description: Makes the new table a standby, which follows another table's archive and refuses writes until it is promoted. It takes slots, splitKeys and leaders from its source. It can be set only when the PikaTable is created, and removed only after the promotion. Needs version 0.4.0 and feature level 4.
+                  description: Makes the new table a standby, which follows another table's archive and refuses writes until it is promoted. It takes slots, splitKeys and leaders from its source. It can be set only when the PikaTable is created, and removed only after the promotion.
                   required:
                     - url
                   x-kubernetes-validations:
@@ -657,7 +657,7 @@ spec:
                       pattern: ^[A-Za-z0-9][-A-Za-z0-9_]*$
                     addressingStyle:
                       type: string
-                      description: Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one. Needs version 0.4.0.
+                      description: Whether a request names the bucket in its host name or in its path. Defaults to Path with an endpoint, and to VirtualHost without one.
                       enum:
                         - VirtualHost
                         - Path
@@ -734,7 +734,7 @@ spec:
                               message: "time has no time zone: add Z for UTC, or an offset such as +01:00"
                         expiries:
                           type: string
-                          description: What becomes of the expiries of keys and hash fields, as in spec.restore. Keep (the default) loses what has expired since the moment. Shift and Drop need feature level 5.
+                          description: What becomes of the expiries of keys and hash fields, as in spec.restore. Keep (the default) loses what has expired since the moment.
                           enum:
                             - Keep
                             - Shift

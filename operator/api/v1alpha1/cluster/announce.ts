@@ -4,8 +4,6 @@ import { z } from "zod";
 import { ATOMIC_LIST, boundedMap, withRules } from "../fields.ts";
 
 export const ANNOUNCE_FIELD = "spec.service.announce";
-/** The first version whose nodes have a port for external clients. */
-export const ANNOUNCE_SINCE = "0.3.0";
 
 const PLACEHOLDERS = ["pod", "ordinal", "zone", "cluster", "namespace", "machine"] as const;
 const PLACEHOLDER = new RegExp(`\\{(${PLACEHOLDERS.join("|")})\\}`, "g");
@@ -59,7 +57,7 @@ export const announceSpec = z
     ]),
   )
   .describe(
-    "Creates a Service for each node, so that cluster and Sentinel clients outside Kubernetes get addresses that they can reach. A change restarts no pod. Needs version 0.3.0 and feature level 3.",
+    "Creates a Service for each node, so that cluster and Sentinel clients outside Kubernetes get addresses that they can reach. A change restarts no pod.",
   );
 
 export type Announce = z.infer<typeof announceSpec>;

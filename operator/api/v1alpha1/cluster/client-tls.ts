@@ -2,9 +2,6 @@
 
 import type { PikaCluster } from "../pika-cluster.ts";
 
-/** The first version whose nodes have `--tls-client-ca-file`. Earlier nodes fail to start with that flag. */
-export const CLIENT_CERTIFICATES_SINCE = "0.3.0";
-
 /**
  * The name of the file with the CAs against which nodes verify client certificates.
  * It is in the same directory as the nodes' own certificate.

@@ -1,6 +1,6 @@
 /**
  * Converts `spec.failover` and `minInSyncReplicas` for the managers' API. Pure.
- * A field with its default value is omitted, because managers of version 0.1.0 do not store these fields.
+ * A field with its default value is omitted, as in the specs that the managers have stored.
  */
 
 import type { ClusterSpec, TableSpec } from "../../../../node/meta/api/manager-api.ts";

@@ -1,30 +1,26 @@
-/** Finds the fields of a PikaCluster that need a higher feature level than its `spec.featureLevel` allows. Pure. */
+/** Checks `spec.featureLevel` of a PikaCluster against the levels at which its release can run. Pure. */
 
-import type { z } from "zod";
-import { REPLACEMENT_LEVEL } from "../../../../node/meta/api/replacement-api.ts";
-import { FAILOVER_LEVEL, MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
-import type { clusterSpec } from "../pika-cluster.ts";
-import { clusterPlacementOf } from "../table/placement.ts";
-import { failoverOf } from "./failover.ts";
-import { describeHeldLevel, findHeldBelow, isKnownLevel } from "./held-level.ts";
+import { hasTransition, THIS_RELEASE } from "../../../../node/base/transitions.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 
 export interface LevelFault {
-  /** The name of the faulty field of the PikaCluster's `spec`, such as `failover`. */
+  /** The name of the faulty field of the PikaCluster's `spec`. */
   readonly field: string;
   /** What is wrong, and what to do. */
   readonly reason: string;
 }
 
-export const LEVEL_IS_HELD = describeHeldLevel(FAILOVER_LEVEL, "1");
-
-export function findLevelFaults(spec: z.infer<typeof clusterSpec>): LevelFault[] {
-  const { featureLevel } = spec;
-  if (featureLevel !== "" && !isKnownLevel(featureLevel)) {
+/** @param version the version that the cluster is to run. */
+export function findLevelFaults(
+  { featureLevel }: { readonly featureLevel: string },
+  version: string = THIS_RELEASE.version,
+): LevelFault[] {
+  if (featureLevel === "") return [];
+  if (!/^[1-9]\d*$/.test(featureLevel) || Number(featureLevel) > MAX_FEATURE_LEVEL) {
     const reason = `this release knows feature levels up to ${MAX_FEATURE_LEVEL}; leave it out, or hold one of them`;
     return [{ field: "featureLevel", reason }];
   }
-  const held = spec.failover.replaceAfterSeconds && findHeldBelow(REPLACEMENT_LEVEL, featureLevel);
-  if (held) return [{ field: "failover", reason: `with replaceAfterSeconds ${held}` }];
-  const fields = featureLevel === "1" ? Object.keys({ ...clusterPlacementOf(spec), ...failoverOf(spec) }) : [];
-  return fields.map((field) => ({ field, reason: LEVEL_IS_HELD }));
+  if (Number(featureLevel) >= MIN_FEATURE_LEVEL || !hasTransition({ version }, "minimumLevel")) return [];
+  const reason = `version ${version} cannot be held at level ${featureLevel}: set this field to "${MIN_FEATURE_LEVEL}", or remove it`;
+  return [{ field: "featureLevel", reason }];
 }

@@ -2,7 +2,7 @@
  * Splits `spec.nodes.config` into live options, which a running node can apply, and startup flags.
  * `isLive` in the node's option table tells them apart. Pure.
  *
- * If you turn a startup option into a live one, keep passing it as a flag to clusters that run older versions.
+ * If you turn a startup option into a live one, keep passing it as a flag to clusters of the previous release.
  * Dropping the flag would change their pod template, and so restart their nodes.
  */
 
@@ -40,28 +40,6 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "passwordFile",
   "protectedMode",
 ]);
-
-/** The version that introduced an option. Nodes of earlier versions do not start with its flag. */
-const ADDED_IN: Readonly<Record<string, string>> = {
-  memoryBytes: "0.2.0",
-  busyReplyMs: "0.2.0",
-  scriptLimitMs: "0.2.0",
-  dataCheckSeconds: "0.3.0",
-  metricsTables: "0.3.0",
-  ioThreads: "0.4.0",
-  compression: "0.6.0",
-  tcpKeepalive: "0.7.0",
-  handOverCache: "0.7.0",
-  stopWarmingSeconds: "0.7.0",
-};
-
-/** The options in `config` that older versions lack, each with the version that introduced it. */
-export function addedOptions(config: NodeConfig): { readonly option: string; readonly since: string }[] {
-  return Object.keys(config).flatMap((option) => {
-    const since = ADDED_IN[option];
-    return since === undefined ? [] : [{ option, since }];
-  });
-}
 
 export interface ConfigFault {
   readonly option: string;
@@ -104,7 +82,7 @@ export function startFlagsOf(config: NodeConfig, table: OptionTable): Readonly<R
   );
 }
 
-/** Formats an option's value. A size is written as a whole number, because nodes before 0.4.0 refuse fractions such as `1.5Gi`. */
+/** Formats an option's value. A size is written as a whole number, because that spelling is part of the pods' input hash. */
 function formatValue(value: string | number, spec: OptionSpec | undefined): string {
   return spec?.kind === "bytes" ? toWholeSize(String(value)) : String(value);
 }

@@ -137,16 +137,4 @@ const STORAGE_RULES: readonly ValidationRule[] = [
   { rule: ETCD.keepsSize, message: `spec.etcd.managed.storage.size ${KEEP_SIZE}` },
 ];
 
-export const CLUSTER_ROOT_RULES: readonly ValidationRule[] = [
-  RESOURCE_NAME_RULE,
-  ...STORAGE_RULES,
-  {
-    rule:
-      "!has(oldSelf.spec.nodes.zones) || !has(self.status) || !has(self.status.nodes) || !has(self.status.nodes.zones) || " +
-      "(has(self.status.featureLevel) && self.status.featureLevel != '1') || " +
-      "oldSelf.spec.nodes.zones.all(zone, (has(self.spec.nodes.zones) && self.spec.nodes.zones.exists(kept, kept.name == zone.name)) || " +
-      "!self.status.nodes.zones.exists(used, used.name == zone.name && has(used.nodes) && used.nodes > 0))",
-    message:
-      "a zone that still has nodes cannot be removed from spec.nodes.zones at feature level 1, where replicas do not move: keep the zone until status.featureLevel is 2",
-  },
-];
+export const CLUSTER_ROOT_RULES: readonly ValidationRule[] = [RESOURCE_NAME_RULE, ...STORAGE_RULES];

@@ -67,9 +67,7 @@ export const clusterStatus = z
       .string()
       .max(16)
       .optional()
-      .describe(
-        "Feature level of the cluster. It never goes down; level 2 needs version 0.2.0 or later, level 3 needs 0.3.0, and so on.",
-      ),
+      .describe("Feature level of the cluster. It never goes down. Level 8 needs version 0.8.0 or later."),
     clusterID: z
       .string()
       .max(64)

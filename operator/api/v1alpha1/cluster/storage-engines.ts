@@ -3,8 +3,6 @@
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import type { StorageEngine } from "../../../../node/meta/storage-engine.ts";
 
-/** The first version whose nodes have `--engine`. */
-export const ENGINE_SINCE = "0.3.0";
 export const ENGINE_FIELD = "nodes.storage.engine";
 
 /** The feature level that each engine needs. Releases before level 3 cannot open RocksDB. */

@@ -3,7 +3,7 @@
  * The keys follow the Service Binding specification (servicebinding.io). Pure.
  */
 
-import { COMBINED_PASSWORD_LEVEL, combinePassword } from "../../../../node/meta/tables/combined-password.ts";
+import { combinePassword } from "../../../../node/meta/tables/combined-password.ts";
 
 export const BINDING_TYPE = "redis";
 
@@ -12,12 +12,11 @@ export const BINDING_TYPE = "redis";
  * `ca.crt` is customary in Kubernetes, and `certificates` comes from the Service Binding specification.
  */
 const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
-const COMBINED_KEY = "combined-password";
 /**
  * The keys that a connection Secret has only with certain settings, such as the CA with TLS.
  * When the settings change, they may have to be removed from the existing Secret.
  */
-export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl", COMBINED_KEY];
+export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl"];
 
 export interface BindingInput {
   readonly host: string;
@@ -29,8 +28,6 @@ export interface BindingInput {
   readonly tls: { readonly ca: string } | undefined;
   /** If true, the connection Secret gets no `ssl` entry. */
   readonly omitsSsl?: boolean | undefined;
-  /** The cluster's feature level. */
-  readonly featureLevel: number;
 }
 
 /**
@@ -50,9 +47,7 @@ export function bindingEntries({ host, port, table, tls, ...input }: BindingInpu
     port: String(port),
     username: table,
     password,
-    ...(input.featureLevel >= COMBINED_PASSWORD_LEVEL && {
-      [COMBINED_KEY]: combinePassword(table, password || ANY_PASSWORD),
-    }),
+    "combined-password": combinePassword(table, password || ANY_PASSWORD),
     ...(!input.omitsSsl && { ssl: String(tls !== undefined) }),
     uri,
     // Repeat the URI under `url` for Spring Cloud Bindings. That library reads neither `uri` nor `username`, so it would

@@ -47,7 +47,7 @@ export function findDistributionFault(spec: DistributionSpec): DistributionFault
 /**
  * Returns the fields `slots`, `orderedKeys` and `splitKeys` to send to the managers.
  * A Range table gets one slot per range, whatever `slots` says.
- * A field that the table does not use is omitted, because older managers would not store it.
+ * A field that the table does not use is omitted, as in the specs that the managers have stored.
  */
 export function keyLayoutOf({ slots, splitKeys, orderedKeys }: DistributionSpec): KeyLayout {
   if (splitKeys !== undefined) return { slots: splitKeys.length + 1, orderedKeys: true, splitKeys: [...splitKeys] };

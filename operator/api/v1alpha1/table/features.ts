@@ -1,7 +1,7 @@
 /**
  * Converts a PikaTable's `users`, `quota`, `priority`, `readOnly`, `redisVersion`, `modules` and `keyCount` to fields of the
  * TableSpec that is sent to the managers. The operator and `pika up` share this code. Pure.
- * - A field that the table does not use is omitted, because older managers would not store it.
+ * - A field that the table does not use is omitted, as in the specs that the managers have stored.
  * - If a field is invalid, the value that the managers already have is kept. A new user that is invalid is omitted.
  * - An invalid field does not block the others. For example, one user can be removed while another user's Secret is missing.
  */

@@ -1,6 +1,6 @@
 /**
  * Converts `spec.placement` and `spec.leaders` for the cluster and table specs that are sent to the managers. Pure.
- * A field with its default value is omitted, because managers of version 0.1.0 do not store these fields.
+ * A field with its default value is omitted, as in the specs that the managers have stored.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";

@@ -19,9 +19,6 @@ import {
 import { absoluteTime, archivedClusterId, ONE_MOMENT, scratchVolume, tablePodTemplate } from "../backup.ts";
 import { resourceName, type ValidationRule, withRules } from "../fields.ts";
 
-/** The first version that has `pika replicate`, and whose managers know `replicaOf`. */
-export const STANDBY_SINCE = "0.4.0";
-
 const promote = z
   .strictObject({
     backup: backupNameSchema.optional().describe("Name of a backup of the source, at which the standby stops."),
@@ -32,7 +29,7 @@ const promote = z
       .enum(["Keep", "Shift", "Drop"])
       .optional()
       .describe(
-        "What becomes of the expiries of keys and hash fields, as in spec.restore. Keep (the default) loses what has expired since the moment. Shift and Drop need feature level 5.",
+        "What becomes of the expiries of keys and hash fields, as in spec.restore. Keep (the default) loses what has expired since the moment.",
       ),
     acceptLoss: z
       .boolean()
@@ -76,7 +73,7 @@ export const replicaOfSpec = z
   .superRefine(checkLocation)
   .meta(withRules(LOCATION_RULES))
   .describe(
-    "Makes the new table a standby, which follows another table's archive and refuses writes until it is promoted. It takes slots, splitKeys and leaders from its source. It can be set only when the PikaTable is created, and removed only after the promotion. Needs version 0.4.0 and feature level 4.",
+    "Makes the new table a standby, which follows another table's archive and refuses writes until it is promoted. It takes slots, splitKeys and leaders from its source. It can be set only when the PikaTable is created, and removed only after the promotion.",
   );
 export type ReplicaOfSpec = z.infer<typeof replicaOfSpec>;
 

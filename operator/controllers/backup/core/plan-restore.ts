@@ -8,25 +8,14 @@
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
-import {
-  findSourceFault,
-  RESTORE_SOURCE_LEVEL,
-  type RestoreSource,
-} from "../../../../node/meta/tables/restore-source.ts";
-import { STORE_SETTINGS_SINCE } from "../../../api/v1alpha1/archive-location.ts";
-import {
-  archiveOfRestore,
-  EXPIRIES_SINCE,
-  flagsOfRestore,
-  NO_ARCHIVE_FAULT,
-  timeMsOfRestore,
-} from "../../../api/v1alpha1/backup.ts";
+import { findSourceFault, type RestoreSource } from "../../../../node/meta/tables/restore-source.ts";
+import { archiveOfRestore, NO_ARCHIVE_FAULT, timeMsOfRestore } from "../../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { sourceOfRestore } from "../../../api/v1alpha1/table/restore-source.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../../resources/child-names.ts";
-import { runsAtLeast } from "../../../resources/cluster-blueprint.ts";
 import { findUnusableLimit } from "../../core/memory-limits.ts";
+import { isLevelTooLow } from "../../core/old-version.ts";
 import { type Blocker, fail, retry } from "../../core/task.ts";
 import { isStuckEnding } from "../../pods/core/diagnose-pods.ts";
 import {
@@ -68,8 +57,7 @@ export function restoreMarkOf(
 
 /**
  * Returns the record of where the table is restored from, if it has yet to be sent to the managers.
- * Managers store it only from `RESTORE_SOURCE_LEVEL` on, so for an existing table it is not sent below that feature level.
- * For a new table it is always sent, because a new cluster raises its level on demand.
+ * Managers of earlier releases drop it at low feature levels, so a table that lacks it there would never count as applied.
  */
 export function findUnsentSource(
   { live, spec, cluster }: TableObservation,
@@ -78,7 +66,7 @@ export function findUnsentSource(
   const source = spec.restore && sourceOfRestore(spec.restore, tableNameOf(live));
   if (!known) return source;
   const isFixed = known.restoreSource !== undefined && known.restore?.state === "restored";
-  const canStore = Number(cluster?.status?.featureLevel ?? 1) >= RESTORE_SOURCE_LEVEL;
+  const canStore = known.restoreSource !== undefined || !isLevelTooLow(cluster);
   return canStore && !isFixed && !isSameData(source, known.restoreSource) ? source : undefined;
 }
 
@@ -98,25 +86,13 @@ export function findRestoreFault(observation: TableObservation, known: TableRepl
     const message = `spec.restore: the cluster already has a table ${known.name}, and a restore only fills a new one: use another table name, or remove spec.restore to adopt the table as it is`;
     return fail("Immutable", message);
   }
-  const version = cluster?.status?.version;
-  const flags = flagsOfRestore(spec.restore);
-  const newField = (["expiries", "clock"] as const).find((field) => flags[field] !== undefined);
-  const needsFlag = newField !== undefined && isRestoreDue(observation, known);
-  if (needsFlag && version !== undefined && !runsAtLeast({ version }, EXPIRIES_SINCE)) {
-    const problem = `spec.restore.${newField} needs version ${EXPIRIES_SINCE}, and the cluster runs ${version}`;
-    return fail("InvalidSpec", `${problem}: set the cluster's spec.version, or remove the field`);
-  }
   const parsed = specInForce(cluster);
   if (!parsed || !isRestoreDue(observation, known)) return undefined;
   const unusable = findUnusableLimit(spec, "restore");
   if (unusable) return fail("InvalidSpec", unusable);
-  const archive = archiveOfRestore(spec.restore, parsed.backup);
-  if (!archive) return fail("InvalidSpec", `spec.restore.url ${NO_ARCHIVE_FAULT}`);
-  if (archive.addressingStyle && version !== undefined && !runsAtLeast({ version }, STORE_SETTINGS_SINCE)) {
-    const problem = `the archive's addressingStyle needs version ${STORE_SETTINGS_SINCE}, and the cluster runs ${version}`;
-    return fail("InvalidSpec", `${problem}: set the cluster's spec.version`);
-  }
-  return undefined;
+  return archiveOfRestore(spec.restore, parsed.backup)
+    ? undefined
+    : fail("InvalidSpec", `spec.restore.url ${NO_ARCHIVE_FAULT}`);
 }
 
 /**

@@ -5,11 +5,7 @@
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import { hostSchema } from "../../../../node/meta/schemas.ts";
-import {
-  type ClientAddress,
-  EXTERNAL_ACCESS_LEVEL,
-  type ExternalAccess,
-} from "../../../../node/meta/topology/external-access.ts";
+import type { ClientAddress, ExternalAccess } from "../../../../node/meta/topology/external-access.ts";
 import {
   expandTemplate,
   findAnnounceFault,
@@ -142,14 +138,9 @@ function isUsable(host: string | undefined): host is string {
   return hostSchema.safeParse(host).success;
 }
 
-/**
- * Returns the external addresses to send to the managers. Returns undefined without `spec.service.announce`, or if the leading
- * manager is too old to store them.
- */
+/** Returns the external addresses to send to the managers, or undefined without `spec.service.announce`. */
 export function planExternalAccess(observation: ClusterObservation, spread: NodeSpread): ExternalAccess | undefined {
-  const { spec, manager } = observation;
-  const isKnown = manager.kind === "Leads" && (manager.status.maxFeatureLevel ?? 1) >= EXTERNAL_ACCESS_LEVEL;
-  if (!spec.service.announce || !isKnown) return undefined;
+  if (!observation.spec.service.announce) return undefined;
   const entries = resolveAddresses(observation, spread).flatMap(({ pod, address }) =>
     address ? [[pod, address]] : [],
   );
@@ -160,7 +151,6 @@ export function planExternalAccess(observation: ClusterObservation, spread: Node
 export function isApplied({ manager }: ClusterObservation, access: ExternalAccess | undefined): boolean {
   return (
     manager.kind === "Leads" &&
-    manager.status.featureLevel >= EXTERNAL_ACCESS_LEVEL &&
     isSameData(manager.cluster.spec?.external, access) &&
     (manager.status.behind?.config.length ?? 0) === 0
   );

@@ -5,20 +5,17 @@
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
-import { BACKUP_LEVEL } from "../../../../node/meta/api/backup-api.ts";
-import { MACHINES_SINCE } from "../../../../node/meta/api/machines-api.ts";
 import type { PutClusterRequest } from "../../../../node/meta/api/manager-api.ts";
-import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { failoverOf } from "../../../api/v1alpha1/cluster/failover.ts";
-import { HELD_LEVEL_SINCE, heldLevelOf } from "../../../api/v1alpha1/cluster/held-level.ts";
+import { heldLevelOf } from "../../../api/v1alpha1/cluster/held-level.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../../api/v1alpha1/cluster/node-config.ts";
 import { clusterPlacementOf } from "../../../api/v1alpha1/table/placement.ts";
+import { SECRETS } from "../../../kube/secret-reader.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
 import { certificateNames } from "../../../resources/certificates.ts";
 import { DEFAULT_REQUESTS, MEMORY_LIMITED, nameOf, QUOTA_SIZE, type Role } from "../../../resources/child-names.ts";
 import { clusterChildren } from "../../../resources/children.ts";
 import { type ClusterBlueprint, etcdIsManaged, type PlannedChild } from "../../../resources/cluster-blueprint.ts";
-import { DEFAULT_REQUESTS_SINCE } from "../../../resources/default-requests.ts";
 import { DISRUPTION_BUDGETS, STATEFUL_SETS } from "../../../resources/kinds.ts";
 import { disruptionBudget } from "../../../resources/network.ts";
 import { nodeMemoryBytes } from "../../../resources/node-memory.ts";
@@ -28,6 +25,7 @@ import type { Claim, ClusterObservation } from "../../core/cluster-observation.t
 import { isServing } from "../../core/conditions.ts";
 import { healthOfCluster } from "../../core/health/health.ts";
 import { judgeReadiness } from "../../core/health/readiness.ts";
+import { blockOnOldVersion, isTooOld, isUnsupported } from "../../core/old-version.ts";
 import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
 import {
@@ -41,7 +39,6 @@ import {
   type TaskOutcome,
   type TaskResult,
   waitFor,
-  waitForLevel,
 } from "../../core/task.ts";
 import { diagnosePods, findBlockedSet } from "../../pods/core/diagnose-pods.ts";
 import { mayLoseNode } from "../../pods/core/node-budget.ts";
@@ -52,7 +49,6 @@ import { currentSpread, planSpread, type SpreadPlan } from "../../pods/core/plan
 import { outdatedPods, type PodRestart, planUpdate, type UpdatePlan } from "../../pods/core/plan-update.ts";
 import { guardSavedSets, listPlaceholders } from "../../replacement/core/claim-templates.ts";
 import { planReplacement, type ReplacementPlan } from "../../replacement/core/plan-replacement.ts";
-import { findEngineWait } from "../../status/core/engine-status.ts";
 import { judgeExternalAccess } from "../../status/core/external-status.ts";
 import { joinNames } from "../../tls/core/certificate-facts.ts";
 import { findClientTlsFault, planClientCertificate, tlsConfigOf } from "../../tls/core/client-tls.ts";
@@ -72,8 +68,8 @@ import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
 import { identify, isBootstrapped } from "./identity.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
-import { hasSince, releaseOf } from "./release.ts";
-import { findReplacementWait, withholdReplacement } from "./replacement-field.ts";
+import { releaseOf } from "./release.ts";
+import { withholdReplacement } from "./replacement-field.ts";
 import { findFieldFault, validateCluster } from "./validate-cluster.ts";
 
 /** Random values for a new cluster's id and Secrets. The plan ignores a value if the cluster already has that id or Secret. */
@@ -123,6 +119,8 @@ export interface ClusterPlan {
   readonly replacement?: ReplacementPlan;
   /** The pending changes to the internal certificates. Undefined if nothing may be written. */
   readonly certificates: CertificatePlan | undefined;
+  /** Present if the cluster's version is too old to build pods for. `isSpecValid` says whether the spec counts as accepted. */
+  readonly tooOld?: { readonly isSpecValid: boolean };
 }
 
 export function planCluster(input: PlanInput): ClusterPlan {
@@ -169,6 +167,18 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const spread = planSpread(observation, replacement.spare);
   const planned = planChildren(input, blueprint, { spread, update });
   const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
+  // A valid spec has another version than the running one only once the cluster has stopped.
+  if (isTooOld(observation.live) && (!isSound || isUnsupported(blueprint.version))) {
+    const faults = isSound
+      ? (observation.refused ?? []).map(({ blocker }) => blocker)
+      : [validity.result, identity.result];
+    const result = blockOnOldVersion(observation, settings.programVersion, faults);
+    const upkeep = planned.filter((child) => isUpkeep(child) || (isSound && child.resource === SECRETS));
+    const desired = planPasswordOnly(input, clusterId);
+    const children = [...forClients, ...upkeep];
+    const tooOld = { isSpecValid: isSound };
+    return { ...nothing, outcomes: [{ task: "validate", result }], certificates, children, desired, tooOld };
+  }
   if (!isSound) {
     const restored = certificates.isInPlace ? planDeletedSets(input, blueprint, spread) : [];
     const children = [...forClients, ...planned.filter(isUpkeep), ...restored];
@@ -270,7 +280,7 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     spec,
     clusterId,
     isBootstrapped: isBootstrapped(observation, clusterId),
-    isRebuilding: judgeRebuild(observation, settings)?.status === "True",
+    isRebuilding: judgeRebuild(observation)?.status === "True",
     hasRestores: observation.hasRestores,
     hasStandbys: observation.hasStandbys,
     isServiceExternal: isServiceExternal(observation),
@@ -284,10 +294,9 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     etcdQuotaSize: etcd?.metadata.annotations?.[QUOTA_SIZE],
     nodeMemoryBytes: memoryOf(observation, settings),
     predatesMemoryLimit: predatesMemoryLimit(observation),
-    hasDefaultRequests: hasDefaultRequests(observation, settings),
+    hasDefaultRequests: hasDefaultRequests(observation),
     omitsUserIds: settings.omitsUserIds,
-    reportsMachine: hasSince(observation, settings, MACHINES_SINCE),
-    engine: chooseEngine(observation),
+    engine: chooseEngine(observation, version),
     nodeFlags: startFlagsOf(spec.nodes.config, settings.nodeOptions),
   };
 }
@@ -307,11 +316,10 @@ function predatesMemoryLimit(observation: ClusterObservation): boolean {
 }
 
 /** Whether the cluster's first StatefulSet was created with default requests, or will be. Other clusters' pods stay as they are. */
-function hasDefaultRequests(observation: ClusterObservation, settings: OperatorSettings): boolean {
+function hasDefaultRequests(observation: ClusterObservation): boolean {
   const { sets, live, managerAnnotations } = observation;
   if (sets.length > 0) return sets.some(({ metadata }) => metadata.annotations?.[DEFAULT_REQUESTS] === "true");
-  if (live.status?.epoch === undefined) return hasSince(observation, settings, DEFAULT_REQUESTS_SINCE);
-  return managerAnnotations?.[DEFAULT_REQUESTS] === "true";
+  return live.status?.epoch === undefined || managerAnnotations?.[DEFAULT_REQUESTS] === "true";
 }
 
 function caBundleOfEtcd({ certificates }: ClusterObservation): readonly string[] | undefined {
@@ -380,18 +388,15 @@ function planDesired(
   if (adminPasswordHashes === undefined) return undefined;
   const owner = live.metadata.uid ?? "";
   const generation = live.metadata.generation ?? 0;
-  const level = hasSince(observation, settings, HELD_LEVEL_SINCE) ? heldLevelOf(spec) : {};
-  // Omit the fields that the manager is too old to store. Otherwise every reconcile would send them again.
-  const newer =
-    (manager.status.maxFeatureLevel ?? 1) >= FAILOVER_LEVEL ? levelTwoFields(withholdReplacement(observation)) : {};
-  const backup = (manager.status.maxFeatureLevel ?? 1) >= BACKUP_LEVEL ? spec.backup : undefined;
+  const { backup } = spec;
   const external = planExternalAccess(observation, spread);
   const wanted = {
     nodes: wantedNodeCount(observation),
     adminPasswordHashes,
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
-    ...level,
-    ...newer,
+    ...heldLevelOf(spec),
+    ...failoverOf(withholdReplacement(observation)),
+    ...clusterPlacementOf(spec),
     ...(backup && { backup: { ...dropAbsent({ tables: backup.tables }), expectsHeld: true as const } }),
     ...(observation.machineZones && { machineZones: observation.machineZones }),
     ...(external && { external }),
@@ -402,7 +407,7 @@ function planDesired(
     known.owner === owner &&
     known.generation === generation &&
     known.spec?.nodes === wanted.nodes &&
-    known.spec.featureLevel === level.featureLevel &&
+    known.spec.featureLevel === wanted.featureLevel &&
     isSameData(known.spec.failover, wanted.failover) &&
     isSameData(known.spec.placement, wanted.placement) &&
     isSameData(known.spec.backup, wanted.backup) &&
@@ -411,10 +416,6 @@ function planDesired(
     isSameData(known.spec.adminPasswordHashes, wanted.adminPasswordHashes) &&
     isSameData(known.spec.nodeConfig ?? {}, wanted.nodeConfig);
   return isKnown ? undefined : { owner, generation, adopt: known.clusterId, spec: wanted };
-}
-
-function levelTwoFields(spec: ClusterObservation["spec"]) {
-  return { ...failoverOf(spec), ...clusterPlacementOf(spec) };
 }
 
 interface Judged {
@@ -464,7 +465,6 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
     ["slots", wait ?? (harm ? COMPLETE : judgeCounts(observation))],
     ["client certificate", findClientTlsFault(observation) ?? COMPLETE],
     ["external access", judgeExternalAccess(observation, judged.spread.spread)],
-    ["feature level", judgeLevel(observation)],
   ];
   return results.map(([task, result]) => ({ task, result }));
 }
@@ -527,13 +527,4 @@ function judgeCounts(observation: ClusterObservation): TaskResult {
   return late === undefined
     ? COMPLETE
     : retry("Applying", `${late} has not applied the current options and passwords yet`);
-}
-
-function judgeLevel(observation: ClusterObservation): TaskResult {
-  const { manager, spec } = observation;
-  const isTooLow = manager.kind === "Leads" && manager.status.featureLevel < FAILOVER_LEVEL;
-  const replacement = findReplacementWait(observation);
-  if (replacement) return replacement;
-  const [field] = Object.keys(levelTwoFields(spec));
-  return isTooLow && field ? waitForLevel(`spec.${field}`, FAILOVER_LEVEL) : (findEngineWait(observation) ?? COMPLETE);
 }

@@ -4,12 +4,24 @@
  * - Pinning begins when the cluster first has a leading manager. Until then, a wrong default image can be fixed in the operator.
  * - `spec.version` cannot be raised above the operator's version, because the operator does not know what a newer version needs.
  * - A cluster that already runs a newer version keeps it, for example after a rollback of the operator.
+ * - A running cluster gets this release only from the previous one at its highest level. A stopped cluster gets it from any.
  */
 
-import { releaseOfLevel } from "../../../../node/meta/protocol-version.ts";
-import { isNewer } from "../../../resources/version-order.ts";
+import coerce from "semver/functions/coerce.js";
+import isNewer from "semver/functions/gt.js";
+import { hasTransition, PREVIOUS_RELEASE, THIS_RELEASE, type Transition } from "../../../../node/base/transitions.ts";
+import { ENGINE_FIELD } from "../../../api/v1alpha1/cluster/storage-engines.ts";
 import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";
+import {
+  describeStoppedUpgrade,
+  isLevelTooLow,
+  isStopped,
+  isTooOld,
+  isUnsupported,
+  runningVersionOf,
+} from "../../core/old-version.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
+import { type Blocker, fail } from "../../core/task.ts";
 
 export interface Release {
   readonly version: string;
@@ -31,11 +43,6 @@ export function releaseOf({ live, spec }: Observed, settings: OperatorSettings):
   return { version, images };
 }
 
-/** Whether the cluster's version is `since` or newer. */
-export function hasSince(observed: Observed, settings: OperatorSettings, since: string): boolean {
-  return !isNewer(since, releaseOf(observed, settings).version);
-}
-
 /**
  * Returns the default etcd image. The image is never downgraded once etcd has data, because etcd cannot start on the data of a
  * newer version. etcd is assumed to have data once the status has an epoch.
@@ -43,25 +50,54 @@ export function hasSince(observed: Observed, settings: OperatorSettings, since: 
 function etcdImageOf(status: LiveCluster["status"], { etcdImage }: OperatorSettings): string {
   const had = status?.epoch === undefined ? undefined : status.images?.etcd;
   if (had === undefined) return etcdImage;
-  const [before, next] = [had, etcdImage].map((image) => /:v?(\d+[.]\d+[^@:/]*)(@|$)/.exec(image)?.[1]);
-  return before !== undefined && next !== undefined && isNewer(before, next) ? had : etcdImage;
+  const [before, next] = [had, etcdImage].map((image) => coerce(/:v?(\d+[.]\d+[^@:/]*)(@|$)/.exec(image)?.[1]));
+  return before && next && isNewer(before, next) ? had : etcdImage;
 }
 
 /** Returns the reason why the cluster cannot change to `spec.version`. Returns undefined if it can. */
 export function findVersionFault({ live, spec }: Observed, { programVersion }: OperatorSettings): string | undefined {
   const { version } = spec;
-  if (version === "" || version === live.status?.version) return undefined;
-  const level = Number(live.status?.featureLevel ?? 1);
-  const oldest = releaseOfLevel(level);
-  // Refuse a version that is older than `oldest`, the first release that supports the cluster's feature level.
-  // If `oldest` is undefined, the level is newer than this operator. Then even the operator's own version is too old.
-  if (level > 1 && (oldest === undefined ? !isNewer(version, programVersion) : isNewer(oldest, version))) {
-    return `spec.version: ${version} cannot run a cluster at feature level ${live.status?.featureLevel}, and the level cannot be lowered: remove this field`;
+  if (version === "" || version === runningVersionOf(live)) return undefined;
+  if (isUnsupported(version))
+    return `spec.version: ${version} is too old for this operator: set a version from ${PREVIOUS_RELEASE.version} to ${programVersion}, or remove this field`;
+  if (isNewer(version, programVersion) && version !== live.status?.version) {
+    return (
+      `spec.version: ${version} is newer than this operator, which is ${programVersion}: ` +
+      `upgrade the operator first, remove this field, or set a version up to ${programVersion}`
+    );
   }
-  if (!isNewer(version, programVersion)) return undefined;
-  return (
-    `spec.version: ${version} is newer than this operator, which is ${programVersion}: ` +
-    `upgrade the operator first, remove this field, or set a version up to ${programVersion}`
+  const level = live.status?.featureLevel;
+  const { featureLevel: highestLevel } = hasTransition({ version }, "minimumLevel") ? THIS_RELEASE : PREVIOUS_RELEASE;
+  if (level === undefined || Number(level) <= highestLevel) return undefined;
+  return `spec.version: ${version} cannot run a cluster at feature level ${level}, and the level cannot be lowered: remove this field`;
+}
+
+/**
+ * Returns the reason why the cluster cannot roll to `spec.version`. Returns undefined if it can, or if it is stopped.
+ * The level and the engines come from the status, so that the answer stays the same while a manager restarts.
+ */
+export function findRollingFault(observation: ClusterObservation): Blocker | undefined {
+  const { live, spec } = observation;
+  const { version } = spec;
+  const running = runningVersionOf(live);
+  if (running === undefined || version === "" || version === running || isStopped(observation)) return undefined;
+  const refusal = `spec.version: a running cluster cannot go from ${running} to ${version}`;
+  const stopped = describeStoppedUpgrade(version);
+  if (isTooOld(live)) return fail("VersionTooOld", `${refusal}: ${stopped}`);
+  const gains = (name: Transition): boolean =>
+    hasTransition({ version }, name) && !hasTransition({ version: running }, name);
+  if (gains("minimumLevel") && isLevelTooLow(live)) {
+    const remedy = `wait for level ${PREVIOUS_RELEASE.featureLevel}. If spec.featureLevel held a lower one, raise it while spec.version is ${running}`;
+    return fail(
+      "UnsupportedVersion",
+      `${refusal} at feature level ${live.status?.featureLevel}: ${remedy}. Or ${stopped}`,
+    );
+  }
+  const levelDbCount = live.status?.nodes?.engines?.levelDB ?? 0;
+  if (!gains("onlyRocksDb") || levelDbCount === 0) return undefined;
+  return fail(
+    "UnsupportedVersion",
+    `${refusal} while ${levelDbCount} of its nodes use LevelDB: set spec.${ENGINE_FIELD} to RocksDB, which converts them first. Or ${stopped}`,
   );
 }
 

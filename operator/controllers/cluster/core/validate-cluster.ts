@@ -1,19 +1,16 @@
 /**
  * Validates a PikaCluster. Each fault names the fields whose edit may have caused it. Pure.
- * - A field that the cluster's version or feature level lacks is `NotSupported`.
- * - A version that the operator cannot know is `UnsupportedVersion`.
+ * - A held level or an engine that the cluster's version lacks is `NotSupported`.
+ * - A version that the operator does not know, or to which the cluster cannot roll, is `UnsupportedVersion`.
  * - An invalid option or an unusable memory limit is `InvalidSpec`.
  * - A missing or malformed Secret makes the reconcile wait.
  */
 
-import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
-import { EXTERNAL_ACCESS_LEVEL } from "../../../../node/meta/topology/external-access.ts";
-import { ANNOUNCE_FIELD, ANNOUNCE_SINCE } from "../../../api/v1alpha1/cluster/announce.ts";
-import { CLIENT_CERTIFICATES_SINCE, hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
-import { findHeldBelow } from "../../../api/v1alpha1/cluster/held-level.ts";
+import { hasTransition } from "../../../../node/base/transitions.ts";
+import { hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import { findLevelFaults } from "../../../api/v1alpha1/cluster/level-faults.ts";
-import { addedOptions, findConfigFault } from "../../../api/v1alpha1/cluster/node-config.ts";
-import { ENGINE_FIELD, ENGINE_SINCE } from "../../../api/v1alpha1/cluster/storage-engines.ts";
+import { findConfigFault } from "../../../api/v1alpha1/cluster/node-config.ts";
+import { ENGINE_FIELD } from "../../../api/v1alpha1/cluster/storage-engines.ts";
 import { findPasswordFault } from "../../../api/v1alpha1/secret.ts";
 import { secretNames } from "../../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../../resources/configuration.ts";
@@ -25,7 +22,7 @@ import { findClientTlsBlocker } from "../../tls/core/client-tls.ts";
 import { findPemFault } from "../../tls/core/pem-fault.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
 import { findSpecFault } from "./external-addresses.ts";
-import { findVersionFault, hasSince, releaseOf } from "./release.ts";
+import { findRollingFault, findVersionFault, releaseOf } from "./release.ts";
 import { describeRefused, partOf, type SpecFault } from "./spec-parts.ts";
 
 type Declared = Pick<ClusterObservation, "live" | "spec">;
@@ -38,19 +35,17 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
   const { spec } = declared;
   const blame = (reason: Parameters<typeof fail>[0], message: string | undefined, suspects: readonly string[]) =>
     message === undefined ? undefined : { blocker: fail(reason, message), suspects };
-  const [held] = findLevelFaults(spec);
+  const { version } = releaseOf(declared, settings);
+  const [held] = findLevelFaults(spec, version);
+  const option = findConfigFault(spec.nodes.config, settings.nodeOptions);
   const limit = findNewUnusableLimit(declared);
   const lacksCertificate = spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls);
   const noCertificate = `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef or spec.tls.certManager`;
   return (
-    (held && blame("NotSupported", `spec.${held.field}: ${held.reason}`, [held.field, "version"])) ??
-    blame("NotSupported", findTlsTooNew(declared, settings), ["tls", "version"]) ??
-    blame("NotSupported", findClientCertificatesTooNew(declared, settings), ["tls", "version"]) ??
-    blame("NotSupported", findEngineTooNew(declared, settings), [ENGINE_FIELD, "version"]) ??
-    blame("NotSupported", findAnnounceTooNew(declared, settings), ["service.announce", "version"]) ??
-    blame("NotSupported", findMaxReplicasFault(declared, settings), ["nodes.maxReplicas", "version"]) ??
     blame("UnsupportedVersion", findVersionFault(declared, settings), ["version"]) ??
-    blame("InvalidSpec", findWrongOption(declared, settings), ["nodes.config", "version"]) ??
+    (held && blame("NotSupported", `spec.${held.field}: ${held.reason}`, [held.field, "version"])) ??
+    blame("NotSupported", findEngineFault(spec, version), [ENGINE_FIELD, "version"]) ??
+    (option && blame("InvalidSpec", `spec.nodes.config.${option.option} ${option.message}`, ["nodes.config"])) ??
     blame("InvalidSpec", findSpecFault(declared), [
       "service.announce",
       "nodes.zones",
@@ -63,12 +58,13 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
 }
 
 /**
- * Returns the error of the first unusable Secret that the spec names.
+ * Returns the first error that depends on the observed state: an upgrade that must wait, or an unusable Secret that the spec names.
  * The administrator's Secret is checked last, because no pod needs it.
  */
-export function findSecretFault(observation: ClusterObservation): SpecFault | undefined {
+export function findObservedFault(observation: ClusterObservation): SpecFault | undefined {
   const blame = (blocker: Blocker | undefined, field: string) => blocker && { blocker, suspects: [field] };
   return (
+    blame(findRollingFault(observation), "version") ??
     blame(findClientTlsBlocker(observation), "tls") ??
     blame(findEtcdSecretFault(observation), "etcd") ??
     blame(findAdminSecretFault(observation), "auth")
@@ -82,73 +78,16 @@ export interface Validity {
 }
 
 export function validateCluster(observation: ClusterObservation, settings: OperatorSettings): Validity {
-  const fault = findFieldFault(observation, settings) ?? findSecretFault(observation);
+  const fault = findFieldFault(observation, settings) ?? findObservedFault(observation);
   // A bad admin Secret does not block a cluster that has already run, because its managers keep the last password.
   const isUsable = !fault || (fault.suspects.includes("auth") && observation.live.status?.epoch !== undefined);
   const refused = describeRefused(observation.refused);
   return { result: (isUsable ? (refused ?? fault?.blocker) : fault?.blocker) ?? COMPLETE, isUsable };
 }
 
-const CLIENT_TLS_SINCE = "0.2.0";
-
-function findTlsTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
-  const { tls } = observation.spec;
-  const isUnused = tls.mode === "Disabled" && !hasCertificateSource(tls);
-  if (isUnused || hasSince(observation, settings, CLIENT_TLS_SINCE)) return undefined;
-  const field = tls.mode !== "Disabled" ? "mode" : tls.certManager ? "certManager" : "secretRef";
-  const { version } = releaseOf(observation, settings);
-  return `spec.tls.${field}: TLS for clients came with version ${CLIENT_TLS_SINCE}, and nodes of ${version} have none: set spec.version, or leave it out`;
-}
-
-function findClientCertificatesTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
-  if (!observation.spec.tls.clientCertificates || hasSince(observation, settings, CLIENT_CERTIFICATES_SINCE))
-    return undefined;
-  const { version } = releaseOf(observation, settings);
-  return `spec.tls.clientCertificates came with version ${CLIENT_CERTIFICATES_SINCE}, and nodes of ${version} cannot check them: set spec.version, or leave it out`;
-}
-
-function findEngineTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
-  if (observation.spec.nodes.storage.engine === undefined || hasSince(observation, settings, ENGINE_SINCE))
-    return undefined;
-  const { version } = releaseOf(observation, settings);
-  return `spec.${ENGINE_FIELD}: the choice of an engine came with version ${ENGINE_SINCE}, and nodes of ${version} have only LevelDB: set spec.version, or leave it out`;
-}
-
-function findAnnounceTooNew(observation: Declared, settings: OperatorSettings): string | undefined {
-  const { service, featureLevel } = observation.spec;
-  if (!service.announce) return undefined;
-  if (!hasSince(observation, settings, ANNOUNCE_SINCE)) {
-    const { version } = releaseOf(observation, settings);
-    return `${ANNOUNCE_FIELD} came with version ${ANNOUNCE_SINCE}, and nodes of ${version} have no external addresses: set spec.version, or leave it out`;
-  }
-  const held = findHeldBelow(EXTERNAL_ACCESS_LEVEL, featureLevel);
-  return held && `${ANNOUNCE_FIELD}: ${held}`;
-}
-
-const MAX_REPLICAS_SINCE = "0.4.0";
-
-function findMaxReplicasFault(observation: Declared, settings: OperatorSettings): string | undefined {
-  const { nodes, featureLevel } = observation.spec;
-  if (nodes.maxReplicas === undefined) return undefined;
-  if (!hasSince(observation, settings, MAX_REPLICAS_SINCE)) {
-    const { version } = releaseOf(observation, settings);
-    return `spec.nodes.maxReplicas came with version ${MAX_REPLICAS_SINCE}, and managers of ${version} do not report when nodes are needed: set spec.version, or leave it out`;
-  }
-  const held = findHeldBelow(FAILOVER_LEVEL, featureLevel);
-  return held && `spec.nodes.maxReplicas: ${held}`;
-}
-
-function findWrongOption(observation: Declared, settings: OperatorSettings): string | undefined {
-  const { config } = observation.spec.nodes;
-  const fault = findConfigFault(config, settings.nodeOptions);
-  if (fault) return `spec.nodes.config.${fault.option} ${fault.message}`;
-  const unknown = addedOptions(config).find(({ since }) => !hasSince(observation, settings, since));
-  if (!unknown) return undefined;
-  const { version } = releaseOf(observation, settings);
-  return (
-    `spec.nodes.config.${unknown.option} came with version ${unknown.since}, and nodes of ${version} do not start with it: ` +
-    "set spec.version, or leave it out"
-  );
+function findEngineFault(spec: ClusterSpec, version: string): string | undefined {
+  if (spec.nodes.storage.engine !== "LevelDB" || !hasTransition({ version }, "onlyRocksDb")) return undefined;
+  return `spec.${ENGINE_FIELD}: nodes of ${version} have only RocksDB: set this field to RocksDB, or remove it`;
 }
 
 interface Needed {

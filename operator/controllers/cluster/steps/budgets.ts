@@ -16,8 +16,8 @@ const LIMITS = ["maxUnavailable", "minAvailable"] as const;
 
 /**
  * Removes the limit of each budget that is about to get the other one. A budget without a limit allows no eviction.
- * Server-side apply cannot remove a field that another field manager owns. A batch restart of 0.6.0 or a manual edit leaves such
- * a field, and every apply of the other limit would then be refused.
+ * Server-side apply cannot remove a field that another field manager owns. A manual edit leaves such a field,
+ * and every apply of the other limit would then be refused.
  */
 export async function removeOldBudgetLimits({
   runtime,

@@ -10,7 +10,7 @@ import type { ClusterContext, PlannedCluster } from "../context.ts";
 import { listCertifiedHosts } from "../core/external-addresses.ts";
 import { planCluster } from "../core/plan-cluster.ts";
 import { type SettledSpec, settleSpec, settleWithout } from "../core/settle-spec.ts";
-import { findSecretFault, SECRET_FIELDS } from "../core/validate-cluster.ts";
+import { findObservedFault, SECRET_FIELDS } from "../core/validate-cluster.ts";
 
 const PASSWORD_SIZE_BYTES = 16;
 const SECRET_SIZE_BYTES = 32;
@@ -41,7 +41,8 @@ export async function observeAndPlan(context: ClusterContext): Promise<StepResul
 }
 
 /**
- * Observes the cluster. If an edit of the spec names an unusable Secret, calls itself again with that edit reverted.
+ * Observes the cluster. If an edit of the spec names an unusable Secret or a version to which the cluster cannot roll, calls
+ * itself again with that edit reverted.
  * @param issuing set only in that recursive call: the earlier observation, whose cert-manager Certificate is left as it is.
  * Reverting the Certificate too would keep cert-manager from ever creating the missing Secret.
  */
@@ -64,7 +65,7 @@ async function observe(
   const names = { clusterDomain: settings.clusterDomain, externalHosts: listCertifiedHosts(seen) };
   const issuance = issuing ? issuing.issuance : await ensureIssuance(seen, { runtime, ...names, signal });
   const observation = { ...seen, refused: settled.refused, issuance };
-  const fault = findSecretFault(observation);
+  const fault = findObservedFault(observation);
   const next = fault && settleWithout(settled, fault, settings);
   return next ? observe(context, next, observation) : observation;
 }

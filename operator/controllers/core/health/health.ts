@@ -4,14 +4,11 @@ import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { arePodsBlocked, awaitPods } from "../../../diagnosis/blocked-pods.ts";
 import { renderCommands } from "../../../diagnosis/commands.ts";
-import type { PreviousFinding } from "../../../diagnosis/facts.ts";
 import { describeFinding } from "../../../diagnosis/finding.ts";
-import { readFindings, readTableFindings } from "../../../diagnosis/read-findings.ts";
 import { findBlockedSet } from "../../pods/core/diagnose-pods.ts";
 import type { TableObservation } from "../../table/core/table-observation.ts";
 import type { ClusterObservation } from "../cluster-observation.ts";
 import type { ResourceKind } from "../reasons/condition-types.ts";
-import type { ReportedStatus } from "./notices.ts";
 import { type Route, routeFinding } from "./routing.ts";
 
 export interface ShownFinding extends Finding {
@@ -25,34 +22,21 @@ const MAX_LINES = 8;
 
 /** Returns the cluster's findings, or an empty list while no manager leads. */
 export function healthOfCluster(observation: ClusterObservation): Health {
-  const { live, manager } = observation;
+  const { manager } = observation;
   if (manager.kind === "Unavailable") return [];
-  const { status, nodes, tables } = manager;
-  const findings = readFindings({ status, nodes, tables, previous: listPrevious(live.status, []) });
+  const { findings = [] } = manager.status;
   return route(findBlockedSet(observation, "node") ? awaitPods(findings) : findings, "PikaCluster");
 }
 
 /** Returns the table's findings, or an empty list while the managers do not report the table. */
-export function healthOfTable({ live, cluster, manager }: TableObservation, known: TableReply | undefined): Health {
+export function healthOfTable({ cluster, manager }: TableObservation, known: TableReply | undefined): Health {
   if (manager.kind === "Unavailable" || known === undefined) return [];
-  const previous = [...listPrevious(cluster?.status, []), ...listPrevious(live.status, [known.name])];
-  const findings = readTableFindings({ status: manager.status, nodes: manager.nodes, previous }, known);
+  const { findings = [] } = known;
   return route(arePodsBlocked(cluster?.status?.conditions) ? awaitPods(findings) : findings, "PikaTable");
 }
 
 function route(findings: readonly Finding[], kind: ResourceKind): Health {
   return findings.map((finding) => ({ ...finding, route: routeFinding(finding, kind) }));
-}
-
-/**
- * Returns the findings that the previous status shows. The diagnosis rules use them to keep a finding from flapping around its
- * threshold. This matters only with managers before 0.4.0, for which the operator runs those rules itself.
- */
-function listPrevious(status: ReportedStatus | undefined, tables: string[]): PreviousFinding[] {
-  return [
-    ...(status?.conditions ?? []).map(({ reason }) => ({ reason, tables })),
-    ...(status?.reported ?? []).map(({ reason, subjects }) => ({ reason, tables, nodes: subjects })),
-  ];
 }
 
 export function findingsOfCondition(health: Health, type: string): Health {

@@ -81,18 +81,10 @@ export function findNewNotices(
   return notices.filter((notice) => {
     const [was, is] = [before, after].map((status) => status?.reported?.find((one) => keyOf(one) === keyOf(notice)));
     if (is === undefined) return false;
-    if (was === undefined) return !wasReportedByOlder(before, notice);
+    if (was === undefined) return true;
     if (notice.isOneEvent) return false;
     return notice.subjects.some((subject) => is.subjects.includes(subject) && !was.subjects.includes(subject));
   });
-}
-
-/**
- * Whether an operator before 0.4.0 has already sent this notice's event.
- * Such an operator wrote no `status.reported`, but sent the event when it set the condition.
- */
-function wasReportedByOlder(before: ReportedStatus | undefined, { condition, reason }: Notice): boolean {
-  return before?.conditions?.some((one) => one.type === condition && one.reason === reason) ?? false;
 }
 
 function keyOf({ condition, reason }: Pick<Notice, "condition" | "reason">): string {

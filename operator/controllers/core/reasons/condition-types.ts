@@ -40,8 +40,7 @@ const ROWS = {
     reasons: {
       Balanced: "True. Every node holds and leads its share, as far as the tables allow.",
       Moving: "False. Replicas are moving. `status.move.percent` shows the progress.",
-      LeadersUneven: "False. `pika handover` evicted a node's leaders, or leaders are uneven at feature level 1.",
-      MovesNotSupported: "False. Some nodes are empty, and replicas do not move at feature level 1.",
+      LeadersUneven: "False. `pika handover` evicted a node's leaders.",
       ManagerSettling: "Unknown. A newly elected manager has not planned moves yet.",
     },
   },
@@ -60,7 +59,7 @@ const ROWS = {
   ReplicasSpread: {
     on: "PikaCluster",
     meaning:
-      "Whether the replicas of each slot are on different machines, and in several zones. It is absent before version 0.3.0, and does not affect `Ready`.",
+      "Whether the replicas of each slot are on different machines, and in several zones. It does not affect `Ready`.",
     reasons: {
       AcrossZones: "True. Replicas are on different machines, and in several zones if their table may use several.",
       AcrossMachines: "True. Replicas are on different machines. At most one zone is known.",
@@ -72,7 +71,8 @@ const ROWS = {
     reasons: {
       Automatic: "True. Followers take over automatically.",
       Manual: "True. Followers take over after `pika failover`.",
-      FeatureLevelTooLow: "False. The cluster is at feature level 1, where slots wait for their leader.",
+      FeatureLevelTooLow:
+        "False. A cluster of an earlier release is at feature level 1, where slots wait for their leader.",
     },
   },
   CredentialsApplied: {
@@ -126,7 +126,6 @@ const ROWS = {
       Applying: "Unknown. The managers have not applied `spec.backup` yet.",
       ManagerUnavailable: "Unknown. No manager leads.",
       Suspended: "Unknown. The cluster is suspended, and so is its archiver.",
-      NotSupported: "False. The cluster runs a version before 0.3.0.",
       Forbidden:
         "False. The operator lacks a permission for Deployments or for a Secret, or a quota or policy refused a write.",
       FieldConflict: "False. An object named `<cluster>-archiver` has another owner.",
@@ -157,7 +156,6 @@ const ROWS = {
     reasons: {
       RebuildRequested: "True. An empty etcd is filled from the nodes. Remove the annotation afterwards.",
       OtherClusterID: "False. The annotation's value is not `status.clusterID`.",
-      NotSupported: "False. The cluster runs a version before 0.3.0.",
     },
   },
   StorageResized: {
@@ -291,7 +289,6 @@ const ROWS = {
       Applied: "True. Every node uses that engine, or will from its first write.",
       ConvertingEngine:
         "False. The nodes restart and convert in a rolling update. The message counts those that are done.",
-      WaitingForFeatureLevel: "False. The conversion to RocksDB begins at feature level 3.",
       WaitingForNodes: "Unknown. Not all nodes have reported their engine.",
     },
   },
@@ -369,7 +366,6 @@ const ROWS = {
       LoadBalancerPending: "False. A node's load balancer has no address yet.",
       AddressPending: "False. A node's Service is missing, or its pod does not run on a machine yet.",
       Applying: "False. The managers or a node do not have the current addresses yet.",
-      WaitingForFeatureLevel: "False. The Services exist, and their addresses are announced from feature level 3 on.",
       BlockedByNetworkPolicy: "False. `networkPolicy.clients` has no `ipBlock`. This does not affect `Ready`.",
     },
   },
@@ -408,7 +404,7 @@ const ROWS = {
       "Present while `spec.readOnly` is true. It says whether that is in force, and stays true when nodes or managers fail.",
     reasons: {
       WritesRefused: "True. No node executes a write any more, and every replica has the earlier ones.",
-      NotAccepted: "False. The managers do not have the setting, for example because it waits for feature level 4.",
+      NotAccepted: "False. The managers do not have the setting.",
       WaitingForNodes: "False. The message names the nodes that have not stored the setting, or lack the last writes.",
     },
   },
@@ -423,7 +419,7 @@ const ROWS = {
       Promoting: "True. The last of the archive is being applied.",
       Promoted: "False. The table has been promoted, and its replicator is deleted.",
       WaitingForSource: "Unknown. The replicator has not reported the source yet.",
-      NotAccepted: "Unknown. The managers do not have the standby, for example because it waits for feature level 4.",
+      NotAccepted: "Unknown. The managers do not have the standby.",
       ManagerUnavailable: "Unknown. No manager leads.",
       Suspended: "Unknown. The cluster is suspended, and the replicator is deleted until it resumes.",
       SecretNotFound:

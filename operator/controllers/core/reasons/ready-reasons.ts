@@ -48,7 +48,7 @@ export const READY_REASONS = {
   ModifyingVolumes: "A volume does not have the VolumeAttributesClass of the spec yet.",
   MoveBlocked: "A move that the table needs has failed, was cancelled or waits for a node.",
   Moving: "The table is served, and its replicas are moving to satisfy `placement` or `leaders: Together`.",
-  NotSupported: "The spec uses a feature that the cluster's version or the held feature level does not have.",
+  NotSupported: "The spec has a setting that the cluster's version or feature level does not support.",
   Outdated: "The managers know a newer generation of the spec than the operator sees.",
   PodCrashing: "A container fails to start or keeps exiting.",
   PodsRefused:
@@ -73,15 +73,17 @@ export const READY_REASONS = {
   Terminating:
     "The object, a child that must be created again, or an older PikaTable of the same table is still being deleted.",
   TooManyBackups: "The cluster already has 1,024 older PikaBackups.",
-  UnsupportedVersion: "`spec.version` is newer than the operator, or too old for the cluster's feature level.",
+  UnsupportedVersion:
+    "`spec.version` is newer than the operator, is too old, or cannot be reached by a rolling update yet.",
   Updating: "A rolling update is restarting pods.",
+  VersionTooOld:
+    "The cluster runs a version before 0.7.0, which the operator leaves alone. Suspend the cluster, set `spec.version`, and resume it.",
   VolumeNotModified: "Kubernetes or the CSI driver does not accept `storage.volumeAttributesClassName`.",
   VolumeNotResized: "A volume cannot grow, because its StorageClass or a quota does not allow it.",
   VolumesNotReplaced:
     "A replacement of volumes is blocked, for example because the data do not fit. The message has the remedy.",
   WaitingForArchive: "The archive has not reached the moment of a PikaBackup yet.",
   WaitingForEtcd: "etcd is starting for the first time, or after a suspension.",
-  WaitingForFeatureLevel: "A field needs a higher feature level. This wait never becomes `Stalled`.",
   WaitingForLeaders: "Slots are getting their leaders for the first time, or after a suspension.",
   WaitingForManagers: "The managers are starting for the first time, or after a suspension.",
   WaitingForNodes: "Nodes are starting or recovering.",

@@ -1,15 +1,16 @@
 /**
  * Chooses the storage engine for the node pods,
  * and finds the pods that are converting their data (docs/operator.md, "Storage engines"). Pure.
- * A change of the engine flag makes the pods outdated, so an ordinary rolling update does the conversion.
+ * Nodes of this release convert LevelDB by themselves, at their first start after a stopped upgrade.
+ * Nodes of the previous release convert in an ordinary rolling update, because a change of the engine flag makes their pods outdated.
  */
 
+import { hasTransition } from "../../../../node/base/transitions.ts";
 import { engineOf } from "../../../../node/meta/reports/engine-report.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../../../../node/meta/storage-engine.ts";
-import { LEVEL_OF_ENGINE, membersOf } from "../../../api/v1alpha1/cluster/storage-engines.ts";
+import { membersOf } from "../../../api/v1alpha1/cluster/storage-engines.ts";
 import { ENGINE } from "../../../resources/child-names.ts";
-import type { ClusterObservation, ClusterStatus, Pod } from "../../core/cluster-observation.ts";
-import { CONVERTING_ENGINE } from "../../core/task.ts";
+import type { ClusterObservation, Pod } from "../../core/cluster-observation.ts";
 import { diagnosePod } from "./diagnose-pods.ts";
 import { memberNamed } from "./node-places.ts";
 import { isReady, podsOf, setsOf } from "./node-sets.ts";
@@ -20,17 +21,18 @@ export const ENGINE_APPLIED = "EngineApplied";
 const FAILING_RESTART_COUNT = 3;
 
 /**
- * Returns the value of the nodes' `--engine` flag, or undefined to omit the flag.
- * For RocksDB, the flag is added only once the feature level allows it and some node still uses LevelDB.
+ * Returns the value of the `--engine` flag for nodes of `version`, or undefined to omit the flag.
+ * For RocksDB, the flag is added only if some node still uses LevelDB.
  * A new cluster uses RocksDB by default, so adding the flag would restart it needlessly.
  * Once the flag is in the pod template, it stays there, even after the conversion and while no manager answers.
  */
-export function chooseEngine(observation: ClusterObservation): StorageEngine | undefined {
+export function chooseEngine(observation: ClusterObservation, version: string): StorageEngine | undefined {
+  if (hasTransition({ version }, "onlyRocksDb")) return undefined;
   const { spec, manager } = observation;
   const wanted = spec.nodes.storage.engine;
   if (wanted !== "RocksDB") return wanted;
   const current = renderedEngineOf(observation);
-  if (manager.kind === "Unavailable" || manager.status.featureLevel < LEVEL_OF_ENGINE[wanted]) return current;
+  if (manager.kind === "Unavailable") return current;
   const isNeeded = current !== undefined || membersOf(manager.nodes).some(({ load }) => engineOf(load) === "LevelDB");
   return isNeeded ? wanted : undefined;
 }
@@ -48,7 +50,7 @@ function renderedEngineOf(observation: ClusterObservation): StorageEngine | unde
 /**
  * Returns the names of the pods that are converting their data to another storage engine.
  * A node cannot report its conversion, because it registers only afterwards. So a pod counts as converting if it is running but
- * unready, and its `--engine` differs from the engine that its node last reported.
+ * unready, and the engine that it must use differs from the one that its node last reported.
  */
 export function findConverting(observation: ClusterObservation): string[] {
   return podsOf(observation, "node")
@@ -65,20 +67,18 @@ function isStartingUp(pod: Pod): boolean {
 }
 
 function hasOtherEngine(observation: ClusterObservation, { metadata: { name = "", annotations } }: Pod): boolean {
-  const requested = annotations?.[ENGINE];
-  if (requested === undefined) return false;
+  const { version, nodes } = observation.live.status ?? {};
   const member = memberNamed(observation, name);
+  const requested = annotations?.[ENGINE];
+  if (requested === undefined) {
+    // After a stopped upgrade the managers have no report from the node, but the status still has the last counts.
+    const convertsByItself = version !== undefined && hasTransition({ version }, "onlyRocksDb");
+    return convertsByItself && (nodes?.engines?.levelDB ?? 0) > 0 && member?.isAlive !== true;
+  }
   if (member?.load) return (engineOf(member.load) ?? requested) !== requested;
   // A manager that was elected during the conversion has no report from the node.
   // Fall back to the list of converting nodes in the PikaCluster's status.
-  return member?.isAlive !== true && wasConverting(observation.live.status, name);
-}
-
-function wasConverting(status: ClusterStatus | undefined, pod: string): boolean {
-  const names = status?.nodes?.converting;
-  if (names) return names.includes(pod);
-  // An operator of 0.3.0 did not list the converting nodes in the status, so fall back to the reason of `Ready`.
-  return status?.conditions?.some(({ type, reason }) => type === "Ready" && reason === CONVERTING_ENGINE) ?? false;
+  return member?.isAlive !== true && (nodes?.converting?.includes(name) ?? false);
 }
 
 export function describeConverting(pod: string): string {

@@ -11,9 +11,8 @@
  * - Each step is derived from the observed state, so a restarted operator continues where it left off.
  */
 
-import type { NodeReply, TableHolding } from "../../../../node/meta/api/manager-api.ts";
+import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import { countNeededPromises } from "../../../../node/meta/lease-rules.ts";
-import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { CLUSTER_ID, RETIRING_NODE } from "../../../resources/child-names.ts";
 import {
   growSpread,
@@ -63,8 +62,6 @@ type SurplusPlan = Omit<SpreadPlan, "unfilled">;
 
 /** The owner that the manager records for the operator's drains. The operator never cancels another owner's drain. */
 export const DRAIN_OWNER = "operator";
-/** The maximum number of tables that the message about a blocked scale-in lists by name. */
-const MAX_TABLES = 3;
 
 /**
  * Returns the node count per zone as the operator last set it.
@@ -103,20 +100,15 @@ export function growWithoutSpare(observation: ClusterObservation, spare: NodePla
   const zones = observation.spec.nodes.zones.map(({ name }) => name);
   const spread = new Map(currentSpread(observation));
   if (spare && spread.get(spare.zone) === spare.ordinal + 1) spread.set(spare.zone, spare.ordinal);
-  const replaced = canMove(observation) ? countUnlisted(spread, zones) : 0;
+  const replaced = countUnlisted(spread, zones);
   return growSpread(spread, zones, wantedNodeCount(observation) + replaced);
-}
-
-function canMove({ live }: ClusterObservation): boolean {
-  return Number(live.status?.featureLevel ?? 1) >= FAILOVER_LEVEL;
 }
 
 export function planSpread(observation: ClusterObservation, spare?: SparePlace): SpreadPlan {
   const { spec, manager } = observation;
   const zones = spec.nodes.zones.map(({ name }) => name);
   const current = currentSpread(observation);
-  const hasMoves = canMove(observation);
-  const replaced = hasMoves ? countUnlisted(current, zones) : 0;
+  const replaced = countUnlisted(current, zones);
   const wantedCount = wantedNodeCount(observation);
   const grown = new Map(growWithoutSpare(observation, spare));
   // `grown` does not count the spare node of a volume replacement. Keep each zone at least at its current size, so that the spare
@@ -125,7 +117,7 @@ export function planSpread(observation: ClusterObservation, spare?: SparePlace):
   const { spread, lacking, unfilled } = planZoneFill(observation, grown);
   // Give an added zone its share of the nodes only while a manager leads.
   // Without the manager's node list, a zone whose StatefulSet was deleted would look newly added.
-  const mayFill = hasMoves && manager.kind === "Leads";
+  const mayFill = manager.kind === "Leads";
   const joined = placedMembers(observation).filter(({ place }) => zones.includes(place.zone)).length;
   let awaited: string | undefined;
   if (replaced > 0 && joined < wantedCount) awaited = "the nodes that replace its zone";
@@ -133,10 +125,7 @@ export function planSpread(observation: ClusterObservation, spare?: SparePlace):
   return { ...planSurplus(observation, mayFill ? spread : grown, { awaited, spare }), unfilled };
 }
 
-/**
- * Counts the nodes in zones that the spec no longer lists.
- * If replicas can move, each such node gets a replacement before it is removed.
- */
+/** Counts the nodes in zones that the spec no longer lists. Each such node gets a replacement before it is removed. */
 function countUnlisted(current: NodeSpread, zones: readonly string[]): number {
   return zones.length === 0 ? 0 : totalOf(new Map([...current].filter(([zone]) => !zones.includes(zone))));
 }
@@ -200,7 +189,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
       steps.push({ kind: "drain", node });
       progress ??= `${pod} is being drained`;
     } else if (node && node.replicas > 0) {
-      const why = findDrainBlocker(observation, node, totalOf(grown));
+      const why = findDrainBlocker(observation, node);
       if (why !== undefined) blocked ??= { pod, why };
       else progress ??= `the replicas of ${pod} are moving to the nodes that stay`;
     }
@@ -244,7 +233,7 @@ function planGoing(observation: ClusterObservation, grown: NodeSpread, places: r
  */
 function countAllowedStops(observation: ClusterObservation, spread: NodeSpread): number {
   const { manager } = observation;
-  if (manager.kind === "Unavailable" || manager.status.featureLevel < FAILOVER_LEVEL) return Number.POSITIVE_INFINITY;
+  if (manager.kind === "Unavailable") return Number.POSITIVE_INFINITY;
   const members = placedMembers(observation);
   const stopped = members.filter(({ place }) => place.ordinal >= (spread.get(place.zone) ?? 0));
   const otherCount = members.length - 1;
@@ -309,26 +298,12 @@ function isMarked({ claims }: ClusterObservation, claim: string, nodeId: string)
 }
 
 /** Returns the reason why the replicas of a draining node cannot move, or undefined if nothing blocks them. */
-export function findDrainBlocker({ manager }: ClusterObservation, node: NodeReply, total: number): string | undefined {
-  if (manager.kind === "Unavailable" || manager.status.featureLevel < FAILOVER_LEVEL)
-    return describeHoldings(node, total);
+export function findDrainBlocker({ manager }: ClusterObservation, node: NodeReply): string | undefined {
+  if (manager.kind === "Unavailable") return manager.message;
   const { obstacles = [] } = manager.status.moves ?? {};
   const blocking = obstacles.filter(({ nodes }) => nodes.includes(node.name));
   // Report failed moves only together with other blockers, which they may explain.
   // A failed move alone blocks nothing, because another node can take the replica.
   const failures = blocking.length > 0 ? obstacles.filter(({ reason }) => reason === "MoveFailed") : [];
   return judgeBlockers([...new Set([...blocking, ...failures])])?.message;
-}
-
-function describeHoldings({ replicas, tables = [] }: NodeReply, total: number): string {
-  const named = tables.slice(0, MAX_TABLES).map(describeTable);
-  const more = tables.length - named.length;
-  const list = [...named, ...(more > 0 ? [`${more} more tables`] : [])].join("; ");
-  const held = list === "" ? `${replicas} replicas` : `${replicas} replicas (${list})`;
-  return `it holds ${held}, which do not move below feature level ${FAILOVER_LEVEL}: delete those tables, or set spec.nodes.replicas to ${total} again`;
-}
-
-function describeTable({ table, replicas, leads, only }: TableHolding): string {
-  const alone = only > 0 ? `, ${only} of them nowhere else` : "";
-  return `${table}: ${replicas}, ${leads} of them leading${alone}`;
 }

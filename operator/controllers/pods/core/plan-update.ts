@@ -68,6 +68,7 @@ export function planUpdate(
   const turn = outdated.find(({ pods }) => pods.length > 0);
   const { suspend, update } = observation.spec;
   if (!suspend && !update.paused) for (const set of findRefused(observation, blueprint, roles)) openSets.add(set);
+  if (!suspend) for (const set of findStaleEmpty(observation, blueprint, roles)) openSets.add(set);
   if (!turn || suspend || update.paused) return { result: COMPLETE, openSets, outdatedCount };
   const wait = (why: string) => waitFor("Updating", `${outdatedCount} pods need a restart: ${why}`);
   const hash = inputHash(blueprint, turn.role);
@@ -172,6 +173,25 @@ function isLeftBehind(observation: ClusterObservation, role: Role, pod: Pod): bo
   const status = setOfPod(observation, role, pod)?.status;
   const revision = createdRevisionOf(pod);
   return status?.updateRevision !== undefined && revision !== undefined && revision !== status.updateRevision;
+}
+
+/**
+ * Returns the names of the StatefulSets that are scaled to zero, and whose current revision is not the desired one yet.
+ * If a cluster's version is set as it resumes, their pods would otherwise start with the old version.
+ */
+function findStaleEmpty(
+  observation: ClusterObservation,
+  blueprint: ClusterBlueprint,
+  roles: readonly Role[],
+): string[] {
+  const isSettled = ({ metadata, status }: StatefulSet): boolean =>
+    status?.observedGeneration === metadata.generation && status?.currentRevision === status?.updateRevision;
+  return roles.flatMap((role) =>
+    setsOf(observation, role)
+      .filter((set) => set.spec?.replicas === 0)
+      .filter((set) => !isSettled(set) || hashOfTemplate(set) !== inputHash(blueprint, role))
+      .map(nameOfSet),
+  );
 }
 
 /**

@@ -198,13 +198,13 @@ function planNextEtcdMember(input: StepInput): Decision | undefined {
 }
 
 /** Starts the drain of the member's node, or reports the drain's progress or blocker. Returns undefined once the node is drained. */
-function planDrain({ observation, members }: StepInput, { name, node }: Member): Decision | undefined {
+function planDrain({ observation }: StepInput, { name, node }: Member): Decision | undefined {
   if (node === undefined) return working(`waiting until ${name} is ready`);
   if (isDrained(node)) return undefined;
   const progress = working(`moving the replicas off ${name}`);
   if (node.state === "active")
     return { ...progress, action: { kind: "stepNode", step: { kind: "drain", node, owner: VOLUME_DRAIN_OWNER } } };
-  const why = findDrainBlocker(observation, node, members.length);
+  const why = findDrainBlocker(observation, node);
   return why === undefined ? progress : blocked(`${name} cannot be drained: ${why}`);
 }
 

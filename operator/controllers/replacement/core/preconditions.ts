@@ -1,14 +1,13 @@
 /** The checks that must pass before a volume replacement deletes a StatefulSet, drains a node or deletes a claim. Pure. */
 
 import { formatSize, parseSize } from "../../../../node/base/text/sizes.ts";
-import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { WATERMARK_SHARE } from "../../../../node/meta/reports/disk-report.ts";
 import { controllerUidOf } from "../../../kube/core/api-object.ts";
 import { CLUSTER_ID, CLUSTER_LABEL, COMPONENT_LABEL, INPUT_HASH } from "../../../resources/child-names.ts";
 import type { ChildIntent } from "../../../resources/cluster-blueprint.ts";
 import { toBytes } from "../../../resources/stateful-sets.ts";
 import { weakSlots } from "../../core/cluster-observation.ts";
-import { fail, retry, waitForLevel } from "../../core/task.ts";
+import { fail, retry } from "../../core/task.ts";
 import { diagnosePod, isAwaitingClass, UNBOUND_CLAIM } from "../../pods/core/diagnose-pods.ts";
 import { mayLoseNode } from "../../pods/core/node-budget.ts";
 import { claimNameOf } from "../../pods/core/node-places.ts";
@@ -27,13 +26,10 @@ const LEAST_WATERMARK_BYTES = 512 * MIB;
  * The checks for etcd repeat validation rules of the CRD, because the installed CRD may be too old to have them.
  */
 export function findRefusal(survey: Survey): Decision | undefined {
-  const { observation, role, members, outdated, target, accepted } = survey;
+  const { role, members, outdated, target, accepted } = survey;
   if (outdated.length === 0) return undefined;
+  if (role === "node") return findMisfit(survey);
   const field = `${STORAGE_FIELDS[role]}.replaceWith`;
-  if (role === "node") {
-    const hasMoves = Number(observation.live.status?.featureLevel) >= FAILOVER_LEVEL;
-    return hasMoves ? findMisfit(survey) : { result: waitForLevel(field, FAILOVER_LEVEL) };
-  }
   const refuse = (why: string): Decision => ({ result: fail("Immutable", `${field}: ${why}: revert the edit`) });
   if (members.length === 1) return refuse("a single etcd member has the only copy of the metadata");
   return toBytes(target.size) < toBytes(accepted.size) ? refuse("etcd's volumes cannot shrink") : undefined;

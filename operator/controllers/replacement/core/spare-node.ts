@@ -96,11 +96,11 @@ export function planSpareEnd({ observation }: Survey, spare: Spare | undefined):
   return isClaimGone(claim) ? undefined : { ...progress, action: { kind: "deleteSpareClaim", member: spare, claim } };
 }
 
-export function awaitSpareEnd({ observation, members }: Survey, spare: Spare | undefined): Decision | undefined {
+export function awaitSpareEnd({ observation }: Survey, spare: Spare | undefined): Decision | undefined {
   if (spare === undefined || spare.isKept) return undefined;
   const { name, node, claim } = spare;
   if (claim?.metadata.deletionTimestamp)
     return working(`removing the spare node ${name}: waiting for the finalizers of the claim ${claim.metadata.name}`);
-  const why = node?.state === "draining" && findDrainBlocker(observation, node, members.length);
+  const why = node?.state === "draining" && findDrainBlocker(observation, node);
   return why ? blocked(`the spare node ${name} cannot be drained: ${why}`) : working(`removing the spare node ${name}`);
 }

@@ -8,9 +8,8 @@
 import type { TableReply, TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
-import { findSelfReference, STANDBY_SINCE } from "../../../api/v1alpha1/table/replica-of.ts";
+import { findSelfReference } from "../../../api/v1alpha1/table/replica-of.ts";
 import { declareStandby, standbyPlanOf, withAdoptedShape } from "../../../api/v1alpha1/table/standby-spec.ts";
-import { runsAtLeast } from "../../../resources/cluster-blueprint.ts";
 import { type Blocker, fail } from "../../core/task.ts";
 import { isOwn } from "../../table/core/plan-users.ts";
 import { awaitsPromotion, type TableObservation, tableNameOf } from "../../table/core/table-observation.ts";
@@ -59,11 +58,6 @@ export function findStandbyFault(observation: TableObservation, known: TableRepl
     const problem = `the cluster already has a table ${known.name}, which ${isPromoted ? "has been promoted" : "is no standby"}`;
     const remedy = `${START_AGAIN} with another table name, or without spec.replicaOf to adopt the table. To replace the table, adopt it with deletionPolicy Delete and delete it first`;
     return fail("Immutable", `spec.replicaOf: ${problem}: ${remedy}`);
-  }
-  const version = cluster?.status?.version;
-  if (version !== undefined && !runsAtLeast({ version }, STANDBY_SINCE)) {
-    const problem = `spec.replicaOf needs version ${STANDBY_SINCE}, and the cluster runs ${version}`;
-    return fail("NotSupported", `${problem}: set the cluster's spec.version`);
   }
   const itself = findSelfReference(replicaOf, {
     tableName: tableNameOf(live),

@@ -5,7 +5,6 @@
 
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { Blocker as MoveBlocker, MoveSummary } from "../../../../node/meta/api/moves-api.ts";
-import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { CAPACITY_BLOCKERS } from "../../../diagnosis/rules/placement.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { type LeadingManager, SETTLING } from "../../core/cluster-observation.ts";
@@ -30,8 +29,8 @@ export function judgeBlockers(blockers: readonly MoveBlocker[]): Blocker | undef
 }
 
 export function judgeBalanced(manager: LeadingManager, health: Health): Condition {
-  const { moves, featureLevel } = manager.status;
-  if (moves === undefined && featureLevel >= FAILOVER_LEVEL) {
+  const { moves } = manager.status;
+  if (moves === undefined) {
     return makeCondition("Balanced", "Unknown", {
       reason: SETTLING,
       message: "the manager has not planned moves yet",
@@ -39,7 +38,7 @@ export function judgeBalanced(manager: LeadingManager, health: Health): Conditio
   }
   const findings = findingsOfCondition(health, "Balanced");
   const found = findings[0] && { reason: reportedReason(findings[0].reason), message: formatFindings(findings) };
-  const skew = found ?? (moves ? findUnmoved(manager, moves) : findSkewAtFirstLevel(manager));
+  const skew = found ?? findUnmoved(manager, moves);
   const even: Why = { reason: "Balanced", message: "every node holds and leads its share, as far as the tables allow" };
   return makeCondition("Balanced", skew === undefined, skew ?? even);
 }
@@ -50,23 +49,6 @@ function findUnmoved({ nodes }: LeadingManager, moves: MoveSummary): Why | undef
   if (relieved === undefined) return undefined;
   const message = `the leaders of ${relieved} are evicted until its next start, or until \`pika handover ${relieved} --undo\``;
   return { reason: "LeadersUneven", message };
-}
-
-function findSkewAtFirstLevel({ nodes, status }: LeadingManager): Why | undefined {
-  const active = nodes.filter(({ state }) => state === "active");
-  const idle = active.filter(({ replicas }) => replicas === 0).length;
-  // Report no imbalance while no node has replicas: either there is no table, or the first table is still being placed.
-  if (status.slots.total === 0 || idle === active.length) return undefined;
-  if (idle > 0) {
-    const message = `${idle} nodes hold nothing; new tables are placed there, and data move from feature level ${FAILOVER_LEVEL} on`;
-    return { reason: "MovesNotSupported", message };
-  }
-  const [least, ...others] = active.toSorted((a, b) => a.leads - b.leads);
-  const most = others.at(-1);
-  // Tolerate a difference of one leader per table, because a table's slots may not divide evenly among the nodes.
-  if (!least || !most || most.leads - least.leads <= status.tables.total) return undefined;
-  const counts = `${least.name} leads ${least.leads} slots, ${most.name} ${most.leads}`;
-  return { reason: "LeadersUneven", message: `${counts}; leaders are spread from feature level ${FAILOVER_LEVEL} on` };
 }
 
 /** Returns a blocker while the table's replicas do not yet satisfy `placement` or `leaders: Together`. */

@@ -119,7 +119,9 @@ function describeCluster(input: StatusInput, report: Report, nodeCount: number):
     ...tlsPart(input),
     ...backupPartOf(observation),
     ...monitoringPartOf(input.monitoring),
-    ...dropAbsent({ acceptedSpec: plan.blueprint ? recordSpec(live) : previous.acceptedSpec }),
+    ...dropAbsent({
+      acceptedSpec: plan.blueprint || plan.tooOld?.isSpecValid ? recordSpec(live) : previous.acceptedSpec,
+    }),
     ...reportedPartOf(previous, report),
     conditions: progressConditions(progressOf(input), report.conditions),
   };
@@ -292,7 +294,7 @@ function aspects({ observation, plan, settings }: StatusInput, health: Health): 
   } else if (!spec.suspend) {
     add("Available", "Unknown", { reason: "ManagerUnavailable", message: manager.message });
   }
-  const rebuild = judgeRebuild(observation, settings);
+  const rebuild = judgeRebuild(observation);
   if (rebuild) conditions.push(rebuild);
   const memory = plan.blueprint && judgeMemory(spec, settings.nodeOptions);
   if (memory) conditions.push(memory);

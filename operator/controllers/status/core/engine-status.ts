@@ -4,7 +4,7 @@
  */
 
 import { engineOf } from "../../../../node/meta/reports/engine-report.ts";
-import { ENGINE_FIELD, LEVEL_OF_ENGINE, membersOf } from "../../../api/v1alpha1/cluster/storage-engines.ts";
+import { membersOf } from "../../../api/v1alpha1/cluster/storage-engines.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import type { ClusterObservation, ClusterStatus, LeadingManager, LiveCluster } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
@@ -12,7 +12,7 @@ import { findingsOfCondition, formatFindings, type Health } from "../../core/hea
 import { joinReports, keepConditions, type Report } from "../../core/health/notices.ts";
 import { listNotices } from "../../core/health/warnings.ts";
 import { type AnyReason, reportedReason } from "../../core/reasons/reported-reason.ts";
-import { type Blocker, CONVERTING_ENGINE, waitForLevel } from "../../core/task.ts";
+import { CONVERTING_ENGINE } from "../../core/task.ts";
 import { describeConverting, ENGINE_APPLIED, findConverting } from "../../pods/core/plan-engine.ts";
 
 const ENGINE_RECOMMENDED = "EngineRecommended";
@@ -25,16 +25,10 @@ export function countEngines({ live, manager }: ClusterObservation): EngineCount
   const members = manager.kind === "Leads" ? membersOf(manager.nodes) : [];
   const heard = members.filter(({ load }) => load);
   if (heard.length === 0 || (previous && heard.length < members.length)) return previous ? { engines: previous } : {};
-  const count = (engine: string): number => heard.filter(({ load }) => engineOf(load) === engine).length;
+  // Nodes of the first releases report no storage, and have only LevelDB.
+  const engines = heard.map(({ load }) => (load?.storage ? engineOf(load) : "LevelDB"));
+  const count = (engine: string): number => engines.filter((one) => one === engine).length;
   return { engines: { rocksDB: count("RocksDB"), levelDB: count("LevelDB") } };
-}
-
-/** Returns a blocker if the spec's engine needs a higher feature level than the cluster has. */
-export function findEngineWait({ spec, manager }: ClusterObservation): Blocker | undefined {
-  const { engine } = spec.nodes.storage;
-  if (engine === undefined || manager.kind === "Unavailable") return undefined;
-  const level = LEVEL_OF_ENGINE[engine];
-  return manager.status.featureLevel < level ? waitForLevel(`spec.${ENGINE_FIELD}: ${engine}`, level) : undefined;
 }
 
 /**
@@ -76,10 +70,8 @@ function judgeAdvice(health: Health): Condition[] {
  * the blocker of one node.
  */
 function reportApplied(observation: ClusterObservation, manager: LeadingManager, health: Health): Report {
-  const wait = findEngineWait(observation);
-  if (wait) return { conditions: [makeCondition("EngineApplied", false, wait)] };
-  const wanted = observation.spec.nodes.storage.engine;
   const converting = findConverting(observation);
+  const wanted = observation.spec.nodes.storage.engine ?? (converting.length > 0 ? "RocksDB" : undefined);
   const members = membersOf(manager.nodes);
   const blockers = findingsOfCondition(health, ENGINE_APPLIED)
     .filter(({ nodes }) => !nodes.some((name) => converting.includes(name)))

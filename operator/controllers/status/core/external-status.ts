@@ -4,7 +4,6 @@
  */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";
-import { EXTERNAL_ACCESS_LEVEL } from "../../../../node/meta/topology/external-access.ts";
 import { ANNOUNCE_FIELD } from "../../../api/v1alpha1/cluster/announce.ts";
 import { MAX_EXTERNAL_ADDRESSES } from "../../../api/v1alpha1/cluster/status.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -17,7 +16,7 @@ import {
 } from "../../cluster/core/external-addresses.ts";
 import type { ClusterObservation, ClusterStatus } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
-import { COMPLETE, retry, type TaskResult, waitFor, waitForLevel } from "../../core/task.ts";
+import { COMPLETE, retry, type TaskResult, waitFor } from "../../core/task.ts";
 import { ACCESS_AT_RISK } from "../../table/core/table-conditions.ts";
 
 const ADDRESSES_ANNOUNCED = "AddressesAnnounced";
@@ -26,7 +25,6 @@ const ADDRESSES_ANNOUNCED = "AddressesAnnounced";
 export function judgeExternalAccess(observation: ClusterObservation, spread: NodeSpread): TaskResult {
   const { spec, manager } = observation;
   if (!spec.service.announce || manager.kind === "Unavailable") return COMPLETE;
-  if (manager.status.featureLevel < EXTERNAL_ACCESS_LEVEL) return waitForLevel(ANNOUNCE_FIELD, EXTERNAL_ACCESS_LEVEL);
   const pending = resolveAddresses(observation, spread).filter((node) => node.address === undefined);
   const [first] = pending;
   if (first === undefined) {
@@ -51,8 +49,6 @@ export function judgeExternalAccess(observation: ClusterObservation, spread: Nod
 }
 
 export function externalPartOf(observation: ClusterObservation): Pick<ClusterStatus, "externalAddresses"> {
-  const { manager } = observation;
-  if (manager.kind === "Leads" && manager.status.featureLevel < EXTERNAL_ACCESS_LEVEL) return {};
   const externalAddresses = [...announcedAddresses(observation)]
     .map(([node, address]) => ({ node, ...address }))
     .toSorted((a, b) => a.node.length - b.node.length || (a.node < b.node ? -1 : 1))

@@ -1,7 +1,6 @@
 /** Builds the PikaCluster conditions that say whether failover is enabled, and that list failovers and lost writes. Pure. */
 
 import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
-import { FAILOVER_LEVEL, rollbackLimitText } from "../../../../node/meta/protocol-version.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
@@ -37,11 +36,10 @@ export function reportFailovers({ live, manager }: ClusterObservation): Report {
   ]);
 }
 
+/** Only a cluster of an earlier release can be at level 1, which has no failover. */
 function judgeLevel({ featureLevel }: StatusReply, mode: "Automatic" | "Manual" = "Automatic"): Condition {
-  const isEnabled = featureLevel >= FAILOVER_LEVEL;
-  const effect = isEnabled
-    ? `followers can take over; there is ${rollbackLimitText(featureLevel)}`
-    : `slots are unavailable while their leader is down; level ${FAILOVER_LEVEL} brings failover, and there is no way back from it`;
+  const isEnabled = featureLevel > 1;
+  const effect = isEnabled ? "followers can take over" : "slots are unavailable while their leader is down";
   const message = `at feature level ${featureLevel} ${effect}`;
   return makeCondition("FailoverEnabled", isEnabled, { reason: isEnabled ? mode : "FeatureLevelTooLow", message });
 }

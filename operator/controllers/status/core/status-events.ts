@@ -264,11 +264,8 @@ export function eventsOfCluster(
     if (is?.status === "False" && is.reason !== find(before, type)?.reason)
       add(reportedReason(is.reason), is.message, "Warning");
   }
-  const level = find(after, "FailoverEnabled");
-  // Emit an event when the feature level rises. Skip it if no slot had a leader before, because that is just a new cluster
-  // leaving level 1.
-  const hasRisen = Number(after.featureLevel) > Number(before?.featureLevel || Number.NaN);
-  if (level?.status === "True" && hasRisen && before?.slots?.withLeader) add("FeatureLevelRaised", level.message);
+  if (Number(after.featureLevel) > Number(before?.featureLevel || Number.NaN))
+    add("FeatureLevelRaised", `the feature level is now ${after.featureLevel}, and cannot be lowered`);
   const updated = find(before, "Updating");
   if (updated && find(after, "Updating") === undefined) {
     if (updated.reason === "ApplyingOptions") add("OptionsApplied", "all nodes use the current options");

@@ -11,7 +11,7 @@ import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import type { ClusterSpec } from "../../core/cluster-observation.ts";
 import { type Blocker, fail } from "../../core/task.ts";
 import type { TablePlan } from "./plan-table.ts";
-import { featureLevelOf, type TableObservation, tableNameOf } from "./table-observation.ts";
+import { type TableObservation, tableNameOf } from "./table-observation.ts";
 
 export interface Binding {
   /** The name of the Secret. */
@@ -148,7 +148,6 @@ export function planBinding(
     password: choosePassword(binding, before),
     tls: ca === undefined ? undefined : { ca },
     omitsSsl: spec.connectionSecretOmitsSsl,
-    featureLevel: featureLevelOf(observation),
   });
   return bindingSecret({ namespace, name: clusterRef.name }, binding.name, entries);
 }

@@ -1,9 +1,10 @@
 /** Plans one reconcile of a PikaTable: the blocker to report, and the request to the manager. Pure. */
 
+import { assert } from "../../../../node/base/assert.ts";
+import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { describeReadOnly } from "../../../../node/meta/tables/read-only.ts";
 import { minInSyncOf } from "../../../api/v1alpha1/cluster/failover.ts";
-import { findHeldBelow } from "../../../api/v1alpha1/cluster/held-level.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
@@ -12,21 +13,21 @@ import { findKeyCountChange, findKeyCountFault } from "../../../api/v1alpha1/tab
 import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { isDeclared } from "../../../api/v1alpha1/table/standby-spec.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
-import { findFieldAbove, withStoredField } from "../../../manager/core/field-levels.ts";
 import { findRestoreFault, findUnsentSource, restoreMarkOf } from "../../backup/core/plan-restore.ts";
-import type { LeadingManager, LiveCluster } from "../../core/cluster-observation.ts";
+import type { LiveCluster } from "../../core/cluster-observation.ts";
 import { isServing, SUSPENDED, type Why } from "../../core/conditions.ts";
 import { healthOfTable } from "../../core/health/health.ts";
 import { judgeReadiness, type Readiness } from "../../core/health/readiness.ts";
+import { blockOnOldCluster, isTooOld } from "../../core/old-version.ts";
 import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
-import { type Blocker, fail, POLL_MS, putHarmFirst, retry, waitFor, waitForLevel } from "../../core/task.ts";
+import { type Blocker, fail, POLL_MS, putHarmFirst, retry, waitFor } from "../../core/task.ts";
 import { keptNodeCount } from "../../pods/core/node-count.ts";
 import { findStandbyFault, withStandby } from "../../standby/core/plan-standby.ts";
 import { findUnplaced } from "../../status/core/balance.ts";
 import { isOwn, planCredentialsOnly, planUsers, readTablePasswords, type UsersPlan } from "./plan-users.ts";
 import { findConflict } from "./successor.ts";
-import { awaitsRestore, type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
+import { type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
 
 /** The finalizer that delays a PikaTable's deletion until the operator has deleted its table from the cluster. */
 export const TABLE_FINALIZER = "pika.io/table";
@@ -84,39 +85,38 @@ export function planCredentials(observation: TableObservation, hashPassword: (pa
 
 type DeclaredSpec = TableDeclaration["spec"];
 
-/** These fields constrain each other. If one of them cannot be applied, all keep their stored values. */
-const REPLICATION_FIELDS = ["replicas", "consistency", "minInSyncReplicas"];
-
 /**
  * Returns the part of the table spec `wanted` that can be applied now. A field that cannot be applied keeps its value from
- * `stored`, the managers' current spec, so that it does not block the other fields.
- * `fault` explains the first such field. `spec` is undefined if there is no usable stored value to fall back on.
+ * `stored`, the managers' current spec, so that it does not block the other fields. `fault` explains the first such field.
  */
 function holdBack(
   observation: TableObservation,
   wanted: DeclaredSpec,
   stored: DeclaredSpec | undefined,
-): { readonly spec: DeclaredSpec | undefined; readonly fault: Blocker | undefined } {
-  let spec = wanted;
-  let fault: Blocker | undefined;
-  const hold = (blocker: Blocker | undefined, field: string): void => {
-    if (!blocker) return;
-    fault ??= blocker;
-    for (const each of REPLICATION_FIELDS.includes(field) ? REPLICATION_FIELDS : [field])
-      spec = withStoredField(spec, stored, each);
+): { readonly spec: DeclaredSpec; readonly fault: Blocker | undefined } {
+  const passwordFault = readTablePasswords(observation).fault;
+  const capacityFault = findCapacityFault(observation);
+  const fault = passwordFault ?? capacityFault;
+  if (!fault) return { spec: wanted, fault };
+  assert(stored !== undefined, "a table with such a fault is not created");
+  const { passwordHashes, replicas, consistency, minInSyncReplicas } = stored;
+  // The three replication fields constrain each other, so all keep their stored values.
+  const kept = {
+    ...(passwordFault && { passwordHashes }),
+    ...(capacityFault && { replicas, consistency, minInSyncReplicas }),
   };
-  hold(readTablePasswords(observation).fault, "passwordHashes");
-  hold(findCapacityFault(observation), "replicas");
-  const held = new Set<string>();
-  for (let later = findLaterField(observation, spec); later; later = findLaterField(observation, spec)) {
-    // Give up if the same blocker comes back, because then even the field's stored value needs a higher feature level.
-    // Compare the blocker and not just the field, because the users' rules can be blocked by two different levels in turn.
-    const cause = JSON.stringify(later);
-    if (held.has(cause)) return { spec: undefined, fault };
-    held.add(cause);
-    hold(later.blocker, later.field);
-  }
-  return { spec: fault && !stored ? undefined : spec, fault };
+  return { spec: dropAbsent({ ...wanted, ...kept }) as DeclaredSpec, fault };
+}
+
+/**
+ * Whether managers of a version that is too old may get `spec`. They silently drop fields that they do not know, and `expiries`
+ * may be one. So they get only a new owner or generation, and the spec of a standby with a plain promotion.
+ */
+function suitsOldManagers(known: TableReply | undefined, spec: DeclaredSpec): boolean {
+  if (!known) return false;
+  const { replicaOf } = spec;
+  const isPlainPromotion = replicaOf?.promote !== undefined && replicaOf.promote.expiries === undefined;
+  return isPlainPromotion || isDeclared(known.spec, spec);
 }
 
 function planSpec(observation: TableObservation, known: TableReply | undefined, users: UsersPlan): TablePlan {
@@ -133,7 +133,7 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   const mismatch = findOtherMetadata(observation.cluster, manager.clusterId);
   if (mismatch) return { blocker: mismatch, desired: undefined, known };
   // Do not create the first table until the managers have the cluster's spec.
-  // They would otherwise place the table before all nodes have joined, and start the new cluster at feature level 1.
+  // They would otherwise place the table before all nodes have joined.
   if (manager.isUndeclared && manager.tables.length === 0) {
     return {
       blocker: retry("Applying", "waiting for the managers to receive the cluster's spec"),
@@ -150,7 +150,6 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     findRestoreFault(observation, known);
   if (impossible) return { blocker: impossible, desired: undefined, known };
   const { spec, fault } = holdBack(observation, wanted, stored);
-  if (!spec) return { blocker: fault, desired: undefined, known };
   const restoreSource = spec.restore && findUnsentSource(observation, known);
   const request = { ...base, spec, ...(restoreSource && { restoreSource }) };
   if (known && !restoreSource && isApplied(known, request)) {
@@ -168,6 +167,13 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   if (known && !spec.replicaOf && known.spec.slots !== spec.slots) {
     const message = `spec.slots: the existing table ${known.name} has ${known.spec.slots} slots, which cannot be changed`;
     return { blocker: fail("Immutable", message), desired: undefined, known };
+  }
+  if (isTooOld(observation.cluster) && !suitsOldManagers(known, spec)) {
+    const blocker =
+      planCredentialsOnly(observation, known, users).length > 0
+        ? retry("Applying", "sending the passwords and users to the managers")
+        : blockOnOldCluster("only changed passwords and users are applied");
+    return { blocker, desired: undefined, known };
   }
   if (spec.quota?.evictionPolicy !== undefined && !hasHeardNodes(manager.status)) {
     const message = "waiting for a node to report, because the table has an eviction policy";
@@ -191,33 +197,6 @@ function judgeLayout(
   if (!known || wanted.replicaOf) return undefined;
   const change = findRangeChange(known.spec, wanted) ?? findKeyCountChange(known.spec, wanted);
   return change && fail("Immutable", `spec.${change.field}: the existing table ${known.name} ${change.message}`);
-}
-
-function levelTwoFields(spec: TableObservation["spec"]) {
-  return { ...minInSyncOf(spec), ...tablePlacementOf(spec) };
-}
-
-/**
- * Finds a field of the table's spec that needs a higher feature level than the cluster allows, and returns it with a blocker.
- * Among several such fields, it returns the one that needs the highest level.
- */
-function findLaterField(
-  { live, cluster, manager }: TableObservation,
-  spec: DeclaredSpec,
-): { readonly field: string; readonly blocker: Blocker } | undefined {
-  const needed = { ...spec, ...(awaitsRestore(live) && { restore: true as const }) };
-  const later = findFieldAbove(Number(cluster?.status?.featureLevel ?? 1), needed);
-  if (later === undefined) return undefined;
-  const { field, level } = later;
-  const held = findHeldBelow(level, specInForce(cluster)?.featureLevel ?? "");
-  if (held !== undefined) return { field, blocker: fail("NotSupported", `spec.${field}: ${held}`) };
-  const isAccepted = manager.kind === "Leads" && (manager.acceptedLevel ?? 1) >= level;
-  return isAccepted ? undefined : { field, blocker: waitForLevel(`spec.${field}`, level) };
-}
-
-export function acceptedLevelOf({ status, nodes }: Pick<LeadingManager, "status" | "nodes">): number {
-  const isEmpty = nodes.every(({ replicas }) => replicas === 0);
-  return isEmpty ? (status.maxFeatureLevel ?? 1) : status.featureLevel;
 }
 
 /**
@@ -304,7 +283,8 @@ function requestOf(observation: TableObservation, passwordHashes: string[]): Tab
       consistency: spec.consistency,
       clientRouting: spec.clientRouting,
       passwordHashes,
-      ...levelTwoFields(spec),
+      ...minInSyncOf(spec),
+      ...tablePlacementOf(spec),
     },
   };
 }

@@ -6,7 +6,6 @@
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
-import { READ_FROM_LEVEL, withoutReadFrom } from "../../../../node/meta/tables/table-users.ts";
 import { decodeValues, type Passwords, readPasswords } from "../../../api/v1alpha1/passwords.ts";
 import {
   convertFeatures,
@@ -17,7 +16,7 @@ import {
 import { canonicalJson } from "../../../kube/core/intent.ts";
 import { type Blocker, fail, waitFor } from "../../core/task.ts";
 import { type HeldQuotaPlan, planHeldQuota } from "./held-quota.ts";
-import { featureLevelOf, type TableObservation } from "./table-observation.ts";
+import type { TableObservation } from "./table-observation.ts";
 
 export interface UsersPlan {
   readonly features: TableFeatures;
@@ -97,9 +96,7 @@ export function planCredentialsOnly(
   if (!isOwn(observation, known)) return [];
   const { users: stored = [], ...rest } = known.spec;
   // This fallback exists to revoke access. If the managers store no users for the table, there are none to revoke.
-  // Send no users then, because the cluster's feature level may be too low for them.
-  const declared = stored.length === 0 ? [] : (features.users ?? []);
-  const wanted = featureLevelOf(observation) < READ_FROM_LEVEL ? withoutReadFrom(declared) : declared;
+  const wanted = stored.length === 0 ? [] : (features.users ?? []);
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
   const specs = [wanted, remaining].map((users) => ({
     ...rest,

@@ -3,6 +3,7 @@
  * The conditions are omitted unless they are True. Pure.
  */
 
+import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import { andMore } from "../../../../node/base/text/list-some.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { findVerifiedPercent } from "../../../../node/meta/reports/quota-report.ts";
@@ -48,14 +49,15 @@ const VERIFIED_STEP_PERCENT = 5;
  * @param bytes the table's rounded size from the status, so that `status.quota` changes no more often than that size.
  */
 export function quotaPartOf(
-  { live, manager, nowMs }: TableObservation,
+  { live, manager }: TableObservation,
   known: TableReply | undefined,
   bytes: number | undefined,
 ): Pick<TableStatus, "quota"> {
   if (manager.kind === "Unavailable") return live.status?.quota ? { quota: live.status.quota } : {};
   const maxBytes = known?.spec.quota?.maxBytes;
   if (known === undefined || maxBytes === undefined || bytes === undefined) return {};
-  const evictionStartTime = findEvictionStart(known, live.status?.quota?.evictionStartTime, nowMs);
+  const startMs = known.quota?.evictionStartMs;
+  const evictionStartTime = startMs === undefined ? live.status?.quota?.evictionStartTime : formatMoment(startMs);
   const percent = findVerifiedPercent(known);
   return {
     quota: {
@@ -65,18 +67,6 @@ export function quotaPartOf(
       ...(evictionStartTime !== undefined && { evictionStartTime }),
     },
   };
-}
-
-function findEvictionStart(
-  { quota, findings }: TableReply,
-  previous: string | undefined,
-  nowMs: number,
-): string | undefined {
-  // Managers before 0.4.0 do not report when a table began to evict keys. They are recognized by the missing `findings` field.
-  // For them, use the time at which the operator first sees `evictedKeys` above zero.
-  const isFirstAtOlder = findings === undefined && previous === undefined && (quota?.evictedKeys ?? 0) > 0;
-  const startMs = isFirstAtOlder ? nowMs : quota?.evictionStartMs;
-  return startMs === undefined ? previous : `${new Date(startMs).toISOString().slice(0, 19)}Z`;
 }
 
 /** The names of the users created by ACL SETUSER. The previous names are kept while the managers do not report the table. */

@@ -36,11 +36,6 @@ export type TablesView =
       readonly clusterId: string;
       /** The managers do not have the cluster's spec yet. */
       readonly isUndeclared?: boolean;
-      /**
-       * The highest feature level that a table's spec may require. In an empty cluster this can exceed the current level, because
-       * the managers then raise the level as soon as a table needs it.
-       */
-      readonly acceptedLevel?: number;
       readonly status: StatusReply;
       readonly tables: readonly TableReply[];
       readonly nodes: readonly NodeReply[];
@@ -87,13 +82,4 @@ export function tableNameOf({ metadata, spec }: LiveTable): string {
 /** The name of the table's PikaCluster, even if the rest of the spec cannot be parsed. */
 export function clusterNameOf({ spec }: LiveTable): string {
   return (spec as { readonly clusterRef?: { readonly name?: string } } | undefined)?.clusterRef?.name ?? "";
-}
-
-/**
- * Returns the cluster's feature level: the higher of the values in the PikaCluster's status and in the managers' reply.
- * The status can lag behind the managers. The level never falls, so the higher value is the newer one.
- */
-export function featureLevelOf({ cluster, manager }: TableObservation): number {
-  const reported = Number(cluster?.status?.featureLevel ?? 1);
-  return manager.kind === "Leads" ? Math.max(reported, manager.status.featureLevel) : reported;
 }

@@ -1,8 +1,8 @@
 /** Parses a PikaTable's spec. If the spec does not fit the schema, only its credentials are applied. */
 
+import isNewer from "semver/functions/gt.js";
 import { sha256 } from "../../../../node/base/auth/mac.ts";
 import { tableSpec } from "../../../api/v1alpha1/pika-table.ts";
-import { isNewer } from "../../../resources/version-order.ts";
 import { failOnSchema } from "../../core/spec-fault.ts";
 import type { StepResult } from "../../step-runner.ts";
 import { ensureBindings } from "../binding-reconciler.ts";

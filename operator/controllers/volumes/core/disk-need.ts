@@ -28,7 +28,7 @@ export interface DiskNeed extends DiskMeasure {
 }
 
 /**
- * Returns the node's disk usage, or undefined if the node is down, has not reported recently, or is older than 0.3.0.
+ * Returns the node's disk usage, or undefined if the node is down or has not reported recently.
  * The figures come from the file system, because `load.diskBytes` is up to 30 s old.
  */
 export function measureDisk({ state, isAlive, silentMs, load }: NodeReply): DiskMeasure | undefined {

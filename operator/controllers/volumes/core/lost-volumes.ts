@@ -6,7 +6,7 @@
  */
 
 import type { V1NodeSelectorTerm } from "@kubernetes/client-node";
-import { REPLACEMENT_LEVEL, REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
+import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
 import { CLUSTER_ID } from "../../../resources/child-names.ts";
@@ -53,10 +53,8 @@ const SELECTED_NODE = "volume.kubernetes.io/selected-node";
  * A pod is left out if its claim belongs to another cluster or was never bound.
  */
 export function findStrandedPods(observation: ClusterObservation): StrandedPod[] {
-  const { live, spec, claims } = observation;
-  const isEnabled =
-    spec.failover.replaceAfterSeconds !== undefined && Number(live.status?.featureLevel) >= REPLACEMENT_LEVEL;
-  if (!isEnabled || spec.suspend) return [];
+  const { spec, claims } = observation;
+  if (spec.failover.replaceAfterSeconds === undefined || spec.suspend) return [];
   return (["etcd", "node"] as const).flatMap((role) =>
     podsOf(observation, role)
       .filter(isUnschedulable)

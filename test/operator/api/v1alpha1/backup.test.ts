@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { archiveOfRestore, findNewStoreSetting, findProxyVariables } from "../../../../operator/api/v1alpha1/backup.ts";
+import { archiveOfRestore, findProxyVariables } from "../../../../operator/api/v1alpha1/backup.ts";
 import { formatProblem, readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
 
 function problemsOf(kind: string, spec: string, name = "demo"): string[] {
@@ -68,18 +68,6 @@ test("a restore with a url of its own gets none of the cluster's credentials", (
   expect(archiveOfRestore({ url: "s3://other" }, backup)).toEqual({ url: "s3://other" });
   expect(archiveOfRestore({}, undefined)).toBeUndefined();
 });
-
-test.each([
-  [{ schedule: "*/30 1-5 ? JAN,JUL MON" }, undefined],
-  [{ schedule: "0 0/6 * * *" }, 'schedule "0 0/6 * * *"'],
-  [{ addressingStyle: "Path" }, "addressingStyle"],
-  [{ serverSideEncryption: { algorithm: "AES256" } }, "serverSideEncryption"],
-] as const)(
-  "findNewStoreSetting names a backup setting that version 0.3.0 does not support: %j gives %s",
-  (backup, setting) => {
-    expect(findNewStoreSetting(backup)).toBe(setting);
-  },
-);
 
 test("findProxyVariables returns the proxy variables of the nodes' env, but nothing if spec.backup is set", () => {
   const proxy = { name: "https_proxy", value: "p" };

@@ -42,16 +42,3 @@ test.each<[string, (store: ObjectStore) => void, object]>([
     expect({ declared, reason: facts?.holdFault?.reason }).toEqual(expected);
   },
 );
-
-test("`spec.backup.addressingStyle` is refused on version 0.3.0, whose archiver lacks the flag", async () => {
-  const call = {
-    runtime: { isLeading: true },
-    blueprint: { version: "0.3.0" },
-    caches: { backups: new ObjectStore(), children: new Map(), pods: new ObjectStore() },
-  };
-  const observation = observe({ backup: { url: "s3://bucket", addressingStyle: "Path" } });
-  expect((await ensureArchiver(observation, call as unknown as ArchiverCall))?.fault).toMatchObject({
-    reason: "NotSupported",
-    message: expect.stringContaining("spec.backup.addressingStyle needs version 0.4.0"),
-  });
-});

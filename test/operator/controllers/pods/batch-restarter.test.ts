@@ -64,10 +64,6 @@ test("a batch restart first closes the PodDisruptionBudget and labels the pods o
 });
 
 test.each<[string, Scene]>([
-  [
-    "update.maxUnavailable needs managers of version 0.4.0",
-    { managerError: new OperatingError("NotFound", "no route") },
-  ],
   ["just elected", { managerError: new OperatingError("ManagerSettling", "just elected") }],
   ["n3 went down meanwhile", { pods: [podOf("n1"), podOf("n2"), podOf("n3", TERMINATING)] }],
   ["n3 went down meanwhile", { pods: [podOf("n1"), podOf("n2"), podOf("n3", { uid: "next" })] }],

@@ -10,7 +10,7 @@ import { ApiError } from "../../../../operator/kube/api-error.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
 /** @param nodes maps each Kubernetes Node's name to its zone, or to the HTTP status with which reading that Node fails. */
-function setUp(nodes: Record<string, string | number>, maxFeatureLevel = 3) {
+function setUp(nodes: Record<string, string | number>) {
   const asked: string[] = [];
   const addresses = ["InternalIP", "ExternalIP", "Hostname"].map((type) => ({ type, address: `the ${type}` }));
   const get = async (_resource: unknown, { name }: { readonly name: string }) => {
@@ -27,7 +27,6 @@ function setUp(nodes: Record<string, string | number>, maxFeatureLevel = 3) {
     pods: [{ metadata: { labels: { "app.kubernetes.io/component": "node" } }, spec: { nodeName: "new" } }],
     manager: {
       kind: "Leads",
-      status: { maxFeatureLevel },
       cluster: { spec: { machineZones: { old: "stored", unused: "x" } } },
       nodes: [{ state: "active", machine: "old" }, { state: "retired", machine: "unused" }, { state: "active" }],
     },
@@ -53,11 +52,6 @@ test("the result of reading a Node, even a 403, is cached until REREAD_MS has pa
   expect([await read(), asked]).toEqual([{ old: "a" }, ["new", "old"]]);
   clock.advance(REREAD_MS);
   expect(await read()).toEqual({ old: "a", new: "b" });
-});
-
-test("machine zones are not read for 0.2.0 managers, which would drop them", async () => {
-  const { asked, read } = setUp({ old: "a" }, 2);
-  expect([await read(), asked]).toEqual([undefined, []]);
 });
 
 test.each([

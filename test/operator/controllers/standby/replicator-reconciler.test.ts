@@ -24,17 +24,16 @@ const WAS_PROMOTED = { standby: { phase: "Promoted", promotedTime: "2026-01-01T0
 interface Scene {
   readonly known?: TableReply;
   readonly status?: TableStatus;
-  readonly level?: number;
   readonly version?: string;
   readonly cluster?: object;
   readonly nowMs?: number;
 }
 
 function see(spec: object, scene: Scene = {}): TableObservation {
-  const { known, status = {}, level = 4, version = "0.4.0", cluster, nowMs = NOW_MS } = scene;
+  const { known, status = {}, version = "0.8.0", cluster, nowMs = NOW_MS } = scene;
   const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
   const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec }, status };
-  const ofCluster = { clusterID: CLUSTER_ID, featureLevel: `${level}`, version };
+  const ofCluster = { clusterID: CLUSTER_ID, epoch: 7, version };
   const tables = known ? [known] : [];
   return {
     live,
@@ -42,7 +41,7 @@ function see(spec: object, scene: Scene = {}): TableObservation {
     cluster: { ...observe({ nodes: {}, image: "pika:1", ...cluster }).live, status: ofCluster },
     siblings: [live],
     password: undefined,
-    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes: [], acceptedLevel: level },
+    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes: [] },
     clusterDomain: "cluster.local",
     nowMs,
   };
@@ -101,8 +100,7 @@ class Reconciles {
 
 describe("the plan", () => {
   test.each<[string, object, Scene, string]>([
-    ["a cluster on version 0.3.0", FOLLOW, { version: "0.3.0", level: 3 }, "NotSupported"],
-    ["a cluster at feature level 3", FOLLOW, { level: 3 }, "WaitingForFeatureLevel"],
+    ["a cluster on version 0.6.0", FOLLOW, { version: "0.6.0" }, "VersionTooOld"],
     ["a table that is its own source", FOLLOW, { cluster: { backup: { url } } }, "InvalidSpec"],
     ["an existing table that is not a standby", FOLLOW, { known: store({}) }, "Immutable"],
     ["a promoted table whose spec makes it a standby again", FOLLOW, { known: store(PROMOTE, PROMOTED) }, "Immutable"],
@@ -194,13 +192,27 @@ test.each([
   },
 );
 
-test("the replicator's Deployment is built for the cluster's version, and is not updated with a memory limit that is too low", async () => {
+test("the replicator's Deployment is not updated with a memory limit that is too low", async () => {
   const reconciles = new Reconciles();
-  const scene = { known: store(FOLLOW, FOLLOWING), version: "0.6.0" };
+  const scene = { known: store(FOLLOW, FOLLOWING) };
   await reconciles.next(FOLLOW, scene);
   const before = reconciles.deployment;
   expect(JSON.stringify(before)).toContain('safe-to-evict-local-volumes":"tmp,scratch"');
   await reconciles.next({ replicaOf: { url, podTemplate: { resources: { limits: { memory: "32Mi" } } } } }, scene);
   expect(reconciles.deployment).toBe(before);
   expect(JSON.stringify(reconciles.status.conditions)).toContain("limits.memory is 32Mi");
+});
+
+test("a cluster whose version is too old keeps its replicator unchanged, and its standby can be promoted", async () => {
+  const reconciles = new Reconciles();
+  const known = store(FOLLOW, FOLLOWING);
+  await reconciles.next(FOLLOW, { known });
+  const before = reconciles.deployment;
+  const scene = { known, version: "0.6.0" };
+  await reconciles.next({ replicaOf: { url, podTemplate: { labels: { team: "x" } } } }, scene);
+  expect(before).toBeDefined();
+  expect(reconciles.deployment).toBe(before);
+  expect(plan(PROMOTE, scene).desired?.spec.replicaOf?.promote).toBeDefined();
+  const shifted = plan({ replicaOf: { url, promote: { expiries: "Shift" } } }, scene);
+  expect(shifted).toMatchObject({ desired: undefined, blocker: { reason: "VersionTooOld" } });
 });

@@ -47,7 +47,7 @@ async function run(scene: Scene) {
   const claim = { metadata, spec: { volumeName: "pv" }, status: { phase: "Bound" } };
   const manager = leads(3, { members: [memberReply(name, { ...REPLACED, ...scene.seen })] });
   const base = observe(spec, { pods, claims: hasClaim ? [claim] : [], manager } as Partial<ClusterObservation>);
-  const live = { ...base.live, status: { ...base.live.status, featureLevel: "4" } };
+  const live = base.live;
   const nodeAffinity = { required: { nodeSelectorTerms: scene.terms ?? [termOf("kubernetes.io/hostname", "m")] } };
   const objects: Record<string, (name: string) => object | undefined> = {
     pikaclusters: () => ({ metadata: { ...live.metadata, generation: scene.generation ?? 1 } }),
@@ -128,16 +128,12 @@ test.each<[string, Scene, string?]>([
 });
 
 test.each([
-  [4, false, 60],
-  [3, false, undefined],
-  [4, true, undefined],
-])(
-  "`replaceAfterSeconds` is not sent to the managers below feature level 4 or while suspended: level %i, suspend %s, sent %s",
-  (featureLevel, suspend, seconds) => {
-    const observation = observe({ ...FAILOVER, suspend }, { manager: leads(3, { featureLevel }) });
-    expect(withholdReplacement(observation).failover.replaceAfterSeconds).toBe(seconds);
-  },
-);
+  [false, 60],
+  [true, undefined],
+])("`replaceAfterSeconds` is not sent to the managers while suspended: suspend %s, sent %s", (suspend, seconds) => {
+  const observation = observe({ ...FAILOVER, suspend }, { manager: leads(3) });
+  expect(withholdReplacement(observation).failover.replaceAfterSeconds).toBe(seconds);
+});
 
 test("the claim of a lost machine stays while its deletion would block the StatefulSet", async () => {
   const { result, writes } = await run({ finalizers: ["provisioner.storage.kubernetes.io/cloning-protection"] });

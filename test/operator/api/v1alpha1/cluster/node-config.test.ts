@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { nodeOptions } from "../../../../../node/options/node-options.ts";
 import {
-  addedOptions,
   findConfigFault,
   liveConfigOf,
   startFlagsOf,
@@ -23,14 +22,6 @@ test("node options that need a restart become flags, and the other options becom
   expect([startFlagsOf({}, nodeOptions), liveConfigOf({}, nodeOptions)]).toEqual([{}, {}]);
 });
 
-test("every node option added after 0.1.0 records the version that introduced it", () => {
-  const first =
-    "cacheBytes copyLogBytes diskWatermarkBytes followerLogBytes fsync idleSeconds logLevel maxClients segmentBytes slowlogMicros";
-  const given = Object.keys(nodeOptions).filter((option) => !faultOf({ [option]: "?" })?.includes("leave it out"));
-  const isAdded = (option: string) => addedOptions({ [option]: 1 }).length > 0;
-  expect(given.filter((option) => !isAdded(option)).toSorted()).toEqual(first.split(" "));
-});
-
 test.each([
   [{ cacheBytes: "256Mi", maxClients: 500 }, undefined],
   [{ cashBytes: 1 }, "cashBytes is not an option; valid options are cacheBytes, "],
@@ -43,7 +34,7 @@ test.each([
   else expect(fault).toContain(expected);
 });
 
-test("fractional sizes are converted to whole numbers, because 0.3.0 nodes refuse fractions", () => {
+test("fractional sizes are converted to whole numbers, as in the input hashes of running pods", () => {
   const config = { cacheBytes: "1.5Gi", memoryBytes: "4096Mi", followerLogBytes: "0.5G" };
   expect(findConfigFault(config, nodeOptions)).toBeUndefined();
   expect(startFlagsOf(config, nodeOptions)).toEqual({ "cache-bytes": "1536Mi", "memory-bytes": "4096Mi" });

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { bindingEntries } from "../../../../../operator/api/v1alpha1/table/binding.ts";
 
-const PLACE = { featureLevel: 6, host: "demo.team.svc", port: 6379, tls: undefined };
+const PLACE = { host: "demo.team.svc", port: 6379, tls: undefined };
 
 test("any password round-trips through the URI", () => {
   fc.assert(
@@ -45,13 +45,12 @@ test("an IPv6 address is bracketed in the URI and bare in host", () => {
 });
 
 test.each([
-  [6, "orders_app", "p@ss~1", "pika~orders_app~p@ss~1"],
-  [6, "orders", "", "pika~orders~any"],
-  [6, "default", "", "pika~default~any"],
-  [5, "orders", "p", undefined],
+  ["orders_app", "p@ss~1", "pika~orders_app~p@ss~1"],
+  ["orders", "", "pika~orders~any"],
+  ["default", "", "pika~default~any"],
 ])(
-  "a connection Secret has the expected `combined-password`: feature level %i, login %s and password %j give %s",
-  (featureLevel, table, password, combined) => {
-    expect(bindingEntries({ ...PLACE, featureLevel, table, password })["combined-password"]).toBe(combined);
+  "a connection Secret has the expected `combined-password`: login %s and password %j give %s",
+  (table, password, combined) => {
+    expect(bindingEntries({ ...PLACE, table, password })["combined-password"]).toBe(combined);
   },
 );

@@ -23,9 +23,9 @@ function plan(table: object, cluster: object = {}) {
   return tables.map((one) => specOfTable(one, String));
 }
 
-test("Approximate is sent to the managers, and Exact is omitted, so that it needs no feature level", () => {
+test("Approximate is sent to the managers, and Exact is omitted", () => {
   expect(plan({ ...APPROXIMATE, orderedKeys: false, quota: { maxConnections: 5 } })).toMatchObject([APPROXIMATE]);
-  expect(plan({ keyCount: "Exact" }, { featureLevel: "6" })).toStrictEqual(plan({}));
+  expect(plan({ keyCount: "Exact" })).toStrictEqual(plan({}));
 });
 
 test.each([
@@ -33,7 +33,6 @@ test.each([
   [{ quota: { maxBytes: "1Gi" } }, {}, /spec\.quota\.maxBytes: .*cannot be set with keyCount Approximate/],
   [{ orderedKeys: true }, {}, /spec\.orderedKeys: .*cannot be true with keyCount Approximate/],
   [{ distribution: "Range", splitKeys: ["g"] }, {}, /spec\.distribution: .*cannot be Range with keyCount Approximate/],
-  [{}, { featureLevel: "6" }, /spec\.keyCount: not supported.*level 7/],
   [{}, { nodes: { replicas: 3, config: APPROXIMATE } }, /config\.keyCount: is set by what starts the nodes/],
 ])("an approximate table with %o is refused in a cluster with %o", (table, cluster, message) => {
   expect(() => plan({ ...APPROXIMATE, ...table }, cluster)).toThrow(message);

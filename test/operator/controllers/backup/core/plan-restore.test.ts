@@ -46,7 +46,7 @@ function seen({
   restore = { url: "s3://bucket", time: TIME },
   status = {},
   known,
-  level = 3,
+  level = 8,
 }: Scene = {}): TableObservation {
   const live = {
     metadata: { name: "orders", uid: "new", generation: 1 },
@@ -64,7 +64,6 @@ function seen({
       kind: "Leads",
       status: leads(3).status,
       clusterId: CLUSTER_ID,
-      acceptedLevel: level,
       tables: known ? [known] : [],
       nodes: [],
     },
@@ -94,14 +93,13 @@ test("a restore's source is sent to the managers once their feature level suppor
   expect(sourceOf({})).toEqual(source);
   const { spec } = planTable(seen(), hashPassword).desired ?? {};
   const known = { ...tableOf("new", restored(1)), generation: 1, spec } as TableReply;
-  expect(sourceOf({ known, status: COMPLETED, level: 4 })).toEqual(source);
-  expect(findUnsentSource(seen({ restore: FIRST }), known)).toBeUndefined();
-  expect(findUnsentSource(seen({ restore: FIRST, level: 4 }), restoredFrom(FIRST))).toBeUndefined();
+  expect(sourceOf({ known, status: COMPLETED })).toEqual(source);
+  expect(findUnsentSource(seen({ restore: FIRST, level: 3 }), known)).toBeUndefined();
+  expect(findUnsentSource(seen({ restore: FIRST }), restoredFrom(FIRST))).toBeUndefined();
 });
 
 test.each<[string, Scene, string]>([
   ["a new table", {}, "closed"],
-  ["managers at feature level 2", { level: 2 }, "WaitingForFeatureLevel"],
   ["no archive to restore from", { restore: {} }, "InvalidSpec"],
   ["an existing table that was never restored", { known: tableOf("old") }, "Immutable"],
   ["an existing table restored to another time", { known: tableOf("old", restored(1)) }, "Immutable"],
@@ -145,31 +143,6 @@ test.each<[string, Scene, string]>([
   (_what, scene, expected) => {
     const { desired, blocker } = planTable(seen(scene), hashPassword);
     expect(desired ? (desired.spec.restore ? "closed" : "open") : blocker?.reason).toBe(expected);
-  },
-);
-
-test.each([
-  ["0.3.0", "InvalidSpec"],
-  ["0.4.0", undefined],
-])("restore.addressingStyle is refused before version 0.4.0 (version %s, refusal: %s)", (version, reason) => {
-  const observation = seen({ restore: { url: "s3://bucket", addressingStyle: "Path" } });
-  const cluster = observation.cluster && { ...observation.cluster, status: { ...observation.cluster.status, version } };
-  expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
-});
-
-test.each([
-  ["Shift", "0.3.0", "InvalidSpec"],
-  ["Keep", "0.3.0", undefined],
-  ["Shift", "0.4.0", undefined],
-])(
-  "restore.expiries other than Keep is refused before version 0.4.0 (%s on version %s, refusal: %s)",
-  (expiries, version, reason) => {
-    const observation = seen({ restore: { url: "s3://bucket", expiries } });
-    const cluster = observation.cluster && {
-      ...observation.cluster,
-      status: { ...observation.cluster.status, version },
-    };
-    expect(findRestoreFault({ ...observation, cluster }, undefined)?.reason).toBe(reason);
   },
 );
 

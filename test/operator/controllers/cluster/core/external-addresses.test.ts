@@ -46,18 +46,17 @@ function nodePods(count: number): Pod[] {
 }
 
 function managerWith(addresses?: ExternalAccess["addresses"], status: Parameters<typeof leads>[1] = {}) {
-  const manager = leads(3, { featureLevel: 3, maxFeatureLevel: 3, ...status });
+  const manager = leads(3, status);
   const spec = { nodes: 3, adminPasswordHashes: [], ...(addresses && { external: { port: 9224, addresses } }) };
   return { ...manager, cluster: { ...manager.cluster, spec } };
 }
 
-function reconcile(spec: object, over: Partial<ClusterObservation> = {}, programVersion = "0.3.0") {
+function reconcile(spec: object, over: Partial<ClusterObservation> = {}) {
   const observation = observe(spec, { pods: nodePods(3), manager: managerWith(), ...over });
-  const release = { ...settings, programVersion };
   const fresh = { clusterId: "", clusterSecret: "", adminSecret: "" };
-  const plan = planCluster({ observation, settings: release, fresh, hashPassword });
+  const plan = planCluster({ observation, settings, fresh, hashPassword });
   const blocker = chooseBlocker(plan.outcomes);
-  const status = clusterStatusOf({ observation, plan, settings: release, blocker });
+  const status = clusterStatusOf({ observation, plan, settings, blocker });
   const ofKind = (kind: string) =>
     plan.children.filter(({ resource }) => resource.kind === kind).map(({ object }) => object);
   return {
@@ -121,10 +120,9 @@ describe("Services", () => {
       targetOf("ClusterIP", { manager: managerWith(OF_BALANCERS), services: [switched] }),
       targetOf("LoadBalancer", { manager: managerWith({}) }),
       targetOf("LoadBalancer", { manager: behind }),
-      targetOf("LoadBalancer", { manager: managerWith(OF_BALANCERS, { featureLevel: 2 }) }),
       targetOf("LoadBalancer", { manager: managerWith(OF_BALANCERS) }),
       targetOf("LoadBalancer", { manager: { kind: "Unavailable", message: "" }, services: [switched] }),
-    ]).toEqual([6379, 6379, 6379, 6379, 9224, 9224]);
+    ]).toEqual([6379, 6379, 6379, 9224, 9224]);
   });
 
   test.each([
@@ -222,13 +220,9 @@ describe("a node's address", () => {
     expect(address && `${address.host}:${address.port}`).toBe(expected);
   });
 
-  test("is not sent to the managers if service.announce was removed, or if they are too old to support it", () => {
+  test("is not sent to the managers if service.announce was removed", () => {
     const { desired } = reconcile({}, { manager: managerWith(OF_BALANCERS) }).plan;
     expect(desired?.spec).not.toHaveProperty("external");
-    const older = managerWith(undefined, { featureLevel: 2, maxFeatureLevel: 2 });
-    const { plan, condition, nodeServices } = reconcile(announcing(BALANCED), { services: BALANCERS, manager: older });
-    expect(plan.desired?.spec).not.toHaveProperty("external");
-    expect([condition("AddressesAnnounced")?.reason, nodeServices.length]).toEqual(["WaitingForFeatureLevel", 3]);
   });
 });
 
@@ -288,14 +282,6 @@ describe("validation of service.announce", () => {
     });
     expect(nodeServices).toHaveLength(2);
     expect(listCertifiedHosts(observation)).toEqual(["0.a.com", "0.b.com"]);
-  });
-
-  test("refuses the field on version 0.2.0, and if the feature level is pinned below 3", () => {
-    const refusals = [reconcile(announcing(PORTED), {}, "0.2.0"), reconcile(announcing(PORTED, { featureLevel: "2" }))];
-    expect(refusals.map(({ blocker }) => `${blocker?.reason}: ${blocker?.message}`)).toEqual([
-      expect.stringMatching(/^NotSupported: spec.service.announce came with version 0.3.0/),
-      expect.stringMatching(/^NotSupported: spec.service.announce: it needs feature level 3/),
-    ]);
   });
 
   test.each([

@@ -8,6 +8,7 @@ import {
   hashPassword,
   leads,
   memberReply,
+  moveSummary,
   NOW_MS,
   observe,
   readyPods,
@@ -157,9 +158,9 @@ describe("the nodes' memory", () => {
   });
 
   test("is derived from the cache size, both when a cluster is created and in later reconciles", () => {
-    const limited = { requests: { memory: expect.any(String) }, limits: { memory: expect.any(String) } };
+    const limited = { requests: { cpu: "100m", memory: expect.any(String) }, limits: { memory: expect.any(String) } };
     expect(memory({})).toEqual(limited);
-    expect(memory(made({ "pika.io/memory-limited": "true" }))).toEqual(memory({}));
+    expect(memory(made({ "pika.io/memory-limited": "true", "pika.io/default-requests": "true" }))).toEqual(memory({}));
     expect(memory({}, { config: { cacheBytes: "2Gi" } })).not.toEqual(memory({}));
   });
 
@@ -175,7 +176,7 @@ const tlsSecret = (texts: Readonly<Record<string, string>>): ClusterObservation[
 
 describe("blockers of a cluster", () => {
   test.each<[string, object, Partial<ClusterObservation>, string[]]>([
-    ["client TLS on version 0.1.0", { tls: { mode: "Preferred" } }, {}, ["Fail", "NotSupported"]],
+    ["LevelDB on this version", { nodes: { storage: { engine: "LevelDB" } } }, {}, ["Fail", "NotSupported"]],
     ["an unknown node option", { nodes: { config: { cashBytes: 1 } } }, {}, ["Fail", "InvalidSpec"]],
     ["a node option that the operator sets itself", { nodes: { config: { port: 1 } } }, {}, ["Fail", "InvalidSpec"]],
     ["a missing Secret", { auth: { adminSecretRef: { name: "s", key: "k" } } }, {}, ["Wait", "SecretNotFound"]],
@@ -185,7 +186,8 @@ describe("blockers of a cluster", () => {
       { userSecrets: new Map([["s", { k: Buffer.from("p\n").toString("base64") }]]) },
       ["Wait", "SecretInvalid"],
     ],
-    ["a version that is newer than the operator", { version: "0.2.0" }, {}, ["Fail", "UnsupportedVersion"]],
+    ["a version that is newer than the operator", { version: "0.9.0" }, {}, ["Fail", "UnsupportedVersion"]],
+    ["a new cluster of a version that is too old", { version: "0.6.0" }, {}, ["Fail", "UnsupportedVersion"]],
     [
       "an etcd TLS Secret without a CA",
       ON_ETCD,
@@ -267,7 +269,8 @@ describe("scaling in", () => {
   test("keeps the node with the highest ordinal while it still holds replicas, and reports why", () => {
     const last = (over: object) => {
       const members = [...leads(2).nodes, memberReply("demo-nodes-2", over)];
-      return running({ nodes: { replicas: 2 } }, { manager: leads(2, { members }) });
+      const moves = moveSummary({ obstacles: [{ reason: "NoRoom", text: "add nodes", nodes: ["demo-nodes-2"] }] });
+      return running({ nodes: { replicas: 2 } }, { manager: leads(2, { members, moves }) });
     };
     const full = last({ state: "draining", replicas: 4 });
     expect(plan(full).spread?.blocked).toMatchObject({ pod: "demo-nodes-2" });
@@ -306,7 +309,7 @@ test("a cluster that adopts retained volumes takes their cluster id, and its man
   expect(reasonOf(observation)).toEqual(["Wait", "AdoptionMismatch"]);
   const adopted = { ...observation, live: { ...observation.live, status: { clusterID: old } } };
   const config = plan(adopted).children.find(({ resource }) => resource.kind === "ConfigMap");
-  expect(config?.object.data).toEqual({ PIKA_CLUSTER_ID: old });
+  expect(config?.object.data).toEqual({ PIKA_CLUSTER_ID: old, PIKA_RAISE_HELD_LEVEL: "true" });
   const replicas = setsOf({ ...adopted, manager: leads(4) }).find(({ metadata }) => metadata.name === "demo-nodes");
   expect(replicas?.spec?.replicas).toBe(4);
   expect(CLUSTER_ID).not.toBe(old);
@@ -387,7 +390,7 @@ describe("volumes that are being deleted with an earlier cluster", () => {
     // Even a new cluster with the same id must not conclude from these volumes that its metadata already exists.
     const named = { ...observation, live: { ...observation.live, status: { clusterID: "a".repeat(32) } } };
     const config = plan(named).children.find(({ resource }) => resource.kind === "ConfigMap");
-    expect(config?.object.data).toEqual({ PIKA_NEW_CLUSTER_ID: "a".repeat(32) });
+    expect(config?.object.data).toEqual({ PIKA_NEW_CLUSTER_ID: "a".repeat(32), PIKA_RAISE_HELD_LEVEL: "true" });
   });
 
   test("do not include the volumes that the current PikaCluster owns", () => {
@@ -456,42 +459,15 @@ test("if the managers have a newer generation of the spec than the operator's ca
   expect(plan({ ...late, nowMs: late.nowMs + 60 * 86_400_000 }).certificates?.steps).toHaveLength(4);
 });
 
-test("spec.featureLevel is sent to managers of 0.2.0, but not to managers of 0.1.0, which would drop the field", () => {
+test("spec.featureLevel is sent to the managers", () => {
   expect(plan(running()).desired).toBeUndefined();
-  const levelOf = (version: string) => {
-    const observation = running({ featureLevel: "1", version });
-    return planCluster({ observation, settings: { ...settings, programVersion: "0.2.0" }, fresh, hashPassword })
-      .desired;
-  };
-  expect(levelOf("0.2.0")?.spec).toMatchObject({ featureLevel: 1 });
-  // Managers of 0.1.0 drop the field. The operator would then resend it forever, and the cluster would never become ready.
-  expect(levelOf("0.1.0")).toBeUndefined();
+  expect(plan(running({ featureLevel: "7" })).desired?.spec).toMatchObject({ featureLevel: 7 });
 });
 
-test("an option that the cluster's version does not know is refused, because its nodes would not start", () => {
-  const newer = { ...settings, programVersion: "0.2.0" };
-  const planOf = (version: string) => {
-    const observation = running({ version, nodes: { replicas: 3, config: { memoryBytes: "2Gi" } } });
-    return planCluster({ observation, settings: newer, fresh, hashPassword });
-  };
-  expect(chooseBlocker(planOf("0.1.0").outcomes)).toEqual({
-    kind: "Fail",
-    reason: "InvalidSpec",
-    message:
-      "spec.nodes.config.memoryBytes came with version 0.2.0, and nodes of 0.1.0 do not start with it: set spec.version, or leave it out",
-  });
-  expect(planOf("0.2.0").blueprint?.nodeFlags).toEqual({ "memory-bytes": "2Gi" });
-});
-
-test("nodes.config.compression becomes a node flag only if it is set, and is refused before version 0.6.0", () => {
-  const planOf = (version: string, config: Record<string, string>) => {
-    const observation = running({ version, nodes: { replicas: 3, config } });
-    return planCluster({ observation, settings: { ...settings, programVersion: "0.6.0" }, fresh, hashPassword });
-  };
-  const refusalOf = (version: string, compression: string) =>
-    chooseBlocker(planOf(version, { compression }).outcomes)?.message;
-  expect(planOf("0.6.0", {}).blueprint?.nodeFlags).toEqual({});
-  expect(planOf("0.6.0", { compression: "zstd" }).blueprint?.nodeFlags).toEqual({ compression: "zstd" });
-  expect(refusalOf("0.5.0", "zstd")).toContain("spec.nodes.config.compression came with version 0.6.0");
-  expect(refusalOf("0.6.0", "gzip")).toMatch(/^spec.nodes.config.compression .*lz4.*zstd/);
+test("nodes.config.compression becomes a node flag only if it is set", () => {
+  const planOf = (config: Record<string, string>) => plan(running({ nodes: { replicas: 3, config } }));
+  expect(planOf({}).blueprint?.nodeFlags).toEqual({});
+  expect(planOf({ compression: "zstd" }).blueprint?.nodeFlags).toEqual({ compression: "zstd" });
+  const refusal = chooseBlocker(planOf({ compression: "gzip" }).outcomes);
+  expect(refusal?.message).toMatch(/^spec.nodes.config.compression .*lz4.*zstd/);
 });

@@ -9,20 +9,20 @@ import {
   settleSpec,
   settleWithout,
 } from "../../../../../operator/controllers/cluster/core/settle-spec.ts";
-import { findSecretFault } from "../../../../../operator/controllers/cluster/core/validate-cluster.ts";
+import { findObservedFault } from "../../../../../operator/controllers/cluster/core/validate-cluster.ts";
 import type { ClusterObservation, LiveCluster } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
 import * as scenes from "../../../../support/operator/cluster-observations.ts";
 import { clusterStatusOf } from "../../../../support/operator/reconciles.ts";
 
 const { base64, hashPassword, leads, observe, readyPods } = scenes;
-const settings = { ...scenes.settings, programVersion: "0.3.0" };
+const { settings } = scenes;
 const fresh = { clusterId: "f".repeat(32), clusterSecret: base64("s"), adminSecret: base64("p") };
 const GOOD = { nodes: { config: { cacheBytes: "1Gi" } }, backup: { url: "s3://b", schedule: "0 3 * * *" } };
 
 function cluster(spec: object, accepted: object | undefined): LiveCluster {
   const { live } = observe();
-  const status = { ...live.status, epoch: 7, version: "0.3.0", acceptedSpec: accepted && JSON.stringify(accepted) };
+  const status = { ...live.status, epoch: 7, version: "0.8.0", acceptedSpec: accepted && JSON.stringify(accepted) };
   return { ...live, spec, status };
 }
 
@@ -49,7 +49,7 @@ test.each<[string, string, object]>([
   ["spec.nodes.config.cacheBites", "InvalidSpec", { nodes: { replicas: 5, config: { cacheBites: "1Gi" } } }],
   ["spec.nodes.config.fsync", "InvalidSpec", { nodes: { replicas: 5, config: { fsync: "x".repeat(300) } } }],
   ["spec.version", "UnsupportedVersion", { version: "9.0.0", image: "pika:9.0.0" }],
-  ["spec.featureLevel", "NotSupported", { featureLevel: "02", version: "0.3.0" }],
+  ["spec.featureLevel", "NotSupported", { featureLevel: "02", version: "0.8.0" }],
   ["spec.tls.mode", "InvalidSpec", { tls: { mode: "Preferred" }, service: { type: "LoadBalancer" } }],
   ["spec.service.announce.type", "InvalidSpec", { service: { announce: {} } }],
 ])(
@@ -78,11 +78,6 @@ test("the Stalled condition lists all refused fields", () => {
   );
 });
 
-test("a downgrade to a version that lacks a configured option is refused, and the option stays set", () => {
-  const accepted = { nodes: { config: { metricsTables: 5 } } };
-  expect(settle({ ...accepted, version: "0.2.0" }, accepted).live.spec).toEqual(accepted);
-});
-
 test("in a cluster's first spec, an invalid backup schedule is ignored, but an invalid node option blocks the cluster", () => {
   const backup = { url: "s3://b", schedule: "0 25 * * *" };
   expect(settle({ nodes: {}, backup }, undefined).spec.backup).toEqual({ url: "s3://b" });
@@ -91,7 +86,7 @@ test("in a cluster's first spec, an invalid backup schedule is ignored, but an i
 
 test("a field that names a missing Secret is refused, and the rest of the edit applies", () => {
   const settled = settle({ ...SCALED, tls: { mode: "Required", secretRef: { name: "typo" } } }, GOOD);
-  const fault = findSecretFault(reconcile(settled).observation);
+  const fault = findObservedFault(reconcile(settled).observation);
   const next = fault && settleWithout(settled, fault, settings);
   if (!next) throw new Error("there is no fallback");
   const { plan, condition } = reconcile(next);

@@ -57,15 +57,6 @@ test("the disk warning is not repeated after a node restart or a manager outage"
   expect(events.filter((event) => event.includes("Disk"))).toEqual([]);
 });
 
-test("disk warnings of a 0.2.0 cluster use the free space that its nodes report, without flapping", () => {
-  const cluster = new Reconciles();
-  const reasons = [3, 1.9, 2.1, 0, 0.1, 0, 1, 2.5, 3.1].map((room) => {
-    cluster.next(withSecond(node(1, { diskBytes: 8 * GB, roomBytes: room * GB })));
-    return cluster.states("DiskSpaceLow")[0]?.replace("True Disk", "") ?? "-";
-  });
-  expect(reasons.join(" ")).toBe("- SpaceLow SpaceLow Full Full Full SpaceLow SpaceLow -");
-});
-
 test("an I/O error and an unreachable leader are reported with their own reasons", () => {
   const cluster = new Reconciles();
   cluster.next(withSecond(node(1, {})));

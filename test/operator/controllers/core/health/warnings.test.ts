@@ -35,14 +35,6 @@ test("a finding with an unknown reason sets Degraded, and emits one event for ea
   expect([cluster.states("Degraded"), cluster.status.reported]).toEqual([[undefined], undefined]);
 });
 
-test("a warning is not repeated after an upgrade from an operator that did not write status.reported", () => {
-  const cluster = new Reconciles();
-  const low = serving(makeFinding("DiskSpaceLow", { title: "Low", text: "low", nodes: ["a"] }));
-  expect(cluster.next(low)).toContain("Warning DiskSpaceLow");
-  cluster.status = { ...cluster.status, reported: undefined };
-  expect(cluster.next(low)).toEqual([]);
-});
-
 test("another SlotsLost event is emitted each time the number of lost slots grows", () => {
   const cluster = new Reconciles();
   cluster.next(serving());

@@ -19,22 +19,21 @@ const ROCKS: EngineReport = { engine: "RocksDB" };
 const NONE_READY = { kind: "Unavailable", message: "no manager is ready" } as const;
 const HOUR_MS = 3_600_000;
 
-function clusterWith(engine?: string): Reconciles {
-  const cluster = new Reconciles({ nodes: { storage: { engine } } });
-  cluster.settings = { ...cluster.settings, programVersion: "0.3.0" };
-  cluster.spec = { ...cluster.spec, version: "0.3.0" };
+function clusterWith(engine?: string, version = "0.7.0"): Reconciles {
+  const cluster = new Reconciles({ version, nodes: { storage: { engine } } });
+  cluster.status = { ...cluster.status, version };
   return cluster;
 }
 
 /** @param reports each node's engine report, or null for a node that has never reported to the manager. */
-function managerOf(featureLevel: number, ...reports: (EngineReport | null)[]): ClusterObservation["manager"] {
+function managerOf(...reports: (EngineReport | null)[]): ClusterObservation["manager"] {
   const members = reports.map((storage, i) =>
     memberReply(`demo-nodes-${i}`, {
       isAlive: storage !== null,
       load: storage && ({ diskBytes: 1, tables: [], storage } as unknown as NodeLoad),
     }),
   );
-  return leads(3, { featureLevel, members });
+  return leads(3, { featureLevel: 7, members });
 }
 
 function nodeSetOf({ plan }: Reconciles): StatefulSet {
@@ -51,77 +50,93 @@ function flagOf(cluster: Reconciles): string | undefined {
 
 function setWithout(): StatefulSet {
   const cluster = clusterWith();
-  cluster.next({ manager: managerOf(3, LEVEL, LEVEL, LEVEL) });
+  cluster.next({ manager: managerOf(LEVEL, LEVEL, LEVEL) });
   return nodeSetOf(cluster);
 }
 
 describe("the nodes' engine flag", () => {
-  test("switches to RocksDB once the cluster reaches feature level 3, and does not revert in a manager outage", () => {
+  test("switches to RocksDB once a manager reports LevelDB, and does not revert in a manager outage", () => {
     const cluster = clusterWith("RocksDB");
     const before = setWithout();
-    cluster.next({ sets: [before], manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
-    expect(nodeSetOf(cluster).spec?.template).toEqual(before.spec?.template);
-    expect(cluster.states("EngineApplied")).toEqual(["False WaitingForFeatureLevel"]);
-    expect(cluster.plan?.outcomes.at(-1)?.result).toMatchObject({ reason: "WaitingForFeatureLevel" });
     cluster.next({ sets: [before], manager: NONE_READY });
     expect(flagOf(cluster)).toBeUndefined();
-    cluster.next({ sets: [before], manager: managerOf(3, LEVEL, LEVEL, LEVEL) });
+    cluster.next({ sets: [before], manager: managerOf(LEVEL, LEVEL, LEVEL) });
     expect(flagOf(cluster)).toBe("rocksdb");
     const after = nodeSetOf(cluster);
     const hashOf = (set: StatefulSet): unknown => set.spec?.template.metadata?.annotations?.[INPUT_HASH];
     expect(hashOf(after)).not.toBe(hashOf(before));
-    for (const manager of [NONE_READY, managerOf(3, ROCKS, null, null), managerOf(3, ROCKS, ROCKS, ROCKS)]) {
+    for (const manager of [NONE_READY, managerOf(ROCKS, null, null), managerOf(ROCKS, ROCKS, ROCKS)]) {
       cluster.next({ sets: [after], manager });
       expect(nodeSetOf(cluster).spec?.template).toEqual(after.spec?.template);
     }
     expect(cluster.states("EngineApplied")).toEqual(["True Applied"]);
     expect(cluster.status.nodes?.engines).toEqual({ rocksDB: 3, levelDB: 0 });
     cluster.spec = clusterWith().spec;
-    cluster.next({ sets: [after], manager: managerOf(3, ROCKS, ROCKS, ROCKS) });
+    cluster.next({ sets: [after], manager: managerOf(ROCKS, ROCKS, ROCKS) });
     expect(nodeSetOf(cluster).spec?.template).toEqual(before.spec?.template);
   });
 
   test("causes no pod restart in a new cluster whose spec selects RocksDB", () => {
     const cluster = clusterWith("RocksDB");
     const set = setWithout();
-    for (const manager of [
-      managerOf(1),
-      managerOf(1, {}, {}),
-      managerOf(3, {}, {}, {}),
-      managerOf(3, ROCKS, {}, ROCKS),
-    ]) {
+    for (const manager of [managerOf(), managerOf({}, {}), managerOf(ROCKS, {}, ROCKS)]) {
       cluster.next({ sets: [set], manager });
       expect(nodeSetOf(cluster).spec?.template).toEqual(set.spec?.template);
     }
     expect(cluster.states("EngineApplied")).toEqual(["True Applied"]);
   });
 
-  test("is set to LevelDB at any feature level, but changes to RocksDB only from feature level 3", () => {
+  test("changes from LevelDB to RocksDB, even if the databases are empty", () => {
     const cluster = clusterWith("LevelDB");
-    cluster.next({ manager: managerOf(1) });
+    cluster.next({ manager: managerOf() });
     expect(flagOf(cluster)).toBe("leveldb");
     const sets = [nodeSetOf(cluster)];
     cluster.spec = clusterWith("RocksDB").spec;
-    cluster.next({ sets, manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
-    expect(flagOf(cluster)).toBe("leveldb");
-    cluster.next({ sets, manager: managerOf(3, {}, {}, {}) });
+    cluster.next({ sets, manager: managerOf({}, {}, {}) });
     expect(flagOf(cluster)).toBe("rocksdb");
   });
 
-  test("is refused for a version that lacks it", () => {
+  test("is dropped in a stopped upgrade to 0.8.0, whose nodes do not start with LevelDB", () => {
     const cluster = clusterWith("LevelDB");
-    cluster.spec = { ...cluster.spec, version: "0.2.0" };
-    cluster.next({ manager: managerOf(2, LEVEL) });
-    expect(cluster.states("Stalled")).toEqual(["True NotSupported"]);
-    expect(cluster.message("Stalled")).toMatch(/^spec\.nodes\.storage\.engine: .*0\.3\.0.*set spec\.version/);
+    cluster.spec = { ...cluster.spec, suspend: true };
+    cluster.next({ manager: managerOf(LEVEL, LEVEL, LEVEL) });
+    expect(flagOf(cluster)).toBe("leveldb");
+    const sets = [nodeSetOf(cluster)];
+    cluster.spec = clusterWith("RocksDB", "0.8.0").spec;
+    cluster.next({ sets, pods: [], manager: NONE_READY });
+    expect([cluster.status.version, flagOf(cluster)]).toEqual(["0.8.0", undefined]);
   });
+
+  test("cannot be LevelDB on version 0.8.0", () => {
+    const cluster = clusterWith("LevelDB", "0.8.0");
+    cluster.next({ manager: managerOf(ROCKS) });
+    expect(cluster.states("Stalled")).toEqual(["True NotSupported"]);
+    expect(cluster.message("Stalled")).toMatch(/^spec\.nodes\.storage\.engine: .*only RocksDB: .*or remove it/);
+  });
+});
+
+test("after a stopped upgrade, nodes that had LevelDB count as converting, and are not replaced meanwhile", () => {
+  const cluster = clusterWith(undefined, "0.8.0");
+  cluster.spec = { ...cluster.spec, failover: { replaceAfterSeconds: 600 } };
+  cluster.status = { ...cluster.status, nodes: { engines: { rocksDB: 0, levelDB: 3 } } };
+  const starting = readyPods("node", 3).map((pod): Pod => ({ ...pod, status: { phase: "Running" } }));
+  const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...starting];
+  for (const hours of [0, 5])
+    cluster.next({ pods, manager: managerOf(ROCKS, null, null), nowMs: NOW_MS + hours * HOUR_MS });
+  expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-1", "demo-nodes-2"]);
+  expect(cluster.states("EngineApplied", "Stalled")).toEqual(["False ConvertingEngine", undefined]);
+  expect(cluster.plan?.desired?.spec.failover?.replaceAfterSeconds).toBeUndefined();
+  cluster.next({ manager: managerOf(ROCKS, ROCKS, ROCKS) });
+  expect(cluster.plan?.desired?.spec.failover?.replaceAfterSeconds).toBe(600);
+  cluster.next({ pods, manager: managerOf(ROCKS, null, null) });
+  expect(cluster.status.nodes?.converting).toBeUndefined();
 });
 
 describe("a node that converts its storage engine", () => {
   /** demo-nodes-2 runs the new template and is not ready. The other nodes are outdated. */
   function converting(over: { readonly restartCount?: number; readonly unready?: readonly number[] } = {}) {
     const cluster = clusterWith("RocksDB");
-    cluster.next({ manager: managerOf(3, LEVEL, LEVEL, LEVEL) });
+    cluster.next({ manager: managerOf(LEVEL, LEVEL, LEVEL) });
     const blueprint = cluster.plan?.blueprint ?? expect.unreachable();
     const set = nodeSetOf(cluster);
     const sets = [{ ...set, metadata: { ...set.metadata, generation: 1 } }];
@@ -137,7 +152,7 @@ describe("a node that converts its storage engine", () => {
         return { ...pod, metadata: { ...pod.metadata, annotations }, ...(isDown && { status }) };
       }),
     );
-    const next = (hours: number, manager = managerOf(3, LEVEL, LEVEL, LEVEL)): string[] =>
+    const next = (hours: number, manager = managerOf(LEVEL, LEVEL, LEVEL)): string[] =>
       cluster.next({ sets, pods, manager, nowMs: NOW_MS + hours * HOUR_MS });
     return { cluster, next };
   }
@@ -146,13 +161,13 @@ describe("a node that converts its storage engine", () => {
     const { cluster, next } = converting();
     next(0);
     next(5);
-    next(6, managerOf(3, LEVEL, LEVEL, null));
+    next(6, managerOf(LEVEL, LEVEL, null));
     expect(cluster.states("Reconciling", "Stalled")).toEqual(["True ConvertingEngine", undefined]);
     expect(cluster.message("EngineApplied")).toBe("0 of 3 nodes use RocksDB; demo-nodes-2 is converting its data");
     expect(cluster.plan?.update?.turn).toBeUndefined();
     const tableDeadlineStart = (): number => lastConvertedMs({ metadata: {}, spec: {}, status: cluster.status }, 1);
     expect(tableDeadlineStart()).toBe(1);
-    const done = managerOf(3, LEVEL, LEVEL, ROCKS);
+    const done = managerOf(LEVEL, LEVEL, ROCKS);
     next(7, done);
     next(7.01, done);
     expect(cluster.states("Reconciling")).toEqual(["True WaitingForNodes"]);
@@ -168,16 +183,8 @@ describe("a node that converts its storage engine", () => {
     const conditions = (cluster.status.conditions ?? []).map((condition) => ({ ...condition, message: "reworded" }));
     cluster.status = { ...cluster.status, conditions };
     next(1, NONE_READY);
-    next(2, managerOf(3, LEVEL, LEVEL, null));
+    next(2, managerOf(LEVEL, LEVEL, null));
     expect(cluster.states("Reconciling")).toEqual(["True ConvertingEngine"]);
-  });
-
-  test("is still listed as converting if an older operator did not write status.nodes.converting", () => {
-    const { cluster, next } = converting();
-    next(0);
-    cluster.status = { ...cluster.status, nodes: { ...cluster.status.nodes, converting: undefined } };
-    next(2, managerOf(3, LEVEL, LEVEL, null));
-    expect(cluster.status.nodes?.converting).toEqual(["demo-nodes-2"]);
   });
 
   test("postpones the restart of other nodes, even if they are not ready", () => {
@@ -199,22 +206,22 @@ test("each blocker of an engine conversion adds a line to EngineApplied and one 
   const full = { ...LEVEL, blocker: "The volume lacks 2 GB: enlarge it." };
   const warnings = (manager: ClusterObservation["manager"]): string[] =>
     cluster.next({ manager }).filter((event) => event.startsWith("Warning"));
-  expect(warnings(managerOf(3, LEVEL, LEVEL, full))).toEqual(["Warning EngineBlocked"]);
+  expect(warnings(managerOf(LEVEL, LEVEL, full))).toEqual(["Warning EngineBlocked"]);
   expect(cluster.states("EngineApplied")).toEqual(["False ConvertingEngine"]);
   expect(warnings(NONE_READY)).toEqual([]);
-  expect(warnings(managerOf(3, ROCKS, full, full))).toEqual(["Warning EngineBlocked"]);
+  expect(warnings(managerOf(ROCKS, full, full))).toEqual(["Warning EngineBlocked"]);
   expect(cluster.states("EngineApplied")).toEqual(["False EngineBlocked"]);
   expect(cluster.message("EngineApplied")).toMatch(
     /^1 of 3 .*\ndemo-nodes-1: .*enlarge it\. .*delete pod demo-nodes-1\ndemo-nodes-2/,
   );
 });
 
-test("EngineRecommended suggests RocksDB from feature level 3, unless the spec sets a storage engine", () => {
+test("EngineRecommended suggests RocksDB, unless the spec sets a storage engine", () => {
   const cluster = clusterWith();
-  cluster.next({ manager: managerOf(2, LEVEL, LEVEL, LEVEL) });
+  cluster.next({ manager: managerOf(ROCKS, ROCKS, ROCKS) });
   expect(cluster.states("EngineRecommended", "EngineApplied")).toEqual([undefined, undefined]);
   const ready = cluster.states("Ready");
-  cluster.next({ manager: managerOf(3, LEVEL, LEVEL, ROCKS) });
+  cluster.next({ manager: managerOf(LEVEL, LEVEL, ROCKS) });
   expect(cluster.states("Ready")).toEqual(ready);
   expect(cluster.message("EngineRecommended")).toMatch(/2 of 3 nodes.*checksums.*spec\.nodes\.storage\.engine/);
   cluster.spec = clusterWith("LevelDB").spec;

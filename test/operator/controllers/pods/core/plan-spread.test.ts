@@ -108,24 +108,7 @@ describe("scaling in", () => {
     expect(planOf(scene({ replicas: 3, size: 3, members: retired }))).toEqual({ nodes: 3, steps: [] });
   });
 
-  test("is blocked at feature level 1 by a leaving node's replicas, with a message that lists the tables and the remedy", () => {
-    const tables = [
-      { table: "orders", replicas: 21, leads: 10, only: 3 },
-      { table: "carts", replicas: 2, leads: 0, only: 0 },
-    ];
-    const holding = [...five(DRAINING).slice(0, 4), member(4, { ...DRAINING, replicas: 23, tables })];
-    expect(planOf(scene({ replicas: 3, members: holding }))).toEqual({
-      nodes: 5,
-      steps: [],
-      blocked:
-        "it holds 23 replicas (orders: 21, 10 of them leading, 3 of them nowhere else; carts: 2, 0 of them leading), " +
-        "which do not move below feature level 2: delete those tables, or set spec.nodes.replicas to 5 again",
-    });
-    const lower = [...five(DRAINING).slice(0, 3), member(3, { ...DRAINING, replicas: 1 }), member(4, DRAINING)];
-    expect(planOf(scene({ replicas: 3, members: lower }))).toMatchObject({ nodes: 4, blocked: expect.anything() });
-  });
-
-  test("is reported as blocked at feature level 2 only if a move blocker names one of the leaving nodes", () => {
+  test("is reported as blocked only if a move blocker names one of the leaving nodes", () => {
     const members = five({ ...DRAINING, replicas: 2 });
     const keeping = (name: string) => {
       const moves = moveSummary({
@@ -134,7 +117,7 @@ describe("scaling in", () => {
           { reason: "MoveFailed", text: "bad block", nodes: [] },
         ],
       });
-      return planOf(scene({ replicas: 3, members, over: { manager: leads(3, { members, featureLevel: 2, moves }) } }));
+      return planOf(scene({ replicas: 3, members, over: { manager: leads(3, { members, moves }) } }));
     };
     const moving = { nodes: 5, steps: [], progress: expect.stringMatching(/demo-nodes-4 are moving/) };
     expect(keeping("demo-nodes-0")).toEqual(moving);
@@ -152,7 +135,7 @@ describe("scaling in", () => {
     "stops only as many nodes at once as the lease votes allow: %i members, %i already stopped, next size %i",
     (count, out, nodes) => {
       const members = Array.from({ length: count }, (_, i) => member(i, i === 0 ? { replicas: 4 } : DRAINING));
-      const over = { manager: leads(1, { members, featureLevel: 2 }) };
+      const over = { manager: leads(1, { members }) };
       const plan = planOf(scene({ replicas: 1, size: count - out, members, over }));
       expect(plan).toMatchObject({ nodes, progress: expect.any(String) });
     },
@@ -168,14 +151,14 @@ describe("scaling in", () => {
     "removes fewer nodes at once while others are restarting: maxUnavailable %i, %i of nine down, next size %i",
     (maxUnavailable, down, nodes) => {
       const members = Array.from({ length: 9 }, (_, i) => member(i, i < 6 ? { replicas: 4 } : DRAINING));
-      const over = { manager: leads(6, { members, featureLevel: 2 }), pods: readyPods("node", 9).slice(down) };
+      const over = { manager: leads(6, { members }), pods: readyPods("node", 9).slice(down) };
       expect(planOf(scene({ replicas: 6, members, spec: { update: { maxUnavailable } }, over })).nodes).toBe(nodes);
     },
   );
 
   test("removes several empty, dead nodes from the StatefulSet in one step", () => {
     const members = five({ ...DRAINING, isAlive: false });
-    const over = { manager: leads(3, { members, featureLevel: 2 }) };
+    const over = { manager: leads(3, { members }) };
     expect(planOf(scene({ replicas: 3, members, over })).nodes).toBe(3);
   });
 
@@ -290,12 +273,11 @@ describe("zones", () => {
   });
 
   test("a removed zone's nodes are drained only after their replacements have joined", () => {
-    const withoutB = (a: number, members: readonly NodeReply[], featureLevel = "2") => {
-      const { live, ...rest } = zoned(2, { a, b: 1 }, members);
-      return planOf({ ...rest, spec: zoned(2, { a }, []).spec, live: { ...live, status: { featureLevel } } });
+    const withoutB = (a: number, members: readonly NodeReply[]) => {
+      const rest = zoned(2, { a, b: 1 }, members);
+      return planOf({ ...rest, spec: zoned(2, { a }, []).spec });
     };
     const [a0, a1, b0] = [inZone("a", 0), inZone("a", 1), inZone("b", 0)];
-    expect(withoutB(1, [a0, b0], "1")).toEqual({ nodes: 2, steps: [] });
     expect(withoutB(1, [a0, b0])).toEqual({ nodes: 3, steps: [], progress: expect.stringMatching(/have joined/) });
     expect(withoutB(2, [a0, a1, b0])).toMatchObject({ nodes: 3, steps: [`drain ${b0.name}`] });
     expect(withoutB(2, [a0, a1, { ...b0, ...DRAINING, replicas: 0 }])).toMatchObject({ nodes: 2, steps: [] });

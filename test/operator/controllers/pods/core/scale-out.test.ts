@@ -23,12 +23,11 @@ import {
   moveSummary,
   NOW_MS,
   observe,
-  settings as oldSettings,
   readyPods,
+  settings,
 } from "../../../../support/operator/cluster-observations.ts";
 import { seeds } from "../../../../support/random-budget.ts";
 
-const settings = { ...oldSettings, programVersion: "0.4.0" };
 const fresh = { clusterId: "f".repeat(32), clusterSecret: "", adminSecret: "" };
 const GIB = 2 ** 30;
 
@@ -155,7 +154,6 @@ class Growing {
     const { moves, pressure } = this;
     const manager = leads(this.declared, {
       members,
-      featureLevel: 4,
       behind: { config: this.behind, credentials: [] },
       moves,
       ...(pressure && { pressure }),

@@ -16,7 +16,6 @@ const fresh = { clusterId: "f".repeat(32), clusterSecret: "", adminSecret: "" };
 
 /** A model cluster whose StatefulSets follow the latest plan. Nodes are named by zone and ordinal, such as `a0`. */
 class Zoned {
-  featureLevel = 2;
   hasManager = true;
   #sets: ClusterObservation["sets"] = [];
   readonly #members = new Map<string, NodeReply>();
@@ -45,13 +44,11 @@ class Zoned {
    * @param zones the zones of the spec, one letter for each.
    */
   reconcile(zones: string, replicas: number): string {
-    const { featureLevel } = this;
-    const manager = leads(replicas, { members: [...this.#members.values()], featureLevel });
-    const { live, ...rest } = observe(
+    const manager = leads(replicas, { members: [...this.#members.values()] });
+    const observation = observe(
       { nodes: { replicas, zones: [...zones].map((name) => ({ name })) } },
       { sets: this.#sets, ...(this.hasManager && { manager }) },
     );
-    const observation = { ...rest, live: { ...live, status: { ...live.status, featureLevel: `${featureLevel}` } } };
     const { children, spread } = planCluster({ observation, settings, fresh, hashPassword });
     this.#sets = children
       .filter(({ resource, object }) => resource === STATEFUL_SETS && object.metadata.labels?.[ZONE_LABEL])
@@ -103,11 +100,8 @@ test("no node moves to a new zone if there are fewer nodes than zones", () => {
   expect(new Zoned("ab", 2).reconcile("abc", 2)).toBe("a=1 b=1 c=0");
 });
 
-test("a zone that is added at feature level 1 gets its nodes once the level has risen and a leading manager is available", () => {
+test("a zone that is added gets its nodes only once a leading manager is available", () => {
   const cluster = new Zoned("a", 4);
-  cluster.featureLevel = 1;
-  expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0*");
-  cluster.featureLevel = 2;
   cluster.hasManager = false;
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0*");
   cluster.hasManager = true;
@@ -116,10 +110,10 @@ test("a zone that is added at feature level 1 gets its nodes once the level has 
 
 test("a zone that an older operator version left without nodes stays empty until it is removed and added again", () => {
   const cluster = new Zoned("a", 4);
-  cluster.featureLevel = 1;
+  cluster.hasManager = false;
   cluster.reconcile("ab", 4);
   cluster.dropMarks();
-  cluster.featureLevel = 2;
+  cluster.hasManager = true;
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0");
   cluster.reconcile("a", 4);
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");

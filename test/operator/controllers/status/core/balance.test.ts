@@ -14,7 +14,7 @@ test.each([
   ["False", "MoveBlocked", blocked("OfALaterVersion")],
   ["Unknown", "ManagerSettling", undefined],
 ])("the managers' summary of moves sets the Balanced condition to %s with the reason %s", (status, reason, moves) => {
-  const manager = leads(3, { featureLevel: 2, moves });
+  const manager = leads(3, { moves });
   expect(judgeBalanced(manager, healthOfCluster(observe({}, { manager })))).toMatchObject({ status, reason });
 });
 

@@ -363,7 +363,7 @@ test("an admin password with a trailing blank or a BOM sets PasswordDoubtful, wh
 });
 
 const at = (over: Partial<StatusReply>, spec: object = {}) =>
-  observe(spec, { manager: leads(3, { featureLevel: 2, moves: moveSummary(), ...over }) });
+  observe(spec, { manager: leads(3, { moves: moveSummary(), ...over }) });
 /** Reconciles `first`, stores the resulting status in `next`, and then reconciles `next`. */
 function reconcileAgain(first: ClusterObservation, next: ClusterObservation) {
   const status = withTransitionTimes(undefined, reconcile(first).status, first.nowMs);
@@ -375,27 +375,18 @@ function reconcileAgain(first: ClusterObservation, next: ClusterObservation) {
 }
 
 describe("failover", () => {
-  test("spec.failover is sent only to managers that support it, and WaitingForFeatureLevel is reported until then", () => {
+  test("spec.failover is sent to the managers, unless it has the default values", () => {
     const failover = { mode: "Manual", detectionSeconds: 2 };
-    const old = reconcile(at({ featureLevel: 1 }, { failover }));
-    expect(old.plan.desired).toBeUndefined();
-    expect(old.plan.outcomes.at(-1)?.result).toMatchObject({ kind: "Wait", reason: "WaitingForFeatureLevel" });
-    expect(reconcile(at({ featureLevel: 1, maxFeatureLevel: 2 }, { failover })).plan.desired?.spec.failover).toEqual(
-      failover,
-    );
-    expect(reconcile(at({ maxFeatureLevel: 2 })).plan.desired).toBeUndefined();
+    expect(reconcile(at({}, { failover })).plan.desired?.spec.failover).toEqual(failover);
+    expect(reconcile(at({})).plan.desired).toBeUndefined();
   });
 
   test("a raised feature level is reported as irreversible, and a version downgrade is refused", () => {
-    const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
-    expect(reconcileAgain(at({ featureLevel: 1, slots }), at({ slots })).events.join()).toMatch(
-      /^FeatureLevelRaised: .*no way back/,
-    );
-    expect(reconcileAgain(at({ featureLevel: 2, slots }), at({ featureLevel: 3, slots })).events.join()).toMatch(
-      /^FeatureLevelRaised: at feature level 3 .*no way back to a version before 0.3.0/,
-    );
-    const back = at({}, { version: "0.1.0" });
-    const live = { ...back.live, status: { ...back.live.status, version: "0.2.0", featureLevel: "2" } };
+    expect(reconcileAgain(at({ featureLevel: 7 }), at({})).events).toEqual([
+      "FeatureLevelRaised: the feature level is now 8, and cannot be lowered",
+    ]);
+    const back = at({}, { version: "0.7.0" });
+    const live = { ...back.live, status: { ...back.live.status, featureLevel: "8" } };
     expect(reconcile({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*cannot be lowered/);
   });
 
@@ -421,12 +412,9 @@ describe("moves", () => {
     return at({ epoch, slots, moves: moveSummary({ running: migrating, pending: 20 - epoch, percent }) });
   };
 
-  test("spec.placement is sent once, and only to managers that support it", () => {
+  test("spec.placement is sent once", () => {
     const spec = { placement: { bandwidthMiBps: 5 } };
-    const old = reconcile(at({ featureLevel: 1 }, spec)).plan;
-    expect(old.desired).toBeUndefined();
-    expect(old.outcomes.at(-1)?.result).toMatchObject({ message: expect.stringMatching(/^spec.placement needs/) });
-    const manager = leads(3, { maxFeatureLevel: 2 });
+    const manager = leads(3);
     const reported = reconcile(observe(spec, { manager })).plan.desired?.spec ?? null;
     expect(reported).toMatchObject(spec);
     const knowing = { ...manager, cluster: { ...manager.cluster, spec: reported } };

@@ -1,19 +1,10 @@
 import { expect, test } from "vitest";
 import type { ReplicaSpread } from "../../../../../node/meta/api/machines-api.ts";
-import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import { healthOfCluster } from "../../../../../operator/controllers/core/health/health.ts";
 import { spreadConditions } from "../../../../../operator/controllers/status/core/spread-condition.ts";
 import { eventsOfCluster } from "../../../../../operator/controllers/status/core/status-events.ts";
-import {
-  CLUSTER_ID,
-  hashPassword,
-  leads,
-  observe,
-  readyPods,
-  settings,
-} from "../../../../support/operator/cluster-observations.ts";
+import { leads, observe } from "../../../../support/operator/cluster-observations.ts";
 
-const fresh = { clusterId: CLUSTER_ID, clusterSecret: "cw==", adminSecret: "YQ==" };
 const conditionsOf = (spread?: ReplicaSpread) => {
   const observation = observe({}, { manager: leads(3, { spread }) });
   return spreadConditions(observation, healthOfCluster(observation));
@@ -73,21 +64,4 @@ test("replicas that share machines cause one warning, whose message does not cha
   expect(later).toEqual(first);
   expect(eventsOfCluster({}, first ?? {})).toMatchObject([{ type: "Warning", reason: "SharedMachine" }]);
   expect(eventsOfCluster(first, later ?? {})).toEqual([]);
-});
-
-test.each([
-  ["0.2.0", false],
-  ["0.3.0", true],
-])("node pods get their machine's name only from version 0.3.0 (version %s: %s)", (version, isReported) => {
-  const observation = observe({ version }, { manager: leads(3), pods: readyPods("manager", 3) });
-  const { children } = planCluster({
-    observation,
-    settings: { ...settings, programVersion: "0.3.0" },
-    fresh,
-    hashPassword,
-  });
-  const nodes = children.find(
-    ({ resource, object }) => resource.kind === "StatefulSet" && object.metadata.name === "demo-nodes",
-  );
-  expect(JSON.stringify(nodes).includes('"spec.nodeName"')).toBe(isReported);
 });

@@ -20,16 +20,15 @@ const RANGES = { distribution: "Range", splitKeys: ["g", "n"] };
 interface Scene {
   readonly known?: TableReply | undefined;
   readonly status?: TableStatus;
-  readonly level?: number;
 }
 
-function see(spec: object, { known, status = {}, level = 3 }: Scene = {}): TableObservation {
+function see(spec: object, { known, status = {} }: Scene = {}): TableObservation {
   const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
   const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec }, status };
   return {
     live,
     spec: tableSpec.parse(live.spec),
-    cluster: { ...observe({ nodes: {} }).live, status: { clusterID: CLUSTER_ID, featureLevel: `${level}` } },
+    cluster: { ...observe({ nodes: {} }).live, status: { clusterID: CLUSTER_ID } },
     siblings: [live],
     password: undefined,
     manager: {
@@ -38,7 +37,6 @@ function see(spec: object, { known, status = {}, level = 3 }: Scene = {}): Table
       clusterId: CLUSTER_ID,
       tables: known ? [known] : [],
       nodes: [],
-      acceptedLevel: level,
     },
     clusterDomain: "cluster.local",
     nowMs: NOW_MS,
@@ -51,7 +49,7 @@ const conditionOf = ({ conditions }: TableStatus, type: string) => conditions?.f
 
 /** Returns the managers' reply for the table once they have stored `spec`. */
 function store(spec: object, percent?: number): TableReply {
-  const { desired } = plan(see(spec, { level: 7 }));
+  const { desired } = plan(see(spec));
   const total = desired?.spec.slots;
   const slots = { total, withLeader: total, underReplicated: 0, lost: 0 };
   const index = percent !== undefined && { orderedKeys: { isReady: percent === 100, percent } };
@@ -64,15 +62,6 @@ test("a Range table is sent to the managers once, with one slot per range", () =
   const settled = see({ ...RANGES, slots: 8 }, { known: store(RANGES, 100) });
   expect(plan(settled)).toMatchObject({ desired: undefined, blocker: undefined });
   expect(statusOf(settled)).toMatchObject({ distribution: "Range", slots: { summary: "3/3" } });
-});
-
-test.each([
-  ["distribution", RANGES],
-  ["orderedKeys", ORDERED],
-])("a table is not sent to 0.2.0 managers if it has a field that they would silently drop: %s", (field, spec) => {
-  const { desired, blocker } = plan(see(spec, { level: 2 }));
-  expect([desired, blocker?.message]).toEqual([undefined, expect.stringMatching(`^spec.${field} .*level 3`)]);
-  expect(plan(see({ orderedKeys: false }, { level: 2 })).desired).toEqual(plan(see({})).desired);
 });
 
 test.each([
@@ -134,10 +123,8 @@ test("OrderedKeysReady reports an index build that waits for disk space", () => 
   expect(conditionOf(status, "OrderedKeysReady")?.message).toContain("waits for disk space on demo-nodes-1");
 });
 
-test("an approximate table is not created below feature level 7, or with a field that needs exact counts", () => {
-  const waiting = { desired: undefined, blocker: { message: expect.stringMatching(/^spec.keyCount .*level 7/) } };
-  expect(plan(see(APPROXIMATE, { level: 6 }))).toMatchObject(waiting);
-  expect(plan(see({ ...APPROXIMATE, quota: { maxBytes: "1Gi" } }, { level: 7 }))).toMatchObject({
+test("an approximate table is not created with a field that needs exact counts", () => {
+  expect(plan(see({ ...APPROXIMATE, quota: { maxBytes: "1Gi" } }))).toMatchObject({
     desired: undefined,
     blocker: { reason: "InvalidSpec", message: expect.stringMatching(/^spec.quota.maxBytes cannot be set/) },
   });
@@ -145,7 +132,7 @@ test("an approximate table is not created below feature level 7, or with a field
 
 test("an approximate table is sent to the managers once, and its size is marked in the status", () => {
   const known = { ...store(APPROXIMATE), keys: 10, bytes: 2048 };
-  const settled = see(APPROXIMATE, { known, level: 7 });
+  const settled = see(APPROXIMATE, { known });
   expect([known.spec.keyCount, plan(settled).desired]).toEqual(["Approximate", undefined]);
   expect(statusOf(settled).size).toMatch(/^~2/);
 });

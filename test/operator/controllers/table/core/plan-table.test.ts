@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import type { NodeReply, StatusReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
+import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { listBindings } from "../../../../../operator/controllers/table/core/plan-binding.ts";
-import { acceptedLevelOf, planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
+import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type { LiveTable, TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import { reportTable } from "../../../../../operator/controllers/table/core/table-status.ts";
 import { withTransitionTimes } from "../../../../../operator/kube/core/status-change.ts";
@@ -81,7 +81,6 @@ test.each<[string, object, Partial<TableObservation>, string, string]>([
     "Wait",
     "InsufficientCapacity",
   ],
-  ["minInSyncReplicas at feature level 1", { minInSyncReplicas: 1 }, {}, "Wait", "WaitingForFeatureLevel"],
   [
     "the managers do not have the cluster's spec yet",
     {},
@@ -283,25 +282,9 @@ test("a table password with a leading BOM or a trailing blank is used unchanged,
   expect(reconcile("p")).toEqual({ hashes: [hashPassword("p")], message: undefined });
 });
 
-test("a table with minInSyncReplicas waits for feature level 2 indefinitely without becoming Stalled", () => {
-  let observation = observeTable({ minInSyncReplicas: 1 });
-  const after = (ms: number, featureLevel: string) => {
-    const cluster = { ...observe().live, status: { clusterID: CLUSTER_ID, featureLevel } };
-    const now = { ...observation, cluster, nowMs: NOW_MS + ms };
-    const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
-    observation = { ...now, live: { ...now.live, status } };
-    return status.conditions?.find(({ type }) => type === "Reconciling")?.reason;
-  };
-  expect([after(0, "1"), after(3_600_000, "1")]).toEqual(["WaitingForFeatureLevel", "WaitingForFeatureLevel"]);
-  expect([after(3_601_000, "2"), after(3_602_000, "2")]).toEqual(["Applying", "Applying"]);
-  expect(plan(observation).desired?.spec.minInSyncReplicas).toBe(1);
-  expect(plan(observeTable({ minInSyncReplicas: 0 })).desired?.spec).not.toHaveProperty("minInSyncReplicas");
-});
-
 test("minInSyncReplicas 1 implies two replicas, so that a scale-in to one node cannot remove the follower", () => {
-  const cluster = { ...observe().live, status: { clusterID: CLUSTER_ID, featureLevel: "2" } };
   const specs = [{}, { minInSyncReplicas: 1 }, { minInSyncReplicas: 1, replicas: 3 }];
-  expect(specs.map((spec) => plan(observeTable(spec, { cluster })).desired?.spec.replicas)).toEqual([null, 2, 3]);
+  expect(specs.map((spec) => plan(observeTable(spec)).desired?.spec.replicas)).toEqual([null, 2, 3]);
 });
 
 test("a table with a single replica reports AvailabilityAtRisk even while it is healthy", () => {
@@ -324,45 +307,24 @@ test("a table with a single replica reports AvailabilityAtRisk even while it is 
   expect([riskOf(1), riskOf(2)]).toEqual(["SingleReplica", undefined]);
 });
 
-test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }])(
-  "a table that needs feature level 2 is not sent to the managers at level 1: %j",
+test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }, { minInSyncReplicas: 1 }])(
+  "a table's placement and minimum of followers are sent to the managers: %j",
   (spec) => {
-    const at = (featureLevel: string, held = "") => {
-      const { live: cluster } = observe({ nodes: {}, featureLevel: held });
-      return plan(observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } }));
-    };
-    expect(at("1")).toMatchObject({ desired: undefined, blocker: { reason: "WaitingForFeatureLevel" } });
-    expect(at("1", "1").blocker).toMatchObject({
-      kind: "Fail",
-      message: expect.stringMatching(/^spec.(leaders|placement): .* holds the cluster at 1/),
-    });
-    expect(at("2").desired?.spec).toMatchObject(spec);
+    expect(plan(observeTable(spec)).desired?.spec).toMatchObject(spec);
   },
 );
 
-function observeConsistent(featureLevel: string, held = ""): TableObservation {
-  const { live: cluster } = observe({ nodes: { replicas: 3 }, featureLevel: held });
+function observeConsistent(): TableObservation {
   const spec = { consistency: "Consistent", minInSyncReplicas: 1 };
-  return observeTable(spec, { cluster: { ...cluster, status: { clusterID: CLUSTER_ID, featureLevel } } });
+  return observeTable(spec);
 }
 
-test("a consistent table is sent to the managers only from feature level 3, and the managers choose its default replica count", () => {
-  expect(plan(observeConsistent("2"))).toMatchObject({
-    desired: undefined,
-    blocker: {
-      reason: "WaitingForFeatureLevel",
-      message: expect.stringMatching(/^spec.consistency needs feature level 3/),
-    },
-  });
-  expect(plan(observeConsistent("2", "2")).blocker).toMatchObject({
-    kind: "Fail",
-    message: expect.stringMatching(/^spec.consistency: .* holds the cluster at 2/),
-  });
-  expect(plan(observeConsistent("3")).desired?.spec).toMatchObject({ consistency: "Consistent", replicas: null });
+test("the managers choose the default replica count of a consistent table", () => {
+  expect(plan(observeConsistent()).desired?.spec).toMatchObject({ consistency: "Consistent", replicas: null });
 });
 
 test("a table reports a change of its consistency mode, or the loss of a majority, with a condition reason and one event", () => {
-  let observation = observeConsistent("3");
+  let observation = observeConsistent();
   const { desired } = plan(observation);
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
   const reconcile = (over: Partial<TableReply>) => {
@@ -412,19 +374,6 @@ test("the status updates the count of migrating slots only when moves begin or e
     return status.slots?.migrating;
   });
   expect(reported).toEqual([0, 2, 2, 0]);
-});
-
-test("at feature level 1, a table that needs level 2 is sent to the managers only if the cluster is still empty", () => {
-  const isReported = (maxFeatureLevel: number | undefined, replicas: number) => {
-    const status = { featureLevel: 1, maxFeatureLevel } as StatusReply;
-    const nodes = [{ replicas } as NodeReply];
-    const view = { clusterId: CLUSTER_ID, tables: [], nodes: [], acceptedLevel: acceptedLevelOf({ status, nodes }) };
-    return (
-      plan(observeTable({ leaders: "Together" }, { manager: { kind: "Leads", status: leads(3).status, ...view } }))
-        .desired !== undefined
-    );
-  };
-  expect([isReported(2, 0), isReported(2, 1), isReported(undefined, 0)]).toEqual([true, false, false]);
 });
 
 test("a Together table that nearly fills its leader's disk emits one event, and the reported percentage changes only in steps", () => {

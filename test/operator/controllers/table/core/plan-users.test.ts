@@ -33,16 +33,12 @@ const SPEC = { passwordSecretRef: { name: "table", key: "k" }, users: [user("ann
 
 interface Scene {
   readonly secrets?: Secrets;
+  readonly version?: string;
   readonly known?: TableReply;
   readonly cluster?: object;
-  readonly featureLevel?: string;
-  readonly acceptedLevel?: number;
 }
 
-function see(
-  spec: object,
-  { secrets, known, cluster, featureLevel = "3", acceptedLevel = 1 }: Scene = {},
-): TableObservation {
+function see(spec: object, { secrets, known, cluster, version = "0.8.0" }: Scene = {}): TableObservation {
   const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
   const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec } };
   const encode = (values: Secrets[string]) =>
@@ -53,7 +49,7 @@ function see(
   return {
     live,
     spec: tableSpec.parse(live.spec),
-    cluster: { ...observe({ nodes: {}, ...cluster }).live, status: { clusterID: CLUSTER_ID, featureLevel } },
+    cluster: { ...observe({ nodes: {}, ...cluster }).live, status: { clusterID: CLUSTER_ID, version, epoch: 7 } },
     siblings: [live],
     password: userSecrets.get("table"),
     userSecrets,
@@ -63,7 +59,6 @@ function see(
       clusterId: CLUSTER_ID,
       tables: known ? [known] : [],
       nodes: [],
-      acceptedLevel,
     },
     clusterDomain: "cluster.local",
     nowMs: NOW_MS,
@@ -101,36 +96,11 @@ test.each([
   ["quota", { quota: { maxOpsPerSecond: 1 } }],
   ["redisVersion", { redisVersion: "7.4" }],
   ["clientRouting", { clientRouting: "Standalone" }],
-])(
-  "a table field that needs feature level 3 waits for that level, unless the cluster is still empty: %s",
-  (field, spec) => {
-    expect(plan(see(spec, { featureLevel: "2" }))).toMatchObject({
-      desired: undefined,
-      blocker: {
-        reason: "WaitingForFeatureLevel",
-        message: expect.stringContaining(`spec.${field} needs feature level 3`),
-      },
-    });
-    expect(plan(see(spec, { featureLevel: "2", cluster: { featureLevel: "2" } })).blocker?.reason).toBe("NotSupported");
-    expect(plan(see(spec, { featureLevel: "1", acceptedLevel: 3 })).desired?.spec).toHaveProperty(field);
-  },
-);
-
-test.each<[string, object, object]>([
-  ["priority", { priority: "High" }, {}],
-  ["modules", { modules: ["json", "bloom"] }, {}],
-  ["quota.maxConnections", { quota: { maxConnections: 5 } }, {}],
-  ["quota.maxConnections", { quota: { maxConnections: 5, maxOpsPerSecond: 9 } }, { quota: { maxOpsPerSecond: 9 } }],
-])("a field that needs feature level 4 is held back while the other fields apply: %s in %j", (field, spec, applied) => {
-  const known = store(see({}));
-  const waiting = plan(see(spec, { known }));
-  expect(waiting.blocker).toMatchObject({
-    reason: "WaitingForFeatureLevel",
-    message: expect.stringContaining(`spec.${field} needs feature level 4`),
-  });
-  expect((waiting.desired ?? known).spec).toEqual({ ...known.spec, ...applied });
-  expect(plan(see(spec, { known, cluster: { featureLevel: "3" } })).blocker?.reason).toBe("NotSupported");
-  expect(plan(see(spec, { known, featureLevel: "4" })).desired?.spec).toEqual({ ...known.spec, ...spec });
+  ["priority", { priority: "High" }],
+  ["modules", { modules: ["json", "bloom"] }],
+  ["quota.maxConnections", { quota: { maxConnections: 5 } }],
+])("a table field is sent to the managers: %s", (field, spec) => {
+  expect(plan(see(spec)).desired?.spec).toHaveProperty(field);
 });
 
 test("changing a table's priority emits a PriorityChanged event", () => {
@@ -168,22 +138,10 @@ test.each<[string, object, Scene, string]>([
     "SecretNotFound",
   ],
   ["more replicas than nodes", { replicas: 7 }, {}, "InsufficientCapacity"],
-  [
-    "a field needs a higher feature level",
-    { orderedKeys: true, quota: { maxBytes: "1G" } },
-    {},
-    "WaitingForFeatureLevel",
-  ],
-  [
-    "spec.featureLevel pins the cluster below the needed level",
-    { consistency: "Consistent" },
-    { cluster: { featureLevel: "2" } },
-    "NotSupported",
-  ],
 ])("a table field that cannot be applied does not block the other fields: %s", (_, change, over, reason) => {
   const base = { passwordSecretRef: SPEC.passwordSecretRef, connectionSecret: "app" };
   const known = store(see(base));
-  const scene = { ...over, featureLevel: "2", secrets: { table: { k: "t2" } } };
+  const scene = { ...over, secrets: { table: { k: "t2" } } };
   const spec = { ...base, clientRouting: "Redirect", ...change };
   const { desired } = plan(see(spec, { ...scene, known }));
   const password = reason === "SecretNotFound" ? undefined : "t2";
@@ -396,12 +354,8 @@ test("a quota with an eviction policy is not sent to the managers until at least
   expect(plan({ ...see(SPEC), manager: { ...manager, status } }).desired).toBeDefined();
 });
 
-test("a user's `readFrom` is not sent to the managers below feature level 6, but a password change still is", () => {
+test("a user's `readFrom` is sent to the managers unless it is the default", () => {
   const spec = { ...SPEC, users: [user("ann", { readFrom: "Local" }), user("bob", { readFrom: "Leader" })] };
-  const scene = { known: store(see(SPEC)), featureLevel: "5" };
-  expect(plan(see(spec, scene))).toMatchObject({ desired: undefined, blocker: { reason: "WaitingForFeatureLevel" } });
-  const secrets = { ann: { k: "a2" } };
-  expect(plan(see(spec, { ...scene, secrets })).desired?.spec).toEqual(store(see(SPEC, { secrets })).spec);
-  const { desired } = plan(see(spec, { ...scene, featureLevel: "6" }));
+  const { desired } = plan(see(spec, { known: store(see(SPEC)) }));
   expect(desired?.spec.users?.map(({ readFrom }) => readFrom)).toEqual(["Local", undefined]);
 });

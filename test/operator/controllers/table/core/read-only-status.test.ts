@@ -19,20 +19,19 @@ const NONE_READY = { kind: "Unavailable", message: "down" } as const;
 interface Scene {
   readonly known?: TableReply;
   readonly status?: TableStatus;
-  readonly level?: number;
 }
 
-function see(spec: object, { known, status = {}, level = 4 }: Scene = {}): TableObservation {
+function see(spec: object, { known, status = {} }: Scene = {}): TableObservation {
   const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
   const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec }, status };
   const tables = known ? [known] : [];
   return {
     live,
     spec: tableSpec.parse(live.spec),
-    cluster: { ...observe({ nodes: {} }).live, status: { clusterID: CLUSTER_ID, featureLevel: `${level}` } },
+    cluster: { ...observe({ nodes: {} }).live, status: { clusterID: CLUSTER_ID } },
     siblings: [live],
     password: undefined,
-    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes: [], acceptedLevel: level },
+    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes: [] },
     clusterDomain: "cluster.local",
     nowMs: NOW_MS,
   };
@@ -87,13 +86,6 @@ test("after `readOnly` is turned off and on again, the ReadOnly condition stays 
   // An edit of another field cannot make the table writable, so the condition stays True.
   const on = statusOf(see(ON, { known: store(ON, "Enforced") }));
   expect(conditionOf(statusOf(see(ON, { known, status: on })))?.status).toBe("True");
-});
-
-test("spec.readOnly is not sent below feature level 4, and the condition says why", () => {
-  const observation = see(ON, { known: store({}), level: 3 });
-  expect(plan(observation).desired).toBeUndefined();
-  const message = expect.stringMatching(/spec.readOnly .*level 4/);
-  expect(conditionOf(statusOf(observation))).toMatchObject({ status: "False", message, observedGeneration: 2 });
 });
 
 test("a `readOnly` that waits for a restore to finish is not reported as a blocker, so the restore's progress stays visible", () => {

@@ -179,22 +179,18 @@ const clientCaOf = (copy: unknown) =>
     .toString()
     .trim();
 
-test("enabling client certificates restarts the nodes with --tls-client-ca-file, and is refused before version 0.3.0", () => {
+test("enabling client certificates restarts the nodes with --tls-client-ca-file", () => {
   const observation = seenMutual(MUTUAL, { ca: authority.ca });
-  const { plan, copy, status } = reconcile(observation, "0.3.0");
+  const { plan, copy, status } = reconcile(observation);
   expect(clientCaOf(copy)).toBe(authority.ca);
   expect(status.tls?.clients?.requiresCertificate).toBeUndefined();
-  const without = reconcile(seenMutual({ mode: "Required", secretRef }, {}), "0.3.0").plan;
+  const without = reconcile(seenMutual({ mode: "Required", secretRef }, {})).plan;
   const flags = [plan, without].map(
     ({ blueprint }) => blueprint && clientTlsParts(blueprint).flags["tls-client-ca-file"],
   );
   expect(flags).toEqual(["/etc/pika/client-tls/client-ca.crt", undefined]);
   const [one, other] = [plan, without].map(({ blueprint }) => blueprint && inputHash(blueprint, "node"));
   expect(one).not.toBe(other);
-  expect(reconcile(observation).blocker).toMatchObject({
-    reason: "NotSupported",
-    message: expect.stringMatching(/^spec.tls.clientCertificates came with version 0.3.0/),
-  });
 });
 
 test.each([
@@ -204,9 +200,9 @@ test.each([
   "a missing or invalid client CA blocks a new cluster, while a running cluster keeps its old CA: %s",
   (ca, reason) => {
     const given = ca === undefined ? {} : { ca };
-    const first = reconcile(seenMutual(MUTUAL, given), "0.3.0");
+    const first = reconcile(seenMutual(MUTUAL, given));
     expect([first.blocker?.reason, first.plan.blueprint]).toEqual([reason, undefined]);
-    const { copy, condition, status } = reconcile(seenMutual(MUTUAL, { ...given, kept: authority.ca }), "0.3.0");
+    const { copy, condition, status } = reconcile(seenMutual(MUTUAL, { ...given, kept: authority.ca }));
     expect([clientCaOf(copy), status.tls?.clients?.requiresCertificate]).toEqual([authority.ca, true]);
     expect(condition("CertificatesValid")).toMatchObject({
       reason,
@@ -218,8 +214,8 @@ test.each([
 test("after `clientCertificates` is removed, client-ca.crt stays in the operator's TLS Secret until no pod needs it", () => {
   const plain = { mode: "Required", secretRef };
   const observation = seenMutual(plain, { kept: authority.ca });
-  expect(clientCaOf(reconcile(observation, "0.3.0").copy)).toBe(authority.ca);
-  expect(reconcile({ ...observation, pods: [] }, "0.3.0").copy).toMatchObject({ "client-ca.crt": "" });
+  expect(clientCaOf(reconcile(observation).copy)).toBe(authority.ca);
+  expect(reconcile({ ...observation, pods: [] }).copy).toMatchObject({ "client-ca.crt": "" });
 });
 
 test("an unready cert-manager Certificate blocks a new cluster, while a running cluster keeps its old certificate", () => {
