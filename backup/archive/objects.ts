@@ -51,7 +51,7 @@ const tableFieldsSchema = z.object({
    * Release 0.3.0 omits this field.
    */
   dynamicUsers: z.array(z.string().regex(USER_NAME_PATTERN)).max(MAX_USERS_OF_TABLE).optional(),
-  /** Present if the table is read-only. It is stored only from feature level 5 on. */
+  /** Present if the table is read-only. */
   readOnly: z.literal(true).optional(),
   /**
    * Present if the base copies lack the expiry index, and their counts may be too high.

@@ -194,7 +194,7 @@ export class Archiver {
         this.#topology = topology;
         this.#applyTopology(topology);
         const all = [...this.#tables.values()].map(({ archiver }) => archiver);
-        this.#backups.apply(wanted ?? wantedSoFar ?? [], { archived: this.#archived(), all });
+        this.#backups.apply(wanted ?? wantedSoFar ?? [], all);
         this.#wanted = wanted;
       });
       await delay(clock, BACKUP_REPORT_INTERVAL_MS, signal);

@@ -2,7 +2,6 @@
 
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { levelOfChunk } from "../../node/replication/snapshots/chunk-level.ts";
 import type { SnapshotBegin, SnapshotChunk, SnapshotEnd } from "../../node/wire/replication/snapshot.ts";
 import { baseFolder, basePartKey } from "../archive/names.ts";
 import { type BaseCopy, packPart } from "../archive/objects.ts";
@@ -22,11 +21,6 @@ export class BaseWriter {
   #part: ByteWriter;
   #partEntryCount = 0;
   #chunkCount = 0;
-  /**
-   * The highest feature level of the snapshot's entries.
-   * It can exceed the level in the archiver's topology, which may be outdated.
-   */
-  #entryLevel = 0;
 
   constructor(
     context: TableContext,
@@ -64,7 +58,6 @@ export class BaseWriter {
       part.bytes(value, 0, value.length);
       sizeBytes += key.length + value.length;
     }
-    this.#entryLevel = Math.max(this.#entryLevel, levelOfChunk({ entries }));
     this.#partEntryCount += entries.length;
     this.#copy.entryCount += entries.length;
     this.#copy.sizeBytes += sizeBytes;
@@ -116,7 +109,7 @@ export class BaseWriter {
     const upload: Promise<void> = partUploads
       .run(async () => {
         started.resolve();
-        const bytes = await packPart(header, part.written(), Math.max(archiveLevel(this.#context), this.#entryLevel));
+        const bytes = await packPart(header, part.written(), archiveLevel(this.#context));
         this.#recycle(part);
         await store.put(basePartKey(this.folder, header.part), bytes, { signal: this.#signal });
         copy.storedBytes += bytes.length;

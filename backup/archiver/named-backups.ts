@@ -2,8 +2,7 @@
  * Makes the named backups that the manager requests. A named backup copies nothing: it is a document that says where a restore
  * ends. The document is stored once all objects that it needs were seen in the store.
  *
- * From feature level 4 on, the manager records the log positions. The backup either ends exactly there or fails.
- * Below level 4, the archiver chooses the earliest possible time that includes every write acknowledged before the request.
+ * The manager records the log positions, and the archiver waits for them. The backup either ends exactly there or fails.
  */
 
 import { setMaxListeners } from "node:events";
@@ -27,15 +26,7 @@ interface Job {
   /** The tables that the running attempt covers. The attempt restarts when they change. */
   readonly tables: readonly TableArchiver[];
   readonly cancel: AbortController;
-  /** The backup's time, if the archiver chooses it. Retries after a store failure keep the same time. */
-  chosenMs?: Promise<number> | undefined;
   outcome?: Outcome | undefined;
-}
-
-export interface RunningTables {
-  readonly archived: readonly TableArchiver[];
-  /** The tables in `archived`, plus stopping tables that are still storing their last entries. */
-  readonly all: readonly TableArchiver[];
 }
 
 export class NamedBackups {
@@ -53,8 +44,11 @@ export class NamedBackups {
     });
   }
 
-  /** Starts a job for each new backup in `wanted`, and cancels the jobs of backups that are no longer wanted. */
-  apply(wanted: readonly WantedBackup[], running: RunningTables): void {
+  /**
+   * Starts a job for each new backup in `wanted`, and cancels the jobs of backups that are no longer wanted.
+   * @param running the archived tables, plus stopping tables that are still storing their last entries.
+   */
+  apply(wanted: readonly WantedBackup[], running: readonly TableArchiver[]): void {
     const ids = new Set(wanted.map(({ id }) => id));
     for (const [id, job] of this.#jobs) {
       if (ids.has(id)) continue;
@@ -70,12 +64,6 @@ export class NamedBackups {
       const retrier = new Retrier(this.#context, { backup: one.name });
       const job: Job = { wanted: one, retrier, tables, cancel: new AbortController() };
       this.#jobs.set(one.id, job);
-      const gone = known?.chosenMs && choosesTime(one) && known.tables.find((table) => !tables.includes(table));
-      if (gone) {
-        const text = `table ${gone.name} was deleted, or removed from spec.backup.tables, before the backup was stored`;
-        job.outcome = { state: "failed", problem: problem("MomentLost", `${text}; restore to a time instead`) };
-        continue;
-      }
       const { signal } = job.cancel;
       setMaxListeners(0, signal);
       // The retrier rejects only when the job is cancelled.
@@ -87,10 +75,9 @@ export class NamedBackups {
     for (const job of this.#jobs.values()) job.cancel.abort();
   }
 
-  #selectTables(wanted: WantedBackup, { archived, all }: RunningTables): TableArchiver[] {
-    if (choosesTime(wanted)) return archived.filter(({ name }) => wanted.tables?.includes(name) ?? true);
+  #selectTables(wanted: WantedBackup, running: readonly TableArchiver[]): TableArchiver[] {
     const folders = new Set(wanted.moment?.tables.map((table) => this.#folderOf(table)));
-    return all.filter(({ folder }) => folders.has(folder));
+    return running.filter(({ folder }) => folders.has(folder));
   }
 
   #folderOf(table: BackupMoment["tables"][number]): string {
@@ -102,9 +89,6 @@ export class NamedBackups {
     const { wanted, cancel } = job;
     const { signal } = cancel;
     const key = namedBackupKey(topology().clusterId, wanted.name);
-    // Choose the time before the first call to the store, so that a store outage cannot postpone it.
-    if (choosesTime(wanted) && findMissing(job) === undefined) job.chosenMs ??= chooseTime(job);
-    job.chosenMs?.catch(() => undefined);
     job.outcome = await this.#find(key, job);
     if (job.outcome !== undefined) return;
     if (wanted.moment === undefined && wanted.timeMs !== undefined) {
@@ -114,10 +98,8 @@ export class NamedBackups {
       job.outcome = { state: "failed", problem: problem("BackupMissing", text) };
       return;
     }
-    const made = wanted.moment
-      ? await this.#reachPositions(job, wanted.moment)
-      : job.chosenMs && (await reachTime(job, await job.chosenMs));
-    if (made === undefined) return;
+    if (wanted.moment === undefined) return;
+    const made = await this.#reachPositions(job, wanted.moment);
     // Look for the document again, because a second archiver may have stored it meanwhile.
     const outcome = (await this.#find(key, job)) ?? ("reason" in made ? { state: "failed", problem: made } : undefined);
     if (outcome === undefined) await store.put(key, packDocument(made, archiveLevel(this.#context)), { signal });
@@ -162,15 +144,10 @@ export class NamedBackups {
   }
 }
 
-function choosesTime({ moment, lacksMoment, timeMs }: WantedBackup): boolean {
-  return moment === undefined && lacksMoment === undefined && timeMs === undefined;
-}
-
 function isSameWork(job: Job, wanted: WantedBackup, tables: readonly TableArchiver[]): boolean {
-  if (job.wanted.timeMs !== wanted.timeMs || job.wanted.lacksMoment !== wanted.lacksMoment) return false;
-  // Once the backup's time is chosen, a newly created table does not restart the job.
-  const isEnough = job.chosenMs !== undefined || job.tables.length === tables.length;
-  return isEnough && job.tables.every((table) => tables.includes(table));
+  if (job.wanted.timeMs !== wanted.timeMs || (job.wanted.moment === undefined) !== (wanted.moment === undefined))
+    return false;
+  return job.tables.length === tables.length && job.tables.every((table) => tables.includes(table));
 }
 
 function describeBackup({ wanted: { id, name } }: Job, timeMs: number, tables: readonly SizedTable[]): NamedBackup {
@@ -178,46 +155,8 @@ function describeBackup({ wanted: { id, name } }: Job, timeMs: number, tables: r
   return { id, name, timeMs, sizeBytes, tables: tables.map(({ saved }) => saved) };
 }
 
-async function chooseTime({ tables, cancel }: Job): Promise<number> {
-  return Math.max(...(await Promise.all(tables.map((table) => table.findCurrentMs(cancel.signal)))));
-}
-
-/**
- * Waits until all tables are archived up to `chosenMs`, and returns the backup's document.
- * If that time lies in a gap or before the first base copy, it moves to the start of the next window.
- */
-async function reachTime(job: Job, chosenMs: number): Promise<NamedBackup> {
-  const { signal } = job.cancel;
-  for (let timeMs = chosenMs; ; ) {
-    const reached = await Promise.all(
-      job.tables.map(async (table) => ({ table, ...(await table.reach(timeMs, signal)) })),
-    );
-    const fromMs = Math.max(...reached.map((one) => one.fromMs));
-    if (fromMs > timeMs) {
-      timeMs = fromMs;
-      continue;
-    }
-    await Promise.all(reached.map(({ table, log }) => table.confirm({ timeMs, logKey: log.key }, signal)));
-    const tables = reached.map(({ table: { name, folder }, log: { key, header } }) => ({
-      saved: { name, folder, log: key },
-      sizeBytes: header.slots.reduce((sum, { base }) => sum + base.storedBytes, header.logBytes),
-    }));
-    return describeBackup(job, timeMs, tables);
-  }
-}
-
-/** Returns a message if the backup waits for a table that is not archived. */
-function findMissing({ wanted, tables }: Job): string | undefined {
-  if (!choosesTime(wanted)) return undefined;
-  const name = wanted.tables?.find((one) => !tables.some((table) => table.name === one));
-  if (name !== undefined) return `table ${name} is not archived`;
-  return tables.length === 0 ? "no table is archived" : undefined;
-}
-
 function explainWait(job: Job): NamedBackupState["problem"] {
-  const missing = findMissing(job);
   if (job.retrier.problem !== undefined) return job.retrier.problem;
-  if (missing !== undefined) return problem("TableNotArchived", `${missing}; check spec.backup.tables`);
   for (const { report } of job.tables) {
     if (report.problem !== undefined)
       return problem(report.problem.reason, `table ${report.name}: ${report.problem.message}`);

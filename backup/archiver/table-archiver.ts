@@ -112,15 +112,6 @@ export class TableArchiver {
     }
   }
 
-  /** Returns a time at or after every write that was acknowledged before this call. */
-  async findCurrentMs(signal: AbortSignal): Promise<number> {
-    const { clock, log } = this.#context;
-    const askedMs = clock.monotonicMs();
-    this.#fetcher?.pollAllNow();
-    while (!this.#fetcher?.hasHeardAllSince(askedMs)) await delay(clock, ROUND_PAUSE_MS, signal);
-    return log.most((chain) => chain.nowMs);
-  }
-
   /**
    * Waits until each slot has a base copy and is fetched up to its entry in `positions`.
    * Then uploads a log object, and returns it.
@@ -128,7 +119,9 @@ export class TableArchiver {
    */
   async archiveUpTo(positions: readonly SlotPosition[], signal: AbortSignal): Promise<StoredLog> {
     const { clock, log } = this.#context;
-    await this.findCurrentMs(signal);
+    const askedMs = clock.monotonicMs();
+    this.#fetcher?.pollAllNow();
+    while (!this.#fetcher?.hasHeardAllSince(askedMs)) await delay(clock, ROUND_PAUSE_MS, signal);
     const counts = new Map(log.chains.map((chain) => [chain, chain?.caughtUpCount]));
     const isSettled = (position: SlotPosition, slot: number): boolean => {
       const chain = log.chains[slot];
@@ -143,22 +136,6 @@ export class TableArchiver {
     for (; ; await delay(clock, ROUND_PAUSE_MS / 2, signal)) {
       const { stored } = this;
       if (stored !== undefined && (parseStamp(stored.key)?.timeMs ?? 0) > sealedMs) return stored;
-    }
-  }
-
-  /**
-   * Waits until the table is archived up to `timeMs`. Returns the newest log object, and the start of its window as `fromMs`.
-   * `fromMs` is after `timeMs` if that time lies in a gap or before the first base copy.
-   */
-  async reach(timeMs: number, signal: AbortSignal): Promise<{ readonly log: StoredLog; readonly fromMs: number }> {
-    const { clock, log } = this.#context;
-    for (;;) {
-      const { stored } = this;
-      if (stored?.window && stored.window.untilMs >= timeMs) return { log: stored, fromMs: stored.window.fromMs };
-      const { window } = log;
-      if (window !== undefined && window.untilMs >= timeMs) this.#uploader.uploadNow();
-      else if (window !== undefined) this.#fetcher?.pollAllNow();
-      await delay(clock, ROUND_PAUSE_MS, signal);
     }
   }
 

@@ -5,7 +5,7 @@ import { codeOf, messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
 import { type BackupProblem, MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
-import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import type { Topology, TopologyTable } from "../../node/meta/topology/topology.ts";
 import type { Gate } from "../../node/replication/gate.ts";
 import type { ArchiveTable } from "../../node/wire/replication/archive.ts";
@@ -42,11 +42,11 @@ export interface TableContext extends ArchiverContext {
 }
 
 /**
- * Returns the feature level of new objects, which is the cluster's level.
+ * Returns the feature level of new objects, which is the cluster's level, within the range that this release writes.
  * Any release that can run the cluster can therefore read its archive.
  */
 export function archiveLevel({ topology }: Pick<ArchiverContext, "topology">): number {
-  return Math.min(topology().featureLevel, MAX_FEATURE_LEVEL);
+  return Math.min(Math.max(topology().featureLevel, MIN_FEATURE_LEVEL), MAX_FEATURE_LEVEL);
 }
 
 /** The nodes of a slot's replicas, the last known leader first. */

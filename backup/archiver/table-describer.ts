@@ -1,13 +1,11 @@
 /**
  * Keeps a table's description in the archive current, even in a bucket whose lock refuses overwrites.
  * table.json is stored once, and each later description is a separate object.
- * Below SETTINGS_LEVEL, table.json is overwritten instead, because older releases read and delete only that file.
- * If a lock refuses the overwrite, archiving continues with the old description.
+ * Only a damaged table.json is overwritten. If a lock refuses that, archiving continues.
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
 import type { ClusterId } from "../../node/meta/ids.ts";
-import { KEY_COUNT_LEVEL } from "../../node/meta/tables/key-count.ts";
 import { listDynamic } from "../../node/meta/tables/table-users.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { packDocument } from "../archive/container.ts";
@@ -17,12 +15,9 @@ import { settingsKey, tableFolder, tableKey } from "../archive/names.ts";
 import { type ArchivedTable, archivedTableSchema } from "../archive/objects.ts";
 import { archiveLevel, type TableContext } from "./table-context.ts";
 
-/** The feature level from which changed settings are stored beside table.json. */
-const SETTINGS_LEVEL = 4;
-const READ_ONLY_LEVEL = 5;
 const LOCKED_WAIT_MS = 6 * 3_600_000;
 
-function describeTable(clusterId: ClusterId, table: TopologyTable, level: number): ArchivedTable {
+function describeTable(clusterId: ClusterId, table: TopologyTable): ArchivedTable {
   const { id, name, slots, hashSeed, replicas, consistency, leaders = "Spread", firstKeys } = table;
   return {
     clusterId,
@@ -37,7 +32,7 @@ function describeTable(clusterId: ClusterId, table: TopologyTable, level: number
     orderedKeys: table.orderedKeys === true,
     ...(firstKeys && { bounds: [{ fromMs: 0, firstKeys }] }),
     dynamicUsers: listDynamic(table.users).map((user) => user.name),
-    ...(table.readOnly && level >= READ_ONLY_LEVEL && { readOnly: true }),
+    ...(table.readOnly && { readOnly: true }),
     ...(table.keyCount && { keyCount: table.keyCount }),
   };
 }
@@ -69,9 +64,8 @@ export class TableDescriber {
     const current = tables.get(table.id);
     const isSame = current !== undefined && tableFolder(clusterId, current) === folder;
     if (!isSame && this.#handled !== undefined) return;
-    // An older release would ignore `keyCount`, and trust the counts of the base copies.
-    const level = Math.max(archiveLevel(this.#context), table.keyCount ? KEY_COUNT_LEVEL : 0);
-    const description = describeTable(clusterId, isSame ? current : table, level);
+    const level = archiveLevel(this.#context);
+    const description = describeTable(clusterId, isSame ? current : table);
     const bytes = packDocument(description, level);
     if (this.#handled?.bytes.equals(bytes) && clock.monotonicMs() < this.#handled.retryMs) return;
     const isLocked = await this.#store(description, { level, signal });
@@ -86,13 +80,12 @@ export class TableDescriber {
     // Parse `wanted` too, so that both JSON strings have their fields in the same order.
     const isWanted = (found: unknown) => JSON.stringify(found) === JSON.stringify(archivedTableSchema.parse(wanted));
     const first = await read(tableKey(folder));
-    const isReplaced = first instanceof OperatingError || (level < SETTINGS_LEVEL && !isWanted(first));
+    const isReplaced = first instanceof OperatingError;
     if (first === undefined) await put(tableKey(folder));
     else if (isReplaced && (await isRefusedByLock(put(tableKey(folder))))) {
       logger.info({ table: table.name }, "the bucket's lock keeps the table's earlier description; archiving goes on");
       return true;
     }
-    if (level < SETTINGS_LEVEL) return false;
     const newest = (await listSettings(store, folder, { signal })).at(-1);
     const isCurrent = newest ? isWanted(await read(newest.key)) : first === undefined || isReplaced || isWanted(first);
     // Give the key a later time than the newest description has, even if a clock went back. Readers use the last key.

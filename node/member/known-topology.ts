@@ -6,16 +6,26 @@ import { MIN_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 
-/** Resolves once a topology is known. */
-export function topologyOf(source: TopologySource): Promise<void> {
-  if (source.current() !== undefined) return Promise.resolve();
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const forget = source.onChange(() => {
-    if (source.current() === undefined) return;
+/** Resolves with the source's topology once it has one that `isWanted` accepts. */
+export function topologyOf(
+  source: TopologySource,
+  isWanted: (topology: Topology) => boolean = () => true,
+): Promise<Topology> {
+  const { promise, resolve } = Promise.withResolvers<Topology>();
+  const check = (): void => {
+    const topology = source.current();
+    if (topology === undefined || !isWanted(topology)) return;
     forget();
-    resolve();
-  });
+    resolve(topology);
+  };
+  const forget = source.onChange(check);
+  check();
   return promise;
+}
+
+/** Whether this release can serve the topology. One of a lower level may lack leases, so a manager must migrate it first. */
+export function isServable({ featureLevel }: Topology): boolean {
+  return featureLevel >= MIN_FEATURE_LEVEL;
 }
 
 /**

@@ -73,7 +73,7 @@ export class LeadershipCalls implements ManagerPort {
    */
   async relieve(warmingMs: number = STOP_WARMING_LIMIT_MS): Promise<void> {
     const agent = this.#agent;
-    if (!agent.isConfirmed || agent.current()?.leases === undefined) return;
+    if (!agent.isConfirmed) return;
     const warmUntilMs = this.#clock.monotonicMs() + warmingMs;
     let untilMs = this.#clock.monotonicMs() + RELIEF_LIMIT_MS;
     try {

@@ -298,13 +298,10 @@ export class ManagerAgent implements Service, TopologySource {
       secretIds: secretsOf(this.#options.secret).map(secretIdOf),
       ...(this.#displaced.length > 0 && { displacedTables: [...this.#displaced] }),
     };
-    // Hedging sends a slow heartbeat to other managers too. That is unsafe at feature level 1: an old manager may ignore the
-    // heartbeat's `sequence`, and take a late duplicate for a new heartbeat.
-    const isHedged = (this.#topology?.featureLevel ?? 1) > 1;
     const reply = await this.ask("POST", "/v1/nodes/heartbeat", {
       schema: heartbeatReplySchema,
       body: request,
-      isHedged,
+      isHedged: true,
     });
     for (const position of positions) this.#sent.set(position[0], position);
     this.lastReply = reply;
@@ -362,7 +359,7 @@ export class ManagerAgent implements Service, TopologySource {
       });
     } catch (error) {
       if (poll.signal.aborted) return;
-      if (codeOf(error) === "EpochAhead" && this.#topology) return await this.#sendTopology(this.#topology, error);
+      if (codeOf(error) === "EpochAhead" && this.#topology) return await this.#sendTopology(this.#topology);
       throw error;
     }
     try {
@@ -375,15 +372,10 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   /** Sends this node's topology to managers whose metadata was restored from an older copy. */
-  async #sendTopology(topology: Topology, refusal: unknown): Promise<void> {
+  async #sendTopology(topology: Topology): Promise<void> {
     const body: ReportTopologyRequest = { topology: encodeTopology(topology) };
-    try {
-      const { epoch } = await this.ask("POST", "/v1/topology", { schema: reportTopologyReplySchema, body });
-      this.#deps.logger.info({ told: topology.epoch, epoch }, "sent this node's newer topology to the managers");
-    } catch (error) {
-      // A manager of release 0.1.0 or older lacks this route. In that case, throw the original refusal.
-      throw codeOf(error) === "MethodNotAllowed" ? refusal : error;
-    }
+    const { epoch } = await this.ask("POST", "/v1/topology", { schema: reportTopologyReplySchema, body });
+    this.#deps.logger.info({ told: topology.epoch, epoch }, "sent this node's newer topology to the managers");
   }
 
   /** @throws OperatingError `BadTopology` where the reply does not decode or is of another cluster. */

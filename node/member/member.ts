@@ -12,6 +12,7 @@ import type { Metrics } from "../base/metrics.ts";
 import { HttpClient } from "../base/network/http-client.ts";
 import { measureCoreWaitMs } from "../base/process/core-wait.ts";
 import { InnerTls } from "../base/tls/inner-tls.ts";
+import { THIS_RELEASE } from "../base/transitions.ts";
 import { NodeFileSystem } from "../binlog/file-system.ts";
 import type { Calls } from "../calls/calls.ts";
 import type { ClientServer } from "../clients/client-server.ts";
@@ -19,6 +20,7 @@ import type { DataPlane } from "../data-plane.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import { restoreStepReplySchema } from "../meta/api/backup-api.ts";
 import type { ClusterId, NodeId } from "../meta/ids.ts";
+import { MIN_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import type { PeerDisks } from "../meta/reports/disk-speed.ts";
 import { makeEngineReport } from "../meta/reports/engine-report.ts";
 import type { StorageReport } from "../meta/storage-engine.ts";
@@ -31,7 +33,7 @@ import { ElectedTopology } from "../replication/consensus/elected-topology.ts";
 import { HeldReplicas } from "./held-replicas.ts";
 import { InsightAgent } from "./insight/insight-agent.ts";
 import { NodeAnswers } from "./insight/node-answers.ts";
-import { topologyOf } from "./known-topology.ts";
+import { isServable, topologyOf } from "./known-topology.ts";
 import { LeadershipCalls } from "./leadership-calls.ts";
 import { LiveOptions } from "./live-options.ts";
 import { ManagerAgent } from "./manager-agent.ts";
@@ -208,7 +210,7 @@ export class Member {
     // Wait for admission before opening peer links.
     // Otherwise a node started on a copy of a live node's data would take over that node's links.
     await this.#node.wait.until("a manager to register it", agent.admitted);
-    await this.#node.wait.until("a topology from the managers", topologyOf(agent));
+    await this.#awaitTopology(agent);
     // Open the stored replicas that recovery skipped because topology.json was missing or outdated.
     plane.replicas.openKnown();
     const held = new HeldReplicas({ clock: this.#node.clock, host: plane.replicas, peering });
@@ -239,6 +241,20 @@ export class Member {
     restoreGate.useManagers((body) =>
       agent.ask("POST", "/v1/restore", { schema: restoreStepReplySchema, body, timeoutMs: RESTORE_STEP_TIMEOUT_MS }),
     );
+  }
+
+  /**
+   * Waits for a topology that the node can serve.
+   * Meanwhile the agent keeps a stored topology of a lower level, and reports it to managers that rebuild their metadata.
+   */
+  async #awaitTopology(agent: ManagerAgent): Promise<void> {
+    const { wait, log } = this.#node;
+    const topology = await wait.until("a topology from the managers", topologyOf(agent));
+    if (isServable(topology)) return;
+    const { featureLevel } = topology;
+    const raise = `a manager of ${THIS_RELEASE.version} to raise the feature level from ${featureLevel} to ${MIN_FEATURE_LEVEL}`;
+    log.warn({ featureLevel }, `the topology is too old to serve: waiting for ${raise}`);
+    await wait.until(raise, topologyOf(agent, isServable));
   }
 
   #createInsight(agent: ManagerAgent, parts: { plane: DataPlane; calls: Calls; server: ClientServer }): InsightAgent {
@@ -284,7 +300,6 @@ export class Member {
           server: this.#node.server,
           quotas: this.#node.quotas,
           loads: this.#loads,
-          featureLevel: () => agent.current()?.featureLevel ?? 1,
           topology: () => agent.current(),
           isReady: () => this.#node.wait.isDone,
           diskBytes: this.#node.diskBytes,

@@ -16,7 +16,6 @@ import {
 } from "../meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
 import { FOLLOWER_LAG_MS, RENEW_MS } from "../meta/lease-rules.ts";
-import { FAILOVER_LEVEL } from "../meta/protocol-version.ts";
 import { MAX_NAMED_SLOTS, type SlotsAhead } from "../meta/reports/clock-report.ts";
 import type { EngineReport } from "../meta/reports/engine-report.ts";
 import type { FailingCopies } from "../meta/reports/failing-copies.ts";
@@ -59,7 +58,6 @@ export interface ReportSources {
   readonly quotas?: () => Quotas | undefined;
   /** The slots' command rates, if they are shared with other readers. If absent, the reporter creates its own. */
   readonly loads?: SlotLoads;
-  readonly featureLevel: () => number;
   /** Returns the topology whose epoch the heartbeat names. If absent, no table is taken to have ordered keys. */
   readonly topology?: () => Topology | undefined;
   readonly isReady: () => boolean;
@@ -124,7 +122,7 @@ export class NodeReporter implements NodeReport {
     if (status === undefined) return REPLICA_CATCHING_UP;
     const { state, isInSync, keepsUp, leader, wholeMs, unledSinceMs } = status;
     if (status.isTorn && state !== "copying") return REPLICA_CATCHING_UP;
-    if (isInSync || (keepsUp && this.#sources.featureLevel() >= FAILOVER_LEVEL)) {
+    if (isInSync || keepsUp) {
       return status.isLearner && status.lagEntries > LEARNER_LAG_ENTRIES ? REPLICA_CATCHING_UP : REPLICA_IN_SYNC;
     }
     if (state === "copying") return REPLICA_COPYING;
@@ -132,9 +130,7 @@ export class NodeReporter implements NodeReport {
     // The follower may take over if it was in sync shortly before its leader was last active.
     // From `unledSinceMs` on, the leader's node still answered but did not lead,
     // so it wrote nothing that the follower could miss.
-    const mayTakeOver =
-      wholeMs >= Math.min(askedMs, unledSinceMs ?? askedMs) - FOLLOWER_LAG_MS &&
-      this.#sources.featureLevel() >= FAILOVER_LEVEL;
+    const mayTakeOver = wholeMs >= Math.min(askedMs, unledSinceMs ?? askedMs) - FOLLOWER_LAG_MS;
     return mayTakeOver ? REPLICA_ORPHANED : REPLICA_CATCHING_UP;
   }
 
@@ -166,8 +162,7 @@ export class NodeReporter implements NodeReport {
   }
 
   moves(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies"> {
-    const { plane, peering, clock, featureLevel } = this.#sources;
-    if (featureLevel() < FAILOVER_LEVEL) return {};
+    const { plane, peering, clock } = this.#sources;
     return {
       slotLoads: this.#loads.report([...(plane()?.replicas.all() ?? [])], clock.monotonicMs(), isFull),
       copies: peering()?.replication.follower.copies() ?? [],

@@ -1,6 +1,6 @@
 /**
  * Stores the latest topology in the data directory (`topology.json`, docs/formats/metadata.md).
- * With that file, a node can start and serve while all managers are down.
+ * With that file, a node can start and serve while all managers are down, unless its feature level is too low.
  * The file is replaced atomically, in preallocated space. Even with a full disk, the node must be able to store a topology that
  * revokes a peer's lease or hands over the node's own slots.
  */

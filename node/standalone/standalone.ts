@@ -10,7 +10,7 @@ import { randomBytes } from "node:crypto";
 import { OperatingError } from "../base/errors.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../meta/ids.ts";
-import { MAX_FEATURE_LEVEL } from "../meta/protocol-version.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../meta/protocol-version.ts";
 import { isSlotCount } from "../meta/slot.ts";
 import type { KeyCount } from "../meta/tables/key-count.ts";
 import { storedModules, type TableModule } from "../meta/tables/table-modules.ts";
@@ -138,7 +138,8 @@ export class SetAsideTopology implements TopologySource {
   /** The topology has no assignments until `lead` is called, so recovery replays the logs of all slots. */
   constructor(topology: Topology, self: TopologyNode) {
     const nodes = new Map([[self.id, self]]);
-    this.#topology = { ...topology, nodes, assignments: new Map(), managers: [] };
+    const featureLevel = Math.max(topology.featureLevel, MIN_FEATURE_LEVEL);
+    this.#topology = { ...topology, featureLevel, nodes, assignments: new Map(), managers: [] };
   }
 
   current(): Topology {

@@ -54,7 +54,7 @@ export async function findLogEnd(table: SourceTable, deps: LogEndDeps): Promise<
     if (header === undefined) throw missingObject(saved.log);
     return { ...stamp, header };
   } finally {
-    // The cleanup can fail with an older manager, a bucket's lock or read-only credentials.
+    // The cleanup can fail with a bucket's lock or read-only credentials.
     // Retention then deletes the backup later.
     await managers.deleteBackup(name).catch(() => undefined);
     await store.delete(key).catch(() => undefined);

@@ -9,7 +9,7 @@ import type { Clock } from "../../../node/base/clock.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import { NamedQueues } from "../../../node/shard/named-queues.ts";
 import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
-import { APPROXIMATE_MARK } from "../../../node/shard/standby/copy-level.ts";
+import { APPROXIMATE_MARK } from "../../../node/shard/standby/copy-marks.ts";
 import { isSamePosition, type StoredBase } from "../../archive/core/chain.ts";
 import { missingObject, readDescription } from "../../archive/documents.ts";
 import { basesFolder, tableKey } from "../../archive/names.ts";

@@ -5,7 +5,6 @@
 
 import { sizeOfEntry } from "../../../node/base/bytes/entry-view.ts";
 import type { CutMark } from "../../../node/meta/tables/standby.ts";
-import { LEVEL_MARK, needsLevelMark } from "../../../node/shard/standby/copy-level.ts";
 import type { CopyStager } from "../../../node/shard/standby/standby-slot.ts";
 import type { MessageOf } from "../../../node/wire/messages.ts";
 import type { SnapshotEntry } from "../../../node/wire/replication/snapshot.ts";
@@ -25,7 +24,6 @@ export class CopySender implements CopyStager {
   readonly #inFlight: { readonly sizeBytes: number; readonly written: Promise<unknown> }[] = [];
   #inFlightBytes = 0;
   #chunkCount = 0;
-  #isMarked = false;
   #failure: { readonly error: unknown } | undefined;
 
   /** @param copy the id of the `standbyCopyBegin` call, which identifies the copy. */
@@ -50,10 +48,6 @@ export class CopySender implements CopyStager {
   }
 
   async write(entries: readonly SnapshotEntry[]): Promise<void> {
-    if (!this.#isMarked && entries.some(needsLevelMark)) {
-      this.#isMarked = true;
-      await this.#send([LEVEL_MARK], sizeOfEntry(LEVEL_MARK));
-    }
     let start = 0;
     let sizeBytes = 0;
     for (let end = 1; end <= entries.length; end++) {

@@ -138,11 +138,6 @@ export function recordPayloadStart(buf: Uint8Array, start: number): number {
 /** A collection's payload up to this size is stored inline at every feature level, regardless of its number of elements. */
 export const SHORT_INLINE_BYTES = 2048;
 
-/** Whether the record `buf[start, end)` is an inline collection that needs feature level 6. */
-export function isLongCollection(buf: Buffer, start: number, end: number): boolean {
-  return !storesBytes(recordType(buf, start)) && end - recordPayloadStart(buf, start) > SHORT_INLINE_BYTES;
-}
-
 export const SCANNED_VALUE_BYTES = 9;
 export const MAX_HEADER_BYTES = 1 + EXPIRY_BYTES + 2 * FIELD_EXPIRY_BYTES;
 

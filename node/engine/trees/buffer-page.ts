@@ -21,8 +21,6 @@ import { readU16, readU32, writeU16, writeU32 } from "../../base/bytes/bytes.ts"
 import { type PageNumber, View } from "../transaction.ts";
 import { capacityFor, heapEnd, INNER_FLAG, KEYED, openSlot, setHeapEnd, setSlotCount, slotCount } from "./page.ts";
 
-/** The feature level from which large trees may get write buffers. */
-export const WRITE_BUFFER_LEVEL = 5;
 /** The first byte of a spill page, a buffer page and a filter page. */
 const SPILL = 0x20;
 export const BUFFER: number = SPILL | INNER_FLAG | KEYED;

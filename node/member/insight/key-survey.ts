@@ -17,6 +17,7 @@ import { MISS, View } from "../../engine/transaction.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS } from "../../meta/api/insight-api.ts";
 import { type AnswerOf, MAX_REPORTED_HOT_KEYS } from "../../meta/api/insight-relay.ts";
 import type { TableId } from "../../meta/ids.ts";
+import { MIN_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
 import { type Candidate, isSameKey } from "../../shard/sampling/core/large-keys.ts";
 import { parseKeyName } from "../../shard/sampling/key-sampler.ts";
 import type { Shards } from "../../shard/shards.ts";
@@ -122,7 +123,7 @@ export async function measureKey(
   for (let loadCount = 0; shard?.isLeading && loadCount <= MAX_LOADS; loadCount++) {
     const { data } = shard;
     const nowMs = Math.max(Math.floor(clock.wallMs()), shard.state.nowMs);
-    data.begin({ nowMs, seed: 0, level: 1, mayMiss: true });
+    data.begin({ nowMs, seed: 0, level: MIN_FEATURE_LEVEL, mayMiss: true });
     let hasMissed = false;
     try {
       data.tx.database = database;

@@ -3,7 +3,6 @@
 import { type Clock, delay } from "../../base/clock.ts";
 import type { Service } from "../../base/lifecycle.ts";
 import {
-  VERIFY_LEVEL,
   VERIFY_POLL_MS,
   type VerifyPollReply,
   verifyPollReplySchema,
@@ -50,13 +49,10 @@ export class VerifyAgent implements Service {
     }
   }
 
-  /**
-   * Polls the managers for the next steps of `pika verify`. Returns undefined without polling if the node is not registered yet.
-   * The same holds below VERIFY_LEVEL, where some managers may lack this route.
-   */
+  /** Polls the managers for the next steps of `pika verify`. Returns undefined without polling if the node is not registered yet. */
   async #poll(): Promise<VerifyPollReply | undefined> {
     const agent = this.#agent;
-    if (!agent.isConfirmed || (agent.current()?.featureLevel ?? 1) < VERIFY_LEVEL) return undefined;
+    if (!agent.isConfirmed) return undefined;
     return await agent.ask("POST", "/v1/verify/poll", {
       schema: verifyPollReplySchema,
       body: { nodeId: agent.caller.nodeId },

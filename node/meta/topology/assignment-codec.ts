@@ -25,7 +25,6 @@ import type { Replica, SlotAssignment } from "./topology.ts";
 /**
  * The newest format version. It adds each slot's optional fields, such as its successor and learners (slot-marks.ts).
  * A whole assignment without such fields is still written as version 1.
- * So version 2 appears only once the feature level allows them.
  */
 const VERSION = 2;
 const IS_CHANGE = 1;

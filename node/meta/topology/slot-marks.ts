@@ -8,7 +8,7 @@
  *   bit 5 + i   replica i is a learner
  *   bits 20–23  the index + 1 of `move.from`, or 0
  *   bits 24–27  the index + 1 of `move.to`, or 0
- *   bits 28–29  `consensus`: 0 none, 1 joining, 2 on, 3 leaving. From feature level 3 on
+ *   bits 28–29  `consensus`: 0 none, 1 joining, 2 on, 3 leaving
  *
  * Example: if the second replica is the successor and the third is a learner, the number is 2 + 128 = 130.
  */

@@ -1,7 +1,6 @@
 /** Decides whether a table currently allows transactions that span its slots. */
 
 import type { TableId } from "../ids.ts";
-import { NEW_COMMANDS_LEVEL } from "../protocol-version.ts";
 import type { SlotAssignment, Topology } from "./topology.ts";
 
 /**
@@ -10,8 +9,8 @@ import type { SlotAssignment, Topology } from "./topology.ts";
  * The result stays true while a hand-over briefly gives the slots different leaders.
  * A transaction waits for that hand-over to finish.
  */
-export function isTogether({ tables, assignments, featureLevel }: Topology, table: TableId): boolean {
-  if (tables.get(table)?.leaders !== "Together" || featureLevel < NEW_COMMANDS_LEVEL) return false;
+export function isTogether({ tables, assignments }: Topology, table: TableId): boolean {
+  if (tables.get(table)?.leaders !== "Together") return false;
   const slots = assignments.get(table) ?? [];
   const nodes = new Set(slots.slice(0, 1).flatMap(countedNodes));
   return slots.map(countedNodes).every((its) => its.length === nodes.size && its.every((node) => nodes.has(node)));

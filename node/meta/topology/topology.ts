@@ -176,11 +176,11 @@ export interface Topology {
   readonly featureLevel: number;
   /** The base URLs of the managers. The order does not show which one leads. */
   readonly managers: readonly string[];
-  /** The epochs and table ids that the managers have assigned. Managers up to 0.1.0 do not send it. */
+  /** The epochs and table ids that the managers have assigned. A topology that 0.1.0 has stored lacks it. */
   readonly history?: TopologyHistory | undefined;
-  /** The lease voters and revoked leases. Absent at feature level 1, where leaders need no lease. */
+  /** The lease voters and revoked leases. Absent on a standalone node, and in a stored topology of feature level 1. */
   readonly leases?: LeaseRules | undefined;
-  /** The limits for copying slots to learners. Absent at feature level 1, which has no learners. */
+  /** The limits for copying slots to learners. Absent in the same cases as `leases`. */
   readonly copyLimits?: CopyLimits | undefined;
   /** Absent unless clients outside the cluster's network get addresses of their own. */
   readonly external?: TopologyExternal | undefined;

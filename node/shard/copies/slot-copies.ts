@@ -12,7 +12,6 @@ import { COMPACT_FROM_BYTES } from "../../engine/cleanup/garbage.ts";
 import { generationDataRange, generationRange, slotKey } from "../../engine/format/key-codec.ts";
 import { decodeSlotRecord, type SlotRecord } from "../../engine/format/slot-record.ts";
 import type { StoreSnapshot } from "../../engine/store/store.ts";
-import { FAILOVER_LEVEL } from "../../meta/protocol-version.ts";
 import { StoredSlot } from "../hash/stored-slot.ts";
 import type {
   NodeLogUse,
@@ -63,9 +62,8 @@ export class EngineSlotCopies implements SlotCopies {
 
   async install(shard: SlotShard, state: SnapshotState, signal?: AbortSignal): Promise<SnapshotSink> {
     const { engine, store } = this.#deps;
-    const isResumable = this.#canResume();
     const kept = engine.incoming.take(shard);
-    const generation = kept ?? (await engine.incoming.create(isResumable ? shard : undefined));
+    const generation = kept ?? (await engine.incoming.create(shard));
     await separateFiles(shard, this.#deps);
     const write = engine.flusher.write.bind(engine.flusher);
     const copy = new IncomingCopy(generation, kept !== undefined, {
@@ -75,7 +73,7 @@ export class EngineSlotCopies implements SlotCopies {
       pace: this.#paceOf(shard),
       signal,
     });
-    return new EngineSnapshotSink(this.#deps, { shard, state, copy, isResumable });
+    return new EngineSnapshotSink(this.#deps, { shard, state, copy });
   }
 
   beginAtLeader(target: CopyTarget, state: SnapshotState): CopyAtLeader {
@@ -83,7 +81,7 @@ export class EngineSlotCopies implements SlotCopies {
   }
 
   hasPartial(shard: SlotShard): boolean {
-    return this.#canResume() && this.#deps.engine.incoming.has(shard);
+    return this.#deps.engine.incoming.has(shard);
   }
 
   hasObsolete(shard: SlotShard): boolean {
@@ -99,11 +97,6 @@ export class EngineSlotCopies implements SlotCopies {
   dropPartial(shard: SlotShard): void {
     // A failure can be ignored, because the partial copy is then discarded before the next copy begins.
     this.#deps.engine.incoming.discardKept(shard).catch(() => undefined);
-  }
-
-  /** Whether interrupted copies can be resumed. Below FAILOVER_LEVEL, the sending node may not support that. */
-  #canResume(): boolean {
-    return this.#deps.node.deps.level() >= FAILOVER_LEVEL;
   }
 
   /** Flushes the slot, and opens a read-only snapshot of it. @throws OperatingError StoreFull if the disk is too full to flush. */
@@ -171,23 +164,16 @@ class EngineSnapshotSink implements SnapshotSink {
   readonly #shard: SlotShard;
   readonly #state: SnapshotState;
   readonly #copy: IncomingCopy;
-  readonly #isResumable: boolean;
   #isEnded = false;
 
   constructor(
     deps: SlotCopiesDeps,
-    target: {
-      readonly shard: SlotShard;
-      readonly state: SnapshotState;
-      readonly copy: IncomingCopy;
-      readonly isResumable: boolean;
-    },
+    target: { readonly shard: SlotShard; readonly state: SnapshotState; readonly copy: IncomingCopy },
   ) {
     this.#deps = deps;
     this.#shard = target.shard;
     this.#state = target.state;
     this.#copy = target.copy;
-    this.#isResumable = target.isResumable;
   }
 
   compare(ranges: readonly SnapshotRange[]): Promise<RangeComparison> {
@@ -238,7 +224,7 @@ class EngineSnapshotSink implements SnapshotSink {
   }
 
   async suspend(): Promise<void> {
-    if (this.#isEnded || !this.#isResumable) return await this.abort();
+    if (this.#isEnded) return;
     this.#isEnded = true;
     const { incoming } = this.#deps.engine;
     if (await this.#copy.close()) await incoming.keep(this.#shard, this.#copy.generation);

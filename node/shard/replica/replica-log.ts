@@ -91,7 +91,7 @@ export interface SnapshotSink {
   /** Abandons the snapshot. The data written so far is deleted in the background. */
   abort(): Promise<void>;
   /**
-   * Keeps the written data, so that the next copy can resume. At feature level 1 it acts as `abort`.
+   * Keeps the written data, so that the next copy can resume.
    * Do not call it after a failed write.
    */
   suspend(): Promise<void>;

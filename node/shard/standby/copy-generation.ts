@@ -17,7 +17,7 @@ import { IncomingCopy, WRITE_BYTES } from "../copies/incoming-copy.ts";
 import { type SlotCopiesDeps, spaceOf } from "../copies/slot-switch.ts";
 import type { SnapshotEntry, SnapshotState } from "../replica/replica-log.ts";
 import type { SlotShard } from "../slot-shard.ts";
-import { APPROXIMATE_MARK, KIND_LEVEL_MARK, levelOfEntry } from "./copy-level.ts";
+import { APPROXIMATE_MARK, KIND_MARK } from "./copy-marks.ts";
 import { refusal } from "./refusal.ts";
 
 /** The size of a copy's write batches. The database stalls while it syncs a batch, so larger batches give more throughput. */
@@ -54,13 +54,13 @@ export class CopyGeneration {
       const isView = entry instanceof EntryView;
       const keyBytes = isView ? entry.keyEnd - entry.keyStart : entry.key.length;
       const kind = (isView ? entry.buf[entry.keyStart] : entry.key[0]) ?? 0;
-      this.#checkLevel(levelOfEntry(entry));
+      if (kind === KIND_MARK) this.#checkLevel(entry.value[0] ?? 0);
       if (kind === KIND_EXPIRY && isApproximate) continue;
-      if (kind === KIND_LEVEL_MARK && !isApproximate) this.#refuseApproximate(entry);
+      if (kind === KIND_MARK && !isApproximate) this.#refuseApproximate(entry);
       if (isDataKey(kind, keyBytes)) {
         this.#gathered.push(entry);
         this.#uncheckedBytes += sizeBytes;
-      } else if (!isIndexKind(kind) && kind !== KIND_LEVEL_MARK) {
+      } else if (!isIndexKind(kind) && kind !== KIND_MARK) {
         const problem = `the copy of slot ${this.#shard.slot} has a key of kind ${kind} with ${keyBytes} bytes`;
         throw refusal("BadEntries", `${problem}; upgrade this cluster, or check the archive with pika backup verify`);
       }

@@ -10,7 +10,7 @@
 
 import { present } from "../../base/assert.ts";
 import { codeOf } from "../../base/errors.ts";
-import { type ExpiryMode, RETIMING_LEVEL } from "../../meta/tables/expiry-modes.ts";
+import type { ExpiryMode } from "../../meta/tables/expiry-modes.ts";
 import type { CutMark, SourcePosition, StandbySlotStatus } from "../../meta/tables/standby.ts";
 import type { SnapshotState } from "../replica/replica-log.ts";
 import { OwnEntries, type OwnEntriesDeps, type StandbyReplica } from "./own-entries.ts";
@@ -145,8 +145,6 @@ export class LeaderStandby implements Omit<StandbySlot, "confirm"> {
     return this.#run(async ({ own, record: { sealed } }) => {
       const { node } = this.#deps;
       if (sealed === undefined) throw this.#outOfStep("is not sealed");
-      if (node.deps.level() < RETIMING_LEVEL)
-        throw refusal("EntryTooNew", `a promotion needs feature level ${RETIMING_LEVEL} to ${mode} expiries`);
       return await retime(own, { key: retimingKey(this.#identity), mode, momentMs: sealed.timeMs }, node);
     });
   }

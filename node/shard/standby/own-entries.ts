@@ -111,7 +111,7 @@ export class OwnEntries {
   /** Returns undefined after a cache miss. */
   #tryRead<Result>(read: (data: SlotData) => Result, mayMiss: boolean): { readonly result: Result } | undefined {
     const { data, state } = this.#shard;
-    data.begin({ nowMs: state.nowMs, seed: 0, level: 1, mayMiss });
+    data.begin({ nowMs: state.nowMs, seed: 0, level: this.#deps.node.deps.level(), mayMiss });
     try {
       const result = read(data);
       data.rollback();

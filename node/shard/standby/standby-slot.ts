@@ -102,7 +102,7 @@ export interface StandbySlot {
   discard(claim: number): Promise<void>;
   /** Discards any staged entries or copy, and seals the slot at `cut`. Does nothing if the slot is already sealed. */
   seal(claim: number, cut: CutMark): Promise<void>;
-  /** Counts, shifts or drops some more expiries of a sealed slot. Below feature level 5 it refuses with `EntryTooNew`. */
+  /** Counts, shifts or drops some more expiries of a sealed slot. */
   retime(mode: ExpiryMode): Promise<RetimingStatus>;
   /**
    * Waits for at most `timeoutMs` until the followers have the leader's current log. Returns how many followers are still behind.

@@ -3,14 +3,13 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CatalogTable } from "../../../backup/archive/catalog.ts";
-import { unpackDocument } from "../../../backup/archive/container.ts";
 import { readTable } from "../../../backup/archive/documents.ts";
-import { baseDoneKey, basesFolder, namedBackupKey, tableKey } from "../../../backup/archive/names.ts";
-import { namedBackupSchema, unpackPart } from "../../../backup/archive/objects.ts";
+import { baseDoneKey, basesFolder, namedBackupKey, settingsFolder, tableKey } from "../../../backup/archive/names.ts";
+import { unpackPart } from "../../../backup/archive/objects.ts";
 import { describeSource } from "../../../backup/standby/source/find-source.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { isIndexKind } from "../../../node/engine/format/key-codec.ts";
-import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/backup/archiver-world.ts";
 import { awaitRetention } from "../../support/backup/await-retention.ts";
 import { budget } from "../../support/random-budget.ts";
@@ -59,24 +58,17 @@ test("the archive can be restored to the exact millisecond of each write, and to
 });
 
 test("archived objects carry the cluster's feature level, so that the previous release can read them", async () => {
-  const { world } = await startWorld();
+  const world = await ArchiverWorld.create();
+  world.featureLevel = MIN_FEATURE_LEVEL;
+  await world.write(20);
+  world.startArchiver();
+  await world.archived();
+  world.wanted = [{ id: "1", name: "held", isHeld: true, ...world.recordMoment() }];
+  await world.until(() => world.store.objects.has(namedBackupKey(CLUSTER, "held")));
   const levels = [...world.store.objects].map(([key, bytes]) =>
     key.endsWith(".json") ? JSON.parse(bytes.toString()).level : bytes.readUInt16BE(6),
   );
-  expect(world.topology.featureLevel).toBeLessThan(MAX_FEATURE_LEVEL);
-  expect(new Set(levels)).toEqual(new Set([world.topology.featureLevel]));
-});
-
-test("a base copy part with a long inline collection is marked feature level 6, even if the archiver still sees level 5", async () => {
-  const world = await ArchiverWorld.create();
-  world.featureLevel = 5;
-  world.entryLevel = 6;
-  await world.finish(world.machine(world.leader).run(0, "RPUSH", "feed", "x".repeat(3000)));
-  await world.write();
-  world.startArchiver();
-  await world.archived();
-  const parts = [...world.store.objects].filter(([key]) => key.endsWith("/000000"));
-  expect(parts.map(([, bytes]) => bytes.readUInt16BE(6)).filter((level) => level !== 5)).toEqual([6]);
+  expect(new Set(levels)).toEqual(new Set([MIN_FEATURE_LEVEL]));
 });
 
 test("the archiver archives a table that has never had a write", async () => {
@@ -86,7 +78,7 @@ test("the archiver archives a table that has never had a write", async () => {
   await expectPresentRestorable(world);
 });
 
-test("the archiver stores a table's ranges in table.json, and updates the file when the table's settings change", async () => {
+test("the archiver stores a table's ranges in table.json, and stores a new description when the table's settings change", async () => {
   const firstKeys = ["Zw==", ""];
   const table = { ...ORDERS, firstKeys, orderedKeys: true } as const;
   const world = await ArchiverWorld.create(1, table);
@@ -96,7 +88,7 @@ test("the archiver stores a table's ranges in table.json, and updates the file w
   expect(await readTable(world.store, FOLDER)).toMatchObject({ distribution: "Range", orderedKeys: true, bounds });
   world.table = { ...table, replicas: 2 };
   world.epoch++;
-  await world.until(() => world.store.objects.get(tableKey(FOLDER))?.includes('"replicas":2'));
+  await world.until(() => countKeys(world, settingsFolder(FOLDER)) > 0);
   await expectPresentRestorable(world);
   world.table = undefined;
   world.epoch++;
@@ -105,27 +97,23 @@ test("the archiver stores a table's ranges in table.json, and updates the file w
   expect(await readTable(world.store, FOLDER)).toMatchObject({ replicas: 2, bounds });
 });
 
-test.each([
-  [4, undefined],
-  [5, true],
-])("at feature level %i, the archived settings of a read-only table have readOnly: %s", async (level, readOnly) => {
+test("the archive records that a table is read-only", async () => {
   const world = await ArchiverWorld.create(1, { ...ORDERS, readOnly: true });
-  world.featureLevel = level;
   const running = world.startArchiver();
   await world.archived();
   await running.stop();
-  expect((await readTable(world.store, FOLDER))?.readOnly).toBe(readOnly);
+  expect((await readTable(world.store, FOLDER))?.readOnly).toBe(true);
 });
 
-test("the archive records that a table is approximate, at a feature level that 0.6.0 refuses", async () => {
+test("the archive records that a table is approximate", async () => {
   const world = await ArchiverWorld.create(1, { ...ORDERS, keyCount: "Approximate" });
   const running = world.startArchiver();
   await world.write(20);
   await world.archived();
   await expectPresentRestorable(world);
   await running.stop();
-  const { level, content } = JSON.parse(String(world.store.objects.get(tableKey(FOLDER))));
-  expect([level > 6, content.keyCount]).toEqual([true, "Approximate"]);
+  const { content } = JSON.parse(String(world.store.objects.get(tableKey(FOLDER))));
+  expect(content.keyCount).toBe("Approximate");
   const table = await readTable(world.store, FOLDER);
   expect(table && describeSource({ folder: FOLDER, table } as CatalogTable).keyCount).toBe("Approximate");
 });
@@ -291,21 +279,9 @@ describe("named backups", () => {
   const request = { id: "1", name: "before-upgrade", isHeld: true };
   const stateOf = (world: ArchiverWorld) => world.archivers[0]?.archiver.report.backups[0];
 
-  test("a backup contains every earlier write, even if it is requested before the first base copy exists", async () => {
-    const world = await ArchiverWorld.create();
-    await world.write();
-    world.wanted = [request];
-    world.startArchiver();
-    await world.until(() => stateOf(world)?.state === "ready");
-    const key = namedBackupKey(CLUSTER, request.name);
-    const stored = unpackDocument(namedBackupSchema, { key, bytes: world.store.objects.get(key) as Buffer });
-    expect(stored).toMatchObject({ timeMs: stateOf(world)?.timeMs, tables: [{ name: "orders", folder: FOLDER }] });
-    expect(await world.restore(stored.timeMs)).toEqual(await world.current());
-  });
-
   test("a backup keeps its time when the archiver restarts, and a second request for its name fails with NameTaken", async () => {
     const { world, running } = await startWorld();
-    world.wanted = [request];
+    world.wanted = [{ ...request, ...world.recordMoment() }];
     await world.until(() => stateOf(world)?.state === "ready");
     const ready = stateOf(world);
     await running.stop();
@@ -324,21 +300,9 @@ describe("named backups", () => {
     world.startArchiver();
     await world.archived();
     await world.write(100);
-    world.wanted = [request];
+    world.wanted = [{ ...request, ...world.recordMoment() }];
     await world.until(() => stateOf(world)?.state === "ready");
     expect(stateOf(world)?.sizeBytes).toBeGreaterThan(100 * SLOTS * 48);
-  });
-
-  test("a backup of a table that is not archived waits until archiving is turned on", async () => {
-    const world = await ArchiverWorld.create();
-    world.table = { ...ORDERS, isArchived: undefined };
-    world.wanted = [{ ...request, tables: ["orders"] }];
-    world.startArchiver();
-    await world.until(() => stateOf(world)?.problem?.message.includes("table orders is not archived"));
-    world.table = ORDERS;
-    world.epoch++;
-    await world.until(() => stateOf(world)?.state === "ready");
-    expect(countCopies(world)).toBe(SLOTS);
   });
 });
 
@@ -359,8 +323,11 @@ describe("retention", () => {
   test("deletes old copies and log, and keeps the window and a held backup", async () => {
     const { world, running } = await startWorld({ retentionMs: 2 * DAY_MS });
     const held = await world.current();
-    world.wanted = [{ id: "1", name: "kept", isHeld: true }];
+    const { moment, ...kept } = { id: "1", name: "kept", isHeld: true, ...world.recordMoment() };
+    world.wanted = [{ ...kept, moment }];
     await world.until(() => running.archiver.report.backups[0]?.state === "ready");
+    // The manager drops the log positions of a backup that is ready.
+    world.wanted = [kept];
     let lastMs = (await passDays(world, 7)).at(-1) as number;
     // If the clock jumps a day during a retention pass, that pass still uses the previous day's time.
     // The number of days until old objects are deleted therefore varies.

@@ -7,13 +7,14 @@ import { createArchiverStore } from "../../../backup/archiver/archiver-store.ts"
 import { BucketNotices } from "../../../backup/archiver/bucket-notices.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { silentLogger } from "../../../node/base/log.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS } from "../../support/backup/archiver-world.ts";
 import { lockBucket } from "../../support/backup/bucket-lock.ts";
 import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
 
-async function startLocked(featureLevel: number) {
+async function startLocked() {
   const world = await ArchiverWorld.create();
-  world.featureLevel = featureLevel;
+  world.featureLevel = MIN_FEATURE_LEVEL;
   const lock = lockBucket(world.store, 30 * DAY_MS, () => world.clock.wallMs());
   const running = world.startArchiver({ retentionMs: DAY_MS });
   await world.archived();
@@ -35,11 +36,11 @@ async function setReplicas(world: ArchiverWorld, replicas: number): Promise<void
 }
 
 test("the archiver overwrites no object in a locked bucket after a restart, a feature level increase or a settings change", async () => {
-  const { world, lock, running } = await startLocked(3);
+  const { world, lock, running } = await startLocked();
   await running.stop();
   const second = world.startArchiver();
   await expectArchiving(world);
-  world.featureLevel = 4;
+  world.featureLevel = MAX_FEATURE_LEVEL;
   for (const replicas of [3, 2, 3]) {
     await setReplicas(world, replicas);
     expect(await readTable(world.store, FOLDER)).toMatchObject({ replicas });
@@ -51,14 +52,19 @@ test("the archiver overwrites no object in a locked bucket after a restart, a fe
   expect([...world.store.objects.keys()].filter((key) => key.includes("/settings/"))).toHaveLength(2);
 });
 
-test("at feature level 3, archiving continues while table.json is locked, and the file is updated once the lock ends", async () => {
-  const { world, lock } = await startLocked(3);
-  await setReplicas(world, 2);
-  await expectArchiving(world);
+test("archiving continues while a damaged table.json is locked, and the file is replaced once the lock ends", async () => {
+  const { world, lock } = await startLocked();
+  world.store.objects.set(tableKey(FOLDER), Buffer.from("damaged"));
+  world.table = { ...ORDERS, replicas: 2 };
+  world.epoch++;
+  await world.until(() => lock.refused.length > 0);
+  await world.write();
+  await world.archived();
   expect(lock.refused).toEqual([`put ${tableKey(FOLDER)}`]);
   lock.ageMs = 0;
   world.clock.stall(DAY_MS / 2);
-  await expectArchiving(world);
+  await world.write();
+  await world.archived();
   expect(await readTable(world.store, FOLDER)).toMatchObject({ replicas: 2 });
 });
 
@@ -77,7 +83,7 @@ test.each(["ObjectLocked", "StoreAccessDenied"])(
 );
 
 test("the archiver reports isRetentionLocked, and no problem, when an object lock blocks deletions", async () => {
-  const { world, lock, running } = await startLocked(4);
+  const { world, lock, running } = await startLocked();
   for (let day = 0; day < 20 && lock.refused.length === 0; day++) {
     world.clock.stall(DAY_MS + 60_000);
     const nowMs = world.clock.wallMs();

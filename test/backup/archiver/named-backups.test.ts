@@ -9,11 +9,9 @@ import { basesFolder, namedBackupKey } from "../../../backup/archive/names.ts";
 import { verifyTable } from "../../../backup/archive/verify-table.ts";
 import { ArchiveReader } from "../../../backup/restore/archive-reader.ts";
 import { Cut } from "../../../backup/restore/core/cut.ts";
-import { assert, present } from "../../../node/base/assert.ts";
+import { present } from "../../../node/base/assert.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { listLogEnds } from "../../../node/member/insight/log-ends.ts";
 import { Output } from "../../../operator/cli/output.ts";
-import { joinLogEnds, makeMoment } from "../../../operator/manager/backup/core/backup-moments.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS } from "../../support/backup/archiver-world.ts";
 import { budget } from "../../support/random-budget.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
@@ -24,7 +22,6 @@ const KEY = namedBackupKey(CLUSTER, REQUEST.name);
 
 async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
   const world = await ArchiverWorld.create();
-  world.featureLevel = 4;
   await world.write(20);
   const running = world.startArchiver(options);
   await world.archived();
@@ -33,10 +30,7 @@ async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0
 
 /** Requests a named backup as the manager does. Returns the log positions that the backup must restore. */
 async function request(world: ArchiverWorld) {
-  const answers = world.machines.map(({ host }) => listLogEnds(host.all(), [ORDERS.id]));
-  const moment = makeMoment([ORDERS], joinLogEnds(answers));
-  assert("tables" in moment, "every slot has a leader");
-  world.wanted = [{ ...REQUEST, moment, timeMs: moment.timeMs }];
+  world.wanted = [{ ...REQUEST, ...world.recordMoment() }];
   return (await world.current()).positions;
 }
 
@@ -255,36 +249,11 @@ describe("a named backup with recorded log positions", () => {
 
 test("the archiver does not take a named backup until the manager has recorded its log positions", async () => {
   const { world, running } = await startWorld();
-  world.wanted = [{ ...REQUEST, lacksMoment: true }];
+  world.wanted = [REQUEST];
   await world.until(() => running.archiver.report.backups.length > 0);
   await world.write();
   await world.archived();
   await expectRestores(world, await request(world));
-});
-
-describe("a named backup below feature level 4", () => {
-  test("gets its time when it is requested, even if the object store is down", async () => {
-    const { world, running } = await startWorld();
-    const repair = failStore(world);
-    world.wanted = [REQUEST];
-    await world.until(() => running.archiver.report.backups.length > 0);
-    await world.clock.advanceAsync(3000);
-    const laterMs = await world.write();
-    repair();
-    expect((await finish(world)).timeMs).toBeLessThan(laterMs);
-  });
-
-  test("fails if its table is deleted and recreated while the backup is pending", async () => {
-    const { world, running } = await startWorld();
-    const repair = failStore(world);
-    world.wanted = [{ ...REQUEST, tables: [ORDERS.name] }];
-    await world.until(() => running.archiver.report.backups.length > 0);
-    world.table = { ...ORDERS, hashSeed: "f".repeat(16) };
-    world.epoch++;
-    await world.clock.advanceAsync(2000);
-    repair();
-    await expectLost(world, "table orders was deleted");
-  });
 });
 
 test("a named backup fails if it needs a base copy part that has the right size but corrupt bytes", async () => {

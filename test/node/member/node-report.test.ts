@@ -15,7 +15,7 @@ test("a replica that is being dropped is not reported", async () => {
 test("slot loads are reported every five seconds, in each full report, and when the node's led slots change", async () => {
   const machine = await ReplicaMachine.withReplicas(3);
   const clock = new VirtualClock();
-  const sources = { clock, plane: () => machine.plane, peering: () => undefined, featureLevel: () => 2 };
+  const sources = { clock, plane: () => machine.plane, peering: () => undefined };
   const reporter = new NodeReporter(sources as unknown as ReportSources);
   for (const slot of [0, 1]) await machine.replica(slot).becomeLeader(1);
   expect(reporter.moves(false)).toEqual({ slotLoads: [], copies: [] });
@@ -29,8 +29,6 @@ test("slot loads are reported every five seconds, in each full report, and when 
   expect(reporter.moves(false).slotLoads).toEqual([[1, sizeBytes, 0]]);
   machine.replica(0).becomeFollower(2);
   expect(reporter.moves(false).slotLoads).toEqual([]);
-  sources.featureLevel = () => 1;
-  expect(reporter.moves(true)).toEqual({});
 });
 
 test.each([
@@ -43,7 +41,7 @@ test.each([
   async (status, state) => {
     const { plane } = await ReplicaMachine.withReplicas(1);
     const follower = { isCurrent: () => false, statusOf: () => ({ isInSync: false, keepsUp: true, ...status }) };
-    const sources = { plane: () => plane, peering: () => ({ replication: { follower } }), featureLevel: () => 2 };
+    const sources = { plane: () => plane, peering: () => ({ replication: { follower } }) };
     expect([...new NodeReporter(sources as unknown as ReportSources).positions()]).toEqual([[1, 0, 0, state]]);
   },
 );

@@ -80,7 +80,6 @@ class PeeredMachines {
     this.#topology.replace({
       nodes: new Map(nodes.map((node) => [node.id, node])),
       assignments: new Map([[TABLE, assignments]]),
-      featureLevel: 1,
     });
   }
 

@@ -7,7 +7,6 @@ import { EntryHeader, readHeader, viewOf } from "../../../node/binlog/entry.ts";
 import { lookups } from "../../../node/datatypes/record.ts";
 import { parseEventClasses } from "../../../node/meta/event-classes.ts";
 import type { ReplicaId } from "../../../node/meta/ids.ts";
-import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { WatchMark } from "../../../node/meta/watch-mark.ts";
 import { peekRecord } from "../../../node/shard/slot-data.ts";
 import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
@@ -16,7 +15,7 @@ import { elements, outcomeOf, type Parts, runWhole, TestRun } from "../../suppor
 
 const MIB = 1024 * 1024;
 const KEY = { database: 0, key: Buffer.from("h") };
-const OPTIONS = { cacheBytes: 32 * MIB, segmentBytes: 32 * MIB, level: () => MAX_FEATURE_LEVEL };
+const OPTIONS = { cacheBytes: 32 * MIB, segmentBytes: 32 * MIB };
 const COUNT = 5000;
 const names = (count: number): Parts => ["FIELDS", count, ...elements(count, (i) => [`f${i}`])];
 const pairs = (count: number): Parts => elements(count, (i) => [`f${i}`, i]);

@@ -9,7 +9,7 @@ import { checkStoredIndex, type StoredIndex } from "../../support/storage/stored
 import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../support/storage/test-log.ts";
 
-const OPTIONS = { level: () => 3, segmentBytes: 1 << 22, cacheBytes: 8 << 20 };
+const OPTIONS = { segmentBytes: 1 << 22, cacheBytes: 8 << 20 };
 const KEY_COUNT = 5;
 
 function switchIndex({ plane }: TestDataPlane, isOn: boolean): void {

@@ -21,7 +21,7 @@ function runIn(node: TestDataPlane, database: number, ...parts: string[]): Promi
 
 /** Starts a node with a small, empty cache, which has already detected that its disk is slow. */
 async function startCold(): Promise<TestDataPlane> {
-  const options = { cacheBytes: 64 * 1024, segmentBytes: 1_000_000, level: () => 2 };
+  const options = { cacheBytes: 64 * 1024, segmentBytes: 1_000_000 };
   const before = await new TestDataPlane(new TestDisk(), options).lead(1);
   for (const database of DATABASES) {
     for (let i = 0; i < KEY_COUNT; i++) await runIn(before, database, "SET", `k${i}`, firstValue(database, i));

@@ -187,7 +187,6 @@ export class NodeProcess {
           peering: () => this.peering,
           server: () => undefined,
           topology: () => this.agent.current(),
-          featureLevel: () => this.agent.current()?.featureLevel ?? 1,
           isReady: () => this.takesClients && !this.isStopping,
           diskBytes: () => 0,
           meter: () => this.meter,

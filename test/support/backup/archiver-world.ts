@@ -15,6 +15,7 @@ import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { readU64, viewOf } from "../../../node/binlog/entry.ts";
+import { listLogEnds } from "../../../node/member/insight/log-ends.ts";
 import { backupReportSchema, type TableBackup, type WantedBackup } from "../../../node/meta/api/backup-api.ts";
 import { replicaId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
@@ -24,6 +25,7 @@ import type { Channel } from "../../../node/replication/channel.ts";
 import { previousCrcOf } from "../../../node/replication/log-view.ts";
 import { ArchiveEnds } from "../../../node/replication/stop/archive-ends.ts";
 import type { LogPosition } from "../../../node/wire/replication/binlog-sync.ts";
+import { joinLogEnds, makeMoment } from "../../../operator/manager/backup/core/backup-moments.ts";
 import { CompressionClock } from "../clocks/compression-clock.ts";
 import { topologyWith } from "../nodes/scripted-topology.ts";
 import { MemoryLink, type NetworkSide } from "../replication/memory-network.ts";
@@ -80,8 +82,6 @@ export class ArchiverWorld {
   leader = 0;
   epoch = 1;
   featureLevel = MAX_FEATURE_LEVEL;
-  /** The feature level of the log entries that the nodes write. */
-  entryLevel = MAX_FEATURE_LEVEL;
   readonly #prng: Prng;
   readonly #ends = NODES.map(() => new ArchiveEnds({ clock: this.clock, logger: silentLogger }));
   readonly #sources = this.machines.map(
@@ -106,7 +106,7 @@ export class ArchiverWorld {
         isArchived: () => world.table?.isArchived === true,
         hasOrderedKeys,
         isApproximate: () => table.keyCount === "Approximate",
-        level: () => world.entryLevel,
+        level: () => world.featureLevel,
       });
       await machine.host.create(world.slots.map((slot) => ({ table: TABLE, slot, replica: replicaOf(node, slot) })));
     }
@@ -144,6 +144,14 @@ export class ArchiverWorld {
 
   endsOf(node: number): ArchiveEnds {
     return present(this.#ends[node], "a node");
+  }
+
+  /** Records the current log positions for a named backup, as the manager does. */
+  recordMoment(): Pick<WantedBackup, "moment" | "timeMs"> {
+    const answers = this.machines.map(({ host }) => listLogEnds(host.all(), [ORDERS.id]));
+    const moment = makeMoment([ORDERS], joinLogEnds(answers));
+    assert("tables" in moment, "every slot has a leader");
+    return { moment, timeMs: moment.timeMs };
   }
 
   startArchiver({ retentionMs = 7 * DAY_MS, copyEveryMs = DAY_MS, verifyPeriodMs = 0 } = {}): RunningArchiver {

@@ -7,6 +7,7 @@ import { crc32 } from "../../../node/base/bytes/crc32.ts";
 import { CommandRegistry, loggedCommands } from "../../../node/commands/registry.ts";
 import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { type ClusterId, replicaId } from "../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { hashLayout } from "../../../node/meta/slot.ts";
 import { INTERNAL_DATABASE } from "../../../node/meta/tables/databases.ts";
 import type { CutMark, SourcePosition } from "../../../node/meta/tables/standby.ts";
@@ -144,7 +145,7 @@ export class Site {
   }
 
   async #start(): Promise<void> {
-    const { level = 4, isStandby, cluster = isStandby ? "d" : "c" } = this.#options;
+    const { level = MAX_FEATURE_LEVEL, isStandby, cluster = isStandby ? "d" : "c" } = this.#options;
     const identity = { ...LOG_IDENTITY, cluster: cluster.repeat(32) as ClusterId };
     const isApproximate = () => this.#options.isApproximate === true;
     await this.machine.start({ identity, level: () => level, isApproximate, cacheBytes: 64 * MIB, segmentBytes: MIB });

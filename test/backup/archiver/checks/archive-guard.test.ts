@@ -26,7 +26,7 @@ async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0
   await world.archived();
   const earlyMs = await world.write();
   await world.archived();
-  world.wanted = [BACKUP];
+  world.wanted = [{ ...BACKUP, ...world.recordMoment() }];
   await world.until(() => backupOf(world)?.state === "ready");
   world.wanted = [{ ...BACKUP, timeMs: backupOf(world)?.timeMs }];
   world.clock.stall(DAY_MS);

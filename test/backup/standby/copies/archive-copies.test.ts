@@ -19,7 +19,7 @@ import { MemoryObjectStore } from "../../../support/backup/memory-object-store.t
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";
 
-const OPTIONS = { level: () => 3, cacheBytes: 16 * 1024 * 1024, segmentBytes: 4 * 1024 * 1024 };
+const OPTIONS = { cacheBytes: 16 * 1024 * 1024, segmentBytes: 4 * 1024 * 1024 };
 const { signal } = new AbortController();
 const store = new MemoryObjectStore();
 const scratchDirectory = mkdtempSync(join(tmpdir(), "pika-copies-"));
@@ -149,8 +149,7 @@ test("openReplayed fails with ScratchFull before reading a slot that is too larg
 });
 
 test("a copy of an approximate slot, plain or replayed, fills an approximate slot and is refused by an exact one", async () => {
-  const exact = { ...OPTIONS, level: () => 7 };
-  const approximate = { ...exact, isApproximate: () => true };
+  const approximate = { ...OPTIONS, isApproximate: () => true };
   const table = { ...ORDERS, clusterId: "a".repeat(32), leaders: "Spread", keyCount: "Approximate" };
   const folder = tableFolder(table.clusterId, table);
   await store.put(tableKey(folder), packDocument(table));
@@ -175,7 +174,6 @@ test("a copy of an approximate slot, plain or replayed, fills an approximate slo
     [() => copies.openReplayed(ownStep, signal), await replica.digest()],
   ] as const) {
     expect(await digestOf(await open(), approximate)).toBe(digest);
-    await expect(digestOf(await open(), exact)).rejects.toThrow("create it again with keyCount: Approximate");
-    await expect(digestOf(await open(), { ...exact, level: () => 6 })).rejects.toMatchObject({ code: "EntryTooNew" });
+    await expect(digestOf(await open(), OPTIONS)).rejects.toThrow("create it again with keyCount: Approximate");
   }
 });

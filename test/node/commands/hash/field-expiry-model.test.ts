@@ -4,7 +4,6 @@
 
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
-import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { type Decoded, decodeReplies } from "../../../support/clients/reply-decoder.ts";
 import { HashModel, type ModelField } from "../../../support/commands/hash-model.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
@@ -17,7 +16,7 @@ const KEYS = ["a", "b", "c"];
 const STEP_COUNT = 700;
 const RETRY_PAUSE_MS = 500;
 /** The cache is small, so that commands have cache misses. */
-const OPTIONS = { cacheBytes: 96 * 1024, segmentBytes: 1024 * 1024, level: () => MAX_FEATURE_LEVEL };
+const OPTIONS = { cacheBytes: 96 * 1024, segmentBytes: 1024 * 1024 };
 /** The offset (`at`) and the values of the kind byte, which follows the generation in a database key (docs/formats/keys.md). */
 const KIND = { at: 8, record: 1, page: 2, expiry: 3 } as const;
 

@@ -1,7 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { RDB_TYPE, RdbWriter } from "../../../../node/base/bytes/rdb-payload.ts";
-import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import { leadSlots, TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { elements, runWhole } from "../../../support/storage/test-run.ts";
@@ -64,7 +63,7 @@ function payloadOf(type: number, count: number, nameBytes: number): Buffer {
 }
 
 test("a command that builds a collection in memory is refused if it does not fit, except in a binlog replay", async () => {
-  const options = { cacheBytes: 32 * MIB, segmentBytes: MIB, level: () => MAX_FEATURE_LEVEL };
+  const options = { cacheBytes: 32 * MIB, segmentBytes: MIB };
   const leader = await new TestDataPlane(new TestDisk(), options).lead(1);
   const run = (...parts: (string | number | Buffer)[]) => runWhole(leader.replica(0).shard, Argv.of(...parts));
   const [zset, set] = [payloadOf(RDB_TYPE.zset, 1200, 2000), payloadOf(RDB_TYPE.set, 1200, 7500)];

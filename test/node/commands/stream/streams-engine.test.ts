@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
 import { generationRange, KIND_PAGE } from "../../../../node/engine/format/key-codec.ts";
-import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { StreamRunner } from "../../../support/commands/stream-runner.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { RandomSource } from "../../../support/random-commands/family.ts";
@@ -12,7 +11,7 @@ const MIB = 1024 * 1024;
 const KEYS = ["a", "b", "capped", "timed"];
 
 function start(cacheBytes: number, disk = new TestDisk(), wallMs?: number): Promise<TestDataPlane> {
-  return new TestDataPlane(disk, { cacheBytes, segmentBytes: MIB, level: () => MAX_FEATURE_LEVEL }, wallMs).lead(1);
+  return new TestDataPlane(disk, { cacheBytes, segmentBytes: MIB }, wallMs).lead(1);
 }
 
 async function contentsOf(node: TestDataPlane): Promise<string[]> {

@@ -12,15 +12,13 @@ import { TABLE } from "../../../support/storage/test-log.ts";
 
 const NODE = "1".repeat(32) as NodeId;
 
-test("a node polls for verification jobs only at feature level 3 or higher, and runs at most two at a time", async () => {
+test("a node polls for verification jobs only once it is registered, and runs at most two at a time", async () => {
   const clock = new VirtualClock();
   const node = await new TestDataPlane(new TestDisk()).lead(1);
   const relay = new VerifyRelay(clock);
-  const topology = { featureLevel: 2 };
   const managers = {
-    isConfirmed: true,
+    isConfirmed: false,
     caller: { nodeId: NODE },
-    current: () => topology,
     ask: async (_method: string, path: string, call: { body: VerifyResultRequest; signal: AbortSignal }) =>
       path === "/v1/verify/poll" ? await relay.poll(NODE, call.signal) : relay.noteResult(call.body),
   };
@@ -33,7 +31,7 @@ test("a node polls for verification jobs only at feature level 3 or higher, and 
   await clock.advanceAsync(3000);
   expect(await early).toBeUndefined();
 
-  topology.featureLevel = 3;
+  managers.isConfirmed = true;
   await clock.advanceAsync(1000);
   expect(await Promise.all(["a", "b", "c"].map((job) => send(job, "open")))).toMatchObject([
     { state: "open" },

@@ -19,7 +19,7 @@ const scatter = (at: number) => (at * 3709) % ELEMENT_COUNT;
  * The simulated disk has a page cache, and reads ahead when a page is close behind the previously read one.
  */
 async function watchReads(write: (at: number) => Words) {
-  const node = await new TestDataPlane(new TestDisk(), { level: () => 3, segmentBytes: 1 << 24 }).lead(1);
+  const node = await new TestDataPlane(new TestDisk(), { segmentBytes: 1 << 24 }).lead(1);
   onTestFinished(() => node.plane.stop());
   for (let at = 0; at < ELEMENT_COUNT; at++) expect(await node.run(0, ...write(at))).not.toMatch(/^-/);
   await node.endTurn();

@@ -3,7 +3,6 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
-import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
@@ -12,7 +11,7 @@ import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plan
 const ranges = new KeyRanges(["t", "", "g"].map((key) => Buffer.from(key)));
 const REACH = { slots: 3, ranges, hasOrderedKeys: true, isTogether: true };
 
-const lead = (disk: TestDisk) => new TestDataPlane(disk, { level: () => MAX_FEATURE_LEVEL }).lead(REACH.slots);
+const lead = (disk: TestDisk) => new TestDataPlane(disk).lead(REACH.slots);
 
 test("commands over several ranges are replayed after a crash, each key into its own slot", async () => {
   const node = await lead(new TestDisk());

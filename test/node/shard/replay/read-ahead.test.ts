@@ -7,7 +7,7 @@ import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plan
 
 const COUNT = 1500;
 const VALUE = "v".repeat(1500);
-const OPTIONS = { cacheBytes: 32 * 1024 * 1024, segmentBytes: 10_000_000, level: () => 2 };
+const OPTIONS = { cacheBytes: 32 * 1024 * 1024, segmentBytes: 10_000_000 };
 
 type Write = (n: number, value: string) => readonly string[];
 

@@ -5,7 +5,7 @@ import { TERM_LEAP } from "../../../../operator/manager/consensus/core/majoritie
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
 
-const OPTIONS = { level: () => 3, hasPeers: () => true, followerLogBytes: 0, copyLogBytes: 0 };
+const OPTIONS = { hasPeers: () => true, followerLogBytes: 0, copyLogBytes: 0 };
 const DIRECTORY = "/data/lost-writes";
 
 type Shown = string | { readonly base64: string };
@@ -116,7 +116,7 @@ test("if lost writes are no longer in the log, all keys are saved in a form that
   const [old, next] = await trimmedTail();
   const digest = await old.replica(0).digest();
   await copy(next, old);
-  const rebuilt = await new TestDataPlane(new TestDisk(), { level: () => 3 }).lead(1);
+  const rebuilt = await new TestDataPlane(new TestDisk()).lead(1);
   for (const commands of readSaved(old, "key")) {
     rebuilt.database = commands.length > 1 ? Number(commands[0]?.[1]) : 0;
     const parts = commands

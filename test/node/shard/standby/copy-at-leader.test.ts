@@ -1,20 +1,19 @@
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { nextTurn } from "../../../../node/base/clock.ts";
-import { incomingGenerationRange, pageKey } from "../../../../node/engine/format/key-codec.ts";
-import { makeBuffer } from "../../../../node/engine/trees/buffer-page.ts";
+import { incomingGenerationRange } from "../../../../node/engine/format/key-codec.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { INTERNAL_DATABASE } from "../../../../node/meta/tables/databases.ts";
-import { LEVEL_MARK } from "../../../../node/shard/standby/copy-level.ts";
+import { KIND_MARK } from "../../../../node/shard/standby/copy-marks.ts";
 import { fillCopy, makeSource, STRINGS } from "../../../support/replication/source-copy.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
 
-const OPTIONS = { level: () => 4 };
 const OLD = ["$3\r\nold\r\n", "$-1\r\n", "$-1\r\n"];
 const NEW = ["$-1\r\n", "$3\r\nnew\r\n", "$2\r\nat\r\n"];
 
 async function startLeader(options = {}): Promise<TestDataPlane> {
-  const node = await new TestDataPlane(new TestDisk(), { ...OPTIONS, ...options }).lead(1);
+  const node = await new TestDataPlane(new TestDisk(), options).lead(1);
   await node.run(0, "SET", "before", "old");
   await node.endTurn();
   return node;
@@ -74,7 +73,7 @@ describe("a base copy installed on a leader", () => {
     await stager.finish(cut);
     const status = { claim: 3, applied: state.position, cut };
     expect(await standby.apply(3, 1)).toEqual(status);
-    const restarted = await new TestDataPlane(await node.die(1), OPTIONS).lead(1);
+    const restarted = await new TestDataPlane(await node.die(1)).lead(1);
     restarted.plane.executors.setStandby(TABLE, "following");
     expect(await restarted.replica(0).standby.status()).toEqual(status);
     expect(await restarted.read(0, ["before", "copied"])).toEqual(NEW.slice(0, 2));
@@ -118,7 +117,7 @@ describe("a base copy installed on a leader", () => {
         store.write = write;
         node.disk.endProcess();
         await node.disk.losePower(1);
-        const restarted = await new TestDataPlane(node.disk, OPTIONS).lead(1);
+        const restarted = await new TestDataPlane(node.disk).lead(1);
         const state = await readState(restarted);
         expect(state).toEqual(writeCount < 2 ? OLD : NEW);
         expect(await countIncoming(restarted)).toBe(0);
@@ -127,7 +126,7 @@ describe("a base copy installed on a leader", () => {
         await restarted.run(0, "SET", "later", "1");
         await restarted.endTurn();
         await restarted.plane.save();
-        const again = await new TestDataPlane(await restarted.die(2), OPTIONS).lead(1);
+        const again = await new TestDataPlane(await restarted.die(2)).lead(1);
         expect([await readState(again), await again.read(0, ["later"])]).toEqual([state, ["$1\r\n1\r\n"]]);
       }
     }
@@ -184,21 +183,17 @@ describe("a base copy installed on a leader", () => {
     expect(await countIncoming(node)).toBe(0);
   });
 
-  const buffer = makeBuffer({ firstPage: 2, limitBytes: 1, hasFilter: false });
-  test.each([
-    ["a write buffer", 5, { key: pageKey(1, 1, 1).subarray(8), value: buffer }],
-    ["a long inline hash", 6, { key: Buffer.of(1, 0, 0, 0, 0), value: Buffer.alloc(2050, 3) }],
-    ["a feature-level marker", 6, LEVEL_MARK],
-  ])("may contain %s only at feature level %i or higher", async (_, needed, entry) => {
-    const write = async (level: number) => {
-      const [node, { state }] = [await startLeader({ level: () => level }), await makeSource()];
-      await (await node.replica(0).openCopy(state)).write([entry]);
+  test("is refused if its mark names a feature level above the cluster's", async () => {
+    const write = async (markLevel: number) => {
+      const [node, { state }] = [await startLeader({ level: () => MIN_FEATURE_LEVEL }), await makeSource()];
+      await (await node.replica(0).openCopy(state)).write([{ key: Buffer.of(KIND_MARK), value: Buffer.of(markLevel) }]);
     };
-    await expect(write(needed - 1)).rejects.toMatchObject({
+    await expect(write(MAX_FEATURE_LEVEL)).rejects.toMatchObject({
       code: "EntryTooNew",
-      message: expect.stringContaining(`level ${needed}`),
+      message: expect.stringContaining(`needs feature level ${MAX_FEATURE_LEVEL}`),
     });
-    await write(needed);
+    // A replicator of 0.7.0 sends this mark before a long inline collection.
+    await write(6);
   });
 
   test.each([[[]], [[9, 0, 0, 0, 0, 0]], [[2, 0]]])("is refused if it contains a malformed key: %j", async (key) => {

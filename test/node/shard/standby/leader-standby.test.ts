@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { codeOf } from "../../../../node/base/errors.ts";
 import { Prng } from "../../../../node/base/prng.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import type { SourcePosition } from "../../../../node/meta/tables/standby.ts";
 import { encodeRecord } from "../../../../node/shard/standby/standby-record.ts";
 import { MAX_PIECE_BYTES, type StagedPiece } from "../../../../node/shard/standby/standby-slot.ts";
@@ -46,7 +47,7 @@ function nextWrite(site: Site, slot = 0): Promise<void> {
 }
 
 /** Creates a source and a standby with one slot, and then runs `lines` on the source. `part` has the entries that result. */
-async function setUp(lines: readonly Line[] = [["SET", "a", 1]], sourceLevel = 4) {
+async function setUp(lines: readonly Line[] = [["SET", "a", 1]], sourceLevel = MAX_FEATURE_LEVEL) {
   const source = await (await Site.create({ level: sourceLevel })).lead(7);
   await source.exec(["SET", "first", 1]);
   const site = await (await (await Site.create({ isStandby: true })).lead(1)).fillFrom(source);
@@ -192,6 +193,17 @@ describe("a standby's slot", () => {
     expect(await site.contents()).toEqual({ ...(await source.contents()), internalCount: OWN_KEY_COUNT });
   });
 
+  it("refuses entries of this release's feature level while its cluster is held at the previous one", async () => {
+    const source = await (await Site.create()).lead(7);
+    const held = await (await (await Site.create({ isStandby: true, level: MIN_FEATURE_LEVEL })).lead(1)).fillFrom(
+      source,
+    );
+    const after = source.replica().last;
+    await source.exec(["SET", "a", 1]);
+    const part = { after, last: source.replica().last, bytes: streamOf(source.entriesAfter(after.index)) };
+    expect(await refusalOf(stageAll(held, piecesOf(part)))).toBe("EntryTooNew");
+  });
+
   it.each([1, 3])(
     "keeps the feature level of the source's entries, and recovers them after a restart: level %i",
     async (level) => {
@@ -204,7 +216,7 @@ describe("a standby's slot", () => {
         level,
         level,
         level,
-        4,
+        MAX_FEATURE_LEVEL,
       ]);
       await site.restart();
       expect((await (await site.lead(3)).contents()).visible).toEqual((await source.contents()).visible);
@@ -250,7 +262,7 @@ describe("a standby's slot", () => {
       return refusalOf(stageAll(site, piecesOf({ ...part, bytes: streamOf([body]), last: positionOf(body) })));
     };
     const changes: Record<string, [string, (body: Buffer) => unknown]> = {
-      level: ["EntryTooNew", (body) => body.writeUInt16BE(5, 40)],
+      level: ["EntryTooNew", (body) => body.writeUInt16BE(MAX_FEATURE_LEVEL + 1, 40)],
       command: ["EntryTooNew", (body) => body.write("ZAP", 56)],
       read: ["BadEntries", (body) => body.write("\0\0\0\x04MGET\0\0\0\x02", 52)],
       database: ["BadEntries", (body) => body.writeUInt8(17 << 3, 48)],

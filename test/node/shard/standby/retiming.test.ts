@@ -15,8 +15,8 @@ const NUMBERS = Array.from({ length: 1600 }, (_, number) => number);
 const expiryOf = (number: number) => EXPIRIES[number % EXPIRIES.length] as number;
 const HASHES = { large: NUMBERS, small: NUMBERS.slice(0, 8) };
 
-async function setUp(level = 5, isApproximate = false): Promise<Site> {
-  const source = await (await Site.create({ level, isApproximate })).lead(7);
+async function setUp(isApproximate = false): Promise<Site> {
+  const source = await (await Site.create({ isApproximate })).lead(7);
   const expiring = (numbers: readonly number[]) => numbers.filter((number) => expiryOf(number) > 0);
   await source.exec(
     ...NUMBERS.map((number): Line => [number % 3, "SET", number, "v"]),
@@ -37,7 +37,7 @@ async function setUp(level = 5, isApproximate = false): Promise<Site> {
     for (const number of lasting) await source.exec([number % 3, "SET", number, "w"]);
     expect(source.replica().shard.recordCount).toBeGreaterThan(NUMBERS.length + 100);
   }
-  const site = await (await (await Site.create({ isStandby: true, level, isApproximate })).lead(1)).fillFrom(source);
+  const site = await (await (await Site.create({ isStandby: true, isApproximate })).lead(1)).fillFrom(source);
   await site.replica().standby.seal(1, MOMENT);
   return site;
 }
@@ -72,7 +72,7 @@ const expected = (mode: ExpiryMode) =>
 test.each((["keep", "shift", "drop"] as const).flatMap((mode) => [[mode, false] as const, [mode, true] as const]))(
   "a promotion handles the TTL of each key and field exactly once: mode %s, approximate counts: %s",
   async (mode, isApproximate) => {
-    const site = await setUp(isApproximate ? 7 : 5, isApproximate);
+    const site = await setUp(isApproximate);
     const counts = mode === "keep" ? { keyCount: 400, fieldCount: 402 } : { keyCount: 0, fieldCount: 0 };
     expect(await finish(site, mode)).toEqual({ wasDone: true, ...counts });
     expect(await readExpiries(site)).toEqual(expected(mode));
@@ -96,9 +96,8 @@ test("TTLs are shifted exactly once despite repeated leader changes, even if lat
   expect(await readExpiries(site)).toEqual(expected("shift"));
 });
 
-test("adjusting TTLs is refused below feature level 5, and before the standby is sealed", async () => {
-  await expect((await setUp(4)).replica().standby.retime("shift")).rejects.toMatchObject({ code: "EntryTooNew" });
-  const unsealed = await (await Site.create({ isStandby: true, level: 5 })).lead(1);
+test("adjusting TTLs is refused before the standby is sealed", async () => {
+  const unsealed = await (await Site.create({ isStandby: true })).lead(1);
   await expect(unsealed.replica().standby.retime("keep")).rejects.toMatchObject({ code: "OutOfStep" });
 });
 

@@ -3,7 +3,6 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { Prng } from "../../../../node/base/prng.ts";
 import { CommandRegistry, dataCommands } from "../../../../node/commands/registry.ts";
 import { type DataCommand, UNFINISHED } from "../../../../node/commands/table/command.ts";
-import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
@@ -18,7 +17,7 @@ const WALL_MS = 1_700_000_000_000;
 const slotOfName = (name: string) => slotOf(Buffer.from(name), 0, name.length, hashLayout(SLOTS));
 
 function lead(slots: number, disk = new TestDisk(), wallMs = WALL_MS) {
-  const options = { level: () => MAX_FEATURE_LEVEL, segmentBytes: 1_000_000 };
+  const options = { segmentBytes: 1_000_000 };
   return new TestDataPlane(disk, options, wallMs).lead(slots);
 }
 
@@ -137,7 +136,7 @@ test.each(seeds({ first: 1, count: 2 }))(
   "a transaction that runs over many ticks has the same result as one that runs at once: seed %i",
   async (seed) => {
     const random = new Prng(seed);
-    const options = { level: () => MAX_FEATURE_LEVEL, segmentBytes: 1_000_000, cacheBytes: 24 * 1024 };
+    const options = { segmentBytes: 1_000_000, cacheBytes: 24 * 1024 };
     const start = (disk: TestDisk) => new TestDataPlane(disk, options, WALL_MS).lead(SLOTS);
     const short = await lead(SLOTS);
     let node = await start(new TestDisk());
