@@ -55,11 +55,7 @@ export type Tally = z.infer<typeof tallySchema>;
 export const NOTHING_DONE: Tally = { doneSlots: 0, keyCount: 0, lastingCount: 0, expiredCount: 0, libraryCount: 0 };
 
 const entrySchema = z.object({
-  /**
-   * The journal's format. Version 2 is written if release 0.3.0 must not resume the restore.
-   * That release would ignore the refused keys in `missing`.
-   * It would also end the restore at a time instead of at exact log positions.
-   */
+  /** The journal's format. Version 1 is no longer written. */
   version: z.literal([1, 2]),
   id: z.string().regex(/^[0-9a-f]{16}$/),
   /** The options that chose the moment and the expiries. A restore resumes only with the same ones. */
@@ -173,9 +169,7 @@ export class Journal {
 
   #encode(owner: string): string {
     const { id, tally } = this;
-    const { backup, isCheckpoint } = this.#fixed.moment;
-    const version = tally.missing !== undefined || backup !== undefined || isCheckpoint ? 2 : 1;
-    const entry: JournalEntry = { version, id, ...this.#fixed, owner, writeCount: ++this.#writeCount, tally };
+    const entry: JournalEntry = { version: 2, id, ...this.#fixed, owner, writeCount: ++this.#writeCount, tally };
     return JSON.stringify(entry);
   }
 

@@ -94,9 +94,7 @@ export async function closeGate(lane: Lane): Promise<boolean> {
   } catch (error) {
     if (NO_GATE.test(errorReplyOf(error))) return false;
     const reply = codeOf(error) === "Refused" ? errorReplyOf(error) : "";
-    // Match the message text too, because nodes and managers up to 0.5.0 send no reason tag.
-    const hasKeys = reply.endsWith(formatReasonTag(TARGET_NOT_EMPTY)) || reply.includes("has keys");
-    throw hasKeys ? notEmptyError(target) : error;
+    throw reply.endsWith(formatReasonTag(TARGET_NOT_EMPTY)) ? notEmptyError(target) : error;
   }
   target.isGated = true;
   lane.disconnect();

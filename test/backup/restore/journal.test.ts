@@ -134,7 +134,6 @@ test("a restore refuses a target that has a key in any database, and leaves it u
 
 test.each([
   ["ERR any wording [reason=TargetNotEmpty]", /^2 TargetNotEmpty/],
-  ["ERR table t has keys, about 6: restore into a new or empty table", /^2 TargetNotEmpty/],
   ["ERR table t is read-only", /^\d Refused/],
 ])("a restore derives its exit code from the error reply to PKRESTORE BEGIN: %s", async (reply, failure) => {
   const script = `return redis.error_reply('${reply}')`;
@@ -233,8 +232,6 @@ test("if the target refuses some keys, a restore writes the rest, and keeps the 
     expect(bench.output).toContain(`not restored: ${name}: `);
   }
   expect([state, problem]).toEqual(["restoring", "199 KeyRefused"]);
-  // The journal must have version 2, so that release 0.3.0, which accepts only version 1, refuses it.
-  expect(await client.ask("GET", JOURNAL_KEY)).toMatch(/^{"version":2/);
   const { entryCount } = target;
   expect(await failureOf(bench.restore({ once: true }))).toMatch(incomplete);
   expect(await failureOf(bench.restore({ match: ["x"] }))).toMatch(/^2 TargetClosed/);

@@ -5,7 +5,6 @@ import { dirname, join, relative } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { packDocument } from "../../../backup/archive/container.ts";
 import { namedBackupKey } from "../../../backup/archive/names.ts";
-import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
 import { markMoment } from "../../support/backup/archived-node.ts";
 import { failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
@@ -44,14 +43,13 @@ test("--match restores keys as of a named backup's log positions, whether or not
   expect(await readTable(bench.client)).toEqual(expected);
 });
 
-test("a restore of a named backup writes a version 2 journal, because 0.3.0 would resume by time instead of by positions", async () => {
+test("an interrupted restore of a named backup resumes at the same log positions", async () => {
   const stop = new AbortController();
   bench.filter = (text) => (text.includes("{a}list") ? new Promise(() => {}) : text);
   const first = failureOf(bench.restore({ backup: "nightly" }, stop.signal));
   await waitFor(async () => (await bench.client.ask("EXISTS", "{b}text")) === 1);
   stop.abort(new Error("Ctrl-C"));
   await first;
-  expect(await bench.client.ask("GET", JOURNAL_KEY)).toMatch(/^{"version":2/);
   bench.filter = (text) => text;
   await bench.restore({ backup: "nightly" });
   expect(await readTable(bench.client)).toEqual(expected);
