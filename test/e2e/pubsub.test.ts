@@ -30,10 +30,6 @@ beforeAll(async () => {
     { slots: 8, replicas: 2 },
     { failover: { mode: "Automatic", detectionSeconds: PAUSED_DETECTION_SECONDS } },
   );
-  for (let i = 0; i < 3; i++) {
-    const knowsPubSub = () => ask(open(i), "pubsub numpat", ":0\r\n").then(() => true);
-    await waitFor(knowsPubSub, { timeoutMs: DEADLINE_MS, what: "feature level 2" });
-  }
 });
 afterAll(() => cluster.remove());
 

@@ -3,8 +3,8 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { readFileSync, realpathSync, rmSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { realpathSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { ProgramCopy } from "../releases/program-copy.ts";
 import { ROOT } from "../support/processes/program.ts";
 import { buildPackage } from "../support/runner/built-program.ts";
@@ -13,8 +13,7 @@ import type { Program } from "./cluster/swarm-cluster.ts";
 export type PreparedProgram = Program & { remove(): void };
 
 export function describeProgram(path: string, remove: () => void = () => undefined): PreparedProgram {
-  const { version } = JSON.parse(readFileSync(join(dirname(path), "../package.json"), "utf8"));
-  return { path, version, remove };
+  return { path, remove };
 }
 
 /**

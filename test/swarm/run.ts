@@ -7,7 +7,7 @@
  * PLAN=1    only prints the plans
  * WITH      forces choices, as in "kill large-value watch readonly leaders=Together backup=any edit:consistency standby cache".
  *           An unknown word lists all of them.
- * COMMIT    tests that commit's program. PROGRAM=path/bin/pika tests one that is built already.
+ * COMMIT    tests that commit's program, from the previous release on. PROGRAM=path/bin/pika tests one that is built already.
  * PATIENCE  the seconds after which a cluster counts as stuck; by default 60
  * MUTANT    `all`, or names from mutants.ts: plants these bugs, and reports which of them the seeds find
  * JOURNAL   with MUTANT, a file that records each run. The same command then resumes.
@@ -35,7 +35,7 @@ import { FAULTS } from "./faults/faults.ts";
 import { searchMutants, type Trial } from "./mutant-search.ts";
 import { MUTANTS, mutate } from "./mutants.ts";
 import { parseForced } from "./plan/forced.ts";
-import { describePlan, drawPlan, keepStages, planForVersion, type Stages } from "./plan/plan.ts";
+import { describePlan, drawPlan, keepStages, type Stages } from "./plan/plan.ts";
 import { buildProgram, prepareProgram } from "./program.ts";
 import type { SwarmOptions } from "./swarm-run.ts";
 
@@ -55,7 +55,7 @@ async function runSeed(
   stages?: Stages,
 ): Promise<string> {
   const whole = drawPlan(seed, parseForced(WITH));
-  const plan = planForVersion(stages ? keepStages(whole, stages) : whole, rest.program.version);
+  const plan = stages ? keepStages(whole, stages) : whole;
   print(describePlan(plan));
   await using cleanup = new AsyncDisposableStack();
   const needs = plan.steps.flatMap(({ fault }) => (FAULTS[fault] as Fault).needs ?? []);

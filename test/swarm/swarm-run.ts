@@ -120,7 +120,7 @@ export class SwarmRun {
       await followed?.finish();
       if (this.#plan.hasRest) await this.#runLastStep();
       await this.#standby?.finish(this.#contents);
-      if (this.#isAtLeast("0.7.0")) await checkApproximateCounts(ground);
+      await checkApproximateCounts(ground);
       await compareReplicas(ground);
       await checkNodeZones(ground);
       if (calmErrands) await checkCalmErrands(ground, calmErrands);
@@ -135,10 +135,6 @@ export class SwarmRun {
 
   get #isOver(): boolean {
     return this.#options.stopsEarly === true && this.verdict.violations.length > 0;
-  }
-
-  #isAtLeast(version: string): boolean {
-    return this.#options.program.version.localeCompare(version, "en", { numeric: true }) >= 0;
   }
 
   get #tables(): string[] {
@@ -168,18 +164,18 @@ export class SwarmRun {
     this.#load.start();
   }
 
-  /** Starts `pika import --follow` from a Redis, if the plan has a suitable table. Releases before 0.4.0 lack `--follow`. */
+  /** Starts `pika import --follow` from a Redis, if the plan has a suitable table. */
   async #followRedis(ground: Ground): Promise<FollowedRedis | undefined> {
     const { path } = this.#options.program;
     const table = chooseFollowingTable(this.#plan);
-    if (table === undefined || !this.#isAtLeast("0.4.0")) return undefined;
+    if (table === undefined) return undefined;
     return await followRedis(ground, table, path);
   }
 
-  /** Creates the plan's standby table, if it has one. Releases before 0.4.0 have no standbys. */
+  /** Creates the plan's standby table, if it has one. */
   async #startStandby(ground: Ground): Promise<void> {
     const { path } = this.#options.program;
-    if (this.#plan.standby === undefined || !this.#isAtLeast("0.4.0")) return;
+    if (this.#plan.standby === undefined) return;
     this.#standby = new Standby(ground, this.#plan.standby, path);
     await this.#standby.start();
   }
@@ -204,7 +200,7 @@ export class SwarmRun {
     const { scene, onVictim } = await this.#setScene(step, { hit, damaged });
     const facts: StepFacts = { step, setup, onVictim, isStarved: false };
     const errand = step.errand && (await prepareErrand(scene));
-    const hasCounters = step !== WARM_UP && !fault.emptiesTable && this.#isAtLeast("0.5.0");
+    const hasCounters = step !== WARM_UP && !fault.emptiesTable;
     const impatient = hasCounters ? new ImpatientClients(scene) : undefined;
     await impatient?.start();
     const applying = step.edit && cluster.apply(applyEdit(setup, step.edit));
@@ -225,11 +221,11 @@ export class SwarmRun {
     await fault.end?.(scene);
     await this.#finishApply(step, await applying);
     await this.#settle();
-    const inexact = this.#isAtLeast("0.7.0") ? await listInexactTables(cluster.setup) : [];
+    const inexact = await listInexactTables(cluster.setup);
     if (inexact.length > 0) this.verdict.print(`  blind writes in ${inexact.join(", ")}`);
     const { counters = [], operations = [] } = (await impatient?.finish()) ?? {};
     load.operations.push(...operations);
-    const lostJobs = this.#isAtLeast("0.6.0") ? await stopWorkers(scene) : [];
+    const lostJobs = await stopWorkers(scene);
 
     const starved = this.#starvation
       .take()

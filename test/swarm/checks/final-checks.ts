@@ -33,7 +33,6 @@ export async function compareReplicas({ cluster, verdict }: Ground): Promise<voi
  * run starts immediately and must finish.
  */
 async function checkArchive({ plan, cluster, verdict }: Ground): Promise<void> {
-  if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
   const { backup } = await cluster.manager.status();
   if (!plan.steps.some(({ fault }) => fault === "lose-archive"))
     verdict.fail("archive", ...(backup?.tables.flatMap(({ damage }) => damage?.message ?? []) ?? []));

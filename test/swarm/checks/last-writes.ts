@@ -22,8 +22,7 @@ export async function checkLastWrites(
   verdict.stage = "orderly stop";
   const { name } = tableSettings(cluster.setup, source);
   const isArchived = (await cluster.manager.status()).backup?.tables.some((table) => table.name === name);
-  if (!isArchived || cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0)
-    return verdict.print(`no orderly stop: ${name} is not archived, or ${cluster.version} promises nothing`);
+  if (!isArchived) return verdict.print(`no orderly stop: ${name} is not archived`);
   load.resume();
   const startMs = clock.monotonicMs();
   await verdict.demand("service", () => load.listUnserved(startMs));

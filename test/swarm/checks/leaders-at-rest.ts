@@ -34,7 +34,7 @@ export async function checkLeadersAtRest({ cluster, expect, fail, wait }: Scene)
     if (changed.length > 0) changedMs = clock.monotonicMs();
     return clock.monotonicMs() - changedMs >= REST_MS ? [] : [`the leaders of ${changes.join(", ")} have changed`];
   });
-  if (!isAtRest || cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
+  if (!isAtRest) return;
   const together = allTableSettings(cluster.setup).flatMap(({ name, isTogether }) => (isTogether ? name : []));
   // Ask the manager about the extra tables, because a standby inherits `leaders` from its source when it is created.
   for (const name of Object.keys(cluster.otherTables))

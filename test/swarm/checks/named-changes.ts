@@ -24,7 +24,6 @@ export async function checkNamedChanges(
     mayBeginLate,
   }: { readonly table: string; readonly keys: readonly string[]; readonly mayBeginLate: boolean },
 ): Promise<string[]> {
-  if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return [];
   const { name } = tableSettings(cluster.setup, table);
   const { code, stdout, stderr } = await cluster.pika("changes", "--table", name, "--since", "2000-01-01T00:00Z");
   if (code !== 0 && code !== INCOMPLETE) return [`pika changes exits with ${code}: ${stderr}`];

@@ -7,7 +7,7 @@ import type { Ground } from "./final-checks.ts";
 
 export async function checkNodeZones({ cluster, verdict }: Ground): Promise<void> {
   const [table] = allTableSettings(cluster.setup);
-  if (table === undefined || cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
+  if (table === undefined) return;
   const { nodeCount, hasZones } = clusterSettings(cluster.setup);
   for (let node = 0; node < nodeCount; node++) {
     const wanted = hasZones ? ZONES[node % ZONES.length] : undefined;

@@ -107,7 +107,6 @@ const unread: Workload = {
   readLast: list.readLast,
   readAll: list.readAll,
   needsMemory: true,
-  since: "0.5.0",
 };
 
 /** The first 10 appends add 1,500 fields each, which makes the hash large enough to be stored with write buffers. */

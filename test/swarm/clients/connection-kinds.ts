@@ -13,8 +13,6 @@ export interface ConnectionKind {
   readonly mayReadStale?: true;
   /** Whether the client caches the result of a read, and reads again only after an invalidation message. */
   readonly caches?: true;
-  /** The first release that supports this kind of connection. */
-  readonly since?: string;
 }
 
 export const CONNECTION_KINDS = {
@@ -31,8 +29,8 @@ export const CONNECTION_KINDS = {
   tls: { commands: () => [] },
   // The remaining kinds only change how the client logs in. See `listLogins`.
   user: { commands: () => [] },
-  "local-reads": { commands: () => [], mayReadStale: true, since: "0.6.0" },
-  "combined-password": { commands: () => [], since: "0.6.0" },
+  "local-reads": { commands: () => [], mayReadStale: true },
+  "combined-password": { commands: () => [] },
 } as const satisfies Record<string, ConnectionKind>;
 
 export type ConnectionKindName = keyof typeof CONNECTION_KINDS;

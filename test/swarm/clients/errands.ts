@@ -25,8 +25,6 @@ export interface Errand {
    * that runs slot by slot was applied to only some slots. Any other string describes corrupt data.
    */
   inspect(connection: RespClient, place: ErrandPlace): Promise<string>;
-  /** The first release that can run the errand. An errand with this field is skipped if the feature level is pinned. */
-  readonly since?: string;
 }
 
 /** Bytes that do not compress. */
@@ -129,7 +127,6 @@ const patternSweep: Errand = {
     if (count === 0) return "after";
     return count === SWEPT_KEYS.length ? "before" : "partial";
   },
-  since: "0.6.0",
 };
 
 export const ERRANDS = {

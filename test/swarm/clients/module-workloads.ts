@@ -1,4 +1,4 @@
-/** The workloads that keep their sequence in a JSON document or beside a Bloom filter. They need feature level 4. */
+/** The workloads that keep their sequence in a JSON document or beside a Bloom filter. */
 
 import { createHash } from "node:crypto";
 import type { Decoded } from "../../support/clients/reply-decoder.ts";
@@ -48,7 +48,6 @@ const json: Workload = {
     return all;
   },
   isCacheable: true,
-  needsLevel4: true,
 };
 
 /**
@@ -69,7 +68,6 @@ const largeJson: Workload = {
     return all;
   },
   isCacheable: true,
-  needsLevel4: true,
 };
 
 /**
@@ -103,7 +101,6 @@ const bloom: Workload = {
     demand(missing.length === 0, `a filter lacks ${missing.length} of its items: ${missing.slice(0, 5).join(", ")}`);
     return all;
   },
-  needsLevel4: true,
 };
 
 export const MODULE_WORKLOADS = { json, "large-json": largeJson, bloom } as const;

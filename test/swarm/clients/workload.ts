@@ -35,10 +35,6 @@ export interface Workload {
   readonly needsMemory?: true;
   /** Whether the workload's keys expire `EXPIRY_MS` after the last write. */
   readonly expires?: true;
-  /** Whether the workload needs feature level 4 or higher, so that it cannot run if the feature level is pinned. */
-  readonly needsLevel4?: true;
-  /** The first release that can run the workload. Default: 0.4.0 with `needsLevel4`, and otherwise any release. */
-  readonly since?: string;
 }
 
 export const numbers = (reply: Decoded | undefined): number[] => ((reply ?? []) as Decoded[]).map(Number);

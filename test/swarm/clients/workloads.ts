@@ -182,7 +182,6 @@ const halfClosed: Workload = {
     if (isErrorReply(length)) throw new ReplyError(length.error);
     return Number(length);
   },
-  since: "0.5.0",
 };
 
 /**
@@ -259,8 +258,6 @@ const patternDelete: Workload = {
     }
     return await list.append(connection, place, value);
   },
-  needsLevel4: true,
-  since: "0.6.0",
 };
 
 const SHADOW_COUNT = 200;

@@ -23,7 +23,7 @@ import { readLostWrites } from "../../support/processes/lost-writes.ts";
 import type { PikaProcess } from "../../support/processes/pika-process.ts";
 import type { CommandResult } from "../../support/processes/program.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { ARCHIVE, forVersion } from "../plan/fields.ts";
+import { ARCHIVE } from "../plan/fields.ts";
 import { CLUSTER, clusterSettings, renderManifests, type Setup } from "../plan/setup.ts";
 import { SwarmEtcd } from "./etcd.ts";
 import { Firewall } from "./firewall.ts";
@@ -40,7 +40,6 @@ const PRELOAD = "/run/machine-preload.mjs";
 export interface Program {
   /** The path of the `bin/pika` executable. */
   readonly path: string;
-  readonly version: string;
 }
 
 export interface Holders {
@@ -71,7 +70,6 @@ export class SwarmCluster {
   setup: Setup;
   /** Extra tables, such as one with an eviction policy or a standby table. Every manifest has them, and no step edits them. */
   otherTables: Setup["tables"] = {};
-  readonly #program: Program;
   readonly #options: SwarmClusterOptions;
   readonly #local = new LocalClusterProcess(CLUSTER, MANAGER_PORT);
   readonly #state = new StateDirectory(this.directory, CLUSTER);
@@ -85,7 +83,6 @@ export class SwarmCluster {
   #etcd: SwarmEtcd | undefined;
 
   constructor(program: Program, options: SwarmClusterOptions) {
-    this.#program = program;
     this.#options = options;
     this.limits = new NodeLimits(options.equipment ?? {});
     this.#local.program = program.path;
@@ -110,11 +107,6 @@ export class SwarmCluster {
   /** The process names of the nodes in the current setup. */
   get nodes(): string[] {
     return ALL_NODES.slice(0, clusterSettings(this.setup).nodeCount);
-  }
-
-  /** The version of the program that runs. */
-  get version(): string {
-    return this.#program.version;
   }
 
   get record(): ClusterRecord | undefined {
@@ -145,9 +137,9 @@ export class SwarmCluster {
     writeFileSync("/run/hosts", `${readFileSync("/etc/hosts", "utf8")}\n127.0.0.1 ${S3_HOSTS.join(" ")}\n`);
     execFileSync("mount", ["--bind", "/run/hosts", "/etc/hosts"]);
     for (const name of Object.keys(process.env).filter(isProxyVariable)) delete process.env[name];
-    // Odd seeds use a bucket that refuses overwrites. Archivers before 0.4.0 cannot restart on such a bucket.
-    const isLocked = this.#options.seed % 2 === 1 && this.version.localeCompare("0.4.0", "en", { numeric: true }) >= 0;
-    this.#secrets.push(await startS3StandIn(() => forVersion(this.setup, this.version).cluster, isLocked));
+    // Odd seeds use a bucket that refuses overwrites.
+    const isLocked = this.#options.seed % 2 === 1;
+    this.#secrets.push(await startS3StandIn(() => this.setup.cluster, isLocked));
     process.env.AWS_EC2_METADATA_DISABLED = "true";
     this.up();
   }
@@ -364,7 +356,7 @@ export class SwarmCluster {
     mkdirSync(join(this.directory, "manifests"), { recursive: true });
     const file = join(this.directory, "manifests", `${readdirSync(join(this.directory, "manifests")).length}.yaml`);
     const whole = { ...setup, tables: { ...setup.tables, ...this.otherTables } };
-    writeFileSync(file, renderManifests(forVersion(whole, this.#program.version), this.#secrets));
+    writeFileSync(file, renderManifests(whole, this.#secrets));
     return file;
   }
 }

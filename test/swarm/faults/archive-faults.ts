@@ -20,7 +20,6 @@ function removeObjects(pattern: RegExp): void {
 
 async function loseArchive(scene: Scene): Promise<void> {
   const { cluster, dice } = scene;
-  if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
   const readTables = async () => (await cluster.manager.status()).backup?.tables ?? [];
   await scene.expect("window", async () =>
     (await readTables()).flatMap(({ name, windows }) => (windows.length > 0 ? [] : `${name} has no window`)),

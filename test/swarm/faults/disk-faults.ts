@@ -114,9 +114,8 @@ async function listKeysProblems({ cluster, victim }: Scene): Promise<string[]> {
   return problems;
 }
 
-/** Sends COMPACT to every node, as the administrator. Releases before 0.4.0 lack the command. */
+/** Sends COMPACT to every node, as the administrator. */
 async function compactAll({ cluster }: Scene): Promise<void> {
-  if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
   for (const node of cluster.nodes) {
     const connection = await connect(clientPortOf(numberOf(node)), clusterSettings(cluster.setup));
     const login = ["AUTH", "admin", clusterSettings(cluster.setup).adminPassword ?? ""];
@@ -256,7 +255,7 @@ export const DISK_FAULTS = {
   },
   /** Stops the cluster with `pika down`, deletes a database file of one node, and starts the cluster again with `pika up`. */
   "stop-all-damaged": {
-    isPossible: (setup) => canReplaceNode(setup) && !clusterSettings(setup).isLevelHeld,
+    isPossible: canReplaceNode,
     errors: DAMAGE_ERRORS,
     promise: () => INTERRUPTED,
     async begin(scene) {

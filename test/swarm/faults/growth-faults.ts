@@ -22,7 +22,6 @@ const RISE_MS = 30_000;
 
 async function grow(scene: Scene): Promise<void> {
   const { cluster, step, dice, victim } = scene;
-  if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
   const table = tableSettings(cluster.setup, step.table);
   const letter = dice.pick(KEY_LETTERS);
   const keys: string[] = [];

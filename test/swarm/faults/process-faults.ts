@@ -234,10 +234,9 @@ export const PROCESS_FAULTS = {
   "stop-all": {
     prefers: (table) => !table.isConsistent && hasSpareReplica(table),
     promise: ({ cluster, table, isOnVictim }) => {
-      const hasRecord = !cluster.isLevelHeld && !cluster.isManual;
       return {
         ...INTERRUPTED,
-        mustServe: !isOnVictim || (hasSpareReplica(table) && (table.isConsistent || hasRecord)),
+        mustServe: !isOnVictim || (hasSpareReplica(table) && (table.isConsistent || !cluster.isManual)),
       };
     },
     async begin({ cluster, victim, hit }) {

@@ -5,7 +5,7 @@
 
 import { SystemClock } from "../../../node/base/clock.ts";
 import { INTERRUPTED, whenNodeFails } from "../checks/promises.ts";
-import { applyEdit, clusterSettings, type Setup } from "../plan/setup.ts";
+import { applyEdit } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 import { kill } from "./process-faults.ts";
 
@@ -14,9 +14,7 @@ const clock = new SystemClock();
 const enforcedMs = new WeakMap<Scene, number>();
 
 async function enforce(scene: Scene): Promise<void> {
-  const { cluster, step, note, fail } = scene;
-  if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0)
-    return note(`not applied: ${cluster.version} has no readOnly`);
+  const { cluster, step, fail } = scene;
   const setup = applyEdit(cluster.setup, { table: step.table, path: "readOnly", value: true });
   const { code, stderr } = await cluster.apply(setup, { isTemporary: true });
   if (code === 0) enforcedMs.set(scene, clock.monotonicMs());
@@ -41,7 +39,6 @@ async function lift(scene: Scene): Promise<void> {
 }
 
 const COMMON = {
-  isPossible: (setup: Setup) => !clusterSettings(setup).isLevelHeld,
   errors: ["READONLY"],
   end: lift,
 } as const;

@@ -20,7 +20,6 @@ export const REPLACEMENT_FAULTS = {
     async begin(scene) {
       const { cluster, victim } = scene;
       await kill(scene, victim);
-      if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return;
       await scene.expect("replacement", async () => {
         const { drainedBy, isDiskDispensable, replicas } = await cluster.manager.node(memberOf(victim));
         if (drainedBy !== REPLACEMENT_OWNER) return [`${victim} is not being replaced`];

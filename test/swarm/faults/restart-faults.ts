@@ -8,7 +8,6 @@ import type { Outage } from "../checks/episode.ts";
 import { hasSpareReplica, UNDISTURBED } from "../checks/promises.ts";
 import { type BatchLayout, findBatchProblems, hasPossibleBatch } from "../checks/restart-batches.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
-import { forVersion } from "../plan/fields.ts";
 import { allTableSettings, applyEdit, clusterSettings, type Setup, valueAt } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 
@@ -34,7 +33,7 @@ async function readLayout(cluster: SwarmCluster): Promise<BatchLayout> {
     if (isTogether) return [[`table ${name}`, all]];
     return bySlot.map((nodes, slot) => [`slot ${slot} of table ${name}`, nodes]);
   });
-  const maxUnavailable = maxUnavailableOf(forVersion(cluster.setup, cluster.version));
+  const maxUnavailable = maxUnavailableOf(cluster.setup);
   return { nodes: cluster.nodes, maxUnavailable, groups: new Map(groups) };
 }
 

@@ -82,7 +82,6 @@ export const RESTORE_FAULTS = {
     promise: whenNodeFails,
     async begin(scene) {
       const { cluster, step, victim, fail } = scene;
-      if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0) return await kill(scene, victim);
       const { name } = tableOf(scene);
       const backup = `keys-${step.seed}`;
       const isLive = (index: number) => index % PERIOD === 0;

@@ -104,9 +104,7 @@ export const SPEC_FAULTS = {
   "quota-slip": {
     isPossible: allowsSizeLimit,
     promise: () => UNDISTURBED,
-    async begin({ cluster, step: { table }, expect, note, fail }) {
-      if (cluster.version.localeCompare("0.4.0", "en", { numeric: true }) < 0)
-        return note(`not applied: ${cluster.version} would evict the table`);
+    async begin({ cluster, step: { table }, expect, fail }) {
       const { name } = tableSettings(cluster.setup, table);
       const isLargeEnough = await expect("size report", async () => {
         const { bytes } = await cluster.manager.table(name);

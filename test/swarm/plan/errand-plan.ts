@@ -27,10 +27,6 @@ export function listErrandSizes(setup: Setup): number[] {
   return LARGE_SIZES.slice(0, clusterSettings(setup).memoryBytes === undefined ? undefined : -1);
 }
 
-export function canRunErrand(name: ErrandName, setup: Setup): boolean {
-  return ERRANDS[name].since === undefined || !clusterSettings(setup).isLevelHeld;
-}
-
 /**
  * Draws the errands that run without a fault. They use the largest value size, and keys in several slots. Their table is
  * consistent or has `minInSyncReplicas`, so it loses no write if a leader fails over for lack of CPU.
@@ -44,7 +40,7 @@ export function drawCalmErrands(dice: Dice, setup: Setup): CalmErrands {
       ...(dice.chance(0.5) ? { slots: 8 } : { distribution: "Range", splitKeys: ["k"] }),
       ...(dice.chance(0.6) ? { consistency: "Consistent" } : { minInSyncReplicas: 1 }),
     },
-    names: dice.shuffle(Object.keys(ERRANDS) as ErrandName[]).filter((name) => canRunErrand(name, setup)),
+    names: dice.shuffle(Object.keys(ERRANDS) as ErrandName[]),
     place: { key: ERRAND_KEY, spansSlots: true, sizeBytes: Math.max(...listErrandSizes(setup)) },
     node: dice.nextBelow(3),
   };

@@ -8,7 +8,6 @@ import { planLocalCluster } from "../../../operator/cli/local/plan.ts";
 import { TestCa } from "../../support/network/certificates.ts";
 import { schemaLines } from "../../support/reference/surface-schemas.ts";
 import { s3Secret } from "../cluster/s3-stand-in.ts";
-import { forVersion, TABLE_FIELDS } from "./fields.ts";
 import { drawPlan, type Plan, RESTORED_TABLE, setupsOf } from "./plan.ts";
 import { renderManifests, type Setup, type Spec, valueAt, withField, withSpec } from "./setup.ts";
 import { STANDBY_TABLE } from "./standby-plan.ts";
@@ -108,13 +107,4 @@ test("pika up accepts the manifests of every stage of a plan", async () => {
       return result.ok ? [] : result.problems.map(formatProblem);
     });
   expect(problems).toEqual([]);
-});
-
-test("a program gets only the fields of its version", () => {
-  const paths = TABLE_FIELDS.map(({ path }) => path);
-  const setup = { cluster: {}, tables: { one: paths.reduce<Spec>((spec, path) => withField(spec, path, {}), {}) } };
-  const older = TABLE_FIELDS.filter(({ since }) => since === undefined).map(({ path }) => path);
-  const kept = forVersion(setup, "0.3.0").tables.one ?? {};
-  expect(paths.filter((path) => valueAt(kept, path) !== undefined)).toEqual(older);
-  expect(forVersion(setup, "0.10.0")).toEqual(setup);
 });

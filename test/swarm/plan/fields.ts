@@ -4,23 +4,11 @@
  */
 
 import { IO_THREAD_BYTES } from "../../../node/base/process/io-threads.ts";
+import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { KeyCount } from "../../../node/meta/tables/key-count.ts";
 import { TABLE_MODULES } from "../../../node/meta/tables/table-modules.ts";
 import type { Dice } from "./dice.ts";
-import {
-  applyEdit,
-  CLUSTER,
-  type Edit,
-  LOCAL_USER,
-  nodeName,
-  PASSWORDS,
-  type Setup,
-  type Spec,
-  USER,
-  valueAt,
-  withField,
-  ZONES,
-} from "./setup.ts";
+import { CLUSTER, LOCAL_USER, nodeName, PASSWORDS, type Spec, USER, valueAt, ZONES } from "./setup.ts";
 
 export interface FieldContext {
   /** The name of the PikaTable or the PikaCluster. */
@@ -38,8 +26,6 @@ export interface Field {
   readonly share: number;
   /** The relative weight with which an edit picks this field. 0 means that the field is never edited. Default: 1. */
   readonly edits?: number;
-  /** The release that introduced the field, if later than 0.3.0. Manifests for older releases omit the field. */
-  readonly since?: string;
   /** Draws a value for the field. Returning undefined leaves the field unset. */
   draw(dice: Dice, context: FieldContext): unknown;
 }
@@ -94,16 +80,17 @@ const S3_LOCATION = {
   caSecretRef: { name: ARCHIVE.s3Secret, key: "ca.crt" },
 };
 
-/** A row that applies only to a cluster with `spec.backup`. */
+/** A row that applies only to a cluster with `spec.backup`. About half the seeds have one, so its edits have twice the weight. */
 function backupField(name: string, share: number, draw: Field["draw"]): Field {
-  return { path: `backup.${name}`, share, draw: (dice, context) => context.spec.backup && draw(dice, context) };
+  const path = `backup.${name}`;
+  return { path, share, edits: 2, draw: (dice, context) => context.spec.backup && draw(dice, context) };
 }
 
 /** Returns a row that applies only to a backup in S3. The fake S3 server refuses any PUT that ignores the field's value. */
 function bucketField(name: string, draw: Field["draw"]): Field {
   const hasBucket = ({ spec }: FieldContext) => valueAt(spec, "backup.endpoint") !== undefined;
   const field = backupField(name, 0.7, (dice, context) => (hasBucket(context) ? draw(dice, context) : undefined));
-  return { ...field, edits: 0, since: "0.4.0" };
+  return { ...field, edits: 0 };
 }
 
 const addressingStyle = oneOf("VirtualHost", "Path");
@@ -115,29 +102,28 @@ const encryption = oneOf(
 const PROXY_TEMPLATE = { env: [{ name: "https_proxy", value: `http://127.0.0.1:${ARCHIVE.proxyPort}` }] };
 
 export const CLUSTER_FIELDS: readonly Field[] = [
-  { path: "featureLevel", share: 0.12, edits: 0, draw: oneOf("3") },
+  { path: "featureLevel", share: 0.12, edits: 0, draw: oneOf(`${MIN_FEATURE_LEVEL}`) },
   { path: "nodes.replicas", share: 1, edits: 3, draw: oneOf(3, 3, 3, 3, 4, 4, 6) },
-  { path: "nodes.maxReplicas", share: 0.2, since: "0.4.0", draw: oneOf(2, 6) },
+  { path: "nodes.maxReplicas", share: 0.2, draw: oneOf(2, 6) },
   { path: "nodes.zones", share: 0.4, edits: 0, draw: () => ZONES.map((name) => ({ name })) },
   { path: "nodes.storage.size", share: 0.3, draw: oneOf("10Gi", "20Gi") },
-  { path: "nodes.storage.maxSize", share: 0.3, since: "0.4.0", draw: oneOf("20Gi", "1Ti") },
+  { path: "nodes.storage.maxSize", share: 0.3, draw: oneOf("20Gi", "1Ti") },
   { path: "nodes.storage.storageClassName", share: 0.3, edits: 0, draw: oneOf("fast") },
-  { path: "nodes.storage.volumeAttributesClassName", share: 0.2, since: "0.6.0", draw: oneOf("silver", "gold") },
+  { path: "nodes.storage.volumeAttributesClassName", share: 0.2, draw: oneOf("silver", "gold") },
   {
     path: "nodes.storage.replaceWith",
     share: 0.2,
     edits: 0,
-    since: "0.6.0",
     draw: () => ({ storageClassName: "fast", size: "10Gi" }),
   },
   { path: "nodes.storage.engine", share: 0.5, edits: 3, draw: oneOf("RocksDB", "LevelDB") },
   { path: "nodes.storage.onScaleIn", share: 0.5, draw: oneOf("Retain", "Delete") },
   { path: "nodes.config.fsync", share: 0.6, edits: 2, draw: oneOf("always", "everysec", "no") },
   { path: "nodes.config.cacheBytes", share: 0.5, edits: 0, draw: oneOf("4Mi", "32Mi") },
-  { path: "nodes.config.ioThreads", share: 0.5, edits: 0, since: "0.4.0", draw: oneOf(0, 1, 2) },
-  { path: "nodes.config.compression", share: 0.5, edits: 0, since: "0.6.0", draw: oneOf("lz4", "zstd") },
-  { path: "nodes.config.handOverCache", share: 0.3, since: "0.7.0", draw: oneOf("cold", "cold", "warm") },
-  { path: "nodes.config.stopWarmingSeconds", share: 0.3, edits: 0, since: "0.7.0", draw: oneOf(0, 2) },
+  { path: "nodes.config.ioThreads", share: 0.5, edits: 0, draw: oneOf(0, 1, 2) },
+  { path: "nodes.config.compression", share: 0.5, edits: 0, draw: oneOf("lz4", "zstd") },
+  { path: "nodes.config.handOverCache", share: 0.3, draw: oneOf("cold", "cold", "warm") },
+  { path: "nodes.config.stopWarmingSeconds", share: 0.3, edits: 0, draw: oneOf(0, 2) },
   { path: "nodes.config.memoryBytes", share: 0.3, edits: 0, draw: drawMemoryLimit },
   // The next three fields are always set. Their values suit the small test disks, and let the background data check find
   // corruption within one step.
@@ -150,8 +136,8 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   { path: "failover.mode", share: 0.25, draw: oneOf("Automatic", "Manual") },
   { path: "failover.detectionSeconds", share: 0.3, draw: oneOf(2, 3) },
   // A value above 1 matters only in a cluster of six nodes. Smaller clusters cannot restart two nodes together.
-  { path: "update.maxUnavailable", share: 0.5, since: "0.4.0", draw: oneOf(1, 2, 10) },
-  { path: "failover.replaceAfterSeconds", share: 0.4, since: "0.4.0", draw: oneOf(10, 10, 600) },
+  { path: "update.maxUnavailable", share: 0.5, draw: oneOf(1, 2, 10) },
+  { path: "failover.replaceAfterSeconds", share: 0.4, draw: oneOf(10, 10, 600) },
   { path: "placement.rebalance", share: 0.2, draw: oneOf("Automatic", "Manual") },
   {
     path: "backup",
@@ -161,7 +147,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
   },
   backupField("schedule", 0.5, oneOf("* * * * *", "@daily", "0 3 * * *")),
   backupField("retentionDays", 0.5, oneOf(1, 7)),
-  { ...backupField("verifyPeriodHours", 0.5, oneOf(0, 1, 168)), since: "0.4.0" },
+  backupField("verifyPeriodHours", 0.5, oneOf(0, 1, 168)),
   backupField("tables", 0.3, (dice, { tables }) => (tables.length > 0 ? dice.subset(tables) : undefined)),
   backupField("podTemplate", 0.4, oneOf(POD_TEMPLATE, PROXY_TEMPLATE)),
   bucketField("addressingStyle", addressingStyle),
@@ -186,7 +172,7 @@ export const TABLE_FIELDS: readonly Field[] = [
   { path: "orderedKeys", share: 0.4, edits: 2, draw: oneOf(true, true, false) },
   { path: "passwordSecretRef", share: 0.6, draw: password },
   { path: "connectionSecret", share: 0.3, draw: (dice, { name }) => `${name}-${dice.pick(["a", "b"])}` },
-  { path: "connectionSecretOmitsSsl", share: 0.2, since: "0.4.0", draw: oneOf(true, false) },
+  { path: "connectionSecretOmitsSsl", share: 0.2, draw: oneOf(true, false) },
   {
     path: "users",
     share: 0.6,
@@ -216,37 +202,16 @@ export const TABLE_FIELDS: readonly Field[] = [
     }),
   },
   // The clients open fewer connections than this, so none may be refused.
-  { path: "quota.maxConnections", share: 0.3, since: "0.4.0", draw: oneOf(500, 2000) },
-  { path: "keyCount", share: 0.5, edits: 0, since: "0.7.0", draw: drawKeyCount },
-  { path: "priority", share: 0.5, since: "0.4.0", draw: oneOf("Low", "Normal", "High") },
+  { path: "quota.maxConnections", share: 0.3, draw: oneOf(500, 2000) },
+  { path: "keyCount", share: 0.5, edits: 0, draw: drawKeyCount },
+  { path: "priority", share: 0.5, draw: oneOf("Low", "Normal", "High") },
   // Always false, because the clients must be able to write. Only the faults in read-only-faults.ts set it to true.
-  { path: "readOnly", share: 0.2, since: "0.4.0", draw: oneOf(false) },
-  { path: "modules", share: 0.3, since: "0.4.0", draw: (dice) => dice.subset(TABLE_MODULES, 0) },
+  { path: "readOnly", share: 0.2, draw: oneOf(false) },
+  { path: "modules", share: 0.3, draw: (dice) => dice.subset(TABLE_MODULES, 0) },
   { path: "placement.zones", share: 0.25, draw: (dice) => dice.subset(ZONES, 2) },
   { path: "placement.nodes", share: 0.2, edits: 2, draw: (dice) => dice.subset([0, 1, 2, 3].map(nodeName), 2) },
   { path: "deletionPolicy", share: 0.4, draw: oneOf("Retain", "Delete") },
 ];
-
-/** The setup without the fields that a program of this version does not know. */
-export function forVersion(setup: Setup, version: string): Setup {
-  const isNewer = ({ since }: Pick<Field, "since">) =>
-    since !== undefined && since.localeCompare(version, "en", { numeric: true }) > 0;
-  const removals = [
-    ...CLUSTER_FIELDS.filter(isNewer).map(({ path }) => ({ path })),
-    ...TABLE_FIELDS.filter(isNewer).flatMap(({ path }) => Object.keys(setup.tables).map((table) => ({ table, path }))),
-    ...(isNewer({ since: "0.6.0" }) ? listReadFromRemovals(setup) : []),
-  ];
-  return removals.reduce<Setup>(applyEdit, setup);
-}
-
-/** Returns edits that remove `readFrom` from every user. The users themselves remain, so their clients can still log in. */
-function listReadFromRemovals({ tables }: Setup): Edit[] {
-  return Object.entries(tables).flatMap(([table, { users }]) =>
-    Array.isArray(users)
-      ? { table, path: "users", value: users.map((user: Spec) => withField(user, "readFrom", undefined)) }
-      : [],
-  );
-}
 
 /** Draws the spec of the table with an eviction policy. It has three replicas, so that no disk fault needs manual repair. */
 export function drawCache(dice: Dice): Spec {

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { CONNECTION_KINDS, listLogins } from "../clients/connection-kinds.ts";
 import { ERRANDS } from "../clients/errands.ts";
+import { MODULE_WORKLOADS } from "../clients/module-workloads.ts";
 import { WORKLOADS } from "../clients/workloads.ts";
 import { CLOUD_FAULTS } from "../faults/cloud-faults.ts";
 import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
-import { forVersion } from "./fields.ts";
 import { parseForced } from "./forced.ts";
-import { describePlan, drawPlan, keepStages, type Plan, planForVersion, setupsOf } from "./plan.ts";
+import { describePlan, drawPlan, keepStages, setupsOf } from "./plan.ts";
 import { CLUSTER, isValid, nodeName, tableSettings, valueAt, ZONES } from "./setup.ts";
 
 const PLANS = Array.from({ length: 100 }, (_, seed) => drawPlan(seed));
@@ -87,14 +87,6 @@ test("a shortened plan starts with the earlier edits, and has the final checks o
   }
 });
 
-test("no plan sends PKPATTERNMATCHDEL at a held feature level or to an older release", () => {
-  const sendsIt = (plan: Plan) => /"pattern-(delete|sweep)"/.test(JSON.stringify(plan));
-  const sending = PLANS.filter(sendsIt);
-  expect(sending.some(({ setup }) => setup.cluster.featureLevel !== undefined)).toBe(false);
-  expect(sending.some((plan) => sendsIt(planForVersion(plan, "0.5.0")))).toBe(false);
-  expect(sending.map((plan) => planForVersion(plan, "0.6.0"))).toEqual(sending);
-});
-
 test("each fault has a setup in which it is possible, and overlaps an edit only if its row says so", () => {
   for (const plan of PLANS) {
     for (const [index, step] of plan.steps.entries()) {
@@ -108,13 +100,13 @@ test("each fault has a setup in which it is possible, and overlaps an edit only 
 
 test("WITH forces faults, edits, fields, workloads and kinds of connection", () => {
   const forced = parseForced(
-    "kill,pause watch readonly leaders=Together replicas=3 backup=any featureLevel=3 edit:consistency",
+    "kill,pause watch readonly leaders=Together replicas=3 backup=any featureLevel=7 edit:consistency",
   );
   for (const seed of [1, 2, 3]) {
     const { setup, steps, sequences, clients, restore } = drawPlan(seed, forced);
     expect(steps).toMatchObject([{ fault: "kill", edit: { table: "one", path: "consistency" } }, { fault: "pause" }]);
     expect(setup).toMatchObject({
-      cluster: { featureLevel: "3" },
+      cluster: { featureLevel: "7" },
       tables: { one: { leaders: "Together", replicas: 3 } },
     });
     expect(sequences.every(({ workload }) => workload === "watch")).toBe(true);
@@ -132,14 +124,9 @@ test("WITH forces a standby, whose source is archived in every step", () => {
   }
 });
 
-test("JSON and Bloom workloads run only at feature level 4, and WITH forces them", () => {
-  const needs = ({ sequences }: Plan) => sequences.map(({ workload }) => WORKLOADS[workload].needsLevel4 === true);
-  const held = PLANS.filter(({ setup }) => setup.cluster.featureLevel !== undefined);
-  expect(new Set(held.flatMap(needs))).toEqual(new Set([false]));
-  const forced = drawPlan(held[0]?.seed ?? 0, parseForced("modules"));
-  expect(forced.setup.cluster.featureLevel).toBeUndefined();
-  expect(needs(planForVersion(forced, "0.4.0"))).not.toContain(false);
-  expect(needs(planForVersion(forced, "0.3.0"))).not.toContain(true);
+test("WITH forces the JSON and Bloom workloads", () => {
+  const { sequences } = drawPlan(1, parseForced("modules"));
+  expect(new Set(sequences.map(({ workload }) => workload in MODULE_WORKLOADS))).toEqual(new Set([true]));
 });
 
 test("WITH refuses an unknown word, and choices that exclude each other", () => {
@@ -147,23 +134,18 @@ test("WITH refuses an unknown word, and choices that exclude each other", () => 
   expect(() => drawPlan(1, parseForced("accept-loss nodes.replicas=4"))).toThrow("exclude each other");
 });
 
-test("only the clients of a table with a local user are excused for local reads, and a held cluster has no such user", () => {
+test("only the clients of a table with a local user are excused for local reads", () => {
   for (const plan of PLANS) {
     for (const { sequence } of plan.clients.filter(({ kinds }) => kinds.includes("local-reads"))) {
       const table = plan.sequences[sequence]?.table ?? "";
       expect(setupsOf(plan).some((setup) => tableSettings(setup, table).localUserPassword)).toBe(true);
     }
-    if (plan.setup.cluster.featureLevel !== undefined) expect(JSON.stringify(plan)).not.toContain('"readFrom":"Local"');
   }
 });
 
-test("WITH forces local reads and combined passwords, and release 0.5.0 gets neither", () => {
+test("WITH forces local reads and combined passwords", () => {
   const plan = drawPlan(1, parseForced("local-reads combined-password"));
   const table = tableSettings(plan.setup, "one");
   const login = listLogins({ table, kinds: plan.clients[0]?.kinds ?? [] }).at(-1);
   expect(login?.at(-1)).toBe(`pika~${table.name}_nearby~${table.localUserPassword}`);
-  const textFor = (version: string) =>
-    JSON.stringify([planForVersion(plan, version).clients, forVersion(plan.setup, version)]);
-  expect(textFor("0.6.0")).toBe(JSON.stringify([plan.clients, plan.setup]));
-  expect(textFor("0.5.0")).not.toMatch(/readFrom|local-reads|combined-password/);
 });

@@ -4,13 +4,13 @@ import { isDeepStrictEqual } from "node:util";
 import { present } from "../../../node/base/assert.ts";
 import { canLoseWrites } from "../checks/promises.ts";
 import { BULK_WORKLOADS } from "../clients/bulk-workloads.ts";
-import { CONNECTION_KINDS, type ConnectionKind, type ConnectionKindName } from "../clients/connection-kinds.ts";
+import { CONNECTION_KINDS, type ConnectionKindName } from "../clients/connection-kinds.ts";
 import { ERRANDS, type ErrandName, type ErrandPlace } from "../clients/errands.ts";
 import { WORKLOADS, type WorkloadName } from "../clients/workloads.ts";
 import type { Fault } from "../faults/fault.ts";
 import { FAULTS, type FaultName } from "../faults/faults.ts";
 import { Dice } from "./dice.ts";
-import { type CalmErrands, canRunErrand, drawCalmErrands, ERRAND_KEY, listErrandSizes } from "./errand-plan.ts";
+import { type CalmErrands, drawCalmErrands, ERRAND_KEY, listErrandSizes } from "./errand-plan.ts";
 import { type DrawnFault, drawFaults } from "./fault-plan.ts";
 import { CLUSTER_FIELDS, DATABASES, drawCache, drawRestore, KEY_LETTERS, TABLE_FIELDS } from "./fields.ts";
 import { ANY, type Forced, NOTHING_FORCED } from "./forced.ts";
@@ -302,8 +302,7 @@ function drawEdit(
 /** Adds errands (heavy writes) to some of the steps. Each errand runs at most once in a seed, because the disks are small. */
 function addErrands(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences">, forced: Forced): Step[] {
   const isForced = forced.errands.length > 0;
-  const drawn = isForced ? forced.errands : dice.shuffle(Object.keys(ERRANDS) as ErrandName[]);
-  const names = drawn.filter((name) => canRunErrand(name, plan.setup));
+  const names = isForced ? [...forced.errands] : dice.shuffle(Object.keys(ERRANDS) as ErrandName[]);
   const sizes = listErrandSizes(plan.setup);
   return plan.steps.map((step) => {
     const fault: Fault = FAULTS[step.fault];
@@ -321,39 +320,7 @@ function addErrands(dice: Dice, plan: Pick<Plan, "setup" | "steps" | "sequences"
 }
 
 function canRun(workload: WorkloadName, setup: Setup): boolean {
-  const { needsLevel4, needsMemory } = WORKLOADS[workload];
-  const { isLevelHeld, memoryBytes } = clusterSettings(setup);
-  return !(needsLevel4 && isLevelHeld) && !(needsMemory && memoryBytes !== undefined);
-}
-
-/**
- * Adapts the plan to an older release. An unsupported workload is replaced by `list`, and an unsupported errand of a step by
- * `flush-db`. Unsupported connection kinds and final errands are dropped.
- */
-export function planForVersion(plan: Plan, version: string): Plan {
-  const isBefore = (since = version): boolean => version.localeCompare(since, "en", { numeric: true }) < 0;
-  const replace = (one: Sequence): Sequence => {
-    const { needsLevel4, since = needsLevel4 ? "0.4.0" : version } = WORKLOADS[one.workload];
-    return isBefore(since) ? { ...one, workload: "list" } : one;
-  };
-  const isKnown = ({ since }: ConnectionKind) => !isBefore(since);
-  const clients = plan.clients.map((one) => ({
-    ...one,
-    kinds: one.kinds.filter((kind) => isKnown(CONNECTION_KINDS[kind])),
-  }));
-  const replaceErrand = (step: Step): Step =>
-    step.errand && isBefore(ERRANDS[step.errand.name].since)
-      ? { ...step, errand: { ...step.errand, name: "flush-db" } }
-      : step;
-  const { calmErrands } = plan;
-  const names = calmErrands?.names.filter((name) => !isBefore(ERRANDS[name].since ?? "0.5.0")) ?? [];
-  return {
-    ...plan,
-    sequences: plan.sequences.map(replace),
-    steps: plan.steps.map(replaceErrand),
-    clients,
-    ...(calmErrands && { calmErrands: { ...calmErrands, names } }),
-  };
+  return !WORKLOADS[workload].needsMemory || clusterSettings(setup).memoryBytes === undefined;
 }
 
 /**

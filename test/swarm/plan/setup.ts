@@ -35,8 +35,6 @@ export interface ClusterSettings {
   readonly hasZones: boolean;
   readonly isManual: boolean;
   readonly fsync: string;
-  /** Whether `spec.featureLevel` pins the cluster to an old feature level, which disables newer features. */
-  readonly isLevelHeld: boolean;
   readonly adminPassword: string | undefined;
   /** Whether the cluster has three managers on a three-member etcd, instead of one manager on the embedded store. */
   readonly hasEtcd: boolean;
@@ -119,7 +117,6 @@ export function clusterSettings({ cluster }: Setup): ClusterSettings {
     hasZones: valueAt(cluster, "nodes.zones") !== undefined,
     isManual: valueAt(cluster, "failover.mode") === "Manual",
     fsync: `${valueAt(cluster, "nodes.config.fsync") ?? "everysec"}`,
-    isLevelHeld: cluster.featureLevel !== undefined,
     adminPassword: valueAt(cluster, "auth.adminSecretRef.key") as string | undefined,
     hasEtcd: valueAt(cluster, "manager.replicas") === 3,
     tlsMode: `${valueAt(cluster, "tls.mode") ?? "Disabled"}`,
@@ -154,7 +151,6 @@ export function allTableSettings(setup: Setup): TableSettings[] {
 /** Whether the product must accept the setup, and can place all its replicas. */
 export function isValid(setup: Setup): boolean {
   if (!pikaCluster.safeParse(resource("PikaCluster", CLUSTER, setup.cluster)).success) return false;
-  if (clusterSettings(setup).isLevelHeld && valueAt(setup.cluster, "failover.replaceAfterSeconds")) return false;
   return Object.keys(setup.tables).every((table) => isValidTable(setup, table));
 }
 
@@ -163,12 +159,7 @@ function isValidTable(setup: Setup, table: string): boolean {
   if (!parsed.success) return false;
   const { zones, nodes } = parsed.data.spec.placement ?? {};
   const { replicas, minInSyncReplicas } = tableSettings(setup, table);
-  const { nodeCount, hasZones, isLevelHeld } = clusterSettings(setup);
-  const { priority = "Normal", quota, modules = [] } = parsed.data.spec;
-  // A pinned cluster stays at feature level 3, which lacks the features that the next three lines test for.
-  if (isLevelHeld && (priority !== "Normal" || quota?.maxConnections !== undefined || modules.length > 0)) return false;
-  if (isLevelHeld && parsed.data.spec.users?.some(({ readFrom }) => readFrom === "Local")) return false;
-  if (isLevelHeld && parsed.data.spec.keyCount === "Approximate") return false;
+  const { nodeCount, hasZones } = clusterSettings(setup);
   const zoneOf = (index: number) => (hasZones ? (ZONES[index % ZONES.length] ?? "") : "");
   const isAllowed = (index: number) =>
     (zones?.includes(zoneOf(index)) ?? true) && (nodes?.includes(nodeName(index)) ?? true);

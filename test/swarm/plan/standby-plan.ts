@@ -2,7 +2,7 @@
 
 import type { Dice } from "./dice.ts";
 import { drawPromotion, drawReplicaOf } from "./fields.ts";
-import { CLUSTER, clusterSettings, type Setup, type Spec, tableSettings, valueAt } from "./setup.ts";
+import { CLUSTER, type Setup, type Spec, tableSettings, valueAt } from "./setup.ts";
 
 export const STANDBY_TABLE = "standby";
 
@@ -17,7 +17,7 @@ export interface StandbyPlan {
 }
 
 /**
- * Draws a standby. Returns undefined if no table is archived throughout the run, or if the feature level is pinned.
+ * Draws a standby. Returns undefined if no table is archived throughout the run.
  * @param setups the initial setup, followed by the setup after each step.
  */
 export function drawStandby(
@@ -27,7 +27,7 @@ export function drawStandby(
 ): StandbyPlan | undefined {
   const [first] = setups;
   const backup = first?.cluster.backup as Spec | undefined;
-  if (first === undefined || backup === undefined || clusterSettings(first).isLevelHeld) return undefined;
+  if (first === undefined || backup === undefined) return undefined;
   const isArchived = (setup: Setup, table: string) =>
     (valueAt(setup.cluster, "backup.tables") as string[] | undefined)?.includes(tableSettings(setup, table).name) ??
     true;
