@@ -204,6 +204,7 @@ function describeProxies(): void {
       const { proxy, url } = await startProxy();
       const get = async (proxyUrl: string, more = {}) => (await openBehind(proxyUrl, more)).get("a/b");
       await expectFailure(get(url.replace("me:", "you:")), "ProxyRefused", /refuses the login.*http:\/\/127/);
+      await expectFailure(get(url.replace("me:", "me%:")), "ProxyRefused", /refuses the login/);
       await expectFailure(get(url.replace("http:", "socks5:")), "InvalidOption", /_PROXY: socks5/);
       await expectFailure(get("http://hidden:1/hidden@127.0.0.1:1"), "InvalidOption", /percent-encode/);
       const untrusted = await startProxy({ tls: await authority.issue("proxy") });
@@ -213,7 +214,7 @@ function describeProxies(): void {
       proxy.refusal = 502;
       await expectFailure(get(url), "StoreUnreachable", /the proxy cannot reach/);
       proxy.refusal = "silent";
-      const silence = variable === "HTTP_PROXY" ? /in time, through the proxy/ : /to the proxy failed \(no answer/;
+      const silence = variable === "HTTP_PROXY" ? /in time, through the proxy/ : /to the proxy failed \(.*timed out/;
       await expect(get(url, { idleTimeoutMs: 20 })).rejects.toThrow(silence);
       proxy.close();
       await expectFailure(get(url), "StoreUnreachable", /ECONNREFUSED.*through the proxy/);
