@@ -28,6 +28,8 @@ export const TRANSITIONS = [
   { name: "minimumLevel", introducedIn: "0.8.0" },
   /** An image has only RocksDB, and converts LevelDB at its start. Nodes of 0.7.0 can run either engine. */
   { name: "onlyRocksDb", introducedIn: "0.8.0" },
+  /** A manager's refusal of a proof has no header `pika-read-only`. Without it, 0.7.0 would blame the manager's version for a wrong token. */
+  { name: "refusalWithoutReadOnlyHeader", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

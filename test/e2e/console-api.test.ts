@@ -137,7 +137,8 @@ test("node and manager processes load no module of the console", async () => {
   const node = ["node", ...placeOf("node"), "--port", `${await freePort()}`, "--http-port", `${await freePort()}`];
   expect(await listConsoleModules(node, "node ready")).toEqual([]);
   const manager = ["manager", ...placeOf("manager"), "--port", `${port}`, ...secret];
-  expect(await listConsoleModules(manager, "manager listens")).toEqual([]);
+  // The manager's own server uses hono too.
+  expect((await listConsoleModules(manager, "manager listens")).filter((path) => !/\/@?hono\//.test(path))).toEqual([]);
   const own = await listConsoleModules(["console", "--manager", `http://127.0.0.1:${port}`, ...secret], "#token=");
   expect(own).toEqual(
     expect.arrayContaining([expect.stringContaining("/dist/bin/"), expect.stringContaining("/hono/")]),

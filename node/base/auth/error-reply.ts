@@ -9,7 +9,7 @@ export const errorReplySchema = z.object({
     path: z.string().optional(),
     /** The feature level that the field at `path` needs, if that is why it is refused. */
     neededLevel: z.int().optional(),
-    /** Distinguishes refusals that share a code. Since 0.6.0. */
+    /** Distinguishes refusals that share a code. */
     reason: z.string().optional(),
   }),
 });

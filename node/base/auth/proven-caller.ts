@@ -12,7 +12,7 @@ import { HttpClient, type HttpReply, type HttpRequest } from "../network/http-cl
 import type { TlsSource } from "../tls/credentials.ts";
 import { errorReplySchema } from "./error-reply.ts";
 import { sha256 } from "./mac.ts";
-import { isReadOnlyToken, READ_ONLY_HEADER } from "./read-only-token.ts";
+import { isReadOnlyToken } from "./read-only-token.ts";
 import { type CallerOptions, CallerProof } from "./request-proof.ts";
 
 export interface ProvenCall extends Omit<HttpRequest, "url"> {
@@ -35,19 +35,23 @@ export class ProvenCaller {
 
   /**
    * Sends a signed request to a manager, and returns its authenticated reply, whatever the HTTP status.
-   * @throws OperatingError `HttpFailed` if no reply arrives, `ManagerUnproven` if the reply is not correctly signed, or
-   * `ReadOnlyUnsupported` if the caller uses a read-only token and the manager is too old for that.
+   * @throws OperatingError `HttpFailed` if no reply arrives, or `ManagerUnproven` if the reply is not correctly signed.
    */
   async call(call: ProvenCall): Promise<HttpReply> {
     const first = await this.#send(call);
     const { reply, verdict, asked } = first.verdict === "stale" ? await this.#send(call) : first;
     if (verdict !== "unproven") return reply;
     const said = decodeJson(errorReplySchema, reply.body.toString("utf8"));
-    if (said.ok && said.value.error.code === "ProofWrong" && isReadOnlyToken(asked.secret))
-      throw explainRefusedToken(call.baseUrl, reply);
+    const data = { url: call.baseUrl, status: reply.status };
+    if (said.ok && said.value.error.code === "ProofWrong" && isReadOnlyToken(asked.secret)) {
+      const remedy = "it is another cluster's, or the cluster secret was rotated; get the current token";
+      throw new OperatingError("ManagerUnproven", `${call.baseUrl} does not accept this read-only token: ${remedy}`, {
+        data,
+      });
+    }
     const detail = said.ok ? `; it says ${said.value.error.code}: ${said.value.error.message}` : "";
     const text = `${call.baseUrl} did not prove the cluster's secret (HTTP ${reply.status})${detail}`;
-    throw new OperatingError("ManagerUnproven", text, { data: { url: call.baseUrl, status: reply.status } });
+    throw new OperatingError("ManagerUnproven", text, { data });
   }
 
   close(): void {
@@ -62,17 +66,6 @@ export class ProvenCaller {
     const reply = await this.#http.send({ ...request, url: baseUrl + path, headers });
     return { reply, asked, verdict: this.#proof.check(baseUrl, { ...reply, asked, bodyHash: sha256(reply.body) }) };
   }
-}
-
-function explainRefusedToken(url: string, { status, headers }: HttpReply): OperatingError {
-  const data = { url, status };
-  if (headers[READ_ONLY_HEADER] === undefined) {
-    const remedy = "upgrade the cluster (docs/operations/upgrade.md), or use the cluster secret";
-    const text = `${url} runs a version before 0.4.0, which accepts no read-only token: ${remedy}`;
-    return new OperatingError("ReadOnlyUnsupported", text, { data });
-  }
-  const remedy = "it is another cluster's, or the cluster secret was rotated; get the current token";
-  return new OperatingError("ManagerUnproven", `${url} does not accept this read-only token: ${remedy}`, { data });
 }
 
 /**

@@ -8,12 +8,6 @@ import { hmacSha256 } from "./mac.ts";
 
 const PREFIX = "pika-read-only-";
 
-/**
- * A response header with which a manager shows that it supports read-only tokens. It is set when authentication fails.
- * The caller can then tell whether its token is outdated, or the manager is too old to know tokens.
- */
-export const READ_ONLY_HEADER = "pika-read-only";
-
 export function readOnlyTokenOf(clusterSecret: string): string {
   return PREFIX + hmacSha256(clusterSecret, "pika-read-only-token");
 }

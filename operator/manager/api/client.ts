@@ -484,7 +484,7 @@ export class ManagerClient {
       if (!(error instanceof OperatingError)) throw error;
       const { code, message, data } = error;
       const { readOnlyCause } = this.#options;
-      if (readOnlyCause !== undefined && (code === "ReadOnly" || code === "ReadOnlyUnsupported"))
+      if (readOnlyCause !== undefined && code === "ReadOnly")
         throw new OperatingError(code, `${message}\n${readOnlyCause}`, { data, cause: error });
       if (code !== "ManagerUnproven") throw error;
       await this.#secret.reread();
@@ -499,7 +499,6 @@ export class ManagerClient {
     const { managers } = this.#options;
     let failure: unknown;
     let refusal: HttpReply | undefined;
-    let tooOld: unknown;
     for (let i = 0; i < managers.length; i++) {
       const index = (this.#preferred + i) % managers.length;
       try {
@@ -518,16 +517,12 @@ export class ManagerClient {
         this.#preferred = index;
         return readReply(reply, schema);
       } catch (error) {
-        // This manager may be too old for read-only tokens.
-        // Keep its error and try the next manager, which may already be upgraded.
-        if (codeOf(error) === "ReadOnlyUnsupported") tooOld = error;
-        else if (error instanceof OperatingError && error.code === "HttpFailed" && !signal?.aborted) failure = error;
+        if (error instanceof OperatingError && error.code === "HttpFailed" && !signal?.aborted) failure = error;
         else throw error;
       }
     }
     // A 503 from one manager is more informative than the connection errors of the others.
     if (refusal !== undefined) return readReply(refusal, schema);
-    if (tooOld !== undefined) throw tooOld;
     const why = failure === undefined ? "" : `: ${messageOf(failure)}`;
     const text = `no manager answered (${managers.join(", ")})${why}`;
     throw new OperatingError("ManagerUnavailable", text, { cause: failure });

@@ -7,11 +7,13 @@
  * Limits: body sizes (body-reader.ts), 16 KiB of headers (the limit of Node.js), 60 s for a request, 2,048 connections.
  */
 
-import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { IncomingMessage, Server } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
+import { getRequestListener, type HttpBindings } from "@hono/node-server";
+import { type Context, Hono } from "hono";
 import { sha256 } from "../../../node/base/auth/mac.ts";
-import { READ_ONLY_HEADER, readOnlyTokenOf } from "../../../node/base/auth/read-only-token.ts";
+import { readOnlyTokenOf } from "../../../node/base/auth/read-only-token.ts";
 import {
   type CallIdentity,
   ChallengeBook,
@@ -30,13 +32,15 @@ import { hostPort, socketAddress } from "../../../node/base/network/host-port.ts
 import { createServer } from "../../../node/base/network/node-http.ts";
 import { listenerSettings, type TlsSource } from "../../../node/base/tls/credentials.ts";
 import { explainFailure, refusalOf } from "../../../node/base/tls/failures.ts";
+import { hasTransition } from "../../../node/base/transitions.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { BodyReader, MAX_BODY_BYTES } from "./body-reader.ts";
 import { type JsonBody, parseJsonBody } from "./json-body.ts";
 import { makeOpenApi } from "./openapi.ts";
 import { answerReadOnly } from "./read-only.ts";
-import { matchRoute } from "./routes.ts";
+import type { Route } from "./routes/route.ts";
+import { patternOf, ROUTES } from "./routes.ts";
 
 export interface ApiServerOptions {
   readonly host: string;
@@ -86,7 +90,10 @@ const LEADER_WAIT_MS = 500;
 /** How long `stop` waits for requests in flight. */
 const DRAIN_MS = 1000;
 const MAX_CONNECTIONS = 2048;
-const NODE_POLLS = ["/v1/verify/poll", "/v1/insight/poll"];
+/** The long polls, which end as soon as the manager stops. */
+const POLLS = ["GET /v1/topology", "POST /v1/verify/poll", "POST /v1/insight/poll"];
+const JSON_TYPE = { "content-type": "application/json" };
+const CLOSE = { connection: "close" };
 const NO_BODY: JsonBody = { ok: true, value: undefined };
 
 const FAULT_TEXTS: Readonly<Record<RequestFault, string>> = {
@@ -96,9 +103,14 @@ const FAULT_TEXTS: Readonly<Record<RequestFault, string>> = {
   ChallengeStale: "the request's challenge is not current; use the one in this reply",
 };
 
+type ApiEnv = { Bindings: HttpBindings };
+/** The route that a request matches, or the error for a request that matches none. */
+type Target = { readonly route: Route } | { readonly route?: undefined; readonly refusal: ApiReply };
+
 interface ProvenRequest {
   readonly incoming: IncomingMessage;
-  readonly path: string;
+  readonly route: Route;
+  readonly params: Readonly<Record<string, string>>;
   readonly body: Buffer;
   readonly identity: CallIdentity;
   readonly signal: AbortSignal;
@@ -168,12 +180,8 @@ export class ApiServer implements Service {
 
   #createServer(): Server {
     const limits = { requestTimeout: REQUEST_TIMEOUT_MS };
-    const serve = (incoming: IncomingMessage, outgoing: ServerResponse): void => {
-      this.#serve(incoming, outgoing).catch((error) => {
-        this.#deps.logger.error({ error, path: incoming.url }, "a call of the API failed");
-        outgoing.destroy();
-      });
-    };
+    // `hostname` stands in for the Host header, which health checks over HTTP/1.0 omit.
+    const serve = getRequestListener(this.#createApp().fetch, { hostname: "localhost" });
     const { tls } = this.#deps;
     if (tls === undefined) return createServer(limits, serve);
     const server: TlsServer = createTlsServer({ ...limits, ...listenerSettings(tls.current) }, serve);
@@ -195,112 +203,97 @@ export class ApiServer implements Service {
     return server;
   }
 
-  async #serve(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
-    const refusal = this.#refused.get(incoming.socket);
-    if (refusal !== undefined) {
-      send(outgoing, fault("CertificateRefused", refusal), { connection: "close" });
-      return;
+  #createApp(): Hono<ApiEnv> {
+    const { metrics, unreadyReason } = this.#deps;
+    const app = new Hono<ApiEnv>();
+    app.use(async (c, next) => {
+      const refusal = this.#refused.get(c.env.incoming.socket);
+      return refusal === undefined ? await next() : respond(fault("CertificateRefused", refusal), CLOSE);
+    });
+    // These four paths need no authentication.
+    app.get("/healthz", (c) => c.text("ok\n"));
+    app.get("/readyz", (c) => {
+      const reason = unreadyReason();
+      return c.text(`${reason ?? "ok"}\n`, reason === undefined ? 200 : 503);
+    });
+    app.get("/metrics", async (c) => c.body(await metrics.text(), 200, { "content-type": metrics.contentType }));
+    app.get("/openapi.json", () => {
+      this.#openApi ??= answer(makeOpenApi(this.#options.programVersion));
+      return respond(this.#openApi);
+    });
+    for (const route of ROUTES) app.on(route.method, patternOf(route.path), (c) => this.#serve(c, { route }));
+    for (const [path, routes] of Map.groupBy(ROUTES, (route) => route.path)) {
+      const methods = routes.map(({ method }) => method).join(", ");
+      app.all(patternOf(path), (c) =>
+        this.#serve(c, { refusal: fault("MethodNotAllowed", `${c.req.path} takes ${methods}`) }),
+      );
     }
-    const path = (incoming.url ?? "").split("?", 1)[0] ?? "";
-    const isGetOrHead = incoming.method === "GET" || incoming.method === "HEAD";
-    if (isGetOrHead && (await this.#serveOpen(path, outgoing))) return;
-    if (incoming.headers[PROOF_HEADERS.proof] === undefined) {
-      // Refuse an unauthenticated request without buffering its body.
-      send(outgoing, fault("ProofMissing", FAULT_TEXTS.ProofMissing));
-      return;
-    }
+    app.notFound((c) => this.#serve(c, { refusal: fault("NotFound", `there is no ${c.req.path}`) }));
+    app.onError((error, c) => respond(this.#faultOf(error, c.req.path)));
+    return app;
+  }
+
+  /** Serves a path that needs authentication. */
+  async #serve(c: Context<ApiEnv>, target: Target): Promise<Response> {
+    const { incoming } = c.env;
+    // Refuse an unauthenticated request without buffering its body.
+    if (incoming.headers[PROOF_HEADERS.proof] === undefined)
+      return respond(fault("ProofMissing", FAULT_TEXTS.ProofMissing));
     const body = await this.#bodies.read(incoming);
     switch (body.kind) {
       case "gone":
-        outgoing.destroy();
-        return;
+        return respond(fault("BadRequest", "the body is incomplete"), CLOSE);
       case "tooLarge":
-        send(outgoing, fault("BodyTooLarge", `a body has at most ${MAX_BODY_BYTES} bytes`), { connection: "close" });
-        return;
+        return respond(fault("BodyTooLarge", `a body has at most ${MAX_BODY_BYTES} bytes`), CLOSE);
       case "busy":
-        send(outgoing, fault("Busy", "this manager is receiving too many requests; try again"));
-        return;
+        return respond(fault("Busy", "this manager is receiving too many requests; try again"));
       case "read":
-        await this.#serveProven(incoming, outgoing, { path, body: body.bytes }).finally(body.release);
+        return await this.#serveProven(c, target, body.bytes).finally(body.release);
     }
   }
 
-  async #serveProven(
-    incoming: IncomingMessage,
-    outgoing: ServerResponse,
-    { path, body }: { readonly path: string; readonly body: Buffer },
-  ): Promise<void> {
+  async #serveProven(c: Context<ApiEnv>, target: Target, body: Buffer): Promise<Response> {
+    const { incoming } = c.env;
+    // The proof covers the URL as it was sent, and hono's is normalized.
     const content = { method: incoming.method ?? "", path: incoming.url ?? "", bodyHash: sha256(body) };
     const { secrets } = this.#options;
     const tokens = secrets.map(readOnlyTokenOf);
-    const checked = checkRequest([...secrets, ...tokens], {
-      headers: incoming.headers,
-      content,
-      book: this.#book,
-    });
-    const gone = new AbortController();
-    // Abort `gone` if the caller disconnects before the reply is sent. "close" also fires after a normal reply.
-    // Skip the abort then, because it would build an error with a stack trace for every heartbeat.
-    outgoing.once("close", () => outgoing.writableEnded || gone.abort());
-    const isPoll = (path === "/v1/topology" && incoming.method === "GET") || NODE_POLLS.includes(path);
-    const signal = isPoll ? AbortSignal.any([gone.signal, this.#stopping.signal]) : gone.signal;
-    const route = matchRoute(content.method, path);
+    const checked = checkRequest([...secrets, ...tokens], { headers: incoming.headers, content, book: this.#book });
     let reply: ApiReply;
-    if (checked.ok) {
-      const ask = () => this.#answerAcrossLeaders({ incoming, path, body, identity: checked.identity, signal });
-      const isReadOnly = tokens.includes(checked.secret);
-      reply = await (isReadOnly && route.kind === "found" ? answerReadOnly(route.route, ask) : ask());
-    } else reply = fault(checked.fault, FAULT_TEXTS[checked.fault]);
+    if (!checked.ok) reply = fault(checked.fault, FAULT_TEXTS[checked.fault]);
+    else if (target.route === undefined) reply = target.refusal;
+    else {
+      const { route } = target;
+      const gone = c.req.raw.signal;
+      const signal = POLLS.includes(`${route.method} ${route.path}`)
+        ? AbortSignal.any([gone, this.#stopping.signal])
+        : gone;
+      const request = { incoming, route, params: c.req.param(), body, identity: checked.identity, signal };
+      const ask = () => this.#answerAcrossLeaders(request);
+      reply = await (tokens.includes(checked.secret) ? answerReadOnly(route, ask) : ask());
+    }
+    const { status } = reply;
     const text = JSON.stringify(reply.body);
     const nonce = checked.ok ? checked.identity.nonce : checked.nonce;
     const proof =
       checked.secret === undefined
-        ? { [READ_ONLY_HEADER]: "1" }
-        : proveReply(checked.secret, {
-            nonce,
-            status: reply.status,
-            challenge: this.#book.current,
-            bodyHash: sha256(text),
-          });
+        ? this.#refusalHeaders()
+        : proveReply(checked.secret, { nonce, status, challenge: this.#book.current, bodyHash: sha256(text) });
     this.#requests.inc({
-      method: route.kind === "found" ? content.method : "other",
-      route: route.kind === "found" ? route.route.path : "none",
-      status: String(reply.status),
+      method: target.route?.method ?? "other",
+      route: target.route?.path ?? "none",
+      status: String(status),
     });
-    if (this.#stopping.signal.aborted) outgoing.setHeader("connection", "close");
-    sendText(outgoing, { status: reply.status, text, headers: { "content-type": "application/json", ...proof } });
+    return new Response(text, {
+      status,
+      headers: { ...JSON_TYPE, ...proof, ...(this.#stopping.signal.aborted && CLOSE) },
+    });
   }
 
-  /** Serves the paths that need no authentication. Returns false for any other path. */
-  async #serveOpen(path: string, outgoing: ServerResponse): Promise<boolean> {
-    const plain = { "content-type": "text/plain; charset=utf-8" };
-    switch (path) {
-      case "/healthz":
-        sendText(outgoing, { status: 200, text: "ok\n", headers: plain });
-        return true;
-      case "/readyz": {
-        const reason = this.#deps.unreadyReason();
-        sendText(outgoing, { status: reason === undefined ? 200 : 503, text: `${reason ?? "ok"}\n`, headers: plain });
-        return true;
-      }
-      case "/metrics": {
-        const { metrics, logger } = this.#deps;
-        try {
-          const text = await metrics.text();
-          sendText(outgoing, { status: 200, text, headers: { "content-type": metrics.contentType } });
-        } catch (error) {
-          logger.error({ error }, "the metrics cannot be read");
-          send(outgoing, fault("Internal", "the metrics cannot be read; the manager's log says why"));
-        }
-        return true;
-      }
-      case "/openapi.json":
-        this.#openApi ??= answer(makeOpenApi(this.#options.programVersion));
-        send(outgoing, this.#openApi);
-        return true;
-      default:
-        return false;
-    }
+  /** Only the leading manager knows the feature level, so the others always send the header. */
+  #refusalHeaders(): Readonly<Record<string, string>> {
+    const settings = this.#deps.session()?.state?.settings;
+    return settings && hasTransition(settings, "refusalWithoutReadOnlyHeader") ? {} : { "pika-read-only": "1" };
   }
 
   /**
@@ -321,18 +314,14 @@ export class ApiServer implements Service {
   }
 
   async #answer(request: ProvenRequest): Promise<ApiReply> {
-    const { incoming, path, body, identity, signal } = request;
-    const match = matchRoute(incoming.method ?? "", path);
-    if (match.kind === "none") return fault("NotFound", `there is no ${path}`);
-    if (match.kind === "wrongMethod") {
-      return fault("MethodNotAllowed", `${path} takes ${match.allowed.join(", ")}`);
-    }
+    const { incoming, route, params, body, identity, signal } = request;
+    const [path = ""] = (incoming.url ?? "").split("?", 1);
     const session = this.#deps.session();
     const state = session?.state;
     if (session === undefined || state === undefined) return await this.#forwardToLeader(request);
     const query = Object.fromEntries(new URLSearchParams((incoming.url ?? "").slice(path.length)));
     const cluster = identity.cluster === UNKNOWN || identity.cluster === state.clusterId ? undefined : identity.cluster;
-    const refusal = session.rebuilder.refuseCall(`${match.route.method} ${match.route.path}`, {
+    const refusal = session.rebuilder.refuseCall(`${route.method} ${route.path}`, {
       cluster,
       from: query.from,
     });
@@ -340,12 +329,12 @@ export class ApiServer implements Service {
     if (cluster !== undefined) {
       return fault("WrongCluster", `this is cluster ${state.clusterId}, the caller belongs to ${identity.cluster}`);
     }
-    const json = match.route.body === undefined ? NO_BODY : parseJsonBody(body);
+    const json = route.body === undefined ? NO_BODY : parseJsonBody(body);
     if (!json.ok) return fault("BadRequest", json.message, "");
     const { clock } = this.#deps;
     const question = { session, state, nowMs: clock.monotonicMs(), wallMs: clock.wallMs() };
     try {
-      return await match.route.run({ ...question, params: match.params, signal }, { query, body: json.value });
+      return await route.run({ ...question, params, signal }, { query, body: json.value });
     } catch (error) {
       return this.#faultOf(error, path);
     }
@@ -390,15 +379,6 @@ export class ApiServer implements Service {
   }
 }
 
-function send(outgoing: ServerResponse, reply: ApiReply, headers: Readonly<Record<string, string>> = {}): void {
-  const text = JSON.stringify(reply.body);
-  sendText(outgoing, { status: reply.status, text, headers: { "content-type": "application/json", ...headers } });
-}
-
-function sendText(
-  outgoing: ServerResponse,
-  reply: { readonly status: number; readonly text: string; readonly headers: Readonly<Record<string, string>> },
-): void {
-  outgoing.writeHead(reply.status, { ...reply.headers, "content-length": String(Buffer.byteLength(reply.text)) });
-  outgoing.end(reply.text);
+function respond({ status, body }: ApiReply, headers: Readonly<Record<string, string>> = {}): Response {
+  return new Response(JSON.stringify(body), { status, headers: { ...JSON_TYPE, ...headers } });
 }

@@ -8,9 +8,9 @@ import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { type ApiReply, fault } from "../../../operator/manager/api/api-reply.ts";
-import { matchRoute } from "../../../operator/manager/api/routes.ts";
 import type { Liveness } from "../../../operator/manager/failover/liveness-probe.ts";
 import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
+import { findRoute } from "../../support/managers/find-route.ts";
 import { SimulatedManager } from "../../support/managers/simulated-managers.ts";
 import type { Network } from "./network.ts";
 import { Process, type SimulatedWorld } from "./world.ts";
@@ -174,9 +174,9 @@ export class Managers {
 
 export async function runRoute(session: LeaderSession, request: Request, body: unknown): Promise<ApiReply> {
   const [path = "", query] = request.path.split("?");
-  const match = matchRoute(request.method, path);
+  const match = findRoute(request.method, path);
   const { state, clock } = session;
-  assert(match.kind === "found" && state !== undefined, "a route and a state");
+  assert(state !== undefined, "the session has a state");
   const { signal } = new AbortController();
   try {
     const reply = await match.route.run(

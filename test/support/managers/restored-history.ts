@@ -14,10 +14,10 @@ import { applyDelta } from "../../../node/meta/topology/delta.ts";
 import { keepDisplaced, listDisplaced } from "../../../node/meta/topology/displaced-tables.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
 import type { ApiReply } from "../../../operator/manager/api/api-reply.ts";
-import { matchRoute } from "../../../operator/manager/api/routes.ts";
 import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { registerRequest } from "./cluster-states.ts";
+import { findRoute } from "./find-route.ts";
 import { createLoneSession } from "./lone-session.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
 
@@ -220,9 +220,9 @@ export class HistoryNode {
     method: string,
     input: { readonly query: unknown; readonly body: unknown },
   ): Promise<ApiReply> {
-    const found = matchRoute(method, "/v1/topology");
+    const found = findRoute(method, "/v1/topology");
     const { state } = session;
-    if (found.kind !== "found" || state === undefined) throw new Error("there is such a call, and a state");
+    if (state === undefined) throw new Error("the session has no state");
     const times = { nowMs: this.#world.clock.monotonicMs(), wallMs: this.#world.clock.wallMs() };
     // Pass an aborted signal so that the route does not wait for anything, because virtual time stands still during this call.
     return await found.route.run({ session, state, ...times, params: {}, signal: AbortSignal.abort() }, input);

@@ -21,7 +21,6 @@ import type { FitnessReports } from "../../../node/meta/reports/fitness.ts";
 import type { ReplayBacklog } from "../../../node/meta/reports/replay-backlog.ts";
 import type { ThreadReport } from "../../../node/meta/reports/thread-report.ts";
 import { encodeTopology } from "../../../node/meta/topology/codec.ts";
-import { matchRoute } from "../../../operator/manager/api/routes.ts";
 import { type ClusterState, toTopology } from "../../../operator/manager/core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../../operator/manager/core/slot-changes.ts";
 import type { Liveness, Stall } from "../../../operator/manager/failover/liveness-probe.ts";
@@ -29,6 +28,7 @@ import type { LeaderSession } from "../../../operator/manager/leader-session.ts"
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
 import { registerRequest, tableSpec } from "./cluster-states.ts";
+import { findRoute } from "./find-route.ts";
 import { createLoneSession, KEYS } from "./lone-session.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
 import { ScriptedElections } from "./scripted-elections.ts";
@@ -252,8 +252,7 @@ export class ScriptedNodes {
   }
 
   async #call(method: string, path: string, input: { query: object; body: object | undefined }): Promise<object> {
-    const match = matchRoute(method, path);
-    if (match.kind !== "found") throw new Error(`no route ${path}`);
+    const match = findRoute(method, path);
     const { session, state, clock } = this;
     const call = {
       session,

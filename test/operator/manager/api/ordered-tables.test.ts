@@ -5,7 +5,6 @@ import { present } from "../../../../node/base/assert.ts";
 import { reportOrderedKeys } from "../../../../node/member/ordered-keys-progress.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { Replica } from "../../../../node/meta/topology/topology.ts";
-import { matchRoute } from "../../../../operator/manager/api/routes.ts";
 import { findTable } from "../../../../operator/manager/core/cluster-state.ts";
 import { MAX_TRANSACTION_BYTES } from "../../../../operator/manager/store/metadata-store.ts";
 import { encodeTable } from "../../../../operator/manager/store/records.ts";
@@ -13,6 +12,7 @@ import { describeOrderedKeys } from "../../../../operator/manager/tables/core/or
 import { MAX_DECLARED_BYTES } from "../../../../operator/manager/tables/core/table-users.ts";
 import { viewOrderedKeys } from "../../../../operator/manager/tables/ordered-keys-view.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { findRoute } from "../../../support/managers/find-route.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
@@ -26,8 +26,7 @@ const refusal = (code: string, path: string, words: string) => ({
 /** Puts a table as the HTTP server does, including the validation of the body. `fields` holds spec fields and `intent`. */
 async function put(cluster: ScriptedBackup, name: string, fields: object): Promise<object> {
   const { intent, ...spec } = fields as { readonly intent?: object };
-  const match = matchRoute("PUT", `/v1/tables/${name}`);
-  if (match.kind !== "found") throw new Error("no route");
+  const match = findRoute("PUT", `/v1/tables/${name}`);
   const call = { ...cluster.question, params: match.params, signal: new AbortController().signal };
   const body = { owner: "o", generation: 1, spec: { ...tableSpec({ slots: 2 }), ...spec }, ...intent };
   return (await match.route.run(call, { query: {}, body })).body;

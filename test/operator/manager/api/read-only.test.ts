@@ -1,8 +1,5 @@
 /** Tests the read-only token on every API route, both on the leading manager and through a manager that does not lead. */
 
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { z } from "zod";
 import { sha256 } from "../../../../node/base/auth/mac.ts";
@@ -158,17 +155,6 @@ test("when a write with the read-only token is refused, the error names the perm
   const client = new ManagerClient(options, new SystemClock());
   play.defer(async () => client.close());
   await expect(client.cancelMoves()).rejects.toThrow(/does not allow POST \/v1\/moves\/cancel.*\nmissing right: x$/);
-});
-
-test("a client with a read-only token skips a manager older than 0.4.0, or advises an upgrade if there is no other manager", async () => {
-  // Managers of 0.1.0 to 0.3.0 send this error for a request that is signed with a read-only token.
-  const error = { code: "ProofWrong", message: "the request's proof does not match this cluster's secret" };
-  const server = createServer((_, outgoing) => outgoing.writeHead(401).end(JSON.stringify({ error })));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  play.defer(async () => server.close().closeAllConnections());
-  const old = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
-  await expect(play.client([old], { secret: TOKEN }).status()).rejects.toThrow(/a version before 0\.4\.0.*upgrade/);
-  expect((await play.client([old, managers.leader], { secret: TOKEN }).status()).tables.total).toBe(1);
 });
 
 test("a read-only token is accepted only while the cluster secret from which it was derived is valid", async () => {

@@ -1,4 +1,5 @@
 import { request } from "node:http";
+import { connect } from "node:net";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { sha256 } from "../../../../node/base/auth/mac.ts";
@@ -6,9 +7,10 @@ import { ProvenCaller } from "../../../../node/base/auth/proven-caller.ts";
 import { CallerProof } from "../../../../node/base/auth/request-proof.ts";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { HttpClient } from "../../../../node/base/network/http-client.ts";
-import { matchRoute, ROUTES } from "../../../../operator/manager/api/routes.ts";
+import { ROUTES } from "../../../../operator/manager/api/routes.ts";
 import type { Manager } from "../../../../operator/manager/manager.ts";
 import { registerRequest } from "../../../support/managers/cluster-states.ts";
+import { findRoute } from "../../../support/managers/find-route.ts";
 import {
   Playground,
   putClusterRequest,
@@ -172,6 +174,12 @@ describe("request authentication", () => {
     expect((await send("/metrics", {})).body.toString()).toContain("pika_manager_is_leading 1");
   });
 
+  test("a health check needs no Host header", async () => {
+    const socket = connect(Number(new URL(manager.url).port), "127.0.0.1");
+    socket.write("GET /healthz HTTP/1.0\r\n\r\n");
+    expect((await socket.toArray()).join("")).toMatch(/^HTTP\/1.1 200 .*\r\n\r\nok\n$/s);
+  });
+
   test("a captured request cannot be replayed or modified", async () => {
     const proof = new CallerProof({ secret: SECRET, caller: "x" });
     const body = JSON.stringify(putTableRequest());
@@ -225,7 +233,7 @@ test("the OpenAPI document describes every route with its schemas", async () => 
   ]);
   const inOrder = (list: unknown[]) => list.map((entry) => JSON.stringify(entry)).sort();
   expect(inOrder(described)).toEqual(inOrder(served));
-  for (const { method, path } of ROUTES) expect(matchRoute(method, path.replace(/\{\w+\}/g, "x")).kind).toBe("found");
+  for (const route of ROUTES) expect(findRoute(route.method, route.path.replace(/\{\w+\}/g, "x")).route).toBe(route);
   expect(document.openapi).toBe("3.1.0");
   expect(Object.keys(document.paths)).toContain("/v1/nodes/{node}/restart-safety");
   expect(document.paths["/v1/tables/{name}"]?.put?.requestBody).toMatchObject({
