@@ -8,7 +8,7 @@
  *          section = stored size u64 · plain size u64 · SHA-256 of the stored bytes
  */
 
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
 import { type ZodType, z } from "zod";
@@ -70,7 +70,7 @@ function assertKnown(key: string, { format, level }: { readonly format: number; 
 
 /** Hashes synchronously. WebCrypto would use the thread pool, but copying the input for it costs more than the hash. */
 function sha256(bytes: Buffer): Buffer {
-  return createHash("sha256").update(bytes).digest();
+  return hash("sha256", bytes, "buffer");
 }
 
 async function packSection(plain: Buffer): Promise<{ stored: Buffer; section: ValueOf<typeof SECTION> }> {
@@ -144,9 +144,7 @@ export async function unpackBody(kind: ContainerKind, object: StoredObject): Pro
 const documentSchema = z.object({ format: z.int(), level: z.int(), sha256: z.string(), content: z.unknown() });
 
 function digestOfJson(content: unknown): string {
-  return createHash("sha256")
-    .update(JSON.stringify(content) ?? "")
-    .digest("hex");
+  return hash("sha256", JSON.stringify(content) ?? "");
 }
 
 /** @param level the feature level that a reader must know. */

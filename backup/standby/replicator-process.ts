@@ -4,8 +4,9 @@
  * It can start while the store is down. After the promotion it idles instead of exiting, because a Deployment would restart it.
  */
 
-import { createHash, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { sha256 } from "../../node/base/auth/mac.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import type { ProxyEnvironment } from "../../node/base/network/proxy-choice.ts";
 import type { OptionValues } from "../../node/base/options.ts";
@@ -62,7 +63,7 @@ async function replicate(
   const { clock, logger } = cluster;
   const { table, sourceTable } = options;
   // The id is stable across restarts, so that a new process removes the scratch files of a killed one.
-  const scratchId = createHash("sha256").update(`${options.managers} ${table}`).digest("hex").slice(0, 16);
+  const scratchId = sha256(`${options.managers} ${table}`).slice(0, 16);
   const scratchDirectory = createScratchDirectory(options.scratchDir, `standby-${scratchId}`);
   // Close the links on abort. A call to a slot can take minutes, and only closing its link cancels it.
   const closeLinks = (): void => void cluster.stopDialing();

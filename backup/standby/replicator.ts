@@ -14,6 +14,7 @@
 import { AssertionError } from "../../node/base/assert.ts";
 import { aborted, type Clock } from "../../node/base/clock.ts";
 import type { Logger } from "../../node/base/log.ts";
+import { isSameData } from "../../node/base/plain-data.ts";
 import type { StandbyReply, StandbyReport, StandbySource } from "../../node/meta/api/standby-api.ts";
 import { decideClaim, UNCLAIMED } from "./core/claims.ts";
 import { describeProblem } from "./core/problems.ts";
@@ -128,7 +129,7 @@ export class Replicator {
   #accept(reply: StandbyReply): void {
     const { clock, slots } = this.#deps;
     const before = this.#reply;
-    const isSameSpec = JSON.stringify(before?.spec) === JSON.stringify(reply.spec);
+    const isSameSpec = isSameData(before?.spec, reply.spec);
     this.#reply = before !== undefined && isSameSpec ? { ...reply, spec: before.spec } : reply;
     if (reply.isPromoted) {
       this.#stop.abort();

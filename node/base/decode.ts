@@ -1,6 +1,7 @@
 /** Validates external data against a zod schema. A failure is reported as one error with a path and a message. */
 
 import type { ZodType } from "zod";
+import { messageOf } from "./errors.ts";
 
 /** The first fault of a value: the path to it (`tables.0.slots`; "" for the whole) and what is wrong. */
 export interface DecodeFault {
@@ -24,7 +25,7 @@ export function decodeJson<T>(schema: ZodType<T>, text: string): Decoded<T> {
   try {
     data = JSON.parse(text);
   } catch (error) {
-    return { ok: false, path: "", message: `is not JSON: ${error instanceof Error ? error.message : String(error)}` };
+    return { ok: false, path: "", message: `is not JSON: ${messageOf(error)}` };
   }
   return decodeWith(schema, data);
 }

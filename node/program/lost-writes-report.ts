@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { Argv } from "../base/argv.ts";
 import { crc32 } from "../base/bytes/crc32.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import { quoteBytes } from "../base/text/quote-bytes.ts";
 import {
   ENTRY_HEADER_BYTES,
   EntryHeader,
@@ -215,22 +216,8 @@ function commandAsText(args: readonly Buffer[]): string {
   return args.map(quote).join(" ");
 }
 
-const ESCAPES: Readonly<Record<number, string>> = {
-  7: "\\a",
-  8: "\\b",
-  9: "\\t",
-  10: "\\n",
-  13: "\\r",
-  34: '\\"',
-  92: "\\\\",
-};
-
 /** As redis-cli prints a string: printable ASCII as it is, the rest escaped. */
 function quote(bytes: Buffer): string {
-  let text = '"';
-  for (const byte of bytes.subarray(0, SHOWN_BYTES)) {
-    const isPrintable = byte >= 0x20 && byte < 0x7f;
-    text += ESCAPES[byte] ?? (isPrintable ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`);
-  }
-  return bytes.length > SHOWN_BYTES ? `${text}"…(${bytes.length} bytes)` : `${text}"`;
+  const text = quoteBytes(bytes.toString("latin1", 0, SHOWN_BYTES));
+  return bytes.length > SHOWN_BYTES ? `${text}…(${bytes.length} bytes)` : text;
 }

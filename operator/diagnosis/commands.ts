@@ -3,6 +3,8 @@
  * Each `pika VERB …` in backticks gets the right executable name and the flags that select the cluster. Pure.
  */
 
+import { quoteWord } from "../../node/base/text/quote-word.ts";
+
 export interface CommandTarget {
   readonly program: "pika" | "kubectl pika";
   /** The arguments that select the cluster. They are printed, so they must contain no secret. */
@@ -38,9 +40,4 @@ export function renderCommands(text: string, target: CommandTarget): string {
  */
 export function formatCommand({ program, flags }: CommandTarget, verb: string): string {
   return [program, verb, ...flags.map(quoteWord)].join(" ");
-}
-
-/** Quotes a word for a POSIX shell, if necessary. */
-function quoteWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -13,8 +13,8 @@
  * New Secrets avoid this race by using POST, so that our random value never replaces another operator's.
  */
 
-import { createHash } from "node:crypto";
 import { assert } from "../../node/base/assert.ts";
+import { sha256 } from "../../node/base/auth/mac.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { isOtherUid, statusOf } from "./api-error.ts";
 import { apiVersionOf, controllerUidOf, type KubeObject, keyOf, type Resource } from "./core/api-object.ts";
@@ -169,7 +169,7 @@ export class ChildWriter {
       kind: resource.kind,
       metadata: { ...withInherited(intent.metadata, inherited), ownerReferences: [reference] },
     };
-    const hash = createHash("sha256").update(canonicalJson(object)).digest("hex").slice(0, 32);
+    const hash = sha256(canonicalJson(object)).slice(0, 32);
     const annotations = { ...object.metadata.annotations, [this.#options.hashAnnotation]: hash };
     return { ...object, metadata: { ...object.metadata, annotations } };
   }

@@ -4,7 +4,7 @@
  */
 
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
-import { quote } from "../cli/local/state-directory.ts";
+import { quoteWord } from "../../node/base/text/quote-word.ts";
 import type { StepDeps } from "../cli/steps/at-epoch.ts";
 import type { ClusterLink } from "./cluster-link.ts";
 import { type Condition, conditionOf, describeCondition } from "./cluster-objects.ts";
@@ -50,7 +50,7 @@ export async function createBackup(link: ClusterLink, options: BackupOptions, de
     );
   });
   deps.output.line(`PikaBackup ${name} is created; retention keeps its moment until you delete it`);
-  const flags = listScopeWords(kubectl.scope).map(quote).join(" ");
+  const flags = listScopeWords(kubectl.scope).map(quoteWord).join(" ");
   const hint = `\`kubectl get pikabackup ${name} ${flags}\` shows when it is ready`;
   let backup: BackupObject = {};
   const poll = async (): Promise<string | undefined> => {

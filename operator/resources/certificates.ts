@@ -3,6 +3,7 @@
  * certificates"). Also builds the Secrets for client TLS and client connections. Pure.
  */
 
+import { isIP } from "node:net";
 import { formatTime } from "../../node/base/text/format-time.ts";
 import { BINDING_TYPE } from "../api/v1alpha1/table/binding.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
@@ -131,8 +132,8 @@ export function issuedCertificate(
   externalHosts: readonly string[],
 ): ChildIntent {
   const { name } = place;
-  const ipAddresses = externalHosts.filter(isIpAddress);
-  const externalNames = externalHosts.filter((host) => !isIpAddress(host));
+  const ipAddresses = externalHosts.filter((host) => isIP(host));
+  const externalNames = externalHosts.filter((host) => !isIP(host));
   return {
     metadata: childMetadata(place, issuedCertificateName(name), labelsOf(name)),
     spec: {
@@ -152,10 +153,6 @@ export function issuedCertificate(
 export function bindingSecret(place: Place, name: string, texts: SecretTexts): PlannedChild {
   const metadata = childMetadata(place, name, labelsOf(place.name));
   return { resource: SECRETS, object: { metadata, type: `servicebinding.io/${BINDING_TYPE}`, data: encoded(texts) } };
-}
-
-function isIpAddress(host: string): boolean {
-  return host.includes(":") || /^\d+(\.\d+){3}$/.test(host);
 }
 
 function encoded(texts: SecretTexts): Record<string, string> {

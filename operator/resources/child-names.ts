@@ -3,7 +3,7 @@
  * They must not change, because selectors are immutable and users' scripts depend on the names and ports.
  */
 
-import { createHash } from "node:crypto";
+import { sha256 } from "../../node/base/auth/mac.ts";
 
 export type Role = "node" | "manager" | "etcd";
 /** Every kind of pod that the operator runs. Only nodes, managers and etcd (the `Role`s) take part in rolling updates. */
@@ -169,7 +169,7 @@ export function nodeSetName(cluster: string, zone: string): string {
 }
 
 function keyOfZone(zone: string): string {
-  return createHash("sha256").update(zone).digest("hex").slice(0, 5);
+  return sha256(zone).slice(0, 5);
 }
 
 /** The DNS name of a StatefulSet's pod: `<pod>.<service>.<namespace>.svc.<domain>`. */

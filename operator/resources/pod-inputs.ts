@@ -5,7 +5,7 @@
  * Keep the hashed structure stable. A new field must be undefined for existing clusters, so that their hash stays the same.
  */
 
-import { createHash } from "node:crypto";
+import { sha256 } from "../../node/base/auth/mac.ts";
 import { hasCertificateSource } from "../api/v1alpha1/cluster/client-tls.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
@@ -18,7 +18,7 @@ const INPUT_FORMAT = 1;
 /** Returns the SHA-256, in hex, of the settings whose change must restart the role's pods. */
 export function inputHash(blueprint: ClusterBlueprint, role: Role): string {
   const inputs = { format: INPUT_FORMAT, role, ...inputsOf(blueprint, role) };
-  return createHash("sha256").update(canonicalJson(inputs)).digest("hex");
+  return sha256(canonicalJson(inputs));
 }
 
 /**

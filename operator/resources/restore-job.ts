@@ -4,7 +4,7 @@
  * A failed container is restarted, and resumes the restore where it stopped.
  */
 
-import { createHash } from "node:crypto";
+import { sha256 } from "../../node/base/auth/mac.ts";
 import { flagsOfRestore, type RestoreSpec } from "../api/v1alpha1/backup.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
 import { nanosOf } from "../kube/core/quantity.ts";
@@ -48,7 +48,7 @@ export function restoreJob(place: PodPlace, blueprint: RestoreBlueprint): ChildI
   const parts = withArchive(partsOf(place, blueprint), blueprint);
   const pod = restrictedPod(place, parts);
   const labels = { ...labelsOf(place.name, "restore"), ...parts.labels };
-  const hash = createHash("sha256").update(canonicalJson(parts)).digest("hex");
+  const hash = sha256(canonicalJson(parts));
   return {
     metadata: {
       ...childMetadata(place, restoreJobName(blueprint.objectName), labels),

@@ -5,7 +5,7 @@
  * claim with the Job.
  */
 
-import { createHash } from "node:crypto";
+import { sha256 } from "../../node/base/auth/mac.ts";
 import { dropAbsent } from "../../node/base/plain-data.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
@@ -49,7 +49,7 @@ export function volumeTrialJob(place: PodPlace): ChildIntent {
   return {
     metadata: {
       ...childMetadata(place, nameOf(place.name, parts.role), labelsOf(place.name, parts.role)),
-      annotations: { [INPUT_HASH]: createHash("sha256").update(canonicalJson(parts)).digest("hex") },
+      annotations: { [INPUT_HASH]: sha256(canonicalJson(parts)) },
     },
     spec: { template: { ...pod, spec: { ...pod.spec, restartPolicy: "OnFailure" } } },
   };

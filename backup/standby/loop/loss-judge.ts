@@ -6,6 +6,7 @@
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
+import { isSameData } from "../../../node/base/plain-data.ts";
 import type { StandbyProblem, StandbySpec } from "../../../node/meta/api/standby-api.ts";
 import { findArchiveLoss } from "../core/archive-health.ts";
 import { addRemedy, describeProblem } from "../core/problems.ts";
@@ -47,7 +48,7 @@ export class LossJudge {
 
   noteNewSpec(spec: StandbySpec): void {
     this.#specChangedMs = this.#deps.clock.monotonicMs();
-    if (JSON.stringify(this.#spec && goalOf(this.#spec)) !== JSON.stringify(goalOf(spec)))
+    if (!isSameData(this.#spec && goalOf(this.#spec), goalOf(spec)))
       this.#goalChangedMs = this.#stalledSinceMs = this.#specChangedMs;
     this.#spec = spec;
   }

@@ -2,7 +2,7 @@
  * Keyed hashes, hashes and random ids, as Node's crypto gives them.
  */
 
-import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
+import { createHmac, hash, randomBytes, timingSafeEqual } from "node:crypto";
 
 /** HMAC-SHA-256 of a UTF-8 text, hex. */
 export function hmacSha256(secret: string, text: string): string {
@@ -11,7 +11,7 @@ export function hmacSha256(secret: string, text: string): string {
 
 /** SHA-256, hex. */
 export function sha256(data: Uint8Array | string): string {
-  return createHash("sha256").update(data).digest("hex");
+  return hash("sha256", data);
 }
 
 /** `sizeBytes` random bytes from the system, hex. */

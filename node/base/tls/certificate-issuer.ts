@@ -3,6 +3,7 @@
  * The library is loaded on first use, because it takes 25 MB and is needed only a few times a year.
  */
 
+import { isIP } from "node:net";
 import { randomHex } from "../auth/mac.ts";
 
 export interface Issued {
@@ -62,7 +63,7 @@ export async function issueCertificate(by: Issued, order: CertificateOrder): Pro
   const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   const isServer = order.names.length > 0;
-  const names = order.names.map((value) => ({ type: isAddress(value) ? ("ip" as const) : ("dns" as const), value }));
+  const names = order.names.map((value) => ({ type: isIP(value) ? ("ip" as const) : ("dns" as const), value }));
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: newSerial(),
     subject: `CN=${order.commonName}`,
@@ -82,10 +83,6 @@ export async function issueCertificate(by: Issued, order: CertificateOrder): Pro
     ],
   });
   return { certificate: `${certificate.toString("pem")}\n`, key: await exportKey(keys.privateKey) };
-}
-
-function isAddress(name: string): boolean {
-  return name.includes(":") || /^\d+(\.\d+){3}$/.test(name);
 }
 
 /**

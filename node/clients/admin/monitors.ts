@@ -11,6 +11,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
+import { isSameData } from "../../base/plain-data.ts";
 import { SharedLimit } from "../../base/shared-limit.ts";
 import type { Topic } from "../../calls/bus.ts";
 import type { Calls } from "../../calls/calls.ts";
@@ -146,7 +147,7 @@ export class Monitors {
     const tables = [...new Set(accesses.flatMap((access) => access.entered.map(({ id }) => id)))].sort();
     const interest = { kind: "interest", isAdmin: accesses.some(({ isAdmin }) => isAdmin), tables } as const;
     const message: MonitorMessage = accesses.length === 0 ? { kind: "none" } : interest;
-    if (JSON.stringify(message) === JSON.stringify(this.#audiences.get(self)?.interest)) return;
+    if (isSameData(message, this.#audiences.get(self)?.interest)) return;
     this.#note(self, message);
     this.#announced = this.#topic.askAll(message);
   }

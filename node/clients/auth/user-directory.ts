@@ -6,7 +6,7 @@
  */
 
 import { isUtf8 } from "node:buffer";
-import { createHash } from "node:crypto";
+import { sha256 } from "../../base/auth/mac.ts";
 import { messageOf } from "../../base/errors.ts";
 import { ADMIN_USER, DEFAULT_TABLE, type Tables, type TableView } from "../../calls/tables.ts";
 import { applyUserRules, MAX_CHANGE_LENGTH } from "../../meta/acl/rules.ts";
@@ -161,7 +161,7 @@ function hashPasswords(given: readonly Buffer[]): string[] | string {
   const words: string[] = [];
   for (const word of given) {
     const sign = { ">": "#", "<": "!" }[word.toString("latin1", 0, 1)];
-    if (sign !== undefined) words.push(sign + createHash("sha256").update(word.subarray(1)).digest("hex"));
+    if (sign !== undefined) words.push(sign + sha256(word.subarray(1)));
     else if (isUtf8(word)) words.push(word.toString());
     else return NOT_UTF8;
   }

@@ -6,8 +6,8 @@
  * - a restore or a named backup for which no archive is configured.
  */
 
-import { createHash } from "node:crypto";
 import { z } from "zod";
+import { sha256 } from "../../../node/base/auth/mac.ts";
 import { isProxyVariable } from "../../../node/base/network/proxy-choice.ts";
 import { type BackupRequest, MAX_NAMED_BACKUPS } from "../../../node/meta/api/backup-api.ts";
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
@@ -95,10 +95,7 @@ export function planBackup(
   const held = manifest.backups.map(({ object: { metadata, spec } }) => ({
     // Without Kubernetes, a PikaBackup has no UID.
     // Use a hash of its name and tables instead, which stays the same when `pika up` restarts.
-    id: createHash("sha256")
-      .update(JSON.stringify([metadata.name, spec.tables?.toSorted()]))
-      .digest("hex")
-      .slice(0, 32),
+    id: sha256(JSON.stringify([metadata.name, spec.tables?.toSorted()])).slice(0, 32),
     name: metadata.name,
     ...(spec.tables && { tables: spec.tables }),
   }));

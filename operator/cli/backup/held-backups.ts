@@ -7,10 +7,10 @@
  * 2. A backup's point in time never changes. It is resent with every request, in case the manager's metadata was restored.
  */
 
-import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import { sha256 } from "../../../node/base/auth/mac.ts";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { BackupRequest, HeldBackup, NamedBackup } from "../../../node/meta/api/backup-api.ts";
@@ -26,7 +26,7 @@ type Entries = z.infer<typeof fileSchema>;
 
 function idOf(plannedId: string, releaseCount: number): string {
   if (releaseCount === 0) return plannedId;
-  return createHash("sha256").update(`${plannedId} ${releaseCount}`).digest("hex").slice(0, 32);
+  return sha256(`${plannedId} ${releaseCount}`).slice(0, 32);
 }
 
 export class HeldBackups {

@@ -22,6 +22,7 @@ import { readOnlyTokenOf } from "../../../node/base/auth/read-only-token.ts";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { makeDirectory } from "../../../node/base/files/directories.ts";
+import { quoteWord } from "../../../node/base/text/quote-word.ts";
 
 const processRecord = z.object({ pid: z.int(), startTime: z.string() });
 const clusterRecord = z.object({
@@ -97,7 +98,7 @@ export class StateDirectory {
 
   /** Formats a command for this cluster, such as `pika down`, with --data-dir unless that is the default. */
   commandFor(verb: "up" | "apply" | "down" | "status"): string {
-    const option = this.#dataDir === DEFAULT_DATA_DIR ? "" : ` --data-dir ${quote(this.#dataDir)}`;
+    const option = this.#dataDir === DEFAULT_DATA_DIR ? "" : ` --data-dir ${quoteWord(this.#dataDir)}`;
     return `\`pika ${verb}${option}${verb === "up" || verb === "apply" ? " -f FILE" : ""}\``;
   }
 
@@ -207,9 +208,4 @@ export function listStoredClusters(dataDir: string): string[] {
   if (!existsSync(dataDir)) return [];
   const has = (name: string, file: string) => existsSync(join(dataDir, name, file));
   return readdirSync(dataDir).filter((name) => has(name, "cluster.json") || has(name, "manifest.yaml"));
-}
-
-/** Quotes a word for the shell, if necessary. */
-export function quote(word: string): string {
-  return /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -12,6 +12,7 @@ import { hostPort } from "../../../node/base/network/host-port.ts";
 import { HttpClient } from "../../../node/base/network/http-client.ts";
 import type { OptionTable } from "../../../node/base/options.ts";
 import { isRunning, markOf } from "../../../node/base/process/process-mark.ts";
+import { quoteWord } from "../../../node/base/text/quote-word.ts";
 import { formatProblem, type Manifest, type ManifestFile, readManifest } from "../../api/v1alpha1/manifest.ts";
 import { listNotes } from "../../diagnosis/notes.ts";
 import { type BackupManagerPort, describeBackups, LocalBackups } from "../backup/local-backups.ts";
@@ -29,7 +30,7 @@ import { refuseBusyPorts } from "./ports.ts";
 import { managerUrls, specifyProcesses } from "./processes.ts";
 import { askConverting, askReadiness } from "./readiness.ts";
 import { writeBindings, writeCertificate } from "./secrets.ts";
-import { type ClusterRecord, quote, StateDirectory } from "./state-directory.ts";
+import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
 import { type Launch, type ProcessSpec, Supervisor } from "./supervisor.ts";
 
 export interface UpOptions {
@@ -471,7 +472,7 @@ export function describeReady(
   const addresses = plan.nodes.map(({ clientPort }) => hostPort(plan.host, clientPort));
   const first = plan.nodes[0]?.clientPort ?? 0;
   const lines = [`ready: cluster ${plan.cluster} at ${addresses.join(", ")} (any node answers for all)`];
-  const ca = plan.tls?.certificate?.ca === "" ? "" : ` --cacert ${quote(join(state.tlsDirectory, "ca.crt"))}`;
+  const ca = plan.tls?.certificate?.ca === "" ? "" : ` --cacert ${quoteWord(join(state.tlsDirectory, "ca.crt"))}`;
   const host = plan.host === DEFAULT_HOST ? "" : ` -h ${plan.host}`;
   const client = `redis-cli${host} -p ${first}${plan.tls ? ` --tls${ca}` : ""}${plan.clientCertificates ? " --cert FILE --key FILE" : ""}`;
   if (plan.tls) lines.push(`  TLS is ${plan.tls.mode}: rediss://${addresses[0]}`);

@@ -5,7 +5,7 @@
  * Each dashboard has its own uid and title, so one Grafana can hold them all.
  */
 
-import { createHash } from "node:crypto";
+import { sha256 } from "../../../node/base/auth/mac.ts";
 import { clusterRows, FAILOVER_MARKS, type Names, operatorRow, type Panel, type Row } from "./dashboard-rows.ts";
 import type { ClusterName } from "./series.ts";
 
@@ -34,7 +34,7 @@ const NAMES_IN_ALL: Names = {
 export function dashboardOf(cluster: ClusterName | undefined): Json {
   const key = cluster && `${cluster.namespace}/${cluster.name}`;
   // Hash the cluster's name, because Grafana limits a uid to 40 characters.
-  const uid = key ? `pika-${createHash("sha256").update(key).digest("hex").slice(0, 16)}` : "pika";
+  const uid = key ? `pika-${sha256(key).slice(0, 16)}` : "pika";
   const rows = cluster ? clusterRows(NAMES_IN_ONE) : [...clusterRows(NAMES_IN_ALL), operatorRow()];
   const failovers = {
     name: "Failovers",
