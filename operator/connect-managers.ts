@@ -15,7 +15,8 @@ import { ManagerClient, type ManagerClientOptions } from "./manager/api/client.t
 export function connectManagers(access: ManagerAccess, clock: Clock): ManagerClient {
   const secrets = readCredential(access);
   const tls = readTls(access);
-  return new ManagerClient({ managers: access.urls, ...secrets, caller: "cli", ...(tls && { tls }) }, clock);
+  const options = { managers: access.urls, ...secrets, ...(tls && { tls }) };
+  return new ManagerClient({ ...options, caller: "cli", refusesOldCluster: true }, clock);
 }
 
 type Credential = Pick<ManagerClientOptions, "secret" | "rereadSecret" | "readOnlyCause">;

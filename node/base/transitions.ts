@@ -22,7 +22,7 @@ export const THIS_RELEASE: Release = { version: "0.8.0", featureLevel: 8, peerPr
 
 /** The comment of a row says what is different with the transition, and why the previous release needs the old behaviour. */
 export const TRANSITIONS = [
-  /** The managers' status has no `notes`. 0.7.0 refuses a status without that field. */
+  /** The managers' status and tables have no `notes`. 0.7.0 refuses these replies without that field. */
   { name: "statusWithoutNotes", introducedIn: "0.8.0" },
   /** An image runs only at level 7 or above. A cluster of 0.7.0 can be at any lower level, and its spec may hold it there. */
   { name: "minimumLevel", introducedIn: "0.8.0" },
@@ -30,6 +30,10 @@ export const TRANSITIONS = [
   { name: "onlyRocksDb", introducedIn: "0.8.0" },
   /** A manager's refusal of a proof has no header `pika-read-only`. Without it, 0.7.0 would blame the manager's version for a wrong token. */
   { name: "refusalWithoutReadOnlyHeader", introducedIn: "0.8.0" },
+  /** The reply to a heartbeat has no `grantMs`. A node of 0.7.0 ignores its value, but refuses a reply without it. */
+  { name: "heartbeatWithoutGrant", introducedIn: "0.8.0" },
+  /** The managers' list of events has no `isStored`, which is always true. 0.7.0 refuses a list without that field. */
+  { name: "eventsWithoutIsStored", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

@@ -21,7 +21,6 @@ import {
 } from "./rules/control-plane.ts";
 import { findFailingCopies } from "./rules/copies.ts";
 import { findDamage, findDiskFaults, findFillingDisks } from "./rules/disks.ts";
-import { findEngineBlockers, findOlderEngine } from "./rules/engines.ts";
 import { findHeldQuotas } from "./rules/evictions.ts";
 import { findLateExpiry } from "./rules/expiry.ts";
 import { findLowIndexMemory } from "./rules/index-memory.ts";
@@ -57,7 +56,6 @@ export const SHARED_RULES: readonly Rule[] = [
   findCrowding,
   findOverload,
   findUnevenRanges,
-  findEngineBlockers,
   findDrainsAndEvictions,
 ];
 /** Rules that run once for the cluster. A table inherits the resulting findings that concern it. */
@@ -72,7 +70,6 @@ const CLUSTER_RULES: readonly Rule[] = [
   findMoveBlockers,
   findUnevenNodes,
   findColocations,
-  findOlderEngine,
 ];
 
 /**

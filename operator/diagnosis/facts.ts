@@ -7,7 +7,7 @@ import type { NodeStateWord } from "./node-state.ts";
 
 export type StatusFacts = Pick<
   StatusReply,
-  "featureLevel" | "nodes" | "behind" | "moves" | "spread" | "backup" | "storeFault" | "isSettling"
+  "nodes" | "behind" | "moves" | "spread" | "backup" | "storeFault" | "isSettling"
 >;
 export type TableFacts = Omit<TableReply, "notes" | "findings">;
 export type PreviousFinding = Pick<Finding, "reason" | "tables"> & Partial<Pick<Finding, "nodes">>;

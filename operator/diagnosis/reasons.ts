@@ -425,7 +425,7 @@ const ROWS = {
     about: "node",
     condition: "EngineApplied",
     manual: "operations/troubleshoot.md#a-change-does-not-finish",
-    meaning: "A node kept its storage engine, for example for lack of disk space.",
+    meaning: "A node of 0.7.0 kept its storage engine, for example for lack of disk space.",
   },
   ArchiveDamaged: {
     severity: "warning",
@@ -460,12 +460,6 @@ const ROWS = {
     isNote: true,
     manual: "operations/troubleshoot.md#a-change-does-not-finish",
     meaning: "The table is changing to the `consistency` of its spec.",
-  },
-  ManagerNote: {
-    severity: "warning",
-    about: "cluster",
-    manual: "operations/troubleshoot.md#first-steps",
-    meaning: "A manager before 0.4.0 serves no findings. This is one of its notes, unchanged.",
   },
 
   // The following reasons do not come from a manager. `pika status` derives them from a local cluster's files or from Kubernetes,
@@ -560,13 +554,6 @@ const ROWS = {
     manual: "operations/moves.md#machines-and-zones",
     meaning: "All replicas of a slot are in one zone, and are about to move apart.",
   },
-  WaitingForFeatureLevel: {
-    severity: "info",
-    about: "cluster",
-    condition: "ReplicasSpread",
-    manual: "operations/upgrade.md#feature-level-3",
-    meaning: "Replicas that share a machine or a zone will move apart at feature level 3.",
-  },
   MajorityOnOneMachine: {
     severity: "info",
     about: "cluster",
@@ -602,20 +589,6 @@ const ROWS = {
     manual: "operations/moves.md",
     meaning: "Nodes are uneven and nothing moves, usually because `placement.rebalance` is `Manual`.",
   },
-  MovesNotSupported: {
-    severity: "info",
-    about: "table",
-    isNote: true,
-    manual: "operations/upgrade.md#feature-level-2",
-    meaning: "A table lacks replicas or does not use all nodes, and replicas do not move at feature level 1.",
-  },
-  FeatureLevelTooLow: {
-    severity: "info",
-    about: "cluster",
-    isNote: true,
-    manual: "operations/upgrade.md#feature-level-2",
-    meaning: "`spec.failover` is set, and has no effect at feature level 1.",
-  },
   TableRenamed: {
     severity: "info",
     about: "table",
@@ -640,8 +613,8 @@ const ROWS = {
     severity: "info",
     about: "cluster",
     condition: "EngineRecommended",
-    manual: "operations/upgrade.md#feature-level-3",
-    meaning: "Some nodes use LevelDB, and `nodes.storage.engine` is unset.",
+    manual: "operations/storage-engines.md",
+    meaning: "Some nodes of 0.7.0 use LevelDB, and `nodes.storage.engine` is unset.",
   },
 } as const satisfies Record<string, ReasonRow>;
 

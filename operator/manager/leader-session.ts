@@ -79,7 +79,6 @@ export interface SessionOptions {
   /** Returns the ids of the cluster secrets that the manager accepts now. The first is the one that it uses for its own calls. */
   readonly secretIds: () => readonly string[];
   readonly heartbeatMs: number;
-  readonly grantMs: number;
   /** A node counts as alive for this long after its last heartbeat. */
   readonly aliveMs: number;
 }

@@ -71,8 +71,8 @@ export interface ManagerOptions {
   readonly leaseTtlMs?: number;
   /** The interval of the nodes' heartbeats. Defaults to 500. */
   readonly heartbeatMs?: number;
-  /** The duration of a lease that is granted to a node. Defaults to 2,000. */
-  readonly grantMs?: number;
+  /** How long a node counts as alive after a heartbeat. Defaults to 2,000, and is at least four heartbeat intervals. */
+  readonly aliveMs?: number;
 }
 
 export interface ManagerDeps {
@@ -94,11 +94,7 @@ export interface ManagerDeps {
 const PAUSE_BUCKETS_SECONDS = [0.1, 0.25, 0.5, 1, 2, 4, 8, 15, 30, 60, 300];
 const DEFAULT_LEASE_TTL_MS = 5000;
 const DEFAULT_HEARTBEAT_MS = 500;
-/**
- * The default duration of a node's lease. With a heartbeat every 500 ms, three heartbeats can be lost before the node must stop
- * serving the slots that it leads.
- */
-const DEFAULT_GRANT_MS = 2000;
+const DEFAULT_ALIVE_MS = 2000;
 /** The delay between attempts to reach an unavailable store. Each attempt may also wait for its own timeout. */
 const CHECK_AGAIN_MS = 500;
 /** The timeout of a request forwarded to the leader, which may be a long poll of 30 s. */
@@ -315,7 +311,6 @@ export class Manager implements Service {
   #lead(token: number): void {
     const { clock, logger, store, members } = this.#deps;
     const heartbeatMs = this.#options.heartbeatMs ?? DEFAULT_HEARTBEAT_MS;
-    const grantMs = this.#options.grantMs ?? DEFAULT_GRANT_MS;
     this.#endSession();
     const session = new LeaderSession(
       {
@@ -324,8 +319,7 @@ export class Manager implements Service {
         selfUrl: this.url,
         secretIds: () => this.#options.secrets.map(secretIdOf),
         heartbeatMs,
-        grantMs,
-        aliveMs: Math.max(grantMs, 4 * heartbeatMs),
+        aliveMs: Math.max(this.#options.aliveMs ?? DEFAULT_ALIVE_MS, 4 * heartbeatMs),
       },
       {
         store,

@@ -3,6 +3,7 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
+import { hasTransition } from "../../node/base/transitions.ts";
 import type {
   HeartbeatReply,
   HeartbeatRequest,
@@ -39,7 +40,7 @@ import type { FoundTopologies } from "./recovery/found-topologies.ts";
 import type { Rebuilder } from "./recovery/rebuilder.ts";
 
 interface SessionParts {
-  readonly options: { readonly selfUrl: string; readonly heartbeatMs: number; readonly grantMs: number };
+  readonly options: { readonly selfUrl: string; readonly heartbeatMs: number };
   readonly observed: Observations;
   readonly consensus: ConsensusReconciler;
   readonly found: FoundTopologies;
@@ -59,7 +60,6 @@ interface SessionParts {
 interface NodeReportsDeps {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly isLeading: () => boolean;
   readonly managerUrls: () => readonly string[];
   readonly onPause?: (pause: LeadPause) => void;
   /** The committed state. @throws OperatingError NotLeader while the metadata is being read. */
@@ -144,7 +144,7 @@ export class NodeReports {
   }
 
   heartbeat(request: HeartbeatRequest): ApiReply {
-    const { consensus, heartbeats, incidents, insight, leadership, mover, options, rebuilder } = this.#parts;
+    const { consensus, heartbeats, incidents, insight, leadership, mover, options } = this.#parts;
     const nowMs = this.#deps.clock.monotonicMs();
     const state = this.#deps.loaded();
     const record = state.nodes.get(request.nodeId);
@@ -160,9 +160,6 @@ export class NodeReports {
     if (isMember) this.#replaceUsedTerms(request);
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
     if (isMember && (request.peers.some(isUnresponsive) || request.promises?.length)) leadership.scheduleCheck();
-    const hasGrants = state.settings.leases === undefined && !rebuilder.isRunning;
-    const grantMs = isMember && hasGrants && this.#deps.isLeading() ? options.grantMs : 0;
-    if (grantMs > 0) heartbeats.grant(request.nodeId, grantMs, nowMs);
     const { isAlive } = this.#parts.observed;
     const downPeers = listDownPeers(request.peers, { isAlive, reportOf: (node) => heartbeats.of(node) });
     const peerDisks = this.#describePeerDisks(state, request);
@@ -176,7 +173,7 @@ export class NodeReports {
       ...(downPeers.length > 0 && { downPeers }),
       ...(peerDisks && { peerDisks }),
       ...(warmings.length > 0 && { warmings: [...warmings] }),
-      grantMs,
+      ...(!hasTransition(state.settings, "heartbeatWithoutGrant") && { grantMs: 0 }),
       machineZone: describeMachine(state, request.machine).machineZone,
       managers: [...this.#deps.managerUrls()],
       leaderUrl: options.selfUrl,

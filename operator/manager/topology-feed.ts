@@ -65,8 +65,7 @@ export class TopologyFeed {
     const newest = this.current;
     if (newest === undefined) return undefined;
     if (epoch === newest.epoch && epoch > 0) return { kind: "same", epoch };
-    const known = epoch === 0 ? undefined : this.#history.find((topology) => topology.epoch === epoch);
-    const base = known === undefined || hasAmbiguousEpoch(known) ? undefined : known;
+    const base = epoch === 0 ? undefined : this.#history.find((topology) => topology.epoch === epoch);
     const reply: TopologyReply =
       this.#replies.get(base?.epoch ?? 0) ??
       (base
@@ -85,12 +84,4 @@ export class TopologyFeed {
   #wake(): void {
     for (const waiter of [...this.#waiters]) waiter();
   }
-}
-
-/**
- * Whether the topology is unsafe as the base of a delta, because a node may have a different topology with the same epoch.
- * Managers of 0.1.0 reused epochs after a metadata restore. Their topologies are recognized by an empty `history.epochs`.
- */
-function hasAmbiguousEpoch({ history }: Topology): boolean {
-  return history?.epochs.length === 0;
 }

@@ -74,7 +74,7 @@ export class KubernetesCluster implements FoundCluster {
         ({ port }) => `https://${LOOPBACK}:${port}`,
       );
       const options = { managers, ...credential, timeoutMs: MANAGER_TIMEOUT_MS };
-      return new ManagerClient({ ...options, caller: "cli" }, link.clock);
+      return new ManagerClient({ ...options, caller: "cli", refusesOldCluster: true }, link.clock);
     }
     const why = failures.length > 0 ? failures.join("; ") : "none of their pods is running";
     throw new OperatingError("ManagerUnavailable", `no manager of ${link.name} can be reached: ${why}`);

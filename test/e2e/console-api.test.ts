@@ -1,4 +1,4 @@
-/** Tests the console's HTTP server in the built program, against real nodes of the current version and of 0.2.0. */
+/** Tests the console's HTTP server in the built program, against real nodes. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,14 +9,12 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import type { EventsView, TableView } from "../../console/api/views.ts";
 import { ConsoleClient, findLinks } from "../console/server/served-console.ts";
-import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
 import { freePort } from "../support/free-port.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { PikaProcess } from "../support/processes/pika-process.ts";
 import { BUILT_START } from "../support/runner/built-program.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-const RELEASE = "40b0731";
 const TABLE = "/api/tables/default";
 
 const MANIFEST = `
@@ -31,10 +29,8 @@ metadata: {name: default}
 spec: {clusterRef: {name: demo}, slots: 8, replicas: 2}
 `;
 
-/** @param program the Pika program that runs the cluster. The console always runs the current version. */
-async function start(program?: string) {
+async function start() {
   const cluster = await LocalClusterProcess.create("demo", 2);
-  if (program !== undefined) cluster.program = program;
   onTestFinished(() => cluster.remove());
   expect(await cluster.up(cluster.writeManifest(MANIFEST))).toMatchObject({ code: 0 });
   const served = new PikaProcess(["console", "--data-dir", cluster.dataDir]);
@@ -80,29 +76,6 @@ test("pika console serves the built page, escapes binary keys, and can run a han
   await client.until<EventsView>(({ events }) => events.some(({ kind }) => kind === "failover"), "/api/events");
   expect(await served.stop()).toBe(0);
 });
-
-test.runIf(hasCommit(RELEASE, "the console with 0.2.0"))(
-  "pika console works with a 0.2.0 cluster, and lists the data that it cannot show",
-  async () => {
-    const old = new ProgramCopy(RELEASE);
-    onTestFinished(() => old.remove());
-    await old.bundle();
-    const { client } = await start(old.program);
-    const view = await client.until<TableView>(({ slots }) => slots, TABLE);
-    expect(view).toMatchObject({
-      slots: { state: Array(8).fill("ok"), bytes: null },
-      hotKeys: null,
-      slowCommands: null,
-    });
-    expect(view.limitations).toEqual([
-      expect.stringMatching(/^Not shown: latency.*hot and large keys.*before 0\.3\.0\.$/),
-    ]);
-    expect((await client.ask<EventsView>("/api/events")).limitations.join()).toContain("events");
-    const node = view.nodes[0]?.name ?? "";
-    expect((await client.preview({ kind: "drain", node })).warnings).toEqual([expect.stringContaining("0.3.0")]);
-    await handOverAndBack(client, node);
-  },
-);
 
 const PRINT_MODULES = `data:text/javascript,import { registerHooks } from "node:module"; import { writeSync } from "node:fs";
 registerHooks({ load(url, context, next) { writeSync(1, "\\nloaded " + url + "\\n"); return next(url, context); } });`;

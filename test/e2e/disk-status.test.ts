@@ -4,6 +4,7 @@
  */
 
 import { describe, expect, onTestFinished, test } from "vitest";
+import { hasWriteFault } from "../../operator/diagnosis/notes.ts";
 import { canMount, SmallDisk } from "../support/limits/small-disk.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -40,7 +41,7 @@ describe.skipIf(!canMount())("a full disk in a local cluster", () => {
     for (let i = 0; i < 100; i++) await redis.set(`k${i}`, "v");
 
     disk.fillTo(8 * MIB);
-    await waitFor(async () => (await cluster.ask()).writeFaults, { what: "a status with failing writes" });
+    await waitFor(async () => hasWriteFault((await cluster.ask()).findings), { what: "a status with failing writes" });
     expect((await cluster.askManagers((client) => client.status())).isReady).toBe(false);
     await expect(redis.set("more", "v")).rejects.toThrow(/^OOM/);
     await expect

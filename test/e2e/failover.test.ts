@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { present } from "../../node/base/assert.ts";
+import { notesOf } from "../support/managers/notes.ts";
 import {
   expectServed,
   fillSlots,
@@ -33,7 +34,7 @@ afterAll(() => cluster.remove());
 const pika = (...args: string[]) => run(PIKA, [...args, ...cluster.managerFlags]);
 const load = (steps: (() => Promise<void>)[]) => underLoad(cluster, steps, { pauseMs: 5 });
 const ledBy = (name: string) => keysLedBy(cluster, name);
-const notes = async () => (await cluster.ask((client) => client.status())).notes.join("\n");
+const notes = async () => notesOf(await cluster.ask((client) => client.status())).join("\n");
 
 async function expectDone(...args: string[]): Promise<void> {
   const result = await pika(...args);

@@ -6,6 +6,7 @@ import { sha256 } from "../../node/base/auth/mac.ts";
 import type { Topology } from "../../node/meta/topology/topology.ts";
 import { ListWriter, type ListWriterOptions } from "../support/clients/list-writers.ts";
 import { hasEtcd, startEtcd } from "../support/managers/etcd.ts";
+import { notesOf } from "../support/managers/notes.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 
@@ -101,7 +102,7 @@ test.skipIf(!hasEtcd())(
     await cluster.end("SIGTERM", ["manager"]);
     await cluster.end("SIGKILL", ["node-1"]);
     await startOnNewEtcd("--rebuild-cluster-id", clusterId);
-    const notes = async () => (await cluster.ask((client) => client.status())).notes.join();
+    const notes = async () => notesOf(await cluster.ask((client) => client.status())).join();
     await expect
       .poll(notes, { timeout: 30_000 })
       .toContain("rebuilding the metadata from the nodes: waiting for 1 of 2 nodes: node-1");

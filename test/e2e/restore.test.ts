@@ -7,6 +7,7 @@ import { cpSync, rmSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { sha256 } from "../../node/base/auth/mac.ts";
 import { type Etcd, hasEtcd, startEtcd } from "../support/managers/etcd.ts";
+import { notesOf } from "../support/managers/notes.ts";
 import { PATIENT_DETECTION_SECONDS } from "../support/processes/detection.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -155,7 +156,7 @@ test("a node whose volume is restored from an old copy fetches newer writes from
   expect(stale.length).toBeLessThan(KEYS.length);
   expect(await staleKeys("alone", "now", 1)).toEqual(stale);
   // Poll, because the note that node 1 is down disappears only with the next reports of its peers.
-  const notes = async () => (await cluster.whenReady()).notes;
+  const notes = async () => notesOf(await cluster.whenReady());
   await expect
     .poll(notes, { timeout: 30_000 })
     .toEqual([expect.stringMatching(/^node-1 came back with missing data.*: alone: 4 slots$/)]);

@@ -12,6 +12,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { freePort } from "../support/free-port.ts";
 import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers/managers.ts";
+import { notesOf } from "../support/managers/notes.ts";
 import { PATIENT_DETECTION_SECONDS } from "../support/processes/detection.ts";
 import { PikaProcess } from "../support/processes/pika-process.ts";
 import { eventually, waitFor } from "../support/wait-for.ts";
@@ -146,7 +147,7 @@ test("if a leader loses its disk before its follower ever synced, empty slots re
   const { port } = await startMember("a");
   await startMember("b");
   await expect.poll(async () => (await table()).slots, { timeout: 60_000 }).toMatchObject({ withLeader: 7, lost: 1 });
-  await expect.poll(async () => (await table()).notes.join()).toContain("pika accept-loss default");
+  await expect.poll(async () => notesOf(await table()).join()).toContain("pika accept-loss default");
   expect(await acceptLoss()).toContain("1 of 8 slots of default were recreated empty");
   expect(await connect(port).set("b", "again", "GET")).toBeNull();
 }, 300_000);

@@ -12,6 +12,7 @@ import type { Replica, Topology } from "../../node/meta/topology/topology.ts";
 import { answerStatus } from "../../operator/manager/api/answers.ts";
 import { findTable } from "../../operator/manager/core/cluster-state.ts";
 import { tableSpec } from "../support/managers/cluster-states.ts";
+import { notesOf } from "../support/managers/notes.ts";
 import { type HistoryNode, RestoredHistory } from "../support/managers/restored-history.ts";
 import { seeds } from "../support/random-budget.ts";
 
@@ -95,7 +96,7 @@ class Run {
   get notes(): readonly string[] {
     const { session, clock } = this.world;
     const times = { nowMs: clock.monotonicMs(), wallMs: clock.wallMs() };
-    return (answerStatus({ session, state: this.state, ...times }).body as StatusReply).notes;
+    return notesOf(answerStatus({ session, state: this.state, ...times }).body as StatusReply);
   }
 
   /** The newest topology that any node has. */

@@ -24,7 +24,6 @@ export interface Gap {
 const MISSING_REASONS: Readonly<Record<MissingNode["reason"], string>> = {
   down: "down",
   silent: "no answer in time",
-  tooOld: "a version before 0.3.0",
 };
 
 export function explainGaps(gaps: readonly Gap[]): string[] {

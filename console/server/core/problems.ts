@@ -21,17 +21,17 @@ export function diagnoseCluster(snapshot: Snapshot, target: Target): Diagnosis {
   const { nodes, tables } = snapshot;
   const served = tables.length === 0 ? "there is no table yet" : `${countOf(tables.length, "table")} in service`;
   const calm = `The cluster is healthy: ${countOf(nodes.length, "node")} ready, and ${served}.`;
-  return present(snapshot.status.findings ?? [], calm, target);
+  return present(snapshot.status.findings, calm, target);
 }
 
 export function diagnoseTable(table: TableReply, target: Target): Diagnosis {
   const calm = `Table ${table.name} is healthy: every slot has a leader and all its replicas.`;
-  return present(table.findings ?? [], calm, target);
+  return present(table.findings, calm, target);
 }
 
 export function diagnoseNode(snapshot: Snapshot, name: string, target: Target): Diagnosis {
   const concerns = ({ reason, nodes }: Finding) => reason === "ManagerSettling" || nodes.includes(name);
-  return present((snapshot.status.findings ?? []).filter(concerns), `${name} is healthy.`, target);
+  return present(snapshot.status.findings.filter(concerns), `${name} is healthy.`, target);
 }
 
 function present(findings: readonly Finding[], calm: string, target: Target): Diagnosis {

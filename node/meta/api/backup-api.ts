@@ -9,8 +9,6 @@ import { escapeControls } from "../../base/text/escape-controls.ts";
 import { clusterIdSchema, countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../schemas.ts";
 import { backupMomentSchema } from "./backup-moment.ts";
 
-/** The feature level from which tables can be archived, and closed for a restore. */
-export const BACKUP_LEVEL = 3;
 export const BACKUP_REPORT_INTERVAL_MS = 1000;
 /**
  * The interval at which the archiver writes a log object for a table without writes.
@@ -56,12 +54,12 @@ const tableBackupSchema = z.object({
   /** The progress of the base copies. Present only while they are being made. */
   copy: z.object({ doneSlots: countSchema, totalSlots: countSchema, copiedBytes: countSchema }).optional(),
   problem: problemSchema.optional(),
-  /** When the archiver last found missing or damaged objects in the table's archive. `message` says what was lost. Added in 0.4.0. */
+  /** When the archiver last found missing or damaged objects in the table's archive. `message` says what was lost. */
   damage: z.object({ foundMs: countSchema, message: z.string().max(MAX_PROBLEM_LENGTH) }).optional(),
 });
 export type TableBackup = z.infer<typeof tableBackupSchema>;
 
-/** The periodic check of the whole archive. Since 0.4.0. */
+/** The periodic check of the whole archive. */
 const backupCheckSchema = z.object({
   /** The time and result of the last finished check of the archive. */
   last: z.object({ timeMs: countSchema, result: z.enum(["Passed", "Failed"]) }).optional(),
@@ -96,13 +94,10 @@ export const backupReportSchema = z.object({
   backups: z.array(namedBackupStateSchema).max(MAX_NAMED_BACKUPS),
   /** The state of the periodic check of the archive. Absent unless `verifyPeriodHours` is set. */
   check: backupCheckSchema.optional(),
-  /**
-   * Set if the bucket's object lock prevents deleting objects that are past the retention.
-   * Managers before 0.4.0 ignore this field.
-   */
+  /** Set if the bucket's object lock prevents deleting objects that are past the retention. */
   isRetentionLocked: z.literal(true).optional(),
-  /** The highest feature level that the archiver knows. Since 0.6.0. */
-  maxFeatureLevel: z.int().min(1).optional(),
+  /** The highest feature level that the archiver knows. The default lets the managers refuse an archiver that names none. */
+  maxFeatureLevel: z.int().min(1).default(1),
   /** Bytes uploaded since the archiver process started. */
   uploadedBytes: countSchema,
 });
@@ -120,7 +115,7 @@ const wantedBackupSchema = z.object({
    * and the archiver must not take it again.
    */
   timeMs: countSchema.optional(),
-  /** The log positions to back up. Present from feature level 4 on, until the backup is ready or has failed. */
+  /** The log positions to back up. Present until the backup is ready or has failed. */
   moment: backupMomentSchema.optional(),
   /**
    * Set while the manager has yet to record the backup's log positions in `moment`.
@@ -166,7 +161,7 @@ function clientText(maxLength: number): z.ZodString {
 
 /**
  * The argument of PKRESTORE REPORT and END. It is untrusted, because any login of the table can send it.
- * Decoding sanitizes the values, so they are safe to show even if they come from older metadata or an older manager.
+ * Decoding sanitizes the values, so they are safe to show even if they come from older metadata.
  */
 export const restoreProgressSchema = z.object({
   /** The moment that is being restored. Absent if the restore failed before it found one. */
@@ -251,7 +246,7 @@ export type NamedBackupsReply = z.infer<typeof namedBackupsReplySchema>;
 export const backupStatusSchema = z.object({
   /**
    * The overall health of the cluster's backup.
-   * - `starting`: backup is waiting for the required feature level, the archiver's first report or a first base copy.
+   * - `starting`: backup is waiting for the archiver's first report or a first base copy.
    * - `unknown`: this manager was just elected and has no report yet. A caller should keep the last health that it saw.
    */
   health: z.enum(["healthy", "starting", "failing", "unknown"]),
@@ -307,7 +302,7 @@ export const restoreStepReplySchema = z.object({
    * If not, the node that relays PKRESTORE repeats its request.
    */
   isApplied: z.boolean(),
-  /** Set if the unfinished restore was requested by the table's `spec.restore`. Managers before 0.4.0 never set it. */
+  /** Set if the unfinished restore was requested by the table's `spec.restore`. */
   isDeclared: z.literal(true).optional(),
 });
 export type RestoreStepReply = z.infer<typeof restoreStepReplySchema>;

@@ -12,9 +12,6 @@ import { ByteWriter } from "../../base/bytes/byte-writer.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../schemas.ts";
 
-/** The feature level from which a named backup is recorded as log positions. */
-export const BACKUP_POSITIONS_LEVEL = 4;
-
 /** A position in a slot's log. No two entries of a slot have the same term and index. Both are 0 before the first entry. */
 export interface SlotPosition {
   readonly term: number;

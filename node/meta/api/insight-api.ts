@@ -20,11 +20,8 @@ export const MAX_EVENT_TABLES = 8;
 
 const rateSchema = z.number().min(0);
 
-/**
- * The nodes whose data are missing from a reply.
- * A `silent` node did not answer in time, and a `tooOld` one runs a version before 0.3.0.
- */
-export const missingSchema = z.array(z.object({ node: nodeNameSchema, reason: z.enum(["down", "silent", "tooOld"]) }));
+/** The nodes whose data are missing from a reply. A `silent` node did not answer in time. */
+export const missingSchema = z.array(z.object({ node: nodeNameSchema, reason: z.enum(["down", "silent"]) }));
 export type MissingNode = z.infer<typeof missingSchema>[number];
 
 /** Traffic over the last one or two seconds. A command counts on the node that its client is connected to. */
@@ -131,7 +128,7 @@ export type SlotsReply = z.infer<typeof slotsReplySchema>;
 export const logEndsReplySchema = z.object({
   /**
    * The last position of each slot's log. Trailing housekeeping entries, such as evictions and noops, are ignored.
-   * An element is null if no serving leader answered for the slot. Below feature level 4, all elements are null.
+   * An element is null if no serving leader answered for the slot.
    */
   ends: z.array(z.object({ term: countSchema, index: countSchema }).nullable()),
 });
@@ -264,8 +261,8 @@ export const eventsQuerySchema = z.object({
 export const eventsReplySchema = z.object({
   /** The events, newest first. */
   events: z.array(clusterEventSchema),
-  /** Whether the events are persisted, and so survive a change of the leading manager. That needs feature level 3. */
-  isStored: z.boolean(),
+  /** Sent only without the transition `eventsWithoutIsStored`, and then true. */
+  isStored: z.boolean().optional(),
 });
 export type EventsReply = z.infer<typeof eventsReplySchema>;
 

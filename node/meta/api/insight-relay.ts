@@ -11,11 +11,6 @@ import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS } from "../tables/split-keys.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS, MAX_SLOW_COMMANDS, slowEntrySchema } from "./insight-api.ts";
 import { MAX_POSITIONS } from "./manager-api.ts";
 
-/**
- * The feature level that introduced the manager's questions to nodes.
- * Only the node's release must support this level. The node answers even while the cluster runs at a lower level.
- */
-export const INSIGHT_LEVEL = 3;
 /** How long a manager holds a node's poll. */
 export const INSIGHT_POLL_MS = 5000;
 /** The maximum number of distinct questions that may await answers at once. */
@@ -35,12 +30,12 @@ const questionSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.enum(["slots", "keys", "slow"]), table: tableIdSchema }),
   // A node computes its share of the sample from `tableKeys` and `tableBytes`, which cover the whole table.
   z.object({ kind: z.literal("sample"), table: tableIdSchema, tableKeys: countSchema, tableBytes: countSchema }),
-  // Needs feature level 4. `round` makes each request distinct, so that an earlier answer is never reused.
+  // `round` makes each request distinct, so that an earlier answer is never reused.
   z.object({
     kind: z.literal("positions"),
     tables: z.array(tableIdSchema).max(MAX_TABLES),
     round: countSchema,
-    /** Leaves out the housekeeping entries at the end of each log. Nodes before 0.6.0 ignore it. */
+    /** Leaves out the housekeeping entries at the end of each log. */
     skipsHousekeeping: z.boolean().optional(),
   }),
 ]);

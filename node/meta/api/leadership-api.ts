@@ -1,6 +1,5 @@
 /**
  * The messages of the manager's HTTP API about slot leadership: lease votes (grants), hand-overs and failover.
- * They need feature level 2.
  */
 
 import { z } from "zod";
@@ -59,7 +58,7 @@ export const handOverReplySchema = z.object({
   pending: countSchema,
   /** The number of slots that the node keeps leading, because no other node can take them over within RELIEF_LIMIT_MS. */
   kept: countSchema,
-  /** Present while the node warms the successors of some `pending` slots. Since 0.7.0. */
+  /** Present while the node warms the successors of some `pending` slots. */
   warming: warmingProgressSchema.optional(),
 });
 export type HandOverReply = z.infer<typeof handOverReplySchema>;
@@ -97,16 +96,16 @@ export const pulseSchema = z.object({
   /** The duration of the current turn. If a longer turn ended within the last second, that duration is reported instead. */
   busyMs: countSchema,
   /**
-   * The command that the blocked thread is executing. Absent before 0.4.0.
+   * The command that the blocked thread is executing.
    * An invalid value is dropped, because rejecting the whole reply could cause a failover.
    */
   running: runningCommandSchema.optional().catch(undefined),
   /** Present while the thread is in a write or a sync of the binlog. */
   isWritingLog: z.boolean().optional(),
-  /** How long the thread has been in its current call to the disk. Absent outside such a call, and before 0.7.0. */
+  /** How long the thread has been in its current call to the disk. Absent outside such a call. */
   diskWaitMs: countSchema.optional(),
   /** Present if the device has worked quickly or at its cap during that call, which is therefore no stall. */
   isDiskBusy: z.boolean().optional(),
-  /** Present while the database is converted to another engine. Since 0.6.0. */
+  /** Present while the database is converted from LevelDB. */
   isConverting: z.boolean().optional(),
 });

@@ -3,11 +3,6 @@
 import { z } from "zod";
 import { countSchema, tableNameSchema, zoneSchema } from "../schemas.ts";
 
-/** The feature level from which managers store the machine of each node, and place replicas by it. */
-export const MACHINES_LEVEL = 3;
-/** The first release whose nodes report a machine. */
-export const MACHINES_SINCE = "0.3.0";
-
 /** The longest name of a Kubernetes node. */
 const MAX_MACHINE_LENGTH = 253;
 export const machineSchema = z.string().min(1).max(MAX_MACHINE_LENGTH);
@@ -18,7 +13,7 @@ export type MachineZones = z.infer<typeof machineZonesSchema>;
 
 /** A table with colocated replicas: the failure of one machine or zone can take down several replicas of the same slot. */
 const colocationSchema = z.object({
-  /** `TooFewMachines`, `WaitingForFeatureLevel`, `SharedMachine` or `SharedZone`. Later versions may add others. */
+  /** `TooFewMachines`, `SharedMachine` or `SharedZone`. Later versions may add others. */
   reason: z.string(),
   table: tableNameSchema,
   slots: countSchema,
@@ -34,7 +29,7 @@ export const replicaSpreadSchema = z.object({
   zones: countSchema,
   /** Set if one of several machines runs more than half of the nodes. If that machine fails, no automatic failover is possible. */
   majorityMachine: machineSchema.optional(),
-  /** Like `majorityMachine`, for a zone. Absent from managers before 0.4.0. */
+  /** Like `majorityMachine`, for a zone. */
   majorityZone: zoneSchema.optional(),
   /** The tables with colocated replicas, the most serious first. At most 20 are listed. */
   colocations: z.array(colocationSchema),

@@ -1,7 +1,8 @@
 /**
  * The messages of the manager's HTTP API: one schema and one type for each (docs/formats/metadata.md, "HTTP API").
- * The OpenAPI document, the server's checks and the clients' types all come from here. Additive changes only: an
- * unknown field is dropped by an older reader.
+ * The OpenAPI document, the server's checks and the clients' types all come from here. Readers drop unknown fields.
+ * The specs are also decoded from stored metadata of every release. The operator also reads the replies about the status, nodes
+ * and tables from clusters of every release. So a field that was added to one of these stays optional.
  */
 
 import { z } from "zod";
@@ -76,10 +77,7 @@ export const REPLICA_IN_SYNC = 0;
 export const REPLICA_COPYING = 1;
 /** A replica state: the replica is recovering after a restart, or is behind its leader and catching up from the log. */
 export const REPLICA_CATCHING_UP = 2;
-/**
- * The replica is not in sync now, but was until just before it lost contact with its leader. So it may take over.
- * Needs feature level 2.
- */
+/** The replica is not in sync now, but was until just before it lost contact with its leader. So it may take over. */
 export const REPLICA_ORPHANED = 3;
 
 /**
@@ -133,7 +131,7 @@ export type RegisterRequest = z.infer<typeof registerRequestSchema>;
 
 /**
  * The zone label of the node's machine. A node without a configured zone reports this zone to clients.
- * Absent if the zone is unknown. Managers before 0.4.0 do not send it.
+ * Absent if the zone is unknown.
  */
 const machineZoneSchema = z.string().max(63).optional();
 
@@ -161,13 +159,12 @@ export type RegisterReply = z.infer<typeof registerReplySchema>;
 const nodeLoadSchema = z.object({
   /** Commands from the clients connected to this node, including those that it forwards. */
   opsPerSecond: z.number().min(0),
-  /** Commands that the node executes, including those forwarded to it. Absent before 0.4.0. */
+  /** Commands that the node executes, including those forwarded to it. */
   executedPerSecond: z.number().min(0).optional(),
   connectedClients: countSchema,
   memoryBytes: countSchema,
   /**
    * The node's memory usage and limit. Unlike `memoryBytes`, `usedBytes` excludes mapped files, which the kernel can reclaim.
-   * Nodes before 0.4.0 do not send it.
    */
   memory: z.object({ usedBytes: countSchema, limitBytes: countSchema }).optional(),
   diskBytes: countSchema,
@@ -176,9 +173,8 @@ const nodeLoadSchema = z.object({
   /** The part of `roomBytes` that slot copies may use, which leaves room for a compaction. If absent, they may use all of it. */
   copyRoomBytes: countSchema.optional(),
   disk: diskReportSchema.optional(),
-  /** Absent before 0.7.0, and if the system has no counters for the disk. */
+  /** Absent if the system has no counters for the disk. */
   diskLoad: diskLoadSchema.optional(),
-  /** Absent before 0.7.0. */
   diskSpeed: diskSpeedSchema.optional(),
   /** The offset of the node's clock. Absent until the node has compared its clock with another machine's. */
   clock: clockReportSchema.optional(),
@@ -186,7 +182,7 @@ const nodeLoadSchema = z.object({
   slotsAhead: slotsAheadSchema.optional(),
   /** The slot copies that keep failing. Absent if there are none. */
   failingCopies: failingCopiesSchema.optional(),
-  /** The tables whose expiry is behind. Absent if there are none, and before 0.7.0. */
+  /** The tables whose expiry is behind. Absent if there are none. */
   lateExpiry: lateExpirySchema.optional(),
   storage: engineReportSchema.optional(),
   /** `[table id, keys, bytes]` of the slots that the node leads. */
@@ -196,7 +192,6 @@ const nodeLoadSchema = z.object({
   /** One report for each table with ordered keys that has replicas on this node. Absent if there are none. */
   orderedKeys: z.array(orderedKeysReportSchema).max(MAX_HEARTBEAT_TABLES).optional(),
   thread: threadReportSchema.optional(),
-  /** Absent before 0.7.0. */
   reads: readReportSchema.optional(),
   /** The number of log entries saved as lost writes since the node started, and when that last happened (ms since 1970). */
   lostWrites: z.object({ entries: countSchema, atMs: countSchema.max(LAST_DATE_MS) }).optional(),
@@ -210,7 +205,7 @@ const peerReportSchema = z.object({
   silentMs: countSchema,
   /** The time since the peer last answered a heartbeat. Absent if it never did. */
   heardAgoMs: countSchema.optional(),
-  /** How long that answer took. Absent if it came within a heartbeat interval, and from nodes before 0.7.0. */
+  /** How long that answer took. Absent if it came within a heartbeat interval. */
   delayMs: countSchema.optional(),
   /** Whether the peer has been silent for the failure detection time. */
   isMissed: z.boolean().optional(),
@@ -240,10 +235,7 @@ export const heartbeatRequestSchema = z.object({
   nodeId: nodeIdSchema,
   startId: startIdSchema,
   knownEpoch: countSchema,
-  /**
-   * Numbers the heartbeats since the node started, so that the manager can ignore one that arrives out of order.
-   * 0.1.0 does not send it.
-   */
+  /** Numbers the heartbeats since the node started, so that the manager can ignore one that arrives out of order. */
   sequence: countSchema.optional(),
   /** The machine that the node runs on, as in its registration. */
   machine: machineSchema.optional(),
@@ -270,14 +262,14 @@ export const heartbeatRequestSchema = z.object({
     .optional(),
   /** Replicas that may have lost acknowledged entries when the machine went down, and have not caught up since. */
   suspectReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
-  /** The stop records that the node holds for its peers. Sent from feature level 4 on. */
+  /** The stop records that the node holds for its peers. */
   stopRecords: z.array(stopRecordReportSchema).max(MAX_NODES).optional(),
   /**
    * The followers that have lost the link to their leader, but are intact and so may replace it.
    * An intact follower still has every entry that it acknowledged for `minInSyncReplicas`.
    */
   intactReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
-  /** The replicas that have a replay backlog. Absent if there are none, and from nodes before 0.7.0. */
+  /** The replicas that have a replay backlog. Absent if there are none. */
   backlogs: z.array(replayBacklogSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
   usedTerms: z.array(usedTermSchema).max(MAX_POSITIONS).optional(),
@@ -285,7 +277,7 @@ export const heartbeatRequestSchema = z.object({
   slotLoads: z.array(slotLoadSchema).max(MAX_POSITIONS).optional(),
   /** The slot copies that the node is receiving, or has failed to receive. */
   copies: z.array(copyReportSchema).max(MAX_POSITIONS).optional(),
-  /** The node's reports on its warming orders. Absent if it neither sends nor accepts records: before 0.7.0, or by its option. */
+  /** The node's reports on its warming orders. Absent if its option turns warming off. */
   warmings: z.array(warmingReportSchema).max(MAX_POSITIONS).optional(),
 });
 export type HeartbeatRequest = z.infer<typeof heartbeatRequestSchema>;
@@ -301,15 +293,12 @@ export const heartbeatReplySchema = z.object({
   isWatched: z.boolean().optional(),
   /** The peers that the node cannot reach because they are down, starting or stopping. Absent if there are none. */
   downPeers: z.array(nodeIdSchema).optional(),
-  /** Sent only to a node whose disk has at least SLOW_LATENCY_MS. Since 0.7.0. */
+  /** Sent only to a node whose disk has at least SLOW_LATENCY_MS. */
   peerDisks: peerDisksSchema.optional(),
   /** All warming orders for this node. Absent if there are none. */
   warmings: z.array(warmingOrderSchema).optional(),
-  /**
-   * The duration of the manager's lease vote for this node, counted from when the request was sent.
-   * Always 0 from feature level 2 on.
-   */
-  grantMs: countSchema,
+  /** Sent only without the transition `heartbeatWithoutGrant`, and then 0. */
+  grantMs: countSchema.optional(),
   machineZone: machineZoneSchema,
   ...managerListSchema,
 });
@@ -349,27 +338,27 @@ export const clusterSpecSchema = z.object({
   adminPasswordHashes: passwordHashesSchema,
   /** Options that nodes apply without a restart. Absent if there are none. */
   nodeConfig: nodeConfigSchema.optional(),
-  /** An upper limit for the feature level. Without it, the level rises as soon as every process supports a higher one. */
+  /**
+   * An upper limit for the feature level. Without it, the level rises once every process supports a higher one.
+   * Only stored metadata may have a value below MIN_FEATURE_LEVEL.
+   */
   featureLevel: z.int().min(1).optional(),
   /** The failover settings. By default, failover is `Automatic`, with a detection time of two seconds. */
   failover: z
     .object({
       mode: z.enum(["Automatic", "Manual"]),
       detectionSeconds: z.int().min(1).max(300),
-      /** How long a node may stay down before it is replaced. If absent, it never is. Needs feature level 4. */
+      /** How long a node may stay down before it is replaced. If absent, it never is. */
       replaceAfterSeconds: replaceAfterSecondsSchema.optional(),
     })
     .optional(),
   /** The settings for rebalancing and moving replicas. The default is DEFAULT_PLACEMENT. */
   placement: clusterPlacementSchema.optional(),
-  /** The zone of each machine, if known. Placement uses the zones from feature level 3 on. */
+  /** The zone of each machine, if known. */
   machineZones: machineZonesSchema.optional(),
-  /**
-   * The port and addresses for external clients, in effect from feature level 3 on.
-   * If absent, all clients get the same addresses.
-   */
+  /** The port and addresses for external clients. If absent, all clients get the same addresses. */
   external: externalAccessSchema.optional(),
-  /** The backup settings, in effect from feature level 3 on. If absent, no table is archived. */
+  /** The backup settings. If absent, no table is archived. */
   backup: backupSpecSchema.optional(),
 });
 export type ClusterSpec = z.infer<typeof clusterSpecSchema>;
@@ -397,38 +386,32 @@ export const tableSpecSchema = z.object({
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,
   passwordHashes: passwordHashesSchema,
-  /** How many followers must have a write before it is acknowledged. The default is 0. A higher value needs feature level 2. */
+  /** How many followers must have a write before it is acknowledged. The default is 0. */
   minInSyncReplicas: minInSyncSchema.optional(),
-  /** `leaders` defaults to Spread, and `placement` to all nodes. Other values need feature level 2. */
+  /** `leaders` defaults to Spread, and `placement` to all nodes. */
   leaders: z.enum(["Spread", "Together"]).optional(),
   placement: tablePlacementSchema.optional(),
-  /** Creates the table as the target of a restore, so that it refuses clients until the restore ends. Needs feature level 3. */
+  /** Creates the table as the target of a restore, so that it refuses clients until the restore ends. */
   restore: z.literal(true).optional(),
-  /**
-   * The Redis version that the table reports, 7.0 by default.
-   * This field needs feature level 3. So do `users`, `quota` and `clientRouting: Standalone`.
-   */
+  /** The Redis version that the table reports, 7.0 by default. */
   redisVersion: z.literal("7.4").optional(),
   /** The declared users. Changing them does not affect users that ACL SETUSER created. */
   users: specUsersSchema.optional(),
-  /** The table's limits. `quota.maxConnections` needs feature level 4. */
+  /** The table's limits. */
   quota: tableQuotaSchema.optional(),
-  /** The table's priority when tables compete for a node's thread. The default is Normal. Other values need feature level 4. */
+  /** The table's priority when tables compete for a node's thread. The default is Normal. */
   priority: storedPrioritySchema.optional(),
-  /** Makes the table refuse writes from clients. Needs feature level 4. */
+  /** Makes the table refuse writes from clients. */
   readOnly: z.literal(true).optional(),
-  /** The modules that MODULE LIST, HELLO and INFO name. It needs feature level 4. */
+  /** The modules that MODULE LIST, HELLO and INFO name. */
   modules: tableModulesSchema.optional(),
-  /** The table follows another table's archive. It is set only at creation, and needs feature level 4. */
+  /** The table follows another table's archive. It is set only at creation. */
   replicaOf: standbySpecSchema.optional(),
-  /**
-   * Makes every replica keep an ordered index of its keys. A table with `splitKeys` always has this set.
-   * Both fields need feature level 3.
-   */
+  /** Makes every replica keep an ordered index of its keys. A table with `splitKeys` always has this set. */
   orderedKeys: z.literal(true).optional(),
   /** The keys at which a Range table's ranges begin. They never change. Absent in a Hash table. */
   splitKeys: splitKeysSchema.optional(),
-  /** Makes the table overwrite strings without reading them. It is set only at creation, and needs feature level 7. */
+  /** Makes the table overwrite strings without reading them. It is set only at creation. */
   keyCount: z.literal("Approximate").optional(),
 });
 export type TableSpec = z.infer<typeof tableSpecSchema>;
@@ -438,10 +421,7 @@ const requestedSpecSchema = tableSpecSchema
   .extend({
     /**
      * The number of slots. The manager ignores it if the spec has `splitKeys` or `replicaOf`.
-     * Send the invalid value 0 in those cases. An older manager then refuses the request,
-     * instead of silently dropping a field that it does not know.
      * With `replicaOf`, the manager also ignores `splitKeys`, `distribution` and `leaders`.
-     * Send no `splitKeys` then, because they would make an older manager accept the 0.
      */
     slots: z.int(),
     orderedKeys: z.boolean().optional(),
@@ -461,7 +441,7 @@ export const putTableRequestSchema = z.object({
    * table's next PUT.
    */
   heldQuota: heldQuotaSchema.optional(),
-  /** What `spec.restore` restores from. It is stored from feature level 4 on, and cannot change once the restore has finished. */
+  /** What `spec.restore` restores from. It cannot change once the restore has finished. */
   restoreSource: restoreSourceSchema.optional(),
 });
 export type PutTableRequest = z.infer<typeof putTableRequestSchema>;
@@ -474,9 +454,12 @@ export type DeleteTableRequest = z.infer<typeof deleteTableRequestSchema>;
 
 /**
  * `isSettling` is true while a newly elected manager is still waiting for the nodes' reports. The reply's data on liveness,
- * leaders and in-sync replicas are unreliable then. Absent means false. Managers up to 0.1.0 never set it.
+ * leaders and in-sync replicas are unreliable then. Absent means false.
  */
 const settlingSchema = { isSettling: z.boolean().optional() };
+
+/** Sent only without the transition `statusWithoutNotes`, and then empty. */
+const notesSchema = z.array(z.string()).optional();
 
 const slotCountsSchema = z.object({
   total: countSchema,
@@ -520,14 +503,14 @@ export const tableReplySchema = z.object({
   misplaced: countSchema.optional(),
   /** Absent if no restore has begun. `isReady` is about the slots, and can be true during a restore. */
   restore: restoreStatusSchema.optional(),
-  /** What the table is restored from: the last `restoreSource` that a PUT has sent. Stored from feature level 4 on. */
+  /** What the table is restored from: the last `restoreSource` that a PUT has sent. */
   restoreSource: restoreSourceSchema.optional(),
   /**
    * The state of the table's quota, if `spec` has one. It has no effect on `isReady`.
    * The size that is compared with `maxBytes` is this reply's `bytes`.
    */
   quota: quotaStatusSchema.optional(),
-  /** The table's highest share of a node's command thread. Absent if unknown, as with nodes before 0.4.0. */
+  /** The table's highest share of a node's command thread. Absent if unknown. */
   thread: threadShareSchema.optional(),
   /** A quota that is not applied yet because a user must confirm it, as sent in the last PUT. It has no effect on `isReady`. */
   heldQuota: heldQuotaSchema.optional(),
@@ -544,10 +527,9 @@ export const tableReplySchema = z.object({
   unevenRanges: z.array(unevenRangeSchema).optional(),
   /** The names of the users that ACL SETUSER created; absent: none. The declared ones are in `spec`. */
   dynamicUsers: z.array(userNameSchema).max(MAX_USERS_OF_TABLE).optional(),
-  /** What is wrong with the table or its nodes, the most harmful first. Absent from managers before 0.4.0. */
-  findings: z.array(findingSchema).optional(),
-  /** Some of the findings as sentences, for API clients before 0.4.0, which do not know `findings`. */
-  notes: z.array(z.string()),
+  /** What is wrong with the table or its nodes, the most harmful first. */
+  findings: z.array(findingSchema).default([]),
+  notes: notesSchema,
   ...settlingSchema,
 });
 export type TableReply = z.infer<typeof tableReplySchema>;
@@ -578,7 +560,7 @@ export const nodeReplySchema = z.object({
   /**
    * The node's state: `up`, `starting`, `busy`, `down` or `unknown`.
    * Unlike `isAlive`, this also considers what the node's peers report.
-   * Present only in the list of nodes, and only for members. Managers before 0.4.0 do not send it.
+   * Present only in the list of nodes, and only for members.
    */
   liveness: z.string().max(32).optional(),
   silentMs: countSchema.nullable(),
@@ -606,7 +588,7 @@ export const nodeReplySchema = z.object({
   isRelieved: z.boolean().optional(),
   /** The node's lease is revoked, because followers are about to take over its slots. */
   isBarred: z.boolean().optional(),
-  /** The owner that requested the node's drain, or null. Managers up to 0.1.0 do not send it. */
+  /** The owner that requested the node's drain, or null. */
   drainedBy: z.string().nullable().default(null),
   /** The node's disk may be discarded: the manager is replacing the node, and other nodes have all its data. */
   isDiskDispensable: z.literal(true).optional(),
@@ -627,14 +609,11 @@ export type NodeReply = z.infer<typeof nodeReplySchema>;
 const incidentSchema = z.object({ kind: z.string(), atMs: countSchema, text: z.string() });
 export type Incident = z.infer<typeof incidentSchema>;
 
-/** `reason` is `DiskFull`, `DiskWriteFailed`, `DataDamaged` or `PeerUnreachable`, and later versions may add others. */
-const writeFaultSchema = z.object({ reason: z.string(), text: z.string() });
-
 export const statusReplySchema = z.object({
   clusterId: clusterIdSchema,
   epoch: countSchema,
   featureLevel: countSchema,
-  /** The highest feature level that the leading manager supports. 0.1.0 does not send it, and supports level 1. */
+  /** The highest feature level that the leading manager supports. */
   maxFeatureLevel: countSchema.optional(),
   leader: z.object({ id: startIdSchema, url: urlSchema }),
   /** The ids of the cluster's secrets that the leader accepts, the one in use first. */
@@ -650,11 +629,9 @@ export const statusReplySchema = z.object({
   behind: z
     .object({ config: z.array(nodeNameSchema).max(MAX_NODES), credentials: z.array(nodeNameSchema).max(MAX_NODES) })
     .optional(),
-  /** For each failed node that still leads slots, the manual action that its failover needs. `notes` contains these texts too. */
-  failoverObstacles: z.array(z.string()).optional(),
-  /** A summary of the replica moves. Absent while `isSettling` is true, and at feature level 1, which has no moves. */
+  /** A summary of the replica moves. Absent while `isSettling` is true. */
   moves: moveSummarySchema.optional(),
-  /** The nodes under load. Present only if the reply has `moves` and no replica is moving. Managers before 0.4.0 do not send it. */
+  /** The nodes under load. Present only if the reply has `moves` and no replica is moving. */
   pressure: z.array(nodePressureSchema).optional(),
   /** How nodes and replicas are spread over machines and zones. Absent while no node reports its machine. */
   spread: replicaSpreadSchema.optional(),
@@ -664,14 +641,11 @@ export const statusReplySchema = z.object({
   incidents: z.array(incidentSchema).optional(),
   /** Why the metadata store refuses writes. Absent while it is writable. */
   storeFault: z.string().optional(),
-  /** The reasons why writes fail in slots that have a leader. Absent if there are none. They also appear in `notes`. */
-  writeFaults: z.array(writeFaultSchema).optional(),
   /** All expected nodes are ready and have applied the desired state, every table is ready, and there is no write fault. */
   isReady: z.boolean(),
-  /** What is wrong, the most harmful first. Absent from managers before 0.4.0. */
-  findings: z.array(findingSchema).optional(),
-  /** Some of the findings as sentences, for API clients before 0.4.0, which do not know `findings`. */
-  notes: z.array(z.string()),
+  /** What is wrong, the most harmful first. */
+  findings: z.array(findingSchema).default([]),
+  notes: notesSchema,
   ...settlingSchema,
 });
 export type StatusReply = z.infer<typeof statusReplySchema>;
@@ -683,7 +657,7 @@ export const restartSafetyReplySchema = z.object({
   blockerCount: countSchema,
   /**
    * The number of slots that the node leads and whose successors all need over 5 s to replay their logs, and the longest such
-   * pause. It has no effect on `isSafe`. Absent if there are none, and from managers before 0.7.0.
+   * pause. It has no effect on `isSafe`. Absent if there are none.
    */
   slowSuccessors: z.object({ slots: countSchema, replayMs: countSchema }).optional(),
 });

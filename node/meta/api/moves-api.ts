@@ -1,4 +1,4 @@
-/** The messages of the manager's HTTP API about where replicas are and how they move. Moves need feature level 2. */
+/** The messages of the manager's HTTP API about where replicas are and how they move. */
 
 import { z } from "zod";
 import {

@@ -5,8 +5,6 @@
 
 import { z } from "zod";
 
-/** The feature level from which managers store `failover.replaceAfterSeconds`. */
-export const REPLACEMENT_LEVEL = 4;
 export const REPLACEMENT_FIELD = "failover.replaceAfterSeconds";
 /** The value of a node's `drainedBy` when the manager itself drains the node, because the node has been down for too long. */
 export const REPLACEMENT_OWNER = REPLACEMENT_FIELD;

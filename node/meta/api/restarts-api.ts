@@ -1,7 +1,4 @@
-/**
- * The messages of the manager's HTTP API about planned restarts. An older manager answers 404: to a request for a batch before
- * 0.4.0, and to a request to prepare a restart before 0.7.0.
- */
+/** The messages of the manager's HTTP API about planned restarts. */
 
 import { z } from "zod";
 import { countSchema, MAX_NODES } from "../schemas.ts";

@@ -22,7 +22,7 @@ export const promotionMomentSchema = z.object({ backup: backupNameSchema.optiona
 export type PromotionMoment = z.infer<typeof promotionMomentSchema>;
 
 const promotionSchema = promotionMomentSchema.extend({
-  /** What the promotion does with expiries. By default it keeps them. Stored from feature level 5 on. */
+  /** What the promotion does with expiries. By default it keeps them. */
   expiries: z.enum(["shift", "drop"]).optional(),
   /** Promotes the table even if it cannot advance, a follower lags, or its slots cannot be brought to the same moment. */
   acceptsLoss: z.literal(true).optional(),
@@ -57,7 +57,7 @@ const standbySourceSchema = z.object({
   /** Each slot's first key in base64, by slot number. Present only for a Range table. */
   firstKeys: z.array(z.string()).max(16_384).optional(),
   leaders: z.literal("Together").optional(),
-  /** Set if the source is a Hash table with ordered keys. Stored from feature level 5 on. */
+  /** Set if the source is a Hash table with ordered keys. */
   orderedKeys: z.literal(true).optional(),
   /** Set if the source has approximate key counts. A standby must have the same, so this is not stored. */
   keyCount: z.literal("Approximate").optional(),
@@ -81,7 +81,7 @@ const promotedSchema = z.object({
   shortfall: standbyProblemSchema.optional(),
   /**
    * The keys and hash fields that were lost because they expired after `reachedMs`.
-   * Absent if there were none, or if they were not counted. Needs feature level 5.
+   * Absent if there were none, or if they were not counted.
    */
   expired: expiredSchema.optional(),
 });

@@ -1,7 +1,7 @@
 /**
  * The parts of the manager's HTTP API about warming: before a planned hand-over, the leader sends its cached records to the
  * replica that will take over (docs/decisions/0096-warm-hand-overs.md). Orders travel in the replies to heartbeats, and their
- * progress in heartbeats. Nothing of it is stored, and processes before 0.7.0 ignore it.
+ * progress in heartbeats. Nothing of it is stored.
  */
 
 import { z } from "zod";
@@ -11,7 +11,7 @@ import { countSchema, nodeIdSchema, tableIdSchema } from "../schemas.ts";
 export const WARMING_LIMIT_MS = 60_000;
 /** The limit for a node that is stopping. */
 export const STOP_WARMING_LIMIT_MS = 5000;
-/** The limit for a hand-over request that names none. The command line of 0.6.0 gives up after 20 s without progress. */
+/** The limit for a hand-over request that names none. */
 export const UNAWARE_WARMING_LIMIT_MS = 10_000;
 
 /** Identifies an order, also among those of other managers. */

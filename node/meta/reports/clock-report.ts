@@ -1,4 +1,4 @@
-/** The clock report in a node's heartbeat. It was added in 0.4.0: older nodes do not send it, and older managers ignore it. */
+/** The clock report in a node's heartbeat. */
 
 import { z } from "zod";
 import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";

@@ -1,4 +1,4 @@
-/** The leading manager's estimate of when a node's disk is full. Managers before 0.4.0 have none. Pure. */
+/** The leading manager's estimate of when a node's disk is full. Pure. */
 
 import { z } from "zod";
 import { countSchema } from "../schemas.ts";

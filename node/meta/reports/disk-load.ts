@@ -1,6 +1,6 @@
 /**
  * The load of the block device that holds a node's data, over the last minute. It includes other processes' use of that device.
- * The report was added in 0.7.0. A node without it has an unknown load, not an idle disk.
+ * A node without this report has an unknown load, not an idle disk.
  */
 
 import { z } from "zod";

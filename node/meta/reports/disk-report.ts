@@ -1,4 +1,4 @@
-/** The disk report in a node's heartbeat. It was added in 0.3.0: older nodes do not send it, and older managers ignore it. */
+/** The disk report in a node's heartbeat. */
 
 import { z } from "zod";
 import { countSchema } from "../schemas.ts";

@@ -1,6 +1,6 @@
 /**
  * A node's verdict on the speed of its own disk, and the figures of its peers that it needs for that. Pure.
- * Both were added in 0.7.0 (docs/decisions/0094-stalled-and-slow-disks.md).
+ * See docs/decisions/0094-stalled-and-slow-disks.md.
  */
 
 import { z } from "zod";

@@ -1,7 +1,4 @@
-/**
- * A node's report on followers that repeatedly fail to copy their slot from the leader.
- * It was added in 0.6.0: older nodes do not send it, and older managers ignore it.
- */
+/** A node's report on followers that repeatedly fail to copy their slot from the leader. */
 
 import { z } from "zod";
 import { countSchema, MAX_TABLES, tableNameSchema } from "../schemas.ts";

@@ -1,7 +1,4 @@
-/**
- * A node's report on the memory that RocksDB's indexes and filters need.
- * It was added in 0.6.0: older nodes do not send it, and older managers ignore it.
- */
+/** A node's report on the memory that RocksDB's indexes and filters need. */
 
 import { z } from "zod";
 

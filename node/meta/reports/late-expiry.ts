@@ -1,4 +1,4 @@
-/** A node's report on the tables whose expiry is behind. Nodes before 0.7.0 do not send it, and older managers ignore it. */
+/** A node's report on the tables whose expiry is behind. */
 
 import { z } from "zod";
 import { countSchema, MAX_TABLES, tableIdSchema } from "../schemas.ts";

@@ -20,8 +20,7 @@ export const runningCommandSchema = z.object({ table: countSchema, ...commandSha
 export type RunningCommand = z.infer<typeof runningCommandSchema>;
 
 /**
- * Describes a blocked node. Only `durationMs` is set if the cause is not a command (a garbage collection, for example), or if the
- * node is older than 0.4.0.
+ * Describes a blocked node. Only `durationMs` is set if the cause is not a command (a garbage collection, for example).
  */
 export const nodeBusySchema = z.object({
   durationMs: countSchema,
@@ -29,7 +28,7 @@ export const nodeBusySchema = z.object({
   ...commandShape,
   /** The thread waits for a write or a sync of the binlog. */
   isWritingLog: z.boolean().optional(),
-  /** The thread has waited for one call to the disk during most of `durationMs`. Since 0.7.0. */
+  /** The thread has waited for one call to the disk during most of `durationMs`. */
   isWaitingForDisk: z.boolean().optional(),
 });
 export type NodeBusy = z.infer<typeof nodeBusySchema>;

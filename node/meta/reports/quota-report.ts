@@ -16,7 +16,7 @@ const quotaStateShape = {
   opsPerSecond: z.number().min(0),
   /**
    * How much data the leaders must still read to verify the table's size. Eviction counts only slots with a verified size.
-   * Absent if nothing is left to read. Nodes and managers before 0.7.0 do not send it.
+   * Absent if nothing is left to read.
    */
   unverifiedBytes: countSchema.optional(),
 };
@@ -34,7 +34,6 @@ export const quotaStatusSchema = z.object({
   evictedKeys: countSchema,
   /**
    * When this manager saw the table begin to evict keys, in ms since 1970. It is cleared after an hour without evictions.
-   * Managers before 0.4.0 do not send it.
    */
   evictionStartMs: countSchema.optional(),
 });

@@ -1,4 +1,4 @@
-/** What a node reports about its reads from the database, averaged over about half a minute. The report was added in 0.7.0. */
+/** What a node reports about its reads from the database, averaged over about half a minute. */
 
 import { z } from "zod";
 import { countSchema, tableIdSchema } from "../schemas.ts";

@@ -1,6 +1,6 @@
 /**
  * A node's report on its replicas' replay backlogs: log entries that a replica has appended, but not applied yet.
- * A replica must apply them before it can serve as a leader. Nodes before 0.7.0 do not report them, and older managers ignore them.
+ * A replica must apply them before it can serve as a leader.
  */
 
 import { z } from "zod";

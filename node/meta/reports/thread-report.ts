@@ -8,15 +8,15 @@ const percentSchema = z.number().min(0);
 export const MAX_LED_SHARES = 256;
 
 export const threadReportSchema = z.object({
-  /** The percentage of the last minute in which the command thread was busy. Before 0.7.0, it includes waits for the disk. */
+  /** The percentage of the last minute in which the command thread was busy. */
   busyPercent: countSchema,
-  /** The percentage of that minute in which the thread waited for the disk. No other figure includes it. Absent before 0.7.0. */
+  /** The percentage of that minute in which the thread waited for the disk. No other figure includes it. */
   diskWaitPercent: countSchema.optional(),
-  /** The table that uses more than half of all tables' thread time. Nodes before 0.4.0 go by command counts instead. */
+  /** The table that uses more than half of all tables' thread time. */
   mainTable: tableIdSchema.optional(),
   /**
    * Each table's share of the thread over the last five to ten seconds, as `[table id, percent]`, highest first.
-   * A share that rounds to 0.0 is left out. Absent until the node's first measurement, and from nodes before 0.4.0.
+   * A share that rounds to 0.0 is left out. Absent until the node's first measurement.
    */
   tables: z
     .array(z.tuple([tableIdSchema, percentSchema]))
@@ -24,7 +24,7 @@ export const threadReportSchema = z.object({
     .optional(),
   /**
    * The thread time used in the last five seconds by the slots that the node leads.
-   * Absent before 0.4.0, and in the first five seconds.
+   * Absent in the first five seconds.
    */
   led: z
     .object({

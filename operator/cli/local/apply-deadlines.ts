@@ -7,7 +7,7 @@ export interface Progress {
   readonly text: string;
   /** A message about the metadata store. Set while `apply` is waiting because the store is down or being rebuilt. */
   readonly fault?: string;
-  /** Whether `apply` is waiting for a conversion to another storage engine, which may take hours, or delays a restart. */
+  /** Whether `apply` is waiting for a conversion from LevelDB, which may take hours, or delays a restart. */
   readonly isConverting?: boolean;
 }
 
@@ -99,7 +99,7 @@ export class ApplyDeadlines {
   }
 
   /**
-   * Call this whenever a node is seen converting its storage engine.
+   * Call this whenever a node is seen converting its database.
    * Each call suspends the deadlines for RESTART_MS, so a long conversion never times out.
    */
   noteConversion(): void {

@@ -125,7 +125,7 @@ function describeGrowth({ placement }: LocalPlan): string {
  * Polls cluster.json until the supervisor has applied the manifests. Gives up after `deadlineMs`, except in two cases:
  * - If `waits` is set, the deadline covers only the time until the supervisor reads the manifests.
  *   Moving replicas may then take any time.
- * - The deadline does not run while nodes convert their data to another storage engine.
+ * - The deadline does not run while nodes convert their data from LevelDB.
  */
 async function untilApplied(
   state: StateDirectory,

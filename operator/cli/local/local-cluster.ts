@@ -4,7 +4,6 @@
  * 2. Send the desired state to the manager.
  * 3. Wait until every slot has a leader and every follower is in sync.
  * 4. Wait until changes of `consistency` and `readOnly` have taken effect.
- * 5. Convert the nodes to the plan's storage engine.
  *
  * Each step is idempotent, so a newer plan simply starts over.
  * After `apply`, `settle` waits for replica moves and removes surplus nodes.
@@ -16,13 +15,10 @@ import type { ClusterReply, PutClusterRequest, StatusReply } from "../../../node
 import type { MoveSummary, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import { describeReadOnly } from "../../../node/meta/tables/read-only.ts";
 import { hasHeardNodes } from "../../api/v1alpha1/table/eviction-guard.ts";
-import { describeFinding } from "../../diagnosis/finding.ts";
 import { hasWriteFault, listNotes } from "../../diagnosis/notes.ts";
-import { findEngineBlockers } from "../../diagnosis/rules/engines.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, MoveStall } from "../steps/move-wait.ts";
 import { ApplyDeadlines, longestApplyMs, POLL_MS, type Progress, STALLED_MS, STARTING } from "./apply-deadlines.ts";
-import { LocalEngines, needsRestart } from "./engines.ts";
 import type { QuotaHolds } from "./held-quotas.ts";
 import type { LocalNode, LocalPlan } from "./plan.ts";
 import { listBatches } from "./restart-batches.ts";
@@ -60,7 +56,7 @@ export interface LocalClusterDeps extends ScalingDeps {
   readonly specify: (plan: LocalPlan) => readonly ProcessSpec[];
   /** Returns why a starting node is not ready yet, or undefined once it is ready. */
   readonly askReadiness: (node: LocalNode) => Promise<string | undefined>;
-  /** Asks a node whether it is currently converting its database to another storage engine. */
+  /** Asks a node whether it is currently converting its database from LevelDB. */
   readonly askConverting: (node: LocalNode) => Promise<boolean>;
 }
 
@@ -76,7 +72,6 @@ const REPLAN_MS = 3000;
 export class LocalCluster {
   readonly #deps: LocalClusterDeps;
   readonly #tables: LocalTables;
-  readonly #engines = new LocalEngines();
   /** Records, for each node process, whether it was started with the flag that requires client certificates. */
   readonly #checksClients = new Map<string, boolean>();
   /**
@@ -107,7 +102,7 @@ export class LocalCluster {
     const { plan, onProgress, signal } = options;
     const longestMs = longestApplyMs(plan.tables.length);
     const deadlines = new ApplyDeadlines(this.#deps.clock, { signal, onProgress, longestMs });
-    await this.#startProcesses(plan);
+    this.#startProcesses(plan);
     const owner = ownerOf(plan);
     deadlines.report(STARTING);
     const stored = await deadlines.untilAccepted(() => this.#deps.manager.cluster());
@@ -139,7 +134,7 @@ export class LocalCluster {
     const { holds } = tables.length > 0 ? await this.#tables.put(deadlines, { tables, owner, generation }) : first;
     if (await this.#awaitModeChanges(deadlines, plan)) status = await this.#untilReady(deadlines, plan, tableCount);
     status = (await this.#changeClientChecks(deadlines, plan)) ?? status;
-    return { ...((await this.#convertNodes(deadlines, plan)) ?? status), holds, unpromoted };
+    return { ...status, holds, unpromoted };
   }
 
   /**
@@ -155,31 +150,18 @@ export class LocalCluster {
     });
   }
 
-  /**
-   * Starts the plan's processes that are not running yet.
-   * If a node is converting its data to a storage engine that the plan no longer asks for, the node is restarted with its old
-   * engine. That cancels the conversion.
-   */
-  async #startProcesses(plan: LocalPlan): Promise<void> {
-    const { supervisor, askConverting } = this.#deps;
-    const nodes = [...plan.nodes, ...plan.leaving];
-    const starting = nodes.map(processOf).filter((name) => !supervisor.names().includes(name));
-    const outdated = this.#engines.adopt(plan.engine, starting);
+  /** Starts the plan's processes that are not running yet. */
+  #startProcesses(plan: LocalPlan): void {
+    const { supervisor, specify } = this.#deps;
+    const running = supervisor.names();
+    const starting = [...plan.nodes, ...plan.leaving].map(processOf).filter((name) => !running.includes(name));
     for (const name of starting) this.#checksClients.set(name, checksClients(plan));
-    this.#ensure(plan);
-    for (const node of nodes.filter((one) => outdated.includes(processOf(one)))) {
-      if (await askConverting(node)) await this.#restart(plan, node);
-    }
-  }
-
-  #ensure(plan: LocalPlan): void {
-    this.#deps.supervisor.ensure(this.#engines.addFlags(this.#deps.specify(plan)));
+    supervisor.ensure(specify(plan));
   }
 
   async #restart(plan: LocalPlan, ...nodes: readonly LocalNode[]): Promise<void> {
     await Promise.all(nodes.map((node) => this.#deps.supervisor.remove(processOf(node))));
-    for (const node of nodes) this.#checksClients.set(processOf(node), checksClients(plan));
-    this.#ensure(plan);
+    this.#startProcesses(plan);
   }
 
   #listBatches(
@@ -212,7 +194,7 @@ export class LocalCluster {
       // Wait until each restarted node itself reports that it is ready.
       // The manager's status cannot be used yet, because for a moment it still shows the old process as ready.
       for (const node of batch) {
-        while ((await this.#readinessOf(deadlines, node)) !== undefined)
+        while ((await this.#deps.askReadiness(node)) !== undefined)
           await deadlines.wait(`${node.name} restarts for spec.tls.clientCertificates`);
       }
       status = await this.#untilReady(deadlines, plan);
@@ -221,62 +203,21 @@ export class LocalCluster {
   }
 
   /**
-   * Converts the nodes to the plan's storage engine by restarting them in batches. No node is restarted twice.
-   * After each batch, it waits until the cluster is ready.
-   * @returns the status after the last restart; undefined if no node was restarted.
+   * Returns the progress of each node that converts its database from LevelDB, as a node of an old release does at its start.
+   * A conversion extends `deadlines`, and so does the catching up after it.
    */
-  async #convertNodes(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<StatusReply | undefined> {
-    const { engine } = plan;
-    if (engine === undefined) return undefined;
-    const members = await deadlines.untilAccepted(() => findMembers(plan, this.#deps));
-    const due = plan.nodes.filter(({ name }) => members.some((one) => one.name === name && needsRestart(one, engine)));
-    let status: StatusReply | undefined;
-    let count = 0;
-    for await (const batch of this.#listBatches(deadlines, plan, due)) {
-      deadlines.signal.throwIfAborted();
-      deadlines.noteConversion();
-      for (const node of batch) this.#engines.set(processOf(node), engine);
-      await this.#restart(plan, ...batch);
-      // Wait until each restarted node itself reports that it is ready.
-      // The manager's status cannot be used yet, because for a moment it still shows the old process as ready.
-      for (const node of batch) {
-        count++;
-        for (let text = await this.#readinessOf(deadlines, node); text; text = await this.#readinessOf(deadlines, node))
-          await deadlines.wait(`converting to ${engine}, node ${count} of ${due.length} · ${text}`);
-      }
-      status = await this.#untilReady(deadlines, plan);
-    }
-    return status;
-  }
-
-  /** Returns the node's name and why it is not ready, or undefined if it is ready. */
-  async #readinessOf(deadlines: ApplyDeadlines, node: LocalNode): Promise<string | undefined> {
-    const text = await this.#deps.askReadiness(node);
-    if (text === undefined) return undefined;
-    if (await this.#deps.askConverting(node)) deadlines.noteConversion();
-    return `${node.name}: ${text}`;
-  }
-
-  /**
-   * Asks the nodes why they are not ready, and returns their answers.
-   * This is done only if the plan sets a storage engine, because a node may then be converting its data.
-   * Any conversion that it finds extends `deadlines`, including one that began before the current apply.
-   */
-  async #describeStarts(deadlines: ApplyDeadlines, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
-    if (plan.engine === undefined) return [];
+  async #describeConversions(deadlines: ApplyDeadlines, plan: LocalPlan, { nodes }: StatusReply): Promise<string[]> {
     if (nodes.ready >= nodes.desired) {
       if (deadlines.isConverting) deadlines.noteConversion();
       return [];
     }
-    const texts = await Promise.all(plan.nodes.map((node) => this.#readinessOf(deadlines, node)));
-    return texts.filter((text) => text !== undefined);
-  }
-
-  /** Notes about the nodes that could not use the plan's engine. */
-  async #listBlockers(plan: LocalPlan): Promise<string[]> {
-    if (plan.engine === undefined) return [];
-    const blockers = findEngineBlockers({ nodes: await findMembers(plan, this.#deps) });
-    return blockers.map(({ text }) => describeFinding({ text, remedy: "run `pika apply` to try again" }));
+    const { askConverting, askReadiness } = this.#deps;
+    const describe = async (node: LocalNode) => {
+      if (!(await askConverting(node))) return [];
+      deadlines.noteConversion();
+      return [`${node.name}: ${(await askReadiness(node)) ?? "converted"}`];
+    };
+    return (await Promise.all([...plan.nodes, ...plan.leaving].map(describe))).flat();
   }
 
   /**
@@ -306,8 +247,7 @@ export class LocalCluster {
         quietMs = isQuiet ? quietMs + MOVES_POLL_MS : 0;
         // A status that shows no moves may be up to REPLAN_MS old. So finish only if it has shown none for that long, or if
         // `manager.moves()` confirms it. That call makes the manager plan its moves again.
-        if (isQuiet && (quietMs > REPLAN_MS || (await manager.moves()).count === 0))
-          return [...(await this.#listBlockers(plan)), ...listNotes(status.findings ?? [])];
+        if (isQuiet && (quietMs > REPLAN_MS || (await manager.moves()).count === 0)) return listNotes(status.findings);
         const rest = isShrunk ? "waiting for links and leaders" : LEAVING;
         const text = moves && !isMoved ? `moves: ${describeMoves(moves)}` : rest;
         report({ text, obstacle: moves && moveStall.explain(moves, matters) });
@@ -362,7 +302,7 @@ export class LocalCluster {
       const tables = await deadlines.untilAccepted(() => manager.tables());
       const [change] = tables.flatMap((table) => (names.has(table.name) ? (describeModeChange(table) ?? []) : []));
       if (change === undefined) return hasWaited;
-      const { moves, findings = [] } = await deadlines.untilAccepted(() => manager.status());
+      const { moves, findings } = await deadlines.untilAccepted(() => manager.status());
       deadlines.noteCopies(moves?.progressedMs);
       await deadlines.wait([change, ...listNotes(findings)].join(" · "));
     }
@@ -384,7 +324,7 @@ export class LocalCluster {
       try {
         const status = await this.#deps.manager.status();
         if (isMet(status)) return status;
-        missing = [...(await this.#describeStarts(deadlines, plan, status)), describeProgress(status)].join(" · ");
+        missing = [...(await this.#describeConversions(deadlines, plan, status)), describeProgress(status)].join(" · ");
         pauseMs = Math.min(MAX_POLL_MS, Math.max(POLL_MS, status.slots.total / SLOTS_PER_POLL_MS));
         deadlines.noteCopies(status.moves?.progressedMs);
         deadlines.count(
@@ -427,7 +367,7 @@ function processOf({ index }: LocalNode): string {
  * Whether the cluster has finished starting. That is the same as being ready, except that full disks are tolerated.
  * A cluster with full disks must be able to start, so that the user can delete keys or add nodes.
  */
-function isStarted({ isReady, findings = [], isSettling, storeFault, nodes, tables, behind }: StatusReply): boolean {
+function isStarted({ isReady, findings, isSettling, storeFault, nodes, tables, behind }: StatusReply): boolean {
   if (isReady || !hasWriteFault(findings) || isSettling || storeFault !== undefined) return isReady;
   const isApplied = behind === undefined || behind.config.length + behind.credentials.length === 0;
   return isApplied && nodes.ready >= nodes.desired && tables.ready === tables.total;
@@ -438,7 +378,7 @@ const LEAVING = "waiting for nodes to leave";
 /** A one-line summary of the nodes, tables, slots and pending work. */
 export function describeProgress(status: StatusReply): string {
   const { nodes, slots, tables } = status;
-  const lines = listNotes(status.findings ?? []);
+  const lines = listNotes(status.findings);
   const notes = lines.length > 0 ? ` · ${lines.join("; ")}` : "";
   const moves = status.moves && !isAtRest(status.moves) ? ` · moves: ${describeMoves(status.moves)}` : "";
   const inSync = slots.total - slots.underReplicated;

@@ -11,7 +11,6 @@
 
 import type { OptionTable } from "../../../node/base/options.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
-import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
 import { failoverOf, minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
@@ -94,8 +93,6 @@ export interface LocalPlan {
   /** The nodes that a scale-in removes. They keep running until their replicas have moved. */
   readonly leaving: readonly LocalNode[];
   readonly onScaleIn: "Retain" | "Delete";
-  /** The storage engine for all nodes. If absent, each node keeps its current engine. */
-  readonly engine?: StorageEngine | undefined;
   /** The maximum number of nodes that a rolling restart stops at once. Defaults to 1. */
   readonly maxUnavailable?: number | undefined;
   readonly managerPorts: readonly number[];
@@ -210,7 +207,6 @@ function assemble(
     nodes,
     leaving: all.slice(nodes.length),
     onScaleIn: spec.nodes.storage.onScaleIn,
-    engine: spec.nodes.storage.engine,
     maxUnavailable: spec.update.maxUnavailable,
     managerPorts: Array.from({ length: managerCount }, (_, index) => options.portBase + index),
     startFlags: startFlagsOf(spec.nodes.config, options.nodeOptions),
@@ -261,6 +257,9 @@ function refuseUnsupported(located: Located<PikaCluster>, options: LocalPlanOpti
     refuse(["etcd", "external"], "locally the store is embedded; give the endpoints with --etcd URL");
   }
   if (spec.version !== "") refuse(["version"], "a local cluster runs the version of this program; leave it out");
+  if (spec.nodes.storage.engine === "LevelDB") {
+    refuse(["nodes", "storage", "engine"], "leave it out, and the nodes convert their data to RocksDB when they start");
+  }
   if (spec.suspend) refuse(["suspend"], "stop a local cluster with `pika down`");
   const fault = findConfigFault(spec.nodes.config, options.nodeOptions);
   if (fault) problems.push(located.problem(["spec", "nodes", "config", fault.option], fault.message));

@@ -48,7 +48,8 @@ export function specifyProcesses(
     const flags = ["--host", plan.host, "--port", `${port}`, "--announce-url", `http://${hostPort(plan.host, port)}`];
     const identity = ["--prefix", `/pika/local/${plan.cluster}`, "--secret-file", state.secretFile];
     if (clusterId !== undefined) identity.push("--rebuild-cluster-id", clusterId);
-    return { name, group: MANAGER_GROUP, args: ["manager", ...flags, ...store, ...identity] };
+    // No plan holds a level that is too low. So if the stored spec does, the user has since changed the manifest.
+    return { name, group: MANAGER_GROUP, args: ["manager", ...flags, ...store, ...identity, "--raise-held-level"] };
   });
   const all = [...plan.nodes, ...plan.leaving];
   const memoryBytes = shareMemory(measurePlace().memoryBytes, all.length);

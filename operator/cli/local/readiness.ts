@@ -21,7 +21,7 @@ export async function askReadiness(http: HttpClient, host: string, port: number)
   }
 }
 
-/** Whether the node reports that it converts its database to another engine. Never rejects. */
+/** Whether the node reports that it converts its database from LevelDB. Never rejects. */
 export async function askConverting(http: HttpClient, host: string, port: number): Promise<boolean> {
   const url = `http://${hostPort(host, port)}/pulse`;
   const reply = await http.send({ method: "GET", url, timeoutMs: TIMEOUT_MS }).catch(() => undefined);

@@ -47,7 +47,7 @@ const clusterRecord = z.object({
   message: z.string(),
   /** A progress message for the current phase. It can be slightly out of date. */
   progress: z.string().optional(),
-  /** True while nodes convert their data to another storage engine, or a restart is delayed. `pika apply` does not time out meanwhile. */
+  /** True while nodes convert their data from LevelDB, or a restart is delayed. `pika apply` does not time out meanwhile. */
   isConverting: z.boolean().optional(),
   /**
    * Background work that continues after the phase becomes "ready": replica moves, scale-in, restores, standbys and held backups.

@@ -311,7 +311,7 @@ class UpRun {
       this.#unpromoted = status.unpromoted;
       writeBindings(plan, this.#state, status.featureLevel);
       output.status("");
-      for (const note of listNotes(status.findings ?? [])) output.line(`note: ${note}`);
+      for (const note of listNotes(status.findings)) output.line(`note: ${note}`);
       for (const line of describeReady(plan, this.#state, this.#currentRecord())) output.line(line);
       for (const note of describeHolds(status.holds)) output.line(`note: ${note}`);
       for (const line of describeBackups(plan, this.#state, this.#restoring)) output.line(line);

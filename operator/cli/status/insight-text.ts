@@ -8,7 +8,6 @@ import type { MissingNode } from "../../../node/meta/api/insight-api.ts";
 const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
   down: "is down",
   silent: "did not answer in time",
-  tooOld: "runs a version before 0.3.0",
 };
 
 /**

@@ -49,7 +49,7 @@ export interface StatusOptions {
 export async function runStatus(source: StatusSource, options: StatusOptions, output: Output): Promise<CheckCode> {
   const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
   const backups = status.backup && (await source.backups()).backups;
-  const findings = putBlockedFirst(mergeFindings(status.findings ?? [], options.processFindings ?? []));
+  const findings = putBlockedFirst(mergeFindings(status.findings, options.processFindings ?? []));
   if (options.isJson) {
     const recommendations = findings.filter(({ reason }) => reason === "OlderEngine").map(describeFinding);
     output.line(JSON.stringify({ status, nodes, tables, backups, recommendations, findings }, null, 2));
@@ -111,7 +111,7 @@ function printForecasts(nodes: readonly NodeReply[], output: Output): void {
   if (filling.length > 0) output.plainLine(`disks     at the present rate, ${joinNames(filling)}`);
 }
 
-function readinessOf({ isSettling, isReady, findings = [] }: StatusReply): string {
+function readinessOf({ isSettling, isReady, findings }: StatusReply): string {
   if (isSettling) return "not known yet";
   if (hasWriteFault(findings)) return "not ready: writes fail";
   return isReady ? "ready" : "not ready";

@@ -62,7 +62,7 @@ export async function runTableStatus(
     source.nodes(),
     readDetails(source, table.name),
   ]);
-  const { findings = [] } = table;
+  const { findings } = table;
   const backup = status.backup && {
     ...status.backup,
     tables: status.backup.tables.filter(({ id }) => id === table.id),

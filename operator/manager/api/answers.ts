@@ -1,5 +1,6 @@
 /** Builds the API's replies about status, nodes, tables and restart safety from the leader's session. */
 
+import { hasTransition } from "../../../node/base/transitions.ts";
 import type {
   ClusterReply,
   NodeReply,
@@ -12,7 +13,7 @@ import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import type { StatusFacts, TableFacts } from "../../diagnosis/facts.ts";
-import { deriveStatusFields, deriveTableNotes } from "../../diagnosis/released-fields.ts";
+import { hasWriteFault } from "../../diagnosis/notes.ts";
 import { type ClusterState, findNode, findTable, type NodeRecord, type TableRecord } from "../core/cluster-state.ts";
 import { describeMachine } from "../core/locations.ts";
 import { countNodes, countSlots, describeTable, judgeRestart, type KnownEpochs, listBehind } from "../core/status.ts";
@@ -50,6 +51,10 @@ export interface Question {
 
 function settling(isSettling: boolean): Pick<StatusReply, "isSettling"> {
   return isSettling ? { isSettling } : {};
+}
+
+function emptyNotes({ settings }: ClusterState): Pick<StatusReply, "notes"> {
+  return hasTransition(settings, "statusWithoutNotes") ? {} : { notes: [] };
 }
 
 function knownEpochs(session: LeaderSession): KnownEpochs {
@@ -107,10 +112,7 @@ function allTables(question: Question): TableFacts[] {
 function withFindings(question: Question, tables: readonly TableFacts[]): TableReply[] {
   const nodes = watchedNodes(question);
   const { ofTable } = diagnoseSession(question, { status: statusFactsOf(question, nodes), nodes, tables });
-  return tables.map((table) => {
-    const findings = ofTable(table);
-    return { ...table, findings, notes: deriveTableNotes(findings) };
-  });
+  return tables.map((table) => ({ ...table, findings: ofTable(table), ...emptyNotes(question.state) }));
 }
 
 export function answerTables(question: Question): ApiReply {
@@ -268,11 +270,10 @@ function statusFactsOf({ session, state }: Question, nodes: readonly NodeReply[]
   const { desired, alive } = countNodes(state, session.observed);
   const ready = members.filter((node) => node.isAlive && node.isReady).length;
   return {
-    featureLevel: state.settings.featureLevel,
     nodes: { desired, registered: members.length, alive, ready },
     behind: listBehind(state, knownEpochs(session)),
     moves: session.mover.summary,
-    spread: describeSpread(session.mover.machines.overlay(state)),
+    spread: describeSpread(session.mover.machines.record(state)),
     backup: session.backups.status(state),
     ...(session.storeFault === undefined ? {} : { storeFault: session.storeFault }),
     ...settling(session.settlingReason !== undefined),
@@ -286,11 +287,11 @@ export function answerStatus(question: Question): ApiReply {
   const status = statusFactsOf(question, nodes);
   const findings = diagnoseSession(question, { status, nodes, tables }).ofCluster();
   session.insight.lastFindings = findings;
-  const derived = deriveStatusFields(findings);
   const readyTables = tables.filter((table) => table.isReady).length;
   const reply: StatusReply = {
     clusterId: state.clusterId,
     epoch: state.epoch,
+    featureLevel: state.settings.featureLevel,
     maxFeatureLevel: MAX_FEATURE_LEVEL,
     leader: { id: session.options.selfId, url: session.options.selfUrl },
     secretIds: [...session.options.secretIds()],
@@ -301,7 +302,7 @@ export function answerStatus(question: Question): ApiReply {
     pressure: session.pressure.report(state, question.nowMs),
     incidents: session.incidents.recent,
     isReady:
-      derived.writeFaults === undefined &&
+      !hasWriteFault(findings) &&
       status.storeFault === undefined &&
       !status.isSettling &&
       status.nodes.ready >= status.nodes.desired &&
@@ -309,7 +310,7 @@ export function answerStatus(question: Question): ApiReply {
       status.behind.config.length === 0 &&
       status.behind.credentials.length === 0,
     findings,
-    ...derived,
+    ...emptyNotes(state),
   };
   return answer(reply);
 }

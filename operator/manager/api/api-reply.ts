@@ -52,6 +52,12 @@ export function fault(code: FaultCode, message: string, path?: string): ApiReply
   return { status: FAULT_STATUS[code], body };
 }
 
+/** The refusal of a call that needs the state of all nodes, while a newly elected manager does not know it yet. */
+export function refuseWhileSettling(session: { readonly settlingReason: string | undefined }): ApiReply | undefined {
+  const { settlingReason } = session;
+  return settlingReason === undefined ? undefined : fault("ManagerSettling", settlingReason);
+}
+
 export function answer(body: object): ApiReply {
   return { status: 200, body };
 }

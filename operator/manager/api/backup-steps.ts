@@ -1,5 +1,6 @@
 /** Handles the archiver's reports and the API calls for named backups (node/meta/api/backup-api.ts). */
 
+import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import type {
   BackupReport,
   BackupRequest,
@@ -7,12 +8,12 @@ import type {
   HeldBackup,
   NamedBackupsReply,
 } from "../../../node/meta/api/backup-api.ts";
+import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { describeLostSpan, listLostSpans } from "../backup/core/backup-status.ts";
 import {
   addBackup,
   type BackupRefusal,
   findHold,
-  findLevelProblem,
   findRefusal,
   holdBackups,
   removeBackup,
@@ -26,6 +27,10 @@ import { type ApiReply, answer, fault } from "./api-reply.ts";
  * The next planning pass stores the finished backups.
  */
 export function answerBackupReport({ session, state }: Question, report: BackupReport): ApiReply {
+  if (report.maxFeatureLevel < MIN_FEATURE_LEVEL) {
+    const text = `this archiver is too old for a cluster at feature level ${state.settings.featureLevel}: run version ${THIS_RELEASE.version}`;
+    return fault("ProtocolVersion", text);
+  }
   for (const table of report.tables) {
     const span = listLostSpans(table).at(-1);
     if (span !== undefined)
@@ -74,8 +79,6 @@ export async function answerDeleteBackup({ session, state }: Question, name: str
 
 export async function answerHoldBackups(question: Question, held: readonly HeldBackup[]): Promise<ApiReply> {
   const { session, wallMs } = question;
-  const tooLow = findLevelProblem(question.state);
-  if (tooLow !== undefined) return fault("NotSupported", tooLow.message);
   const state = await session.change((current) => holdBackups(current, held, Math.round(wallMs)));
   session.backups.noteHeldDeclared();
   session.moments.advance();

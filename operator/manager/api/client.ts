@@ -8,7 +8,7 @@ import { ProvenCaller, readReply } from "../../../node/base/auth/proven-caller.t
 import { isReadOnlyToken } from "../../../node/base/auth/read-only-token.ts";
 import type { CallerOptions } from "../../../node/base/auth/request-proof.ts";
 import type { Clock } from "../../../node/base/clock.ts";
-import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { HttpReply } from "../../../node/base/network/http-client.ts";
 import { fixedTls, type TlsMaterial, type TlsSource } from "../../../node/base/tls/credentials.ts";
 import {
@@ -58,7 +58,6 @@ import {
   nodeReplySchema,
   type PutClusterRequest,
   type PutTableRequest,
-  type RequestedSpec,
   type RestartSafetyReply,
   restartSafetyReplySchema,
   type StatusReply,
@@ -110,12 +109,9 @@ import {
 } from "../../../node/meta/api/standby-api.ts";
 import { type UsersReply, usersReplySchema } from "../../../node/meta/api/users-api.ts";
 import { type VerifyState, type VerifyStep, verifyStateSchema } from "../../../node/meta/api/verify-api.ts";
-import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
-import { ORDERED_KEYS_LEVEL } from "../../../node/meta/tables/split-keys.ts";
-import { STANDBY_LEVEL } from "../../../node/meta/tables/standby.ts";
+import { refuseOldCluster } from "../../../node/meta/old-cluster.ts";
 import { decodeTopology } from "../../../node/meta/topology/codec.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
-import { describeLevelRefusal, EXPIRIES_FIELD, type FieldLevel, KEY_COUNT_FIELD } from "../core/field-levels.ts";
 import { RereadSecret } from "./reread-secret.ts";
 
 export interface ManagerClientOptions extends CallerOptions {
@@ -131,6 +127,8 @@ export interface ManagerClientOptions extends CallerOptions {
    * This text is appended to the error when a call needs more than that token.
    */
   readonly readOnlyCause?: string;
+  /** Makes every call throw `ClusterTooOld` if the cluster's feature level is too low. The first call reads the status for that. */
+  readonly refusesOldCluster?: boolean;
 }
 
 interface ApiCall {
@@ -146,20 +144,9 @@ interface ApiCall {
  */
 const DEFAULT_TIMEOUT_MS = 4_000;
 const changedSchema = z.object({ clusterId: z.string(), epoch: z.number() });
+const levelSchema = statusReplySchema.pick({ featureLevel: true });
 const nodePath = (node: string) => `/v1/nodes/${encodeURIComponent(node)}`;
 const tablePath = (name: string) => `/v1/tables/${encodeURIComponent(name)}`;
-
-/**
- * Makes old managers refuse a spec with `replicaOf` or a Range distribution. They would otherwise silently drop that field.
- * The trick is to send `slots: 0`, which only managers that know the field accept.
- * Returns the changed spec with the field and its feature level, or undefined if the spec uses neither field.
- */
-function guardSpec(spec: RequestedSpec): (FieldLevel & { readonly spec: RequestedSpec }) | undefined {
-  const { splitKeys, distribution, ...rest } = spec;
-  if (spec.replicaOf) return { field: "replicaOf", level: STANDBY_LEVEL, spec: { ...rest, slots: 0 } };
-  if (splitKeys === undefined && distribution !== "Range") return undefined;
-  return { field: "distribution", level: ORDERED_KEYS_LEVEL, spec: { ...spec, slots: 0 } };
-}
 
 /** The API for administration. Every method throws OperatingError with the manager's code, message and path. */
 export class ManagerClient {
@@ -167,6 +154,8 @@ export class ManagerClient {
   readonly #caller: ProvenCaller;
   readonly #secret: RereadSecret;
   #preferred = 0;
+  /** The running or successful check for `refusesOldCluster`. */
+  #levelCheck: Promise<void> | undefined;
 
   /**
    * @param tls a source of renewable certificates, used instead of `options.tls`.
@@ -188,11 +177,11 @@ export class ManagerClient {
   }
 
   status(): Promise<StatusReply> {
-    return this.#ask({ method: "GET", path: "/v1/status" }, statusReplySchema);
+    return this.#get("/v1/status", statusReplySchema);
   }
 
   cluster(): Promise<ClusterReply> {
-    return this.#ask({ method: "GET", path: "/v1/cluster" }, clusterReplySchema);
+    return this.#get("/v1/cluster", clusterReplySchema);
   }
 
   putCluster(request: PutClusterRequest): Promise<{ clusterId: string; epoch: number }> {
@@ -205,7 +194,7 @@ export class ManagerClient {
 
   /** One node, with the tables of which it holds replicas. @param node id or name. */
   node(node: string): Promise<NodeReply> {
-    return this.#ask({ method: "GET", path: nodePath(node) }, nodeReplySchema);
+    return this.#get(nodePath(node), nodeReplySchema);
   }
 
   /** Starts or cancels the drain of a node. @param node id or name. */
@@ -220,7 +209,7 @@ export class ManagerClient {
 
   /** Asks whether a node is safe to restart. @param node id or name. */
   restartSafety(node: string): Promise<RestartSafetyReply> {
-    return this.#ask({ method: "GET", path: `${nodePath(node)}/restart-safety` }, restartSafetyReplySchema);
+    return this.#get(`${nodePath(node)}/restart-safety`, restartSafetyReplySchema);
   }
 
   /** Evicts a node's leaders by hand-overs, or undoes the eviction. @param node id or name. */
@@ -228,12 +217,12 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/hand-over`, body }, handOverReplySchema);
   }
 
-  /** Reserves a node for a restart, which hands over its slots. Callers poll. Managers before 0.7.0 answer `NotFound`. */
+  /** Reserves a node for a restart, which hands over its slots. Callers poll. */
   prepareRestart(node: string, body: PrepareRestartRequest): Promise<PrepareRestartReply> {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/prepare-restart`, body }, prepareRestartReplySchema);
   }
 
-  /** Reserves the nodes that may restart together with `node`. Managers before 0.4.0 answer `NotFound`. */
+  /** Reserves the nodes that may restart together with `node`. */
   restartBatch(node: string, body: RestartBatchRequest): Promise<RestartBatchReply> {
     return this.#ask({ method: "POST", path: `${nodePath(node)}/restart-batch`, body }, restartBatchReplySchema);
   }
@@ -256,7 +245,7 @@ export class ManagerClient {
 
   /** Lists the running moves and those that a rebalance would add. Changes nothing. */
   moves(): Promise<MovesReply> {
-    return this.#ask({ method: "GET", path: "/v1/moves" }, movesReplySchema);
+    return this.#get("/v1/moves", movesReplySchema);
   }
 
   /** Starts all moves that `moves()` lists, including cancelled and failed ones. */
@@ -285,46 +274,12 @@ export class ManagerClient {
   }
 
   table(name: string): Promise<TableReply> {
-    return this.#ask({ method: "GET", path: tablePath(name) }, tableReplySchema);
+    return this.#get(tablePath(name), tableReplySchema);
   }
 
-  /**
-   * Creates or updates a table. Managers before 0.3.0 would drop `splitKeys` and create a hash table. Managers before 0.4.0 would
-   * drop `replicaOf` and create a writable table. Such specs are therefore sent with `slots: 0`, which those managers refuse.
-   */
-  async putTable(name: string, request: PutTableRequest): Promise<{ clusterId: string; epoch: number }> {
-    await this.#guardKeyCount(request.spec);
-    await this.#guardExpiries(request.spec);
-    const guarded = guardSpec(request.spec);
-    const body = guarded ? { ...request, spec: guarded.spec } : request;
-    try {
-      return await this.#ask({ method: "PUT", path: tablePath(name), body }, changedSchema);
-    } catch (error) {
-      if (!(guarded && error instanceof OperatingError && error.data.path === "spec.slots")) throw error;
-      const { message, ...data } = describeLevelRefusal(guarded);
-      throw new OperatingError("NotSupported", message, { data, cause: error });
-    }
-  }
-
-  /**
-   * Refuses `keyCount` if the leading manager does not know it. Managers of 0.6.0 would drop the field, and create an exact table.
-   * A newer manager checks the feature level itself, because it may raise the level of a new cluster for this request.
-   */
-  async #guardKeyCount({ keyCount }: RequestedSpec): Promise<void> {
-    if (keyCount === undefined || ((await this.status()).maxFeatureLevel ?? 1) >= KEY_COUNT_FIELD.level) return;
-    const { message, ...data } = describeLevelRefusal(KEY_COUNT_FIELD);
-    throw new OperatingError("NotSupported", message, { data });
-  }
-
-  /**
-   * Refuses `promote.expiries` if the feature level is too low. Managers of 0.4.0 would drop the field, and promote the table
-   * with the wrong expiries.
-   */
-  async #guardExpiries({ replicaOf }: RequestedSpec): Promise<void> {
-    if (replicaOf?.promote?.expiries === undefined || (await this.status()).featureLevel >= EXPIRIES_FIELD.level)
-      return;
-    const { message, ...data } = describeLevelRefusal(EXPIRIES_FIELD);
-    throw new OperatingError("NotSupported", message, { data });
+  /** Creates or updates a table. */
+  putTable(name: string, request: PutTableRequest): Promise<{ clusterId: string; epoch: number }> {
+    return this.#ask({ method: "PUT", path: tablePath(name), body: request }, changedSchema);
   }
 
   deleteTable(name: string, request: DeleteTableRequest): Promise<{ clusterId: string; epoch: number }> {
@@ -352,10 +307,7 @@ export class ManagerClient {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/standby`, body, signal }, standbyReplySchema);
   }
 
-  /**
-   * Asks whether a standby can be promoted at a given backup or time. Poll until the replicator has answered.
-   * `NotFound` can also mean that the managers are older than 0.5.0.
-   */
+  /** Asks whether a standby can be promoted at a given backup or time. Poll until the replicator has answered. */
   checkPromotion(table: string, body: PromotionMoment): Promise<MomentCheck> {
     return this.#ask({ method: "POST", path: `${tablePath(table)}/standby/check`, body }, momentCheckSchema);
   }
@@ -375,7 +327,7 @@ export class ManagerClient {
 
   /** The named backups that are pending, held or recently finished. */
   backups(): Promise<NamedBackupsReply> {
-    return this.#ask({ method: "GET", path: "/v1/backups" }, namedBackupsReplySchema);
+    return this.#get("/v1/backups", namedBackupsReplySchema);
   }
 
   /** Declares the complete list of backups that PikaBackups hold. A backup that is missing from the list is no longer held. */
@@ -385,98 +337,89 @@ export class ManagerClient {
 
   /** Returns the traffic by node and by table, and the nodes that are down. Meant to be polled every one or two seconds. */
   live(): Promise<LiveReply> {
-    return this.#getVersioned("/v1/live", liveReplySchema, { what: "live figures" });
+    return this.#get("/v1/live", liveReplySchema);
   }
 
   tableSlots(name: string): Promise<SlotsReply> {
-    return this.#getVersioned(`${tablePath(name)}/slots`, slotsReplySchema, { what: "a table's slots" });
+    return this.#get(`${tablePath(name)}/slots`, slotsReplySchema);
   }
 
   /** The last log position of each slot of a table. The positions cover every write acknowledged before the call. */
   logEnds(name: string): Promise<LogEndsReply> {
-    return this.#getVersioned(`${tablePath(name)}/log-ends`, logEndsReplySchema, {
-      what: "log positions",
-      since: "0.6.0",
-    });
+    return this.#get(`${tablePath(name)}/log-ends`, logEndsReplySchema);
   }
 
   /** Returns a table's hottest and largest keys. A call samples the keys again if the last sample is at least two seconds old. */
   tableKeys(name: string): Promise<KeysReply> {
-    return this.#getVersioned(`${tablePath(name)}/keys`, keysReplySchema, { what: "hot and large keys" });
+    return this.#get(`${tablePath(name)}/keys`, keysReplySchema);
   }
 
   /** The names and ACL rules of a table's users, including users created by ACL SETUSER. */
   tableUsers(name: string): Promise<UsersReply> {
-    return this.#getVersioned(`${tablePath(name)}/users`, usersReplySchema, {
-      what: "the rules of users",
-      since: "0.4.0",
-    });
+    return this.#get(`${tablePath(name)}/users`, usersReplySchema);
   }
 
   tableRanges(name: string): Promise<RangesReply> {
-    return this.#getVersioned(`${tablePath(name)}/ranges`, rangesReplySchema, { what: "ranges or propose split keys" });
+    return this.#get(`${tablePath(name)}/ranges`, rangesReplySchema);
   }
 
   /** Proposes split keys, and changes nothing. Each call makes the nodes sample their keys, unless they have just done so. */
   proposeSplitKeys(name: string, { count, by }: ProposalQuery): Promise<ProposalReply> {
     const query = new URLSearchParams({ by, ...(count && { count: String(count) }) });
-    return this.#getVersioned(`${tablePath(name)}/split-keys?${query}`, proposalReplySchema, {
-      what: "ranges or propose split keys",
-    });
+    return this.#get(`${tablePath(name)}/split-keys?${query}`, proposalReplySchema);
   }
 
   slowCommands(name: string): Promise<SlowCommandsReply> {
-    return this.#getVersioned(`${tablePath(name)}/slow-commands`, slowCommandsReplySchema, { what: "slow commands" });
+    return this.#get(`${tablePath(name)}/slow-commands`, slowCommandsReplySchema);
   }
 
   events({ table, limit }: { readonly table?: string; readonly limit?: number } = {}): Promise<EventsReply> {
     const query = new URLSearchParams({ ...(table && { table }), ...(limit && { limit: String(limit) }) });
-    return this.#getVersioned(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema, {
-      what: "events",
-    });
+    return this.#get(query.size === 0 ? "/v1/events" : `/v1/events?${query}`, eventsReplySchema);
   }
 
   /** Shows what `handOver` would do, and changes nothing. @param node id or name. */
   previewHandOver(node: string): Promise<HandOverPreview> {
-    return this.#getVersioned(`${nodePath(node)}/hand-over/preview`, handOverPreviewSchema, { what: "previews" });
+    return this.#get(`${nodePath(node)}/hand-over/preview`, handOverPreviewSchema);
   }
 
   /** Shows what `drain` would do, and changes nothing. @param node id or name. */
   previewDrain(node: string): Promise<DrainPreview> {
-    return this.#getVersioned(`${nodePath(node)}/drain/preview`, drainPreviewSchema, { what: "previews" });
+    return this.#get(`${nodePath(node)}/drain/preview`, drainPreviewSchema);
   }
 
   /** Shows what `cancelMoves` would do, and changes nothing. */
   previewCancel(): Promise<CancelReply> {
-    return this.#getVersioned("/v1/moves/cancel/preview", cancelReplySchema, { what: "previews" });
+    return this.#get("/v1/moves/cancel/preview", cancelReplySchema);
   }
 
   close(): void {
     this.#caller.close();
   }
 
-  /** Sends a GET to a route that was added in version `since`. @throws OperatingError `ManagerTooOld` if the manager is older. */
-  async #getVersioned<T>(
-    path: string,
-    schema: z.ZodType<T>,
-    { what, since = "0.3.0" }: { what: string; since?: string },
-  ): Promise<T> {
-    try {
-      return await this.#ask({ method: "GET", path }, schema);
-    } catch (error) {
-      // An unknown route and an unknown table both return `NotFound`. The manager's version distinguishes them.
-      if (codeOf(error) !== "NotFound" || !(await this.#isOlderThan(since))) throw error;
-      const text = `managers before version ${since} cannot show ${what}: upgrade the cluster (docs/operations/upgrade.md)`;
-      throw new OperatingError("ManagerTooOld", text, { cause: error });
-    }
-  }
-
-  async #isOlderThan(version: string): Promise<boolean> {
-    const release = releaseOfLevel((await this.status()).maxFeatureLevel ?? 1);
-    return release !== undefined && release.localeCompare(version, "en", { numeric: true }) < 0;
+  #get<T>(path: string, schema: z.ZodType<T>): Promise<T> {
+    return this.#ask({ method: "GET", path }, schema);
   }
 
   async #ask<T>(call: ApiCall, schema: z.ZodType<T>): Promise<T> {
+    if (this.#options.refusesOldCluster) {
+      this.#levelCheck ??= this.#checkLevel();
+      await this.#levelCheck;
+    }
+    return this.#askWithCurrentSecret(call, schema);
+  }
+
+  async #checkLevel(): Promise<void> {
+    try {
+      const status = await this.#askWithCurrentSecret({ method: "GET", path: "/v1/status" }, levelSchema);
+      refuseOldCluster(status, "the cluster");
+    } catch (error) {
+      this.#levelCheck = undefined;
+      throw error;
+    }
+  }
+
+  async #askWithCurrentSecret<T>(call: ApiCall, schema: z.ZodType<T>): Promise<T> {
     const [used] = this.#secret.secrets;
     try {
       return await this.#askInTurn(call, schema);

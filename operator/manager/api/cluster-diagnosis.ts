@@ -3,10 +3,8 @@
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type Diagnosis, diagnose } from "../../diagnosis/diagnose.ts";
 import type { ClusterFacts, TableFacts } from "../../diagnosis/facts.ts";
-import { makeFinding } from "../../diagnosis/finding.ts";
 import { describeSettling } from "../../diagnosis/rules/control-plane.ts";
 import { findConsensusFaults } from "../consensus/core/consensus-findings.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
@@ -71,10 +69,6 @@ function reportCluster(moment: Moment, nodes: readonly NodeReply[]): Finding[] {
   const { settlingReason } = session;
   if (settlingReason !== undefined) findings.push(describeSettling(settlingReason));
   else findings.push(...findBacklogFaults(state, backlogViewOf(session)));
-  if (state.settings.desired?.spec.failover && state.settings.featureLevel < FAILOVER_LEVEL) {
-    const text = `spec.failover takes effect at feature level ${FAILOVER_LEVEL} (docs/operations/upgrade.md)`;
-    findings.push(makeFinding("FeatureLevelTooLow", { title: "There is no failover yet", text }));
-  }
   return findings;
 }
 

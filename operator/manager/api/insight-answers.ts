@@ -1,6 +1,6 @@
 /** Handles the API calls that query the nodes, and the call for the timeline (node/meta/api/insight-api.ts). */
 
-import { BACKUP_POSITIONS_LEVEL } from "../../../node/meta/api/backup-moment.ts";
+import { hasTransition } from "../../../node/base/transitions.ts";
 import {
   type EventsReply,
   type KeysReply,
@@ -12,12 +12,7 @@ import {
   type SlotsReply,
   type SlowCommandsReply,
 } from "../../../node/meta/api/insight-api.ts";
-import {
-  type AnswerOf,
-  INSIGHT_LEVEL,
-  MAX_QUESTIONS,
-  type NodeQuestion,
-} from "../../../node/meta/api/insight-relay.ts";
+import { type AnswerOf, MAX_QUESTIONS, type NodeQuestion } from "../../../node/meta/api/insight-relay.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { joinLogEnds } from "../backup/core/backup-moments.ts";
 import { type ClusterState, findTable, memberIds } from "../core/cluster-state.ts";
@@ -75,7 +70,7 @@ function describeNode({ session }: Question, { state, conditions, answers }: Sur
   return {
     id,
     name: nameOf(state, id),
-    // Report a busy node as "up", because older clients do not know the state "busy". `GET /v1/nodes` shows why a node is busy.
+    // This reply has no state "busy". `GET /v1/nodes` shows that a node is busy, and why.
     state: condition === "busy" ? "up" : condition,
     traffic: counted === undefined ? null : new TrafficSum().add(counted.total, counted.elapsedMs).traffic,
     memoryBytes: load?.memoryBytes ?? null,
@@ -114,7 +109,7 @@ export async function answerLogEnds(call: WaitingCall, name: string): Promise<Ap
   const { state, session } = call;
   const table = findTable(state, name)?.table;
   if (table === undefined) return noTable(name);
-  const nodes = state.settings.featureLevel < BACKUP_POSITIONS_LEVEL ? [] : listHolders(state, table.id);
+  const nodes = listHolders(state, table.id);
   const round = session.insight.relay.drawId();
   const survey = await askNodes(call, { kind: "positions", tables: [table.id], round, skipsHousekeeping: true }, nodes);
   if (survey === undefined) return BUSY;
@@ -162,7 +157,8 @@ export function answerEvents(
   const events = all.filter(
     ({ tables, tableCount }) => table === undefined || tables.includes(table) || tableCount > tables.length,
   );
-  return answer({ events: events.slice(0, limit), isStored: insight.timeline.isStored } satisfies EventsReply);
+  const isStored = hasTransition(state.settings, "eventsWithoutIsStored") ? undefined : true;
+  return answer({ events: events.slice(0, limit), isStored } satisfies EventsReply);
 }
 
 export async function answerInsightPoll(call: WaitingCall, node: NodeId): Promise<ApiReply> {
@@ -181,10 +177,9 @@ export async function askNodes<Kind extends NodeQuestion["kind"]>(
     const state = session.state ?? call.state;
     return { state, conditions: session.insight.nodes.watch(state, session.leadership.viewOf(state)) };
   };
-  const isTooOld = (id: NodeId) => (call.state.nodes.get(id)?.maxFeatureLevel ?? 1) < INSIGHT_LEVEL;
   const listAble = () => {
     const { conditions } = observe();
-    return nodes.filter((id) => conditions.get(id) === "up" && !isTooOld(id));
+    return nodes.filter((id) => conditions.get(id) === "up");
   };
   const answers = await session.insight.relay.ask<Kind>(question, listAble, signal);
   if (answers === undefined) return undefined;
@@ -196,7 +191,7 @@ export async function askNodes<Kind extends NodeQuestion["kind"]>(
     .map(
       (id): MissingNode => ({
         node: nameOf(state, id),
-        reason: isDown(id) ? "down" : isTooOld(id) ? "tooOld" : "silent",
+        reason: isDown(id) ? "down" : "silent",
       }),
     );
   return { state, conditions, answers, missing };

@@ -9,7 +9,6 @@ import type {
   HandOverRequest,
 } from "../../../node/meta/api/leadership-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
 import { changeSlots, ledBy } from "../core/slot-changes.ts";
@@ -26,7 +25,7 @@ import { countRelief, nameSuccessors, relieveNode } from "../failover/core/hand-
 import type { LeaderSession } from "../leader-session.ts";
 import { epochFault } from "../moves/core/node-steps.ts";
 import type { Question } from "./answers.ts";
-import { type ApiReply, answer, fault } from "./api-reply.ts";
+import { type ApiReply, answer, fault, refuseWhileSettling } from "./api-reply.ts";
 import { ElectedFailover, type FailoverOutcome } from "./elected-failover.ts";
 
 /** How long a failover request waits for the outcome. It is below the API client's timeout. */
@@ -35,12 +34,6 @@ const POLL_MS = 25;
 /** After a manual failover, leader balancing leaves the slot alone for this long. */
 const CHOSEN_MS = 10 * 60 * 1000;
 
-export function levelFault({ settings }: ClusterState): ApiReply | undefined {
-  if (settings.leases !== undefined) return undefined;
-  const text = `leaders change from feature level ${FAILOVER_LEVEL} on, and the cluster is at ${settings.featureLevel}`;
-  return fault("NotSupported", `${text}: upgrade all processes and let it rise (docs/operations/upgrade.md)`);
-}
-
 export async function answerHandOver(
   { session, state }: Question,
   name: string,
@@ -48,8 +41,6 @@ export async function answerHandOver(
 ): Promise<ApiReply> {
   const record = findNode(state, name);
   if (record === undefined) return fault("NotFound", `there is no node ${name}`);
-  const refusal = levelFault(state);
-  if (refusal !== undefined) return refusal;
   const node = record.node.id;
   const { warmings } = session.leadership;
   if (request.isRelieved && (request.startId ?? record.startId) === record.startId)
@@ -113,9 +104,8 @@ async function failOver(
   target: Replacement,
   request: FailoverRequest,
 ): Promise<ApiReply> {
-  const { leadership, settlingReason } = session;
-  const refusal =
-    levelFault(state) ?? (settlingReason === undefined ? undefined : fault("ManagerSettling", settlingReason));
+  const { leadership } = session;
+  const refusal = refuseWhileSettling(session);
   if (refusal !== undefined) return refusal;
   const replacement: Replacement = { ...target, to: request.to, acceptsLoss: request.acceptsDataLoss };
   const view = leadership.viewOf(state);

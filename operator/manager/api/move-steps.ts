@@ -2,7 +2,6 @@
 
 import type { CancelReply, MoveSlotRequest, MovesReply, ShownMove } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { type ClusterState, findTable, withMoves } from "../core/cluster-state.ts";
 import { findSlots, type PlacedSlot } from "../core/slot-changes.ts";
 import { nodeOf, wantsTogether } from "../core/together.ts";
@@ -10,24 +9,17 @@ import { canBeCancelled, cancelMoves, findMoving, stageOf } from "../moves/core/
 import { type MovePlan, planMoves } from "../moves/core/plan-moves.ts";
 import { beginRequestedMove } from "../moves/core/requested-move.ts";
 import type { Question } from "./answers.ts";
-import { type ApiReply, answer, fault } from "./api-reply.ts";
+import { type ApiReply, answer, fault, refuseWhileSettling } from "./api-reply.ts";
 
 const MAX_SHOWN = 1000;
-
-export function refusalOf({ session, state }: Question): ApiReply | undefined {
-  const { settlingReason } = session;
-  const { featureLevel } = state.settings;
-  if (featureLevel >= FAILOVER_LEVEL)
-    return settlingReason === undefined ? undefined : fault("ManagerSettling", settlingReason);
-  const text = `slots move from feature level ${FAILOVER_LEVEL} on, and the cluster is at ${featureLevel}`;
-  return fault("NotSupported", `${text}: upgrade all processes and let it rise (docs/operations/upgrade.md)`);
-}
 
 export function answerMoves(question: Question): ApiReply {
   const { mover, state = question.state } = question.session;
   const { summary } = mover;
   if (summary === undefined)
-    return refusalOf(question) ?? fault("ManagerSettling", "this manager has not planned any moves yet");
+    return (
+      refuseWhileSettling(question.session) ?? fault("ManagerSettling", "this manager has not planned any moves yet")
+    );
   const { obstacles: _, ...moves } = describeMoves({ session: question.session, state });
   return answer({ ...moves, summary } satisfies MovesReply);
 }
@@ -118,7 +110,7 @@ export function describeMoves(
 }
 
 export async function answerRebalance(question: Question): Promise<ApiReply> {
-  const refusal = refusalOf(question);
+  const refusal = refuseWhileSettling(question.session);
   if (refusal !== undefined) return refusal;
   question.session.mover.forget();
   await question.session.step((state) => ({
@@ -130,7 +122,7 @@ export async function answerRebalance(question: Question): Promise<ApiReply> {
 
 export async function answerCancel(question: Question): Promise<ApiReply> {
   const { session } = question;
-  const refusal = refusalOf(question);
+  const refusal = refuseWhileSettling(question.session);
   if (refusal !== undefined) return refusal;
   let counts = { cancelled: 0, finishing: 0 };
   await session.step((state) => {
@@ -142,7 +134,8 @@ export async function answerCancel(question: Question): Promise<ApiReply> {
 
 export function answerCancelPreview(question: Question): ApiReply {
   return (
-    refusalOf(question) ?? answer({ ...changedOf(question.state), ...countCancelled(question) } satisfies CancelReply)
+    refuseWhileSettling(question.session) ??
+    answer({ ...changedOf(question.state), ...countCancelled(question) } satisfies CancelReply)
   );
 }
 
@@ -167,7 +160,7 @@ export async function answerMoveSlot(
   if (state.assignments.get(table.id)?.[slot] === undefined) {
     return fault("NotFound", `table ${name} has no placed slot ${text}: its slots are 0 to ${table.slots - 1}`);
   }
-  const refusal = refusalOf(question);
+  const refusal = refuseWhileSettling(question.session);
   if (refusal !== undefined) return refusal;
   const wanted = {
     ...request,

@@ -8,9 +8,8 @@ import { nodeOf } from "../core/together.ts";
 import { nameSuccessors, relieveNode } from "../failover/core/hand-overs.ts";
 import { drainNode } from "../moves/core/node-steps.ts";
 import type { Question } from "./answers.ts";
-import { type ApiReply, answer, fault } from "./api-reply.ts";
-import { levelFault } from "./leadership-steps.ts";
-import { describeMoves, refusalOf } from "./move-steps.ts";
+import { type ApiReply, answer, fault, refuseWhileSettling } from "./api-reply.ts";
+import { describeMoves } from "./move-steps.ts";
 
 const MAX_SHOWN_TABLES = 100;
 const MAX_BLOCKERS = 20;
@@ -18,9 +17,7 @@ const MAX_BLOCKERS = 20;
 export function answerHandOverPreview({ session, state }: Question, idOrName: string): ApiReply {
   const node = findNode(state, idOrName)?.node;
   if (node === undefined) return fault("NotFound", `there is no node ${idOrName}`);
-  const { settlingReason } = session;
-  const refusal =
-    levelFault(state) ?? (settlingReason === undefined ? undefined : fault("ManagerSettling", settlingReason));
+  const refusal = refuseWhileSettling(session);
   if (refusal !== undefined) return refusal;
   const relieved = relieveNode(state, node.id, { isRelieved: true });
   const planned = nameSuccessors(
@@ -54,7 +51,7 @@ export function answerDrainPreview(question: Question, idOrName: string): ApiRep
   const { session, state } = question;
   const drained = drainNode(state, idOrName, { expectedEpoch: state.epoch, isDraining: true, owner: "preview" });
   if (!drained.ok) return fault(drained.fault.code, drained.fault.message);
-  const refusal = refusalOf(question);
+  const refusal = refuseWhileSettling(question.session);
   if (refusal !== undefined) return refusal;
   const name = findNode(state, idOrName)?.node.name ?? "";
   const { obstacles, ...moves } = describeMoves({ session, state: drained.state });

@@ -20,8 +20,8 @@ import type { LeaderSession } from "../leader-session.ts";
 import { type BatchLimit, type BatchView, chooseBatch, type RestartBatch } from "../restarts/core/restart-batch.ts";
 import type { Preparation } from "../restarts/reservations.ts";
 import type { Question } from "./answers.ts";
-import { type ApiReply, answer, fault } from "./api-reply.ts";
-import { describeRelief, levelFault } from "./leadership-steps.ts";
+import { type ApiReply, answer, fault, refuseWhileSettling } from "./api-reply.ts";
+import { describeRelief } from "./leadership-steps.ts";
 
 const LIMITS: Readonly<Record<BatchLimit, string>> = {
   FirstNode: "the first node's slots cannot spare it",
@@ -40,7 +40,7 @@ export async function answerRestartBatch(
 ): Promise<ApiReply> {
   const first = findNode(state, name)?.node.id;
   if (first === undefined) return fault("NotFound", `there is no node ${name}`);
-  const refusal = findRefusal(session, state);
+  const refusal = refuseWhileSettling(session);
   if (refusal !== undefined) return refusal;
   let batch: RestartBatch | undefined;
   const committed = await session.change((current) => {
@@ -73,7 +73,7 @@ export async function answerPrepareRestart(
 ): Promise<ApiReply> {
   const first = findNode(state, name)?.node.id;
   if (first === undefined) return fault("NotFound", `there is no node ${name}`);
-  const refusal = findRefusal(session, state);
+  const refusal = refuseWhileSettling(session);
   if (refusal !== undefined) return refusal;
   const { restarts, clock } = session;
   let preparation: Preparation | undefined;
@@ -137,10 +137,6 @@ function combineProgress(all: readonly WarmingProgress[]): WarmingProgress | und
   if (all.length === 0) return undefined;
   const sentBytes = all.reduce((total, one) => total + one.sentBytes, 0);
   return { percent: Math.min(...all.map(({ percent }) => percent)), sentBytes };
-}
-
-function findRefusal({ settlingReason }: LeaderSession, state: ClusterState): ApiReply | undefined {
-  return levelFault(state) ?? (settlingReason === undefined ? undefined : fault("ManagerSettling", settlingReason));
 }
 
 function describeLimits(waiting: RestartBatch["waiting"]): string | undefined {

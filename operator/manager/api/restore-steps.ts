@@ -1,12 +1,7 @@
 /** Handles the PKRESTORE commands that nodes relay (node/meta/api/backup-api.ts). Each is safe to retry. */
 
 import { delay } from "../../../node/base/clock.ts";
-import {
-  BACKUP_LEVEL,
-  type RestoreStep,
-  type RestoreStepReply,
-  TARGET_NOT_EMPTY,
-} from "../../../node/meta/api/backup-api.ts";
+import { type RestoreStep, type RestoreStepReply, TARGET_NOT_EMPTY } from "../../../node/meta/api/backup-api.ts";
 import {
   abortRestore,
   awaitsRestore,
@@ -32,8 +27,6 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const { session, state } = call;
   const record = state.tables.get(step.table);
   if (record === undefined) return fault("NotFound", "the table was deleted");
-  if (state.settings.featureLevel < BACKUP_LEVEL)
-    return fault("NotSupported", `closing a table for a restore needs feature level ${BACKUP_LEVEL}`);
   const refusal = await findRefusal(call, record, step);
   if (refusal !== undefined) return refusal;
   if (step.action === "report" && step.progress) session.backups.noteRestore(record, step.progress);
@@ -96,7 +89,6 @@ async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promis
   if (record === undefined || record.table.isRestoring) return undefined;
   const keys = session.loads().get(table.id)?.keys ?? 0;
   if (isFresh && keys > 0) {
-    // Keep the words "has keys": the restore command of versions up to 0.5.0 searches the message for them.
     const caveat = table.keyCount ? ". Its count is approximate: if you have deleted all keys, send FLUSHALL" : "";
     const message = `table ${table.name} has keys, about ${keys}: restore into a new or empty table${caveat}`;
     return faultOf({ code: "RestoreRefused", message, reason: TARGET_NOT_EMPTY });

@@ -1,6 +1,6 @@
 /** Handles the API calls of `pika verify`, and of the nodes that run its steps (node/meta/api/verify-api.ts). */
 
-import { VERIFY_LEVEL, type VerifyStep } from "../../../node/meta/api/verify-api.ts";
+import type { VerifyStep } from "../../../node/meta/api/verify-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { findNode } from "../core/cluster-state.ts";
 import type { Question } from "./answers.ts";
@@ -11,9 +11,6 @@ type WaitingCall = Question & { readonly signal: AbortSignal };
 export async function answerVerifyStep(call: WaitingCall, node: string, step: VerifyStep): Promise<ApiReply> {
   const record = findNode(call.state, node);
   if (record === undefined) return fault("NotFound", `there is no node ${node}`);
-  if (call.state.settings.featureLevel < VERIFY_LEVEL) {
-    return fault("NotSupported", `pika verify needs feature level ${VERIFY_LEVEL}`);
-  }
   const result = await call.session.verifyRelay.send(record.node.id, step, call.signal);
   return result === undefined ? fault("NodeSilent", "the node did not answer") : answer(result);
 }

@@ -7,7 +7,6 @@
 import type { Clock } from "../../../node/base/clock.ts";
 import {
   ARCHIVE_DAMAGED,
-  BACKUP_LEVEL,
   type BackupProblem,
   type BackupReport,
   type BackupReportReply,
@@ -67,8 +66,7 @@ export class BackupBook {
 
   /** Called with each committed state. Notes whether an archiver is expected, and drops the reports that no longer apply. */
   follow(state: ClusterState): void {
-    const { desired, featureLevel } = state.settings;
-    if (desired?.spec.backup === undefined || featureLevel < BACKUP_LEVEL) {
+    if (state.settings.desired?.spec.backup === undefined) {
       this.#expected = undefined;
       this.#archivers = [];
       this.#reported.untilMs.clear();
@@ -102,7 +100,7 @@ export class BackupBook {
       .filter((one) => one.isHeld || one.state !== "failed")
       .map((one): WantedBackup => {
         const { id, name, tables, isHeld, timeMs, moment } = one;
-        return { id, name, tables, isHeld, timeMs, moment, ...(lacksMoment(state, one) && { lacksMoment: true }) };
+        return { id, name, tables, isHeld, timeMs, moment, ...(lacksMoment(one) && { lacksMoment: true }) };
       });
     // The archiver deletes old data only if the reply has `wanted`, the complete list of backups to keep.
     // Send that only while backup is enabled and the held backups are known. An archiver that still runs after `spec.backup` was

@@ -81,7 +81,7 @@ export class MomentRecorder {
 
   #listDue(state: ClusterState): StoredBackup[] {
     const { book } = this.#deps;
-    const open = listBackups(state).filter((one) => one.state === "pending" && lacksMoment(state, one));
+    const open = listBackups(state).filter((one) => one.state === "pending" && lacksMoment(one));
     for (const id of book.momentWaits.keys()) if (!open.some((one) => one.id === id)) book.momentWaits.delete(id);
     const status = open.length > 0 ? book.status(state) : undefined;
     return open.filter((backup) => {

@@ -10,11 +10,10 @@ import { type ClusterPlacement, DEFAULT_PLACEMENT } from "../../../node/meta/api
 import type { StoredStandby } from "../../../node/meta/api/standby-api.ts";
 import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
-import { FAILOVER_LEVEL, MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { DiskSpeed } from "../../../node/meta/reports/disk-speed.ts";
 import { FIT, type Unfitness } from "../../../node/meta/reports/fitness.ts";
 import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
-import { EXTERNAL_ACCESS_LEVEL, type ExternalAccess } from "../../../node/meta/topology/external-access.ts";
 import { type Gaps, NO_GAPS, withMissing } from "../../../node/meta/topology/gaps.ts";
 import type {
   CopyLimits,
@@ -35,7 +34,7 @@ export interface NodeRecord {
   readonly startId: string;
   readonly programVersion: string;
   readonly maxFeatureLevel: number;
-  /** The machine that the node runs on. Stored from feature level 3 on (machine-book.ts). */
+  /** The machine that the node runs on. See machine-book.ts. */
   readonly machine?: string | undefined;
   /** The `owner` of the request that drained the node. Absent if no such request named an owner. */
   readonly drainedBy?: string | undefined;
@@ -102,12 +101,11 @@ export interface Settings {
    */
   readonly configEpoch?: number | undefined;
   readonly credentialsEpoch?: number | undefined;
-  /** The rules for node leases. Present from feature level 2 on. */
+  /** The rules for node leases. Absent until a new cluster's first planning pass. */
   readonly leases?: LeaseRules | undefined;
   readonly moves?: MoveSettings | undefined;
   /**
-   * The records of the hand-overs that balanced the nodes' load, oldest first. Stored from feature level 4 on.
-   * An empty list is omitted.
+   * The records of the hand-overs that balanced the nodes' load, oldest first. An empty list is omitted.
    */
   readonly loadMarks?: LoadMark[] | undefined;
   /** Set while the metadata is being rebuilt: the store was found empty, and the nodes' topology is not stored yet (rebuild.ts). */
@@ -165,9 +163,9 @@ export interface Observations {
   isSuspect?(replica: Replica): boolean;
   /** How unfit the node is to lead, according to its last heartbeat. Without this method, all nodes are fit. */
   unfitnessOf?(node: NodeId): Unfitness;
-  /** The node's verdict on its disk. Undefined if the node is older than 0.7.0, or has been silent for long. */
+  /** The node's verdict on its disk. Undefined if the node has been silent for long. */
   diskSpeedOf?(node: NodeId): DiskSpeed | undefined;
-  /** The replica's replay backlog. Undefined if it has none, or if its node is down or does not report backlogs. */
+  /** The replica's replay backlog. Undefined if it has none, or if its node is down. */
   backlogOf?(replica: Replica): ObservedBacklog | undefined;
 }
 
@@ -226,7 +224,7 @@ export function toTopology(state: ClusterState, managers: readonly string[]): To
   // The topology leaves out standbys that are still waiting for their source. Nodes would take them for deleted tables.
   // To prevent that, list their ids in `gaps`, which tells the nodes that these ids have not been issued.
   const gaps = { ...state.gaps, tables: withMissing(state.gaps.tables, waiting) };
-  const external = externalAccessOf(state.settings);
+  const external = state.settings.desired?.spec.external;
   return {
     clusterId: state.clusterId,
     epoch: state.epoch,
@@ -266,13 +264,9 @@ export function resumeMoves(state: ClusterState): ClusterState {
   return state.settings.moves?.wish === "cancel" ? withMoves(state, { wish: undefined }) : state;
 }
 
-export function externalAccessOf({ featureLevel, desired }: Settings): ExternalAccess | undefined {
-  return featureLevel < EXTERNAL_ACCESS_LEVEL ? undefined : desired?.spec.external;
-}
-
-export function copyLimitsOf(settings: Settings): CopyLimits | undefined {
+export function copyLimitsOf(settings: Settings): CopyLimits {
   const { bandwidthMiBps, maxConcurrentMoves } = placementOf(settings);
-  return settings.featureLevel < FAILOVER_LEVEL ? undefined : { bandwidthMiBps, maxConcurrentMoves };
+  return { bandwidthMiBps, maxConcurrentMoves };
 }
 
 /** The nodes that may be given new replicas, sorted by name (`nodes-2` before `nodes-10`), then by id. */

@@ -17,10 +17,9 @@ import {
 import { type TableId, tableId } from "../../../node/meta/ids.ts";
 import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
-import { findSourceFault, RESTORE_SOURCE_LEVEL } from "../../../node/meta/tables/restore-source.ts";
+import { findSourceFault } from "../../../node/meta/tables/restore-source.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import { listDeclared } from "../../../node/meta/tables/table-users.ts";
-import { EXTERNAL_ACCESS_LEVEL } from "../../../node/meta/topology/external-access.ts";
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
@@ -43,14 +42,12 @@ import {
   withEntry,
   withoutTable,
 } from "./cluster-state.ts";
-import { describeLevelRefusal, findLaterField, findUnstorableField } from "./field-levels.ts";
 import { defaultReplicas, wantedReplicas } from "./plan.ts";
 
 export interface DesiredFault {
   readonly code: "GenerationTooOld" | "OtherOwner" | "Immutable" | "NotFound" | UsersFault["code"];
   readonly message: string;
   readonly path: string | undefined;
-  readonly neededLevel?: number;
 }
 
 export type DesiredResult =
@@ -95,9 +92,7 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
     return refuse("NotSupported", message, "spec.featureLevel");
   }
   const before = current?.spec;
-  // A change of `spec.external` normally sets `configEpoch` to the next epoch, which the nodes must then reach.
-  // Below `EXTERNAL_ACCESS_LEVEL`, the topology omits that field, so no new epoch would come. Treat the field as unchanged then.
-  const isExternalKept = settings.featureLevel < EXTERNAL_ACCESS_LEVEL || isSameData(before?.external, spec.external);
+  const isExternalKept = isSameData(before?.external, spec.external);
   const isConfigKept = isExternalKept && isSameData(before?.nodeConfig ?? {}, spec.nodeConfig ?? {});
   const isAdminKept = isSameData(before?.adminPasswordHashes ?? [], spec.adminPasswordHashes);
   const isKept =
@@ -156,11 +151,8 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   if (unworkable) return unworkable;
   const ofUsers = findDeclaredFault(state, name, spec.users) ?? (current ? undefined : findLoginClash(state, name));
   if (ofUsers) return { ok: false, fault: ofUsers };
-  // Check immutable fields before the feature level: waiting for a higher level would not make this change valid.
   const change = current && (findRangeChange(current.spec, spec) ?? findKeyCountChange(current.spec, spec));
   if (change) return refuse("Immutable", `table ${name} ${change.message}`, `spec.${change.field}`);
-  const field = state.assignments.size > 0 ? findLaterField(state, spec) : findUnstorableField(state, spec);
-  if (field !== undefined) return { ok: false, fault: { code: "NotSupported", ...describeLevelRefusal(field) } };
   if (current === undefined) return createTable(state, spec, input);
   const fault = intentFault(state, `table ${name}`, { current, request });
   if (fault) return { ok: false, fault };
@@ -173,7 +165,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   }
   const other = current.restore?.isFinished && findSourceFault(name, current.restoreSource, request.restoreSource);
   if (other) return refuse("Immutable", other, "spec.restore");
-  const sourced = { ...accepted, ...sourceToStore(state, request) };
+  const sourced = { ...accepted, ...sourceToStore(request) };
   const wanted = { ...current.table, ...fieldsForNodes(state, spec, current.table) };
   const isAsBefore =
     isSameData(wanted.passwordHashes, current.table.passwordHashes) &&
@@ -216,15 +208,8 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   };
 }
 
-/**
- * Returns the `restoreSource` to store with the table. Below `RESTORE_SOURCE_LEVEL`, nothing is stored, because older managers
- * would erase the field. The restore works without it.
- */
-function sourceToStore(
-  { settings }: ClusterState,
-  { spec, restoreSource }: PutTableRequest,
-): Pick<TableRecord, "restoreSource"> {
-  return spec.restore && restoreSource && settings.featureLevel >= RESTORE_SOURCE_LEVEL ? { restoreSource } : {};
+function sourceToStore({ spec, restoreSource }: PutTableRequest): Pick<TableRecord, "restoreSource"> {
+  return spec.restore && restoreSource ? { restoreSource } : {};
 }
 
 function toStoredSpec(requested: RequestedSpec): TableSpec {
@@ -296,7 +281,7 @@ function createTable(
     owner,
     generation,
     spec,
-    ...sourceToStore(state, request),
+    ...sourceToStore(request),
     createdMs: nowMs,
     credentialsEpoch: comingEpoch(state),
     ...(standby && { standby: { isWaiting: true } }),

@@ -208,24 +208,18 @@ export interface RepairInput extends PlacementInput {
   readonly chooseLeader: (slot: SlotAssignment) => number;
   /** The highest term that any member has reported for the slot, or 0 if none has reported. */
   readonly reportedTerm: (slot: SlotAssignment) => number;
-  /** Whether the replica's node is alive and the replica has caught up with its leader. A live leader counts as in sync. */
-  readonly isInSync: (replica: Replica) => boolean;
   /**
    * Whether the manager is in contact with the node. `repairTable` does not raise a slot's term while its leader is cut off.
    * The followers would move to the new term, and stop following a leader that has not heard of it.
    */
-  readonly isAlive?: (node: NodeId) => boolean;
-  /**
-   * Whether the feature level supports moves.
-   * If so, new replicas start as learners, and the move planner removes surplus replicas.
-   */
-  readonly hasMoves?: boolean;
+  readonly isAlive: (node: NodeId) => boolean;
   /** The free disk space for this table's new replicas. If absent, every disk is assumed to have space. */
   readonly room?: TableRoom | undefined;
 }
 
 /**
- * Replaces a table's lost replicas, adds missing ones and removes surplus ones. Returns the same array if nothing changes.
+ * Replaces a table's lost replicas and adds missing ones, as learners. Returns the same array if nothing changes.
+ * The move planner removes surplus replicas.
  * If a slot has lost all its replicas, they are not replaced, because their data may come back.
  * The slot is left without a leader.
  */
@@ -283,15 +277,12 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
       i === chosen && one.id === slot.move?.to ? { id: one.id, node: one.node } : one,
     );
     led = { ...slot, replicas, leader: chosen, term: Math.max(slot.term, input.reportedTerm(slot)) + 1 };
-  } else if (input.reportedTerm(slot) > slot.term && input.isAlive?.(leader.node) !== false) {
+  } else if (input.reportedTerm(slot) > slot.term && input.isAlive(leader.node)) {
     // A replica has seen a later term, as after a metadata restore. Raise the term, or that replica would follow no leader.
     led = { ...slot, term: input.reportedTerm(slot) + 1 };
   }
   if (hasGone) led = keepReplicas(led, (replica) => input.isMember(replica.node));
-  const wanted = input.hasMoves
-    ? input.replicas + Number(led.move?.to !== undefined)
-    : Math.min(input.replicas, input.nodes.length);
-  if (!input.hasMoves && led.replicas.length > input.replicas) return removeSurplus(led, context);
+  const wanted = input.replicas + Number(led.move?.to !== undefined);
   if (led.replicas.length < wanted) return addMissing(led, { wanted, had: slot.replicas.length }, context);
   return led;
 }
@@ -342,61 +333,17 @@ function addMissing(
       : chooseNode(group, { nodes, loads: input.loads, table, rotation: slotIndex });
   };
   const choose = (isFit: (node: NodeId) => boolean) =>
-    chooseAmong((node) => isFit(node) && (!input.hasMoves || input.isAlive?.(node) === true)) ?? chooseAmong(isFit);
+    chooseAmong((node) => isFit(node) && input.isAlive(node)) ?? chooseAmong(isFit);
   while (group.length < wanted) {
     const chosen =
       choose((node) => input.room?.fits(slotIndex, node) ?? true) ??
       (group.length < had ? choose(() => true) : undefined);
     if (chosen === undefined) break;
     group.push(chosen);
-    replicas.push({ id: input.ids.take(), node: chosen, ...(input.hasMoves && { isLearner: true }) });
+    replicas.push({ id: input.ids.take(), node: chosen, isLearner: true });
     table.addReplica(chosen, false);
     input.loads.addReplica(chosen, false);
     input.room?.take(slotIndex, chosen);
   }
   return replicas.length === slot.replicas.length ? slot : { ...slot, replicas };
-}
-
-/**
- * Removes surplus followers: first those that share a zone with another replica, then those on the node with the most replicas.
- * Nothing is removed until all remaining replicas are in sync, because a surplus replica may have data that they lack.
- */
-function removeSurplus(slot: SlotAssignment, context: RepairContext): SlotAssignment {
-  const { input, table } = context;
-  const surplus: Replica[] = [];
-  let left = slot;
-  while (left.replicas.length > input.replicas) {
-    const next = chooseSurplus(left, context);
-    if (next === undefined) break;
-    left = keepReplicas(left, (replica) => replica !== next);
-    surplus.push(next);
-  }
-  if (!left.replicas.every(input.isInSync)) return slot;
-  for (const { node } of surplus) {
-    table.removeReplica(node);
-    input.loads.removeReplica(node);
-  }
-  return left;
-}
-
-function chooseSurplus(slot: SlotAssignment, { input, table }: RepairContext): Replica | undefined {
-  const zoneOf = new Map(input.nodes.map(({ id, zone }) => [id, zone]));
-  const leader = slot.replicas[slot.leader];
-  const zones = slot.replicas.map(({ node }) => zoneOf.get(node));
-  const [first] = slot.replicas
-    .map((replica, i) => ({
-      replica,
-      isOnlyInZone: zones.indexOf(zones[i]) === zones.lastIndexOf(zones[i]),
-      inTable: table.replicas(replica.node),
-      inAll: input.loads.replicas(replica.node),
-    }))
-    .filter(({ replica }) => replica !== leader)
-    .toSorted(
-      (a, b) =>
-        Number(a.isOnlyInZone) - Number(b.isOnlyInZone) ||
-        b.inTable - a.inTable ||
-        b.inAll - a.inAll ||
-        b.replica.id - a.replica.id,
-    );
-  return first?.replica;
 }

@@ -7,7 +7,6 @@
 import { present } from "../../../node/base/assert.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_REPLICAS } from "../../../node/meta/topology/assignment-codec.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
@@ -22,7 +21,6 @@ import {
   unfitnessOf,
   usableNodes,
 } from "./cluster-state.ts";
-import { findLaterField } from "./field-levels.ts";
 import { locate } from "./locations.ts";
 import { NodeLoads, placeTable, ReplicaIdSource, repairTable } from "./placement.ts";
 import { type DiskView, RoomLedger } from "./room-ledger.ts";
@@ -40,10 +38,7 @@ export interface PlanContext extends Observations {
    * - A node is about to stop for a restart.
    */
   readonly mayPlace: boolean;
-  /**
-   * The nodes' free disk space. If absent, every disk is assumed to have room.
-   * It is ignored while the cluster's feature level is too low for moving replicas.
-   */
+  /** The nodes' free disk space. If absent, every disk is assumed to have room. */
   readonly disks?: DiskView;
 }
 
@@ -81,27 +76,19 @@ export function aimedReplicas(state: ClusterState, record: TableRecord, byDefaul
  * Returns the default replica count of a table: two, or one in a single-node cluster.
  *
  * Draining one of two nodes lowers the default to one, which drops the second replicas.
- * That is pointless if the drain cannot finish, so a draining node is still counted in these cases:
- * - below FAILOVER_LEVEL, while it leads slots;
- * - from FAILOVER_LEVEL on, if some table would have too few nodes without it.
+ * That is pointless if the drain cannot finish, so a draining node is still counted if some table would have too few nodes
+ * without it.
  */
 export function defaultReplicas(state: ClusterState): number {
   const members = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "retired");
   const draining = members.filter((node) => node.state === "draining");
   let count = members.length - draining.length;
-  if (draining.length > 0 && state.settings.featureLevel < FAILOVER_LEVEL) {
-    const leaders = listLeaders(state);
-    count += draining.filter(({ id }) => leaders.has(id)).length;
-  } else if (draining.length > 0 && count < 2) {
+  if (draining.length > 0 && count < 2) {
     const isBlocking = (record: TableRecord) =>
       members.filter((node) => isAllowed(record, node)).length < wantedReplicas(record, 1);
     if (state.tables.values().some(isBlocking)) count = members.length;
   }
   return Math.min(2, Math.max(state.settings.desired?.spec.nodes ?? 1, count));
-}
-
-function listLeaders({ assignments }: ClusterState): ReadonlySet<NodeId | undefined> {
-  return new Set([...assignments.values()].flat().flatMap(({ replicas, leader }) => replicas[leader]?.node));
 }
 
 function resolveReplicas(state: ClusterState): ClusterState {
@@ -123,10 +110,6 @@ export function placementBlocker(state: ClusterState, record: TableRecord, nowMs
   const draining = [...state.nodes.values()].filter(({ node }) => node.state === "draining").length;
   const others = draining > 0 ? `; ${draining} are draining and get no replicas` : "";
   if (count === 0) return `waits for nodes: none of ${expected} has registered${others}`;
-  const later = findLaterField(state, record.spec);
-  if (later !== undefined) {
-    return `waits for feature level ${later.level}, which ${later.field} needs; ${count} of ${expected} nodes have registered`;
-  }
   if (!state.nodes.values().some(({ node }) => isAllowed(record, node))) {
     return `waits for nodes: its placement allows none of the ${count} nodes; add their zones or names to it`;
   }
@@ -191,13 +174,11 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       ? chooseSuccessor(slot, isMember, context)
       : -1;
   const reportedTerm = (slot: SlotAssignment) => highestTerm(slot, context);
-  const isInSync = (replica: Replica) => isReplicaInSync(replica, context);
   const countLoads = (): NodeLoads => {
     loads ??= loadsOf(state);
     return loads;
   };
-  const hasMoves = state.settings.featureLevel >= FAILOVER_LEVEL;
-  const ledger = hasMoves && context.disks ? new RoomLedger(context.disks) : undefined;
+  const ledger = context.disks && new RoomLedger(context.disks);
   let assignments: Map<TableId, readonly SlotAssignment[]> | undefined;
   for (const [id, slots] of state.assignments) {
     const record = present(state.tables.get(id), "a placed table");
@@ -217,9 +198,7 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
       isMember,
       chooseLeader: isTogether ? onOneNode(slots, chooseLeader, { ...context, isMember }) : chooseLeader,
       reportedTerm,
-      isInSync,
       isAlive: context.isAlive,
-      hasMoves,
       room: ledger?.forTable(id, isTogether ? slots : undefined),
     });
     if (repaired === slots) continue;

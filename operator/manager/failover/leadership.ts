@@ -13,7 +13,6 @@ import type { GrantRequest, SteppedDownRequest } from "../../../node/meta/api/le
 import { REPLICA_IN_SYNC, type RegisterRequest } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../../../node/meta/lease-rules.ts";
-import { FAILOVER_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { DISK_RECOVERY_MS } from "../../../node/meta/reports/disk-speed.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
@@ -192,7 +191,7 @@ export class Leadership {
    * @param isSettled whether all live nodes have reported.
    */
   plan(before: ClusterState, isSettled: boolean): ClusterState {
-    if (before.settings.featureLevel < FAILOVER_LEVEL || this.#deps.isOutdated(before)) return before;
+    if (this.#deps.isOutdated(before)) return before;
     this.#isSettled = isSettled;
     this.scheduleCheck();
     const view = this.viewOf(before);

@@ -1,6 +1,6 @@
 /**
  * The time line: the events that earlier managers stored, followed by those of this manager.
- * Every planning pass calls `save`, so a new event is stored within about a second. Events are stored from feature level 3 on.
+ * Every planning pass calls `save`, so a new event is stored within about a second.
  * A failure to store them does not delay the manager's other work.
  */
 
@@ -8,7 +8,6 @@ import type { Clock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import type { ClusterEvent } from "../../../node/meta/api/insight-api.ts";
-import { INSIGHT_LEVEL } from "../../../node/meta/api/insight-relay.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
 import { EventLog, type EventStep } from "./core/event-log.ts";
 import { findStateEvents } from "./core/state-events.ts";
@@ -51,10 +50,6 @@ export class Timeline {
     return this.#log !== undefined;
   }
 
-  get isStored(): boolean {
-    return (this.#state?.settings.featureLevel ?? 1) >= INSIGHT_LEVEL;
-  }
-
   note(step: EventStep): void {
     const atMs = Math.round(this.#deps.clock.wallMs());
     if (this.#log !== undefined) this.#add(this.#log, step, atMs);
@@ -76,7 +71,7 @@ export class Timeline {
   save(): void {
     const { clock, logger } = this.#deps;
     const log = this.#log;
-    const hasWork = log === undefined || (this.#unsaved.size > 0 && this.isStored);
+    const hasWork = log === undefined || this.#unsaved.size > 0;
     if (!hasWork || this.#isBusy || this.#isClosed || clock.monotonicMs() < this.#dueMs) return;
     this.#isBusy = true;
     void (log === undefined ? this.#load() : this.#write(log))
@@ -94,7 +89,7 @@ export class Timeline {
   }
 
   async #load(): Promise<void> {
-    const log = new EventLog(this.isStored ? await readEvents(this.#deps) : []);
+    const log = new EventLog(await readEvents(this.#deps));
     this.#log = log;
     for (const { step, atMs } of this.#early.splice(0)) this.#add(log, step, atMs);
   }

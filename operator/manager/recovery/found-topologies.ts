@@ -113,7 +113,7 @@ export class FoundTopologies {
       makeFinding("TopologyNotReported", {
         title: "Nodes have a newer topology than the metadata",
         text: `${nodes.join(", ")}: has a newer topology than the restored metadata, and has not reported it`,
-        remedy: "a node of 0.1.0 does once it is upgraded (docs/operations/metadata.md)",
+        remedy: "the node's log says why (docs/operations/metadata.md)",
         nodes,
       }),
     ];

@@ -18,9 +18,6 @@ import { RESERVED_MS } from "./reservations.ts";
 
 export const HAND_OVER_WAIT_MS = WARMING_LIMIT_MS + RELIEF_LIMIT_MS;
 
-/** The answers of a manager that will never prepare the restart: it is older, does not know the node, or cannot move leaders. */
-const FINAL_CODES: ReadonlySet<string> = new Set(["NotFound", "NotSupported"]);
-
 export interface DueHandOver {
   readonly name: string;
   /** Identifies the node's process, so that its next restart can wait again. */
@@ -78,7 +75,8 @@ export class HandOverWaits {
       wait.reply = await manager.prepareRestart(name, { ...(batch && { batch }), wait: known });
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
-      return FINAL_CODES.has(error.code) ? undefined : `${describeWait(name, [])}: ${error.message}`;
+      // A node that the managers do not know has nothing to hand over.
+      return error.code === "NotFound" ? undefined : `${describeWait(name, [])}: ${error.message}`;
     }
     const { isPrepared, nodes, warming } = wait.reply;
     wait.sinceMs = Math.min(wait.sinceMs, this.#clock.monotonicMs() - wait.reply.wait.waitedMs);

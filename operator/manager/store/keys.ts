@@ -26,7 +26,7 @@ export class MetadataKeys {
   get counters(): string {
     return `${this.#prefix}/counters`;
   }
-  /** The key that lists the skipped epochs and table ids. Managers up to 0.1.0 ignore this key. */
+  /** The key that lists the skipped epochs and table ids. */
   get gaps(): string {
     return `${this.#prefix}/gaps`;
   }
@@ -55,14 +55,14 @@ export class MetadataKeys {
   assignmentChange(id: TableId, index: number): string {
     return `${this.assignment(id)}/${index}`;
   }
-  /** Requests for named backups, from feature level 3 on. */
+  /** Requests for named backups. */
   get backups(): string {
     return `${this.#prefix}/backups/`;
   }
   backup(id: string): string {
     return `${this.backups}${id}`;
   }
-  /** The pages of the time line, from feature level 3 on. */
+  /** The pages of the time line. */
   get events(): string {
     return `${this.#prefix}/events/`;
   }

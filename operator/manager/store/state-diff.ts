@@ -11,7 +11,7 @@
 
 import { isSameData } from "../../../node/base/plain-data.ts";
 import { addGap, type Gaps } from "../../../node/meta/topology/gaps.ts";
-import { type ClusterState, copyLimitsOf, externalAccessOf, withoutTable } from "../core/cluster-state.ts";
+import { type ClusterState, copyLimitsOf, withoutTable } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import { type MetadataWrite, transactionBytes } from "./metadata-store.ts";
 import { encodeRecord, encodeSettings, encodeTable } from "./records.ts";
@@ -86,7 +86,7 @@ function* changesOf(current: StoredState, next: ClusterState, keys: MetadataKeys
       writes: [put(keys.settings, encodeSettings(next.settings))],
       isVisible:
         visibleSettings(next) !== visibleSettings(current) ||
-        !isSameData(externalAccessOf(next.settings), externalAccessOf(current.settings)),
+        !isSameData(next.settings.desired?.spec.external, current.settings.desired?.spec.external),
       apply: (state) => ({ ...state, settings: next.settings }),
     };
   }

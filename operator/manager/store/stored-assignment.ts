@@ -1,5 +1,5 @@
 /**
- * Stores a table's slot assignment as a full value and, from feature level 2 on, a list of appended changes
+ * Stores a table's slot assignment as a full value and a list of appended changes
  * (docs/formats/metadata.md, "Appended changes"). Pure.
  * Invariant: changes are numbered from 0 without a gap.
  * The transaction that replaces or deletes the full value also deletes its changes.
@@ -18,7 +18,6 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import type { MetadataKeys } from "./keys.ts";
 import type { MetadataEntry, MetadataWrite } from "./metadata-store.ts";
 
-const APPENDS_FROM_LEVEL = 2;
 /**
  * The most deltas that are stored on top of a table's full slot assignment. After that, the assignment is rewritten.
  * The rewrite deletes all deltas, which must fit into one transaction.
@@ -74,8 +73,7 @@ export function writeAssignment(
 ): { readonly writes: readonly MetadataWrite[]; readonly appended?: Appended } {
   const before = current.assignments.get(id);
   const { changeCount = 0, slotCount = 0 } = current.appended?.get(id) ?? {};
-  const mayAppend = current.settings.featureLevel >= APPENDS_FROM_LEVEL && slots.length >= LEAST_SLOTS;
-  if (mayAppend && before?.length === slots.length && changeCount < MAX_CHANGES) {
+  if (slots.length >= LEAST_SLOTS && before?.length === slots.length && changeCount < MAX_CHANGES) {
     const changed: number[] = [];
     for (const [number, slot] of slots.entries()) if (!isSameSlot(before[number], slot)) changed.push(number);
     if (slotCount + changed.length < slots.length) {

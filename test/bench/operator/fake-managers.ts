@@ -150,7 +150,7 @@ function statusOf(fake: Fake): StatusReply {
     tables: { total: fake.tables.size, ready: fake.tables.size },
     slots: slotsOf(fake),
     isReady: true,
-    notes: [],
+    findings: [],
   } as unknown as StatusReply;
 }
 
@@ -173,6 +173,6 @@ function tablesOf(fake: Fake): TableReply[] {
   return [...fake.tables].map(([name, { owner, generation, spec }], i) => {
     const slots = { total: spec.slots, withLeader: spec.slots, underReplicated: 0, lost: 0 };
     const counts = { replicas: spec.replicas ?? 2, slots, keys: 0, bytes: 0 };
-    return { id: i + 1, name, owner, generation, spec, ...counts, isReady: true, notes: [] };
+    return { id: i + 1, name, owner, generation, spec, ...counts, isReady: true, findings: [] };
   }) as unknown as TableReply[];
 }

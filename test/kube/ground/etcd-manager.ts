@@ -46,8 +46,8 @@ interface Values extends KubeObject {
   readonly data?: Readonly<Record<string, string>>;
 }
 
-/** The manager's timing options: the TTL of its own lease, the nodes' heartbeat interval and the duration of their leases. */
-export type ManagerWaits = Required<Pick<ManagerOptions, "leaseTtlMs" | "heartbeatMs" | "grantMs">>;
+/** The manager's timing options: the TTL of its own lease, the nodes' heartbeat interval and how long a silent node is alive. */
+export type ManagerWaits = Required<Pick<ManagerOptions, "leaseTtlMs" | "heartbeatMs" | "aliveMs">>;
 
 interface Running extends RunningManager {
   end(): Promise<void>;

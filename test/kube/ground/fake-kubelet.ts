@@ -59,8 +59,8 @@ const ENDING_MS = 700;
  * The managers' timings.
  * A lost node is noticed soon, but a stall of a few seconds in this process or on the host is tolerated.
  */
-const HASTE = { leaseTtlMs: 6000, heartbeatMs: 300, grantMs: 4000 };
-const PATIENCE = { leaseTtlMs: 30_000, heartbeatMs: 500, grantMs: 10_000 };
+const HASTE = { leaseTtlMs: 6000, heartbeatMs: 300, aliveMs: 4000 };
+const PATIENCE = { leaseTtlMs: 30_000, heartbeatMs: 500, aliveMs: 10_000 };
 const CLUSTER = "pika.io/cluster";
 const FINALIZER = "pika.io/fake-kubelet";
 const COMPONENT = "app.kubernetes.io/component";

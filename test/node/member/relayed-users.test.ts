@@ -18,7 +18,7 @@ describe("a node with a running manager", () => {
 
   /** Starts a manager and nodes. With a long `heartbeatMs`, a change is confirmed only if it triggers a heartbeat itself. */
   async function start(heartbeatMs: number, quotas: () => QuotaReport[] = () => []) {
-    const { manager } = await playground.manager(await playground.embedded(), { heartbeatMs, grantMs: 60_000 });
+    const { manager } = await playground.manager(await playground.embedded(), { heartbeatMs, aliveMs: 60_000 });
     await waitForLeader([manager]);
     const client = playground.client([manager]);
     await client.putCluster(putClusterRequest(2));

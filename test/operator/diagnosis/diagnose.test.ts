@@ -234,16 +234,6 @@ describe("diagnosis rules", () => {
     ]);
   });
 
-  test("a LevelDB node gets a recommendation for RocksDB, or EngineBlocked if its conversion is blocked", () => {
-    const findingsOf = (storage: NodeLoad["storage"], featureLevel = 3) =>
-      findingsOfCluster(snapshotOf({ nodes: [loaded(0, { storage })] }, { featureLevel }));
-    expect(findingsOf({ engine: "LevelDB" })).toMatchObject([{ text: expect.stringContaining("1 of 1 nodes") }]);
-    expect(findingsOf({ engine: "LevelDB" }, 2)).toEqual([]);
-    expect(findingsOf({ engine: "LevelDB", blocker: "No room:\nenlarge the volume.\n" })).toMatchObject([
-      { reason: "EngineBlocked", text: "demo-nodes-0: No room: enlarge the volume" },
-    ]);
-  });
-
   test("a Together table gets DiskNearlyFull only for its leader's disk, and keeps the finding until usage falls below 70 %", () => {
     const table = tableReply(1, { isTogether: true, bytes: 5e9 });
     const textsAt = (percent: number, led: number, previous: Finding[] = []) => {

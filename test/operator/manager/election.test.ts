@@ -159,7 +159,7 @@ describe.runIf(hasEtcd())("three managers on one etcd", () => {
   });
 
   test("tables of the maximum size can be stored in etcd and sent to the nodes", async () => {
-    const members = await startThree({ heartbeatMs: 500, grantMs: 2000 });
+    const members = await startThree({ heartbeatMs: 500, aliveMs: 2000 });
     const client = play.client(managersOf(members));
     await waitForLeader(managersOf(members));
     await client.putCluster(putClusterRequest(3));

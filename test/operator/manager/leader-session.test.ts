@@ -19,6 +19,7 @@ import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { registerRequest, tableSpec } from "../../support/managers/cluster-states.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "../../support/managers/memory-metadata-store.ts";
+import { notesOf } from "../../support/managers/notes.ts";
 import { CLUSTER, nodeIdOf } from "../../support/topology-arbitrary.ts";
 
 const keys = new MetadataKeys("/p");
@@ -38,7 +39,7 @@ function setUp() {
     const url = "http://127.0.0.1:9230";
     const options = { token, selfId: "m".repeat(32), selfUrl: url, secretIds: () => [], heartbeatMs: 500 };
     const session = new LeaderSession(
-      { ...options, grantMs: 2000, aliveMs: ALIVE_MS },
+      { ...options, aliveMs: ALIVE_MS },
       {
         store,
         keys,
@@ -109,16 +110,20 @@ test("a newly elected manager reports isSettling until every node has sent a ful
   expect(statusOf(session)).toMatchObject({
     isSettling: true,
     isReady: false,
-    notes: [expect.stringContaining("2 of 2 members")],
+    findings: [{ text: expect.stringContaining("2 of 2 members") }],
   });
   expect(answerTables(ask(session)).body).toMatchObject({ tables: [{ isSettling: true }] });
   beat(session, 0);
   expect(beat(session, 1, { isFull: false }).wantsFull).toBe(true);
-  expect(statusOf(session)).toMatchObject({ isSettling: true, notes: [expect.stringContaining("1 of 2 members")] });
+  expect(statusOf(session)).toMatchObject({
+    isSettling: true,
+    findings: [{ text: expect.stringContaining("1 of 2 members") }],
+  });
   const { nodes } = answerNodes(ask(session)).body as { nodes: readonly { isSettling?: boolean }[] };
   expect(nodes.map(({ isSettling }) => isSettling)).toEqual([undefined, true]);
   beat(session, 1);
-  expect(statusOf(session)).toMatchObject({ isReady: true, notes: [], slots: { withLeader: 4, underReplicated: 0 } });
+  expect(statusOf(session)).toMatchObject({ isReady: true, slots: { withLeader: 4, underReplicated: 0 } });
+  expect(notesOf(statusOf(session))).toEqual([]);
   const answers = [answerStatus, answerNodes, answerTables].map((answer) => JSON.stringify(answer(ask(session)).body));
   expect(answers.join()).not.toContain("isSettling");
   session.close();
@@ -232,7 +237,7 @@ test("a node that restarts with missing data is reported if no other node has th
   const held = positionsOf(session, nodeIdOf(0));
   const restart = async (start: string, replicas: readonly ReplicaPosition[]) => {
     await session.register(registerRequest(0, { startId: start.repeat(32), replicas: [...replicas] }));
-    return statusOf(session).notes.filter((note) => note.includes("with missing data"));
+    return notesOf(statusOf(session)).filter((note) => note.includes("with missing data"));
   };
   expect(await restart("6", held)).toEqual([]);
   const older = held.map(([id, term]): ReplicaPosition => [id, term, 0, 2]);

@@ -14,6 +14,7 @@ import {
   SECRET,
   waitForLeader,
 } from "../../support/managers/managers.ts";
+import { notesOf } from "../../support/managers/notes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const play = new Playground();
@@ -39,7 +40,7 @@ describe("one manager on the embedded store", () => {
     const client = play.client([manager]);
     await client.putCluster(putClusterRequest(3));
     await client.putTable("default", putTableRequest());
-    expect((await client.table("default")).notes).toEqual(["waits for nodes: none of 3 has registered"]);
+    expect(notesOf(await client.table("default"))).toEqual(["waits for nodes: none of 3 has registered"]);
     const nodes = [];
     for (let i = 0; i < 3; i++) nodes.push(await play.node([manager.url], { name: `demo-nodes-${i}` }));
     const status = await waitFor(async () => {
@@ -50,7 +51,7 @@ describe("one manager on the embedded store", () => {
       nodes: { desired: 3, registered: 3, alive: 3, ready: 3 },
       tables: { total: 1, ready: 1 },
       slots: { total: 64, withLeader: 64, underReplicated: 0, lost: 0 },
-      notes: [],
+      findings: [],
     });
     const listed = await client.nodes();
     expect(listed.map(({ name, replicas }) => [name, replicas])).toHaveLength(3);
@@ -175,7 +176,7 @@ describe("one manager on the embedded store", () => {
     expect(two.slots).toEqual({ total: 8, withLeader: 8, underReplicated: 0, lost: 0 });
     const one = await client.table("one");
     expect(one.slots).toMatchObject({ total: 8, withLeader: 4, lost: 4 });
-    expect(one.notes.join()).toContain("4 of 8 slots have no replica left");
+    expect(notesOf(one).join()).toContain("4 of 8 slots have no replica left");
     // A node starts on the old disk again, whose node id has been retired.
     const back = await play.node([manager.url], { ...old, name: "a" });
     await waitFor(() => back.fatal[0]);
@@ -235,16 +236,6 @@ describe("one manager on the embedded store", () => {
     const client = new ManagerClient(options, new SystemClock());
     play.defer(async () => client.close());
     expect(await Promise.all([client.nodes(), client.tables()])).toEqual([[], []]);
-  });
-
-  test("the client turns a NotFound reply into ManagerTooOld only if the manager is too old to have the requested route", async () => {
-    const { manager } = await play.manager(await play.embedded());
-    await waitForLeader([manager]);
-    const client = play.client([manager]);
-    await expect(client.tableSlots("nosuch")).rejects.toMatchObject({ code: "NotFound" });
-    const status = await client.status();
-    client.status = async () => ({ ...status, maxFeatureLevel: 2 });
-    await expect(client.tableSlots("nosuch")).rejects.toMatchObject({ code: "ManagerTooOld" });
   });
 
   test("refuses nodes with the wrong secret or of another cluster", async () => {

@@ -4,7 +4,6 @@
 
 import { assert, present } from "../../../node/base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
-import { GRANT_MS } from "../../../node/meta/lease-rules.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { type ApiReply, fault } from "../../../operator/manager/api/api-reply.ts";
@@ -70,9 +69,7 @@ export class Managers {
     const manager: SimulatedManager = new SimulatedManager(world, {
       url: SCHEME + host,
       clock: new Process(world, host),
-      // `grantMs` is the lease that a manager grants until lease votes are enabled.
-      // The longer default would outlast much of a short run, and hide bugs in fencing.
-      options: { heartbeatMs: 500, grantMs: GRANT_MS, aliveMs: 2000 },
+      options: { heartbeatMs: 500, aliveMs: 2000 },
       deps: {
         logger: world.loggerOf(host),
         managerLevels: () => [MAX_FEATURE_LEVEL],

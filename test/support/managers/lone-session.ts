@@ -20,7 +20,7 @@ export async function createLoneSession(
   const token = (await store.get(KEYS.leader))?.createdRevision ?? 0;
   const self = { token, selfId: "a".repeat(32), selfUrl: URL, secretIds: () => [] };
   return new LeaderSession(
-    { ...self, heartbeatMs: HEARTBEAT_MS, grantMs: 2000, aliveMs: 2000, ...options },
+    { ...self, heartbeatMs: HEARTBEAT_MS, aliveMs: 2000, ...options },
     {
       store,
       keys: KEYS,

@@ -28,8 +28,8 @@ import type { MetadataStore } from "../../../operator/manager/store/metadata-sto
 import { waitFor } from "../wait-for.ts";
 import { tableSpec } from "./cluster-states.ts";
 
-/** The duration of a lease vote. A node that is silent for this long no longer counts as alive. */
-const GRANT_MS = 1000;
+/** A node that is silent for this long no longer counts as alive. */
+const ALIVE_MS = 1000;
 export const SECRET = "the cluster's secret";
 const clock = new SystemClock();
 
@@ -103,7 +103,7 @@ export class Playground {
         programVersion: "0.1.0",
         leaseTtlMs: 10_000,
         heartbeatMs: 50,
-        grantMs: GRANT_MS,
+        aliveMs: ALIVE_MS,
         ...options,
       },
       {

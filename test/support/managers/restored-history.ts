@@ -73,7 +73,7 @@ export class RestoredHistory {
         probeLiveness: async () => "silent",
         managerLevels: () => [MAX_FEATURE_LEVEL],
       },
-      { selfId: this.hex(16), heartbeatMs: 200, grantMs: 1000, aliveMs: 1000 },
+      { selfId: this.hex(16), heartbeatMs: 200, aliveMs: 1000 },
     );
     await session.load(CLUSTER);
     this.#session = session;

@@ -26,7 +26,6 @@ import { PausableClock } from "./pausable.ts";
 
 const keys = new MetadataKeys("/sim");
 const LEASE_TTL_MS = 3000;
-const GRANT_MS = 1000;
 const CALL_TIMEOUT_MS = 3000;
 
 export interface World {
@@ -126,7 +125,6 @@ export class SimulatedManager {
         selfUrl: won.url,
         secretIds: () => [],
         heartbeatMs: 200,
-        grantMs: GRANT_MS,
         aliveMs: 1000,
         ...this.#setup.options,
       },

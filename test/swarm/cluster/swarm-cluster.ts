@@ -18,6 +18,7 @@ import { type ClusterRecord, StateDirectory } from "../../../operator/cli/local/
 import { connectManagers } from "../../../operator/connect-managers.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { SmallDisk } from "../../support/limits/small-disk.ts";
+import { notesOf } from "../../support/managers/notes.ts";
 import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
 import { readLostWrites } from "../../support/processes/lost-writes.ts";
 import type { PikaProcess } from "../../support/processes/pika-process.ts";
@@ -264,13 +265,13 @@ export class SwarmCluster {
     if (this.#up?.hasEnded) return [`pika up has ended: ${this.#up.lastOutput}`];
     const { manager } = this;
     const [status, nodes, tables] = await Promise.all([manager.status(), manager.nodes(), manager.tables()]);
-    const { moves, slots, notes } = status;
+    const { moves, slots } = status;
     if (status.isReady && moves?.running === 0 && moves.pending > 0) await manager.rebalance();
     const members = nodes.filter(({ state }) => state !== "retired");
     return [
       ...(status.isReady && !status.isSettling
         ? []
-        : [`not ready: ${JSON.stringify({ nodes: status.nodes, slots, notes })}`]),
+        : [`not ready: ${JSON.stringify({ nodes: status.nodes, slots, notes: notesOf(status) })}`]),
       ...((await this.#etcd?.listUnrest()) ?? []),
       ...(status.managers.length === this.managers.length ? [] : [`${status.managers.length} managers run`]),
       ...(moves?.running === 0 && moves.pending === 0 ? [] : [`moves: ${JSON.stringify(moves)}`]),
@@ -282,7 +283,7 @@ export class SwarmCluster {
         .map(({ name }) => `${name} is not used again`),
       ...tables
         .filter(({ presentConsistency, isTogether }) => presentConsistency !== undefined || isTogether === false)
-        .map(({ name, notes }) => `${name} is changing: ${notes}`),
+        .map((table) => `${table.name} is changing: ${notesOf(table)}`),
     ];
   }
 

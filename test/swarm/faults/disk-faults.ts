@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { messageOf } from "../../../node/base/errors.ts";
+import { notesOf } from "../../support/managers/notes.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import {
   hasSpareReplica,
@@ -99,9 +100,9 @@ function removeFile(scene: Scene): void {
 /** Sends KEYS to the victim for each table, and returns the unexpected errors. The error for damaged data is acceptable. */
 async function listKeysProblems({ cluster, victim }: Scene): Promise<string[]> {
   // The damage may have hit a record that the node needs at startup. The node may then stay down, but the status must say why.
-  const [{ notes }, nodes] = await Promise.all([cluster.manager.status(), cluster.manager.nodes()]);
+  const [status, nodes] = await Promise.all([cluster.manager.status(), cluster.manager.nodes()]);
   const isDown = !nodes.some(({ name, isAlive }) => name === memberOf(victim) && isAlive);
-  if (isDown && notes.some((note) => note.includes(`${memberOf(victim)} has damaged data`))) return [];
+  if (isDown && notesOf(status).some((note) => note.includes(`${memberOf(victim)} has damaged data`))) return [];
   const problems: string[] = [];
   for (const table of allTableSettings(cluster.setup)) {
     for (const database of table.isRedirecting ? [0] : new Set(DATABASES)) {

@@ -5,9 +5,6 @@ import type { StorageEngine } from "../../../../node/meta/storage-engine.ts";
 
 export const ENGINE_FIELD = "nodes.storage.engine";
 
-/** The feature level that each engine needs. Releases before level 3 cannot open RocksDB. */
-export const LEVEL_OF_ENGINE: Readonly<Record<StorageEngine, number>> = { LevelDB: 1, RocksDB: 3 };
-
 /** The `--engine` flag of `pika node`. Without the flag, a node keeps its current engine. */
 export function engineFlagsOf(engine: StorageEngine | undefined): Readonly<Record<string, string>> {
   return engine === undefined ? {} : { engine: engine.toLowerCase() };

@@ -1,7 +1,5 @@
 /** What `consistency: Consistent` requires of a table's spec. Pure. */
 
-/** The feature level that brought consistent tables. */
-export const CONSISTENT_LEVEL = 3;
 /** The default replica count of a consistent table. It is the smallest that keeps a majority when one replica is down. */
 export const DEFAULT_CONSISTENT_REPLICAS = 3;
 

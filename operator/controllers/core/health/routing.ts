@@ -33,7 +33,6 @@ const RELEASED: Readonly<Partial<Record<Reason, Exception>>> = {
   WaitingForFormerLeader: { isDetail: true },
   TableNotPlaced: { isDetail: true },
   ElectingLeader: { isDetail: true },
-  ManagerNote: { isDetail: true },
   NodeDown: { only: "PikaCluster", ready: "WaitingForNodes" },
   NodeStarting: { only: "PikaCluster", ready: "WaitingForNodes" },
   NodesMissing: { only: "PikaCluster", ready: "WaitingForNodes" },

@@ -40,7 +40,7 @@ export const STEP_ROUTES: readonly Route[] = [
     method: "POST",
     path: "/v1/nodes/{node}/drain",
     summary:
-      "Starts or cancels the drain of a node. A draining node gets no new replicas. From feature level 2 on, its replicas move to other nodes.",
+      "Starts or cancels the drain of a node. A draining node gets no new replicas, and its replicas move to other nodes.",
     body: drainRequestSchema,
     reply: nodeStepReplySchema,
     readOnly: "refused",

@@ -6,7 +6,6 @@
 
 import type { BackupProblem, BackupStatus, StoredBackup } from "../../../../node/meta/api/backup-api.ts";
 import {
-  BACKUP_POSITIONS_LEVEL,
   type BackupMoment,
   comparePositions,
   encodePositions,
@@ -35,8 +34,8 @@ export type LogEnds = ReadonlyMap<TableId, ReadonlyMap<number, SlotPosition & { 
  * Whether the named backup still waits for the manager to record its `moment`, the log position of every slot.
  * Meanwhile, the archiver must not choose a time for the backup by itself.
  */
-export function lacksMoment({ settings }: ClusterState, { moment, timeMs }: StoredBackup): boolean {
-  return settings.featureLevel >= BACKUP_POSITIONS_LEVEL && moment === undefined && timeMs === undefined;
+export function lacksMoment({ moment, timeMs }: StoredBackup): boolean {
+  return moment === undefined && timeMs === undefined;
 }
 
 export function listTablesOf({ tables }: ClusterState, backup: StoredBackup): TopologyTable[] {

@@ -16,10 +16,9 @@ import {
   type TableBackup,
 } from "../../../../node/meta/api/backup-api.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
-import { LONG_RECORDS_LEVEL, MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { MAX_ARCHIVE_LEAD_MS } from "../../../../node/meta/reports/clock-report.ts";
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
-import { findLevelProblem } from "./named-backups.ts";
 
 /** An archiver counts as silent after this long without a report. The time is long enough for an archiver to restart. */
 export const SILENT_MS = 30_000;
@@ -32,15 +31,10 @@ export const BEHIND_MS = IDLE_SEAL_MS + 90_000;
  * The archiver gets this long to report to the new manager, and then this long again to catch up.
  */
 export const RESUME_MS = 120_000;
-/**
- * The backup problems that are normal right after a suspended cluster resumes.
- * Archivers before 0.4.0 always report FallingBehind at that point.
- */
+/** The backup problems that are normal right after a suspended cluster resumes. */
 const RESUME_REASONS: ReadonlySet<string> = new Set(["ArchiveBehind", "FallingBehind", "LeaderUnreachable"]);
 /** A table counts as archived from its start if it became restorable within this time after it began to accept writes. */
 const YOUNG_MS = 10 * 60 * 1000;
-/** The feature level assumed for an archiver that reports none, as versions up to 0.5.0 do. */
-const UNREPORTED_LEVEL = 5;
 const MAX_NOTES = 20;
 const MAX_LISTED_NAMES = 5;
 
@@ -96,7 +90,7 @@ export function describeBackup(state: ClusterState, view: BackupView): BackupSta
 
 /** The highest feature level that this manager and all these archivers know. */
 export function levelOfArchivers(reports: readonly BackupReport[]): number {
-  return Math.min(MAX_FEATURE_LEVEL, ...reports.map(({ maxFeatureLevel }) => maxFeatureLevel ?? UNREPORTED_LEVEL));
+  return Math.min(MAX_FEATURE_LEVEL, ...reports.map(({ maxFeatureLevel }) => maxFeatureLevel));
 }
 
 /** Returns the gaps between a table's restorable windows, oldest first. The table cannot be restored to a time in a gap. */
@@ -170,8 +164,6 @@ function findLag(windows: readonly RestorableWindow[], nowMs: number): BackupPro
  * rewritten every second.
  */
 function listFindings(state: ClusterState, tables: readonly TableBackup[], view: BackupView): Finding[] {
-  const tooLow = findLevelProblem(state);
-  if (tooLow !== undefined) return [{ health: "starting", ...tooLow }];
   const silence = findSilence(view);
   const unknown = findUnknownTables(state);
   if (silence?.health === "failing") return [silence, ...unknown];
@@ -232,10 +224,8 @@ function listRemarks(state: ClusterState, tables: readonly TableBackup[], { live
   }
   const level = levelOfArchivers(live);
   const { featureLevel } = state.settings;
-  if (level < featureLevel) {
-    const effect = level < LONG_RECORDS_LEVEL ? ", and gets no base copies" : "";
-    remarks.push(`an archiver is too old for feature level ${featureLevel}${effect}: upgrade it`);
-  } else if (level < MAX_FEATURE_LEVEL)
+  if (level < featureLevel) remarks.push(`an archiver is too old for feature level ${featureLevel}: upgrade it`);
+  else if (level < MAX_FEATURE_LEVEL)
     remarks.push(`an archiver runs an older release: upgrade it, because feature level ${level + 1} needs that`);
   if (!isHeldKnown && live.length > 0)
     remarks.push("retention is paused until the operator has declared the cluster's PikaBackups");

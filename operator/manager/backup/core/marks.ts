@@ -2,13 +2,12 @@
  * Sets the `isArchived` and `isRestoring` flags (marks) of tables, and applies the steps of a restore. Pure.
  *
  * Invariants
- * 1. Neither flag is set below feature level BACKUP_LEVEL.
- * 2. A table with `spec.restore` gets `isRestoring` before it is placed, and keeps it until a restore ends.
+ * 1. A table with `spec.restore` gets `isRestoring` before it is placed, and keeps it until a restore ends.
  *    After that, `spec.restore` never sets the flag again.
- * 3. Standbys and tables that are being restored are not archived.
+ * 2. Standbys and tables that are being restored are not archived.
  */
 
-import { BACKUP_LEVEL, type RestoreProgress, type RestoreStepReply } from "../../../../node/meta/api/backup-api.ts";
+import type { RestoreProgress, RestoreStepReply } from "../../../../node/meta/api/backup-api.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, withEntry } from "../../core/cluster-state.ts";
@@ -23,7 +22,6 @@ export function isDesiredCurrent({ settings: { desired, moves } }: ClusterState)
 
 /** Sets `isArchived` and `isRestoring` on every table as the desired state requires. */
 export function markTables(state: ClusterState): ClusterState {
-  if (state.settings.featureLevel < BACKUP_LEVEL) return state;
   const backup = state.settings.desired?.spec.backup;
   const names = backup?.tables && new Set(backup.tables);
   const isCurrent = isDesiredCurrent(state);

@@ -6,7 +6,6 @@
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import {
-  BACKUP_LEVEL,
   type BackupProblem,
   type BackupRequest,
   type HeldBackup,
@@ -40,18 +39,9 @@ export function listBackups({ backups }: ClusterState): StoredBackup[] {
   return [...(backups?.values() ?? [])].toSorted((a, b) => a.requestedMs - b.requestedMs || (a.id < b.id ? -1 : 1));
 }
 
-export function findLevelProblem({ settings: { featureLevel } }: ClusterState): BackupProblem | undefined {
-  if (featureLevel >= BACKUP_LEVEL) return undefined;
-  const wait = "wait until all processes are upgraded and the level has risen";
-  const message = `backup needs feature level ${BACKUP_LEVEL}, and the cluster is at ${featureLevel}: ${wait}`;
-  return { reason: "FeatureLevelTooLow", message };
-}
-
 /** Returns the reason why the desired state does not allow the requested backup now, or undefined if it does. */
 export function findBlocker(state: ClusterState, { tables }: BackupRequest): BackupProblem | undefined {
   if (state.settings.desired?.spec.backup === undefined) return NOT_CONFIGURED;
-  const tooLow = findLevelProblem(state);
-  if (tooLow !== undefined) return tooLow;
   const byName = new Map(state.tables.values().map(({ table }) => [table.name, table]));
   for (const name of tables ?? []) {
     const table = byName.get(name);
@@ -145,7 +135,7 @@ export function settleBackups(
     if (reported?.state === "ready" && one.state !== "ready") {
       const { timeMs, sizeBytes } = reported;
       // `recordedMs` and `omittedTables` belong to the backup time that the manager stored. Drop them if the archiver reports
-      // another time. That happens if the archive already had the backup, or if an archiver of 0.3.0 chose the time itself.
+      // another time. That happens if the archive already had the backup.
       const { recordedMs: _recordedMs, omittedTables: _omittedTables, ...unrecorded } = request;
       return {
         ...(timeMs === one.timeMs ? request : unrecorded),

@@ -1,7 +1,7 @@
 /**
  * Judges how soon a replica could serve as a leader, from the replay backlog that its node reports. Pure.
  * A backlog only ranks successors and delays optional changes. It never makes a replica ineligible in a failover, or out of sync.
- * A node before 0.7.0 reports no backlogs, and is treated like one without any (docs/decisions/0088-replay-backlogs.md).
+ * See docs/decisions/0088-replay-backlogs.md.
  */
 
 import type { NodeId } from "../../../../node/meta/ids.ts";

@@ -182,7 +182,7 @@ export function explainBlocker(
   if (stuck.length < slots.length && !canBeFenced(state, { node, isVouched: acceptsLoss }, view)) {
     if (isUnawareOfLeases(state, node, view)) {
       return {
-        text: `${name} went down before it confirmed feature level 2, so it could restart and lead without a lease`,
+        text: `${name} went down before it learned that the upgraded cluster uses leases, so it could restart and lead without a lease`,
         remedy: `bring it back, or, if it will not return, run ${force}`,
       };
     }

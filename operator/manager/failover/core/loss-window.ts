@@ -2,7 +2,7 @@
  * Decides whether a follower is recent enough to replace its leader without a person's consent. Pure.
  * The evidence is when each node last heard the leader, and the log positions that leader and follower have reported.
  * A manager that was elected too late to know those positions relies on the followers. One that reports itself in sync or
- * orphaned lagged by at most FOLLOWER_LAG_MS at the leader's last reply. Nodes before 0.7.0 cannot know their lag.
+ * orphaned lagged by at most FOLLOWER_LAG_MS at the leader's last reply.
  * docs/operations/failover.md states the resulting limits, and the simulation checks them.
  */
 

@@ -8,11 +8,6 @@ import { z } from "zod";
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
 import { countSchema, nodeIdSchema, tableIdSchema } from "../../../../node/meta/schemas.ts";
 
-/**
- * The feature level that balancing by load needs. Managers of 0.3.0 would erase `settings.loadMarks`, and nodes of 0.3.0 report
- * no slot loads.
- */
-export const LOAD_SPREAD_LEVEL = 4;
 /** The most load-based hand-overs that the metadata remembers. Beyond this, the oldest records are dropped. */
 export const MAX_MARKS = 256;
 

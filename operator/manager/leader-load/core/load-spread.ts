@@ -15,16 +15,7 @@ import type { FailoverView } from "../../failover/core/failover.ts";
 import { Takers } from "../../failover/core/hand-overs.ts";
 import { hasStalled, type LoadGuard, listSteadyNodes } from "../../failover/core/leader-spread.ts";
 import { LoadHistory, READING_MS, WINDOW_MS } from "./load-history.ts";
-import {
-  indexMarks,
-  isHeld,
-  isOld,
-  keyOfUnit,
-  LOAD_SPREAD_LEVEL,
-  type LoadMark,
-  MAX_MARKS,
-  type UnitId,
-} from "./load-marks.ts";
+import { indexMarks, isHeld, isOld, keyOfUnit, type LoadMark, MAX_MARKS, type UnitId } from "./load-marks.ts";
 import { BUSY_PERCENT, chooseLoadStep, type LoadedUnit } from "./load-step.ts";
 
 /** The pause between two balancing steps. The nodes' load averages need about this long to reflect a step. */
@@ -227,7 +218,7 @@ export function mayStepByLoad(state: ClusterState): boolean {
 }
 
 function isSpreadByLoad({ settings }: ClusterState): boolean {
-  return settings.featureLevel >= LOAD_SPREAD_LEVEL && placementOf(settings).rebalance === "Automatic";
+  return placementOf(settings).rebalance === "Automatic";
 }
 
 function withMarks(state: ClusterState, marks: readonly LoadMark[]): ClusterState {

@@ -1,6 +1,6 @@
 /** Reports the tables whose replicas share a machine or a zone, with the cause. Pure. */
 
-import { type Colocation, MACHINES_LEVEL, type ReplicaSpread } from "../../../../node/meta/api/machines-api.ts";
+import type { Colocation, ReplicaSpread } from "../../../../node/meta/api/machines-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, usableNodes } from "../../core/cluster-state.ts";
@@ -9,7 +9,7 @@ import { isAllowed } from "../../core/table-nodes.ts";
 import { listNames } from "./plan-moves.ts";
 
 const MAX_COLOCATIONS = 20;
-const BY_SEVERITY = ["TooFewMachines", "WaitingForFeatureLevel", "SharedMachine", "SharedZone"];
+const BY_SEVERITY = ["TooFewMachines", "SharedMachine", "SharedZone"];
 const PENDING = "the managers move them apart once pods have stopped restarting, unless a move is blocked";
 
 /**
@@ -72,8 +72,6 @@ function findColocation(
   const { sharedMachines, onOneMachine, inOneZone } = survey(state.assignments.get(id) ?? [], locations);
   if (onOneMachine + inOneZone === 0) return undefined;
   const allowed = [...locations.values()].filter((node) => isAllowed(record, state.nodes.get(node.id)?.node));
-  const isWaiting = state.settings.featureLevel < MACHINES_LEVEL;
-  const next = isWaiting ? `the managers move them apart from feature level ${MACHINES_LEVEL} on` : PENDING;
   const report = (reason: string, slots: number, text: string) => ({
     reason,
     table,
@@ -82,13 +80,13 @@ function findColocation(
   });
   if (onOneMachine === 0) {
     if (countZones(allowed) < 2) return undefined;
-    const text = `all replicas of a slot are in one zone; ${next}`;
-    return report(isWaiting ? "WaitingForFeatureLevel" : "SharedZone", inOneZone, text);
+    const text = `all replicas of a slot are in one zone; ${PENDING}`;
+    return report("SharedZone", inOneZone, text);
   }
   const shared = `replicas of a slot share a machine (${listNames([...sharedMachines].sort())})`;
   const count = countMachines(allowed);
   if (count >= replicas) {
-    return report(isWaiting ? "WaitingForFeatureLevel" : "SharedMachine", onOneMachine, `${shared}; ${next}`);
+    return report("SharedMachine", onOneMachine, `${shared}; ${PENDING}`);
   }
   const remedy = `run nodes on more machines${record.spec.placement ? ", or widen the table's placement" : ""}`;
   const cause = `the table has ${replicas} replicas and its nodes run on ${count} ${count === 1 ? "machine" : "machines"}`;

@@ -6,7 +6,6 @@
  */
 
 import type { TableId } from "../../../../node/meta/ids.ts";
-import { FAILOVER_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type DeclarationId, isRetired, withMoves } from "../../core/cluster-state.ts";
 
@@ -22,7 +21,6 @@ export function markStale(
   found: Topology,
   wasDeclared: (table: string | undefined) => boolean,
 ): ClusterState {
-  if (state.settings.featureLevel < FAILOVER_LEVEL) return state;
   const stale = new Set(state.settings.moves?.stale);
   let { desired } = state.settings;
   if (desired !== undefined && !wasDeclared(undefined)) {

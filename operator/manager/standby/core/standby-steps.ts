@@ -24,9 +24,6 @@ import { findRangeSizeFault } from "../../tables/core/range-limits.ts";
 import { asPromoted, withLayout } from "./standby-record.ts";
 import { findShapeMismatch } from "./standby-spec.ts";
 
-/** The feature level from which a standby takes `orderedKeys` from its source. */
-const SOURCE_ORDER_LEVEL = 5;
-
 const REQUEST_CHANGED: StandbyProblem = {
   reason: "RequestChanged",
   message:
@@ -50,17 +47,13 @@ interface Heard {
 export function applyReport(state: ClusterState, id: TableId, { report, nowMs }: Heard): ReportOutcome {
   const record = state.tables.get(id);
   if (record?.table.standby === undefined) return { state };
-  const source = report.source && toStorable(report.source, state);
+  const { source } = report;
   if (isAwaitingSource(record)) return source === undefined ? { state } : takeShape(state, record, source);
   const problem = source && findOtherSource(record, source);
   const isSourceLost = source !== undefined && problem === undefined && record.standby?.source === undefined;
   const sourced = isSourceLost ? withSource(record, source) : record;
   const next = advance(sourced, { report, nowMs });
   return { state: next === record ? state : withRecord(state, next), ...(problem && { problem }) };
-}
-
-function toStorable(source: StandbySource, { settings }: ClusterState): StandbySource {
-  return settings.featureLevel >= SOURCE_ORDER_LEVEL ? source : { ...source, orderedKeys: undefined };
 }
 
 function advance(record: TableRecord, { report, nowMs }: Heard): TableRecord {

@@ -11,7 +11,7 @@
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
-import { declaredRules, findRulesFault, LATER_COMMANDS, namesCommands } from "../../../../node/meta/acl/rules.ts";
+import { declaredRules, findRulesFault } from "../../../../node/meta/acl/rules.ts";
 import type { ChangeUsersRequest } from "../../../../node/meta/api/users-api.ts";
 import {
   listDeclared,
@@ -21,11 +21,9 @@ import {
   measureUsers,
   sortUsers,
   type TableUser,
-  USERS_LEVEL,
 } from "../../../../node/meta/tables/table-users.ts";
 import { changeUsers } from "../../../../node/meta/tables/user-changes.ts";
 import { type ClusterState, comingEpoch, findTable, type TableRecord, withEntry } from "../../core/cluster-state.ts";
-import { describeLevelRefusal } from "../../core/field-levels.ts";
 
 /** The size limit for one table's declared users. The table's record stores them twice, in `spec` and in `table`. */
 export const MAX_DECLARED_BYTES = 256 * 1024;
@@ -131,14 +129,10 @@ function hasRoom(state: ClusterState, list: typeof listDeclared, growthBytes: nu
 
 export type RelayResult =
   | { readonly ok: true; readonly state: ClusterState; readonly record: TableRecord; readonly deletedCount: number }
-  | { readonly ok: false; readonly code: "NotFound" | "NotSupported" | "UserRefused"; readonly message: string };
+  | { readonly ok: false; readonly code: "NotFound" | "UserRefused"; readonly message: string };
 
 /** Applies an ACL SETUSER or DELUSER that a node has relayed. The message of a refusal is shown to the Redis client. */
 export function relayChange(state: ClusterState, { id, table: tableId, change }: ChangeUsersRequest): RelayResult {
-  if (state.settings.featureLevel < USERS_LEVEL) {
-    const { message } = describeLevelRefusal({ field: "changing users", level: USERS_LEVEL });
-    return { ok: false, code: "NotSupported", message };
-  }
   const before = state.tables.get(tableId);
   if (before === undefined) return { ok: false, code: "NotFound", message: "the table was deleted" };
   const applied = before.userChanges?.find(([known]) => known === id);
@@ -148,13 +142,6 @@ export function relayChange(state: ClusterState, { id, table: tableId, change }:
   if (typeof changed === "string") return { ok: false, code: "UserRefused", message: changed };
   const { users, deletedCount } = changed;
   if (users === before.table.users) return { ok: true, state, record: before, deletedCount };
-  const later = LATER_COMMANDS.find(
-    (one) => state.settings.featureLevel < one.level && users?.some(({ rules }) => namesCommands(rules, one)),
-  );
-  if (later !== undefined) {
-    const { message } = describeLevelRefusal({ field: `a rule for ${later.name}`, level: later.level });
-    return { ok: false, code: "NotSupported", message };
-  }
   if (!hasRoom(state, listDynamic, measureUsers(listDynamic(users)) - measureUsers(listDynamic(before.table.users)))) {
     const message = `the users of ACL SETUSER may take at most ${formatBytes(MAX_CLUSTER_BYTES)} in all tables: delete some, or declare this one in spec.users`;
     return { ok: false, code: "UserRefused", message };

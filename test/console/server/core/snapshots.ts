@@ -35,7 +35,7 @@ export function nodeReply(number: number, over: Partial<NodeReply> = {}): NodeRe
 
 export function tableReply(number: number, over: Partial<TableReply> = {}): TableReply {
   const head = { id: number as TableId, name: `t${number}`, owner: "test", generation: 1, spec: tableSpec() };
-  return { ...head, replicas: 2, slots: WHOLE, keys: 1, bytes: number, isReady: true, notes: [], ...over };
+  return { ...head, replicas: 2, slots: WHOLE, keys: 1, bytes: number, isReady: true, findings: [], ...over };
 }
 
 export function snapshotOf(over: Partial<Omit<Snapshot, "status">> = {}, status: Partial<StatusReply> = {}): Snapshot {
@@ -50,7 +50,7 @@ export function snapshotOf(over: Partial<Omit<Snapshot, "status">> = {}, status:
       tables: { total: 1, ready: 1 },
       slots: WHOLE,
       isReady: true,
-      notes: [],
+      findings: [],
       ...status,
     },
     nodes: [0, 1, 2].map((number) => nodeReply(number)),

@@ -151,18 +151,9 @@ test("status shows machines and colocated replicas only if nodes report a machin
   expect((await print({}, {}, {})).flat()).not.toContain("MACHINE");
 });
 
-test("status shows each node's storage engine, and recommends RocksDB from feature level 3 unless the spec chooses an engine", async () => {
-  const text = async (featureLevel: number, storage?: object): Promise<string> => {
-    const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 9, diskBytes: 9, tables: [], storage };
-    return (await print({ featureLevel }, { load }, {})).join("\n");
-  };
-  expect(await text(3, { engine: "LevelDB" })).toMatch(/,ready,.*,LevelDB\n.*note: .*nodes\.storage\.engine/s);
-  expect(await text(2)).toContain(",LevelDB\n");
-  expect(await text(2, { engine: "LevelDB" })).not.toContain("storage.engine");
-  expect(await text(3, { engine: "RocksDB" })).not.toContain("storage.engine");
-  expect(await text(3, { engine: "LevelDB", requested: "LevelDB" })).not.toContain("storage.engine");
-  const blocked = await text(3, { engine: "LevelDB", requested: "RocksDB", blocker: "No room." });
-  expect(blocked).toMatch(/^warning: .*No room/m);
+test.each(["RocksDB", "LevelDB"])("status shows that a node's storage engine is %s", async (engine) => {
+  const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 9, diskBytes: 9, tables: [], storage: { engine } };
+  expect((await print({}, { load }, {})).join("\n")).toContain(`,${engine}\n`);
 });
 
 test("status shows a table's consistency mode, a pending mode change, and the remedy for a lost majority", async () => {

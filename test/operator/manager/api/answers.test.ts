@@ -5,6 +5,7 @@ import { present } from "../../../../node/base/assert.ts";
 import { NodeReporter, type ReportSources } from "../../../../node/member/node-report.ts";
 import { REPLICA_CATCHING_UP, statusReplySchema, type TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { answerRestartSafety, answerStatus, answerTable } from "../../../../operator/manager/api/answers.ts";
+import { notesOf } from "../../../support/managers/notes.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const ask = ({ session, state, clock }: ScriptedNodes) => ({
@@ -42,15 +43,15 @@ test("a failover is listed as an incident for an hour, with the number of log en
   await play.pass(50);
   play.node(0).pulse = "gone";
   await play.pass(3000);
-  const { findings = [], failoverObstacles, notes } = statusOf(play);
+  const { findings } = statusOf(play);
   const causes = ["SlotsWithoutLeader", "NoFailoverCandidate", "NodeDown"];
   expect(findings.map(({ reason }) => reason)).toEqual(causes);
-  expect((answerTable(ask(play), "t").body as TableReply).findings?.map(({ reason }) => reason)).toEqual(causes);
+  expect((answerTable(ask(play), "t").body as TableReply).findings.map(({ reason }) => reason)).toEqual(causes);
   const line = "demo-nodes-0 is down and still leads slots; failover.mode is Manual: run `pika failover demo-nodes-0`";
-  expect([failoverObstacles, notes]).toEqual([[line], [line]]);
+  expect(notesOf({ findings })).toEqual([line]);
   await play.post("/v1/nodes/demo-nodes-0/failover");
+  expect(notesOf(statusOf(play))).not.toContain(line);
   expect(statusOf(play)).toMatchObject({
-    failoverObstacles: [],
     incidents: [{ text: expect.stringContaining("6 slots of demo-nodes-0; they lack at least 12 log entries") }],
   });
   play.clock.advance(3_601_000);

@@ -9,7 +9,6 @@ import {
   settleBackups,
 } from "../../../../operator/manager/backup/core/named-backups.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
-import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const NIGHTLY = { id: "1", name: "nightly" };
 const READY = { ...NIGHTLY, state: "ready", timeMs: 77, sizeBytes: 5 } as const;
@@ -51,9 +50,6 @@ test("a backup request is refused with the reason if backups are off, a table is
     expect(await create(cluster, { ...NIGHTLY, ...request })).toMatchObject(refusal(code, text));
   }
   expect(cluster.backups.backups).toEqual([]);
-  const old = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2 }, { backup: {} }));
-  expect(await create(old, NIGHTLY)).toMatchObject(refusal("NotSupported", "needs feature level 3"));
-  expect((await hold(old, [NIGHTLY])).body).toMatchObject(refusal("NotSupported", "needs feature level 3"));
 });
 
 test("a backup request fails only once every archiver has given up on it, and its name can then be reused", async () => {

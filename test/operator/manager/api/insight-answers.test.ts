@@ -4,11 +4,7 @@
  */
 
 import { expect, test } from "vitest";
-import { OperatingError } from "../../../../node/base/errors.ts";
 import { liveReplySchema, slotsReplySchema } from "../../../../node/meta/api/insight-api.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
-import { Output } from "../../../../operator/cli/output.ts";
-import { runTableStatus } from "../../../../operator/cli/status/table-status.ts";
 import { mapSlots } from "../../../../operator/manager/insight/core/slot-map.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
@@ -62,27 +58,4 @@ test("the slot map of 16,384 slots stays under 400 kB, and takes each slot's key
   expect(map.layouts.length).toBeLessThanOrEqual(6);
   expect(map.nodes.map(({ keys }) => keys)).toEqual(play.leads.map((count, number) => 1024 * count * (number + 1)));
   expect(JSON.stringify(map).length).toBeLessThan(400_000);
-});
-
-test("a table's status output says which details are unavailable from 0.2.0 managers", async () => {
-  const play = await ScriptedNodes.start(2);
-  const refuse = () => Promise.reject(new OperatingError("ManagerTooOld", "too old"));
-  const source = {
-    table: async (name: string) => (await play.get(`/v1/tables/${name}`)) as TableReply,
-    status: async () => (await play.get("/v1/status")) as StatusReply,
-    nodes: async () => ((await play.get("/v1/nodes")) as { nodes: NodeReply[] }).nodes,
-    live: refuse,
-    tableSlots: refuse,
-    tableKeys: refuse,
-    slowCommands: refuse,
-  };
-  let text = "";
-  await runTableStatus(
-    source,
-    { table: "t", isJson: false, target: { program: "pika", flags: [] } },
-    new Output({ isTty: false, columns: 80, write: (part) => (text += part) }),
-  );
-  expect(text).toContain("16/16 with a leader");
-  expect(text).toContain("password  NONE");
-  expect(text).toContain("note: managers before 0.3.0 cannot show");
 });

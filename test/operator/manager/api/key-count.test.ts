@@ -1,10 +1,6 @@
-/** Tests `keyCount` through the manager's API, its metadata store and its client. */
+/** Tests `keyCount` through the manager's API and its metadata store. */
 
-import { expect, test, vi } from "vitest";
-import { SystemClock } from "../../../../node/base/clock.ts";
-import { ManagerClient } from "../../../../operator/manager/api/client.ts";
-import { readLevelRefusal } from "../../../../operator/manager/core/field-levels.ts";
-import { putTableRequest, SECRET } from "../../../support/managers/managers.ts";
+import { expect, test } from "vitest";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
@@ -13,15 +9,15 @@ const refusal = (code: string, path: string, words: string) => ({
   error: { code, path, message: expect.stringContaining(words) },
 });
 
-/** Starts two nodes that support the feature level `level`, with the table `t`. */
-async function startAt(level: number, table: object = {}): Promise<ScriptedBackup> {
+/** Starts two nodes with the table `t`. */
+async function start(table: object): Promise<ScriptedBackup> {
   const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2, ...table }));
-  expect([cluster.status.featureLevel, cluster.table().isReady]).toEqual([level, true]);
+  expect(cluster.table().isReady).toBe(true);
   return cluster;
 }
 
 test("an approximate table is sent to the nodes as such, also after a manager election", async () => {
-  const cluster = await startAt(7, APPROXIMATE);
+  const cluster = await start(APPROXIMATE);
   await cluster.play.elect();
   expect([cluster.table().spec, cluster.sent()]).toMatchObject([APPROXIMATE, APPROXIMATE]);
   await cluster.putTable("t", { ...APPROXIMATE, quota: { maxOpsPerSecond: 10 } });
@@ -29,7 +25,7 @@ test("an approximate table is sent to the nodes as such, also after a manager el
 });
 
 test("keyCount cannot be changed in either direction", async () => {
-  const cluster = await startAt(7, APPROXIMATE);
+  const cluster = await start(APPROXIMATE);
   await cluster.putTable("exact");
   const immutable = (has: string) =>
     refusal("Immutable", "spec.keyCount", `has keyCount ${has}, which cannot be changed: create a new table`);
@@ -38,7 +34,7 @@ test("keyCount cannot be changed in either direction", async () => {
 });
 
 test("a size limit and ordered keys are refused in a new and in an existing approximate table", async () => {
-  const cluster = await startAt(7, APPROXIMATE);
+  const cluster = await start(APPROXIMATE);
   const { tables } = cluster.play.state;
   for (const [spec, path] of [
     [{ quota: { maxBytes: 1e9 } }, "spec.quota.maxBytes"],
@@ -51,19 +47,4 @@ test("a size limit and ordered keys are refused in a new and in an existing appr
     }
   }
   expect(cluster.play.state.tables).toBe(tables);
-});
-
-test("an approximate table is not created below feature level 7", async () => {
-  const old = await startAt(6);
-  expect(await old.putTable("new", APPROXIMATE)).toMatchObject(refusal("NotSupported", "spec.keyCount", "level 7"));
-  expect(old.play.state.tables.size).toBe(1);
-});
-
-test("the client does not send keyCount to a manager of 0.6.0, which would create an exact table", async () => {
-  const { status } = await ScriptedBackup.start();
-  const client = new ManagerClient({ managers: [], secret: SECRET, caller: "test" }, new SystemClock());
-  vi.spyOn(client, "status").mockResolvedValue({ ...status, featureLevel: 6, maxFeatureLevel: 6 });
-  const refused = await client.putTable("t", putTableRequest(APPROXIMATE)).catch(readLevelRefusal);
-  client.close();
-  expect(refused).toEqual({ field: "keyCount", level: 7 });
 });

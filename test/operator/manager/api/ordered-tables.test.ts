@@ -219,18 +219,3 @@ test("after a metadata restore, the manager recovers the tables' split keys and 
     { slots: 3, splitKeys },
   ]);
 });
-
-test.each([
-  ["orderedKeys", { orderedKeys: true }],
-  ["distribution", { splitKeys }],
-])(
-  "a table field that needs feature level 3 raises a new cluster's level, and is refused by an older cluster below it: spec.%s",
-  async (field, spec) => {
-    const old = new ScriptedBackup(await ScriptedNodes.start(1, { slots: 2 }));
-    expect(await put(old, "new", spec)).toMatchObject(refusal("NotSupported", `spec.${field}`, "level 3"));
-    expect(old.play.state.tables.size).toBe(1);
-    const fresh = new ScriptedBackup(await ScriptedNodes.withoutNodes({ nodes: 3 }));
-    await put(fresh, "new", spec);
-    expect([fresh.play.state.settings.featureLevel, fresh.table("new").orderedKeys?.isReady]).toEqual([3, false]);
-  },
-);

@@ -37,7 +37,6 @@ beforeAll(async () => {
   const spec = { nodes: 2, adminPasswordHashes: [HASHES.admin], backup: {} };
   await full.putCluster({ owner: "test", generation: 1, spec });
   for (const name of ["n0", "n1"]) await play.node([managers.leader.url], { name });
-  await waitFor(async () => (await full.status()).featureLevel >= 3);
   const users = [{ name: "ann", rules: "+@read ~*", passwordHashes: [HASHES.user] }];
   await full.putTable("orders", putTableRequest({ slots: 4, replicas: 2, passwordHashes: [HASHES.table], users }));
   await waitFor(async () => {

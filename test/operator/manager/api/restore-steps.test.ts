@@ -5,6 +5,7 @@ import { present } from "../../../../node/base/assert.ts";
 import type { RestoreProgress, RestoreStep } from "../../../../node/meta/api/backup-api.ts";
 import { answerRestoreStep } from "../../../../operator/manager/api/restore-steps.ts";
 import { withFoundMarks } from "../../../../operator/manager/backup/core/marks.ts";
+import { notesOf } from "../../../support/managers/notes.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
@@ -81,29 +82,11 @@ test("a restored table remembers its source backup after `spec.restore` is remov
   expect(await put("first")).not.toHaveProperty("error");
 });
 
-test("the source of a restore is not stored at feature level 3", async () => {
-  const cluster = await ScriptedBackup.start();
-  await cluster.putTable("u", { restore: true }, { table: "t" });
-  expect([cluster.table("u").restore?.state, cluster.table("u").restoreSource]).toEqual(["restoring", undefined]);
-});
-
-test("spec.restore is refused for an existing table and below feature level 3", async () => {
+test("spec.restore is refused for an existing table", async () => {
   const cluster = await ScriptedBackup.start();
   expect(await cluster.putTable("t", { restore: true })).toMatchObject(
     refusal("Immutable", "only when a table is created"),
   );
-  const old = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2 }));
-  expect(await old.putTable("u", { restore: true })).toMatchObject(
-    refusal("NotSupported", "restore needs feature level 3"),
-  );
-  expect(await step(old, "begin")).toMatchObject(refusal("NotSupported", "feature level 3"));
-});
-
-test("in a new cluster, a table with `spec.restore` gets no replicas until the feature level reaches 3", async () => {
-  const old = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2, restore: true }));
-  expect(old.play.slots).toEqual([]);
-  expect(old.sent()).not.toHaveProperty("isRestoring");
-  expect(old.table().notes.join()).toContain("waits for feature level 3, which restore needs");
 });
 
 test("the restore step `begin` is refused unless the table is empty, and `abort` reopens the table", async () => {
@@ -151,7 +134,7 @@ test("a restore's failure survives a manager election, but its ordinary progress
   await step(cluster, "report", FAILURE);
   await cluster.play.elect();
   expect(cluster.table().restore?.progress).toEqual(FAILURE);
-  expect(cluster.status.notes.join()).toContain("the restore has stopped: an object is missing");
+  expect(notesOf(cluster.status).join()).toContain("the restore has stopped: an object is missing");
   await step(cluster, "report", PROGRESS);
   await cluster.play.elect();
   expect(cluster.table().restore).toEqual({ state: "restoring" });

@@ -1,12 +1,10 @@
-/** Tests users, quotas and the fields of feature level 3, through the manager's API and its metadata store. */
+/** Tests users and quotas through the manager's API and its metadata store. */
 
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { randomHex } from "../../../../node/base/auth/mac.ts";
-import type { ClusterSpec, TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { UserChange } from "../../../../node/meta/api/users-api.ts";
-import { registerRequest, tableSpec } from "../../../support/managers/cluster-states.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
-import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const reader = (rules: string) => [{ name: "reader", rules, passwordHashes: ["a".repeat(64)] }];
 const set = (name: string, ...words: string[]): UserChange => ({ action: "set", name, words });
@@ -75,32 +73,4 @@ test("a flood of ACL changes is rate-limited for its own table only", async () =
   expect(await relay(cluster, set("a"), { table: cluster.sent("other").id })).toMatchObject({ deletedCount: 0 });
   await cluster.play.pass(1000);
   expect(await relay(cluster, large(count))).toMatchObject({ deletedCount: 0 });
-});
-
-describe.each(NEW_FIELDS)("the table field %j", (fields) => {
-  const [field] = Object.keys(fields);
-  const waits = { error: { code: "NotSupported", path: `spec.${field}`, message: expect.stringContaining("level 3") } };
-
-  test("waits for feature level 3 in a cluster with data", async () => {
-    const old = new ScriptedBackup(await ScriptedNodes.start(1, { slots: 2 }));
-    const { tables } = old.play.state;
-    for (const name of ["t", "new"]) expect(await old.putTable(name, fields)).toMatchObject(waits);
-    expect(old.play.state.tables).toBe(tables);
-  });
-
-  test.each<[string, Partial<ClusterSpec>, number | undefined, number]>([
-    ["no node has registered", {}, undefined, 3],
-    ["a node that supports level 3 has registered", {}, 3, 3],
-    ["a node of 0.2.0 has registered", {}, 2, 1],
-    ["spec.featureLevel is 2", { featureLevel: 2 }, undefined, 1],
-  ])(
-    "is accepted by a new cluster only if the cluster can rise to feature level 3: %s",
-    async (_, cluster, nodeLevel, level) => {
-      const play = await ScriptedNodes.withoutNodes({ nodes: 3, ...cluster });
-      if (nodeLevel) await play.session.register(registerRequest(0, { maxFeatureLevel: nodeLevel }));
-      const { body } = await play.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec(fields) });
-      expect(body).toMatchObject(level === 3 ? { epoch: play.state.epoch } : waits);
-      expect([play.state.settings.featureLevel, play.state.tables.size]).toEqual([level, level === 3 ? 1 : 0]);
-    },
-  );
 });

@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { Metrics } from "../../../../node/base/metrics.ts";
 import type { TableBackup } from "../../../../node/meta/api/backup-api.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { observeBackup } from "../../../../operator/manager/backup/backup-metrics.ts";
 import {
   BEHIND_MS,
@@ -11,7 +12,6 @@ import {
   SILENT_MS,
 } from "../../../../operator/manager/backup/core/backup-status.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
-import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const SECOND_RUN = "b".repeat(16);
 const DENIED = { reason: "AccessDenied", message: "check the credentials" };
@@ -42,14 +42,6 @@ test("tables are marked as archived according to the spec, including tables that
   expect([cluster.sent().isArchived, cluster.sent("u").isArchived]).toEqual([undefined, true]);
   await cluster.configure(undefined);
   expect(cluster.sent("u")).not.toHaveProperty("isArchived");
-});
-
-test("below feature level 3 no table is archived, and the status reports FeatureLevelTooLow", async () => {
-  const cluster = new ScriptedBackup(await ScriptedNodes.start(2, { slots: 2 }, { backup: {} }));
-  await cluster.skip(SILENT_MS);
-  expect(cluster.sent()).not.toHaveProperty("isArchived");
-  expect(healthOf(cluster)).toBe("starting FeatureLevelTooLow");
-  expect(await cluster.report()).not.toHaveProperty("wanted");
 });
 
 test("after restoring metadata that predates spec.backup, archiving continues and no backup is pruned", async () => {
@@ -207,23 +199,42 @@ test("the backup metrics show the restorable window and the health", async () =>
   }
 });
 
-test("a 0.5.0 archiver caps the feature level at 5 until a newer archiver reports, even if the old one has gone silent", async () => {
+test("an archiver of the previous release caps the feature level until a newer archiver reports, even if the old one has gone silent", async () => {
   const cluster = await ScriptedBackup.start({});
   const { backups } = cluster.play.session;
-  await cluster.report({ maxFeatureLevel: undefined });
+  await cluster.report({ maxFeatureLevel: MIN_FEATURE_LEVEL });
   await cluster.skip(SILENT_MS);
-  expect(backups.archiverLevel).toBe(5);
+  expect(backups.archiverLevel).toBe(MIN_FEATURE_LEVEL);
   await cluster.report({ run: SECOND_RUN });
-  expect(backups.archiverLevel).toBeGreaterThan(5);
+  expect(backups.archiverLevel).toBe(MAX_FEATURE_LEVEL);
 });
 
 test.each([
-  [5, "upgrade it, because feature level 6 needs that"],
-  [6, "too old for feature level 6, and gets no base copies: upgrade it"],
-])("the backup status explains why a 0.5.0 archiver must be upgraded: feature level %i", async (featureLevel, text) => {
+  [MIN_FEATURE_LEVEL, `upgrade it, because feature level ${MAX_FEATURE_LEVEL} needs that`],
+  [MAX_FEATURE_LEVEL, `too old for feature level ${MAX_FEATURE_LEVEL}: upgrade it`],
+])("the backup status explains why an older archiver must be upgraded: level %i", async (featureLevel, text) => {
   const cluster = await ScriptedBackup.start({});
-  await cluster.report({ maxFeatureLevel: undefined });
+  await cluster.report({ maxFeatureLevel: MIN_FEATURE_LEVEL });
   const { session, state } = cluster.play;
   const status = session.backups.status({ ...state, settings: { ...state.settings, featureLevel } });
   expect(status?.notes).toEqual([expect.stringContaining(text)]);
 });
+
+test.each([undefined, MIN_FEATURE_LEVEL - 1])(
+  "an archiver with the highest level %s is refused",
+  async (maxFeatureLevel) => {
+    const { play } = await ScriptedBackup.start({});
+    const report = {
+      run: SECOND_RUN,
+      url: "file:///archive",
+      tables: [],
+      backups: [],
+      uploadedBytes: 0,
+      maxFeatureLevel,
+    };
+    expect(await play.post("/v1/backup/report", report)).toMatchObject({
+      error: { code: "ProtocolVersion", message: expect.stringContaining("this archiver is too old") },
+    });
+    expect(play.session.backups.archiverLevel).toBe(MAX_FEATURE_LEVEL);
+  },
+);

@@ -14,6 +14,7 @@ import { judgeRestart } from "../../../../operator/manager/core/status.ts";
 import { areTogether } from "../../../../operator/manager/core/together.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { notesOf } from "../../../support/managers/notes.ts";
 import { nameVoters } from "../../../support/managers/scripted-elections.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 import { hangLimitMs, seeds } from "../../../support/random-budget.ts";
@@ -101,28 +102,23 @@ describe("a consistent table", () => {
       const { epoch } = play.state;
       await play.pass(STEADY_MS + 2000);
       expect([marksOf(play), voterCounts(play), play.state.epoch, incidentsOf(play)]).toEqual([["on"], [3], epoch, []]);
-      expect(tableOf(play)).toMatchObject({ isReady: true, replicas: 3, notes: [], slots: { withLeader: 16 } });
+      expect(tableOf(play)).toMatchObject({ isReady: true, replicas: 3, slots: { withLeader: 16 } });
+      expect(notesOf(tableOf(play))).toEqual([]);
     },
   );
 
   test("waits indefinitely until there is a node for each replica", async () => {
     const play = await start(2);
     await play.pass(61_000);
-    expect([play.slots, tableOf(play).notes]).toEqual([[], [expect.stringContaining("each of its 3 replicas")]]);
+    expect([play.slots, notesOf(tableOf(play))]).toEqual([[], [expect.stringContaining("each of its 3 replicas")]]);
     await play.join();
     await play.pass(1000);
     expect(tableOf(play).isReady).toBe(true);
   });
 
-  test("is refused below feature level 3, and cannot change spec.leaders", async () => {
-    const refusals = [
-      await declare(await ScriptedNodes.start(3), CONSISTENT),
-      await declare(await start(3), { leaders: "Together" }),
-    ];
-    expect(refusals.map(({ body }) => body)).toMatchObject([
-      { error: { code: "NotSupported", path: "spec.consistency" } },
-      { error: { code: "NotSupported", path: "spec.leaders" } },
-    ]);
+  test("cannot change spec.leaders", async () => {
+    const { body } = await declare(await start(3), { leaders: "Together" });
+    expect(body).toMatchObject({ error: { code: "NotSupported", path: "spec.leaders" } });
   });
 
   test("elects its own leaders after a node fails, and the manager only records the result", async () => {
@@ -134,7 +130,8 @@ describe("a consistent table", () => {
     setPulse(play, "gone", [0]);
     await play.pass(5000);
     expect([play.slots, play.state.settings.leases?.bars]).toEqual([slots, {}]);
-    expect(tableOf(play)).toMatchObject({ slots: { withLeader: 10 }, notes: [expect.stringContaining("electing")] });
+    expect(tableOf(play)).toMatchObject({ slots: { withLeader: 10 } });
+    expect(notesOf(tableOf(play))).toEqual([expect.stringContaining("electing")]);
     play.elections.isElecting = true;
     await play.pass(100);
     expect([play.leads[0], tableOf(play).slots.withLeader, play.session.consensus.electionCount]).toEqual([0, 16, 6]);
@@ -247,7 +244,8 @@ describe.each(LAYOUTS)("the voters of a table (spec.leaders = %s)", (leaders) =>
     await play.pass(10_000);
     const { slots } = play;
     const remedy = expect.stringMatching(/down: demo-nodes-0, demo-nodes-1.*failover demo-nodes-0 --accept-data-loss/);
-    expect(tableOf(play)).toMatchObject({ slots: { withLeader: 0, withoutMajority: 16 }, notes: [remedy] });
+    expect(tableOf(play)).toMatchObject({ slots: { withLeader: 0, withoutMajority: 16 } });
+    expect(notesOf(tableOf(play))).toEqual([remedy]);
     expect(await failOver(play, 0)).toMatchObject({ moved: 0, left: 16, reason: remedy });
     expect([play.slots, voterCounts(play)]).toEqual([slots, [3]]);
     expect(await failOver(play, 0, ACCEPTED)).toMatchObject({ moved: 16, left: 0 });
@@ -276,7 +274,7 @@ describe.each(LAYOUTS)("the voters of a table (spec.leaders = %s)", (leaders) =>
     for (const number of [0, 1, 2]) restore(play, number);
     play.node(1).index++;
     await play.pass(1000);
-    expect(tableOf(play).notes[0]).toContain("restored from an old volume");
+    expect(notesOf(tableOf(play))[0]).toContain("restored from an old volume");
     await failOver(play, 0, ACCEPTED);
     await play.pass(3000);
     expect([play.leads, voterCounts(play), tableOf(play).isReady]).toEqual([[0, 16, 0], [3], true]);
@@ -435,7 +433,7 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
     await play.pass(3000);
     await declare(play, { ...CONSISTENT, leaders });
     await play.pass(1000);
-    expect([marksOf(play), tableOf(play).notes]).toEqual([
+    expect([marksOf(play), notesOf(tableOf(play))]).toEqual([
       [undefined],
       ["is changing to Consistent: waits until the replicas on demo-nodes-2 are in sync"],
     ]);
@@ -479,7 +477,7 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
     for (const number of [1, 2]) play.node(number).followerState = REPLICA_CATCHING_UP;
     await play.pass(5000);
     expect([marksOf(play), play.leads[0], play.isBarred(0)]).toEqual([["joining"], count, false]);
-    expect(tableOf(play).notes[0]).toContain("waits for their former leader (demo-nodes-0)");
+    expect(notesOf(tableOf(play))[0]).toContain("waits for their former leader (demo-nodes-0)");
     await resolve(play);
     await play.pass(3000);
     expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);

@@ -8,7 +8,6 @@ import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { type ClusterState, usableNodes } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
-import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { locate } from "../../../../operator/manager/core/locations.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { haveSameNodes } from "../../../../operator/manager/core/together.ts";
@@ -42,7 +41,7 @@ function declare(state: ClusterState, tables: readonly Partial<TableSpec>[]): Cl
 }
 
 function placed(machines: readonly string[], tables: readonly Partial<TableSpec>[], labels = LABELS): ClusterState {
-  return declare(onMachines(withLevel(clusterWith([]), 3), machines, labels), tables);
+  return declare(onMachines(clusterWith([]), machines, labels), tables);
 }
 
 /** Applies one move at a time and then plans again, as a manager does, until no moves are left. */
@@ -174,25 +173,20 @@ test("`pika move` refuses a target node whose machine already has another replic
 test.each([
   [
     ["a1", "a1"],
-    3,
     "TooFewMachines",
     "share a machine (a1), because the table has 2 replicas and its nodes run on 1 machine",
   ],
-  [["a1", "a1", "a2"], 3, "SharedMachine", "share a machine (a1)"],
-  [["a1", "a1", "a2"], 2, "WaitingForFeatureLevel", "from feature level 3 on"],
-  [["a1", "a2", "b1"], 3, "SharedZone", "in one zone"],
-])(
-  "replicas that share a machine or a zone are reported with the cause: machines %j, feature level %i, %s",
-  (machines, level, reason, text) => {
-    const state = withLevel(onMachines(placed(["a1", "b1"], [{ slots: 4, replicas: 2 }]), machines), level);
-    expect(describeSpread(state)?.colocations).toEqual([
-      { reason, table: "t0", slots: 4, text: expect.stringContaining(text) },
-    ]);
-  },
-);
+  [["a1", "a1", "a2"], "SharedMachine", "share a machine (a1)"],
+  [["a1", "a2", "b1"], "SharedZone", "in one zone"],
+])("replicas that share a machine or a zone are reported with the cause: machines %j, %s", (machines, reason, text) => {
+  const state = onMachines(placed(["a1", "b1"], [{ slots: 4, replicas: 2 }]), machines);
+  expect(describeSpread(state)?.colocations).toEqual([
+    { reason, table: "t0", slots: 4, text: expect.stringContaining(text) },
+  ]);
+});
 
 test("replicas are not reported as colocated if their machines are unknown, or if they merely share the cluster's only zone", () => {
-  expect(describeSpread(declare(withLevel(clusterWith(["a", "b", "c"]), 3), [{}]))).toBeUndefined();
+  expect(describeSpread(declare(clusterWith(["a", "b", "c"]), [{}]))).toBeUndefined();
   expect(describeSpread(placed(["a1", "a2"], [{}]))).toEqual({ machines: 2, zones: 1, colocations: [] });
 });
 

@@ -122,7 +122,7 @@ describe("repairing a table", () => {
       isMember: (node) => !gone.has(node) && Number.parseInt(node, 16) < zones.length,
       chooseLeader: input.chooseLeader ?? ((slot) => slot.replicas.findIndex(({ node }) => !gone.has(node))),
       reportedTerm: () => input.reportedTerm ?? 1,
-      isInSync: () => true,
+      isAlive: () => true,
     });
     return { repaired, created: ids.next - 1_000_000 };
   };
@@ -148,18 +148,6 @@ describe("repairing a table", () => {
           expect([slot.leader, slot.term]).toEqual([before.leader, before.term]);
         }
         expect(created).toBe(repaired.flatMap(allNodes).length - slots.flatMap(allNodes).length);
-      }),
-    );
-  });
-
-  test("removes only followers, never the leader, when the replica count is lowered", () => {
-    fc.assert(
-      fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, replicasArbitrary, (count, zones, to, more) => {
-        const slots = place(count, zones, to + more);
-        const { repaired } = repair(slots, zones, { replicas: to });
-        checkGroups(repaired, zones, to);
-        expect(repaired.map(leaderNode)).toEqual(slots.map(leaderNode));
-        expect(repaired.map(({ term }) => term)).toEqual(slots.map(({ term }) => term));
       }),
     );
   });

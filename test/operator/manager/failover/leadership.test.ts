@@ -129,14 +129,14 @@ describe("a failover", () => {
     expect([play.leads[0], play.state.settings.leases?.formerGranters]).toEqual([0, undefined]);
   });
 
-  test("reports a blocker if the node died before it acknowledged the rise to feature level 2", async () => {
+  test("reports a blocker if the node died before it learned of the leases that a migration introduced", async () => {
     const play = await ScriptedNodes.start(3);
     play.node(0).pulse = "gone";
     const { settings } = play.state;
     const leases = { ...(settings.leases as LeaseRules), formerGranters: [], sinceEpoch: play.state.epoch + 1 };
     const state = { ...play.state, settings: { ...settings, leases } };
     const obstacle = explainBlocker(state, { node: play.node(0).nodeId }, play.session.leadership.viewOf(state));
-    expect(obstacle?.text).toContain("demo-nodes-0 went down before it confirmed feature level 2");
+    expect(obstacle?.text).toContain("demo-nodes-0 went down before it learned that the upgraded cluster uses leases");
   });
 
   test("chooses the most advanced follower", async () => {
@@ -221,15 +221,12 @@ describe("a manual failover", () => {
     expect(await play.post(FAILOVER, { acceptsDataLoss: true })).toMatchObject({ moved: 0, left: 8 });
   });
 
-  test("is refused for an unknown target, an old epoch or feature level 1", async () => {
+  test("is refused for an unknown target or an old epoch", async () => {
     const play = await ScriptedNodes.start(3);
     for (const path of ["nodes/x", "tables/x/slots/0", "tables/t/slots/16", "tables/t/slots/x"]) {
       expect(await play.post(`/v1/${path}/failover`)).toMatchObject({ error: { code: "NotFound" } });
     }
     expect(await play.post(FAILOVER, { expectedEpoch: 0 })).toMatchObject({ error: { code: "EpochChanged" } });
-    const held = await ScriptedNodes.start(3, {}, { featureLevel: 1 });
-    for (const path of [FAILOVER, HAND_OVER])
-      expect(await held.post(path)).toMatchObject({ error: { code: "NotSupported" } });
   });
 });
 

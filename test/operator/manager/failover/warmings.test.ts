@@ -107,7 +107,7 @@ describe.each(KINDS)("%s table", (_, table) => {
 describe("the time limit", () => {
   test.each([
     ["a stopping node", { warmingMs: 5000, startId: "5".repeat(32) }, 5000],
-    ["a request of 0.6.0", {}, 10_000],
+    ["a request without a limit", {}, 10_000],
     ["a request without time", { warmingMs: 0 }, 0],
     ["a request for an hour", { warmingMs: 3_600_000 }, WARMING_LIMIT_MS],
   ])("of %s is not extended by repeating it", async (_, body, limitMs) => {
@@ -310,7 +310,7 @@ describe("a new manager", () => {
     await expectWarmedFirst(play);
   });
 
-  test("does not give a request of 0.6.0 its time again", async () => {
+  test("does not give a request without a limit its time again", async () => {
     const play = await start();
     await handOver(play, {});
     await play.pass(9000);

@@ -54,13 +54,6 @@ test("a drain of many slots produces only a few events", async () => {
   ]);
 });
 
-test("the timeline is not persisted below feature level 3", async () => {
-  const play = await ScriptedNodes.start(2);
-  await play.elect();
-  await play.pass(100);
-  expect(await play.get("/v1/events")).toMatchObject({ isStored: false, events: [{ kind: "ManagerElected" }] });
-});
-
 test("a manager that was stalled itself does not report nodes as down", async () => {
   const play = await ScriptedNodes.start(3);
   play.clock.stall(5000);

@@ -1,7 +1,6 @@
 /** Tests how a leading manager pauses and resumes replica moves when its nodes are rescheduled to other machines. */
 
 import { expect, test } from "vitest";
-import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import type { PlannedMove } from "../../../../operator/manager/moves/core/table-balance.ts";
 import { MachineBook } from "../../../../operator/manager/moves/machine-book.ts";
 import {
@@ -51,17 +50,11 @@ test("moves pause after a pod is rescheduled to another machine, and `pika rebal
   expect(countShared(play)).toBe(0);
 });
 
-function reportedAt(level: number) {
+test("a node's record gets the machine that the node has reported", () => {
   const book = new MachineBook();
   book.note(registerRequest(0, { machine: "m0" }));
-  return { book, state: withLevel(clusterWith([""]), level) };
-}
-
-test("a node's machine is shown at feature level 2, but stored only from level 3", () => {
-  const { book, state } = reportedAt(2);
-  expect(book.record(state)).toBe(state);
-  for (const located of [book.overlay(state), book.record(withLevel(state, 3))])
-    expect([...located.nodes.values()]).toMatchObject([{ machine: "m0" }]);
+  const located = book.record(clusterWith([""]));
+  expect([...located.nodes.values()]).toMatchObject([{ machine: "m0" }]);
 });
 
 test.each([
@@ -70,7 +63,9 @@ test.each([
 ])(
   "an unhealthy node delays the separation of colocated replicas only for a limited time: the node %s",
   (_what, isUp, expectedMs) => {
-    const { book, state } = reportedAt(3);
+    const book = new MachineBook();
+    book.note(registerRequest(0, { machine: "m0" }));
+    const state = clusterWith([""]);
     const pause = new RelocationPause();
     const moves = [{ isSeparating: true } as PlannedMove];
     const times = Array.from({ length: 400 }, (_, step) => 10_000 * step);

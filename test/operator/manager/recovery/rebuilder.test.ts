@@ -1,6 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import { HastyClock } from "../../../support/clocks/hasty-clock.ts";
 import { Playground, putClusterRequest, putTableRequest, waitForLeader } from "../../../support/managers/managers.ts";
+import { notesOf } from "../../../support/managers/notes.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const playground = new Playground();
@@ -24,7 +25,7 @@ async function loseMetadata() {
     return await playground.manager(store ?? (await playground.embedded()), options);
   };
   const says = (text: string) =>
-    expect.poll(async () => (await client.status()).notes.join(), { timeout: 20_000 }).toContain(text);
+    expect.poll(async () => notesOf(await client.status()).join(), { timeout: 20_000 }).toContain(text);
   return { url, client, first, second, clusterId, start, says };
 }
 

@@ -396,8 +396,3 @@ test("the manager asks the replicator to check a promotion's target backup only 
   expect([check, spec.promote]).toEqual([undefined, undefined]);
   expect(await ask("b"), "an old answer does not count").toMatchObject({ isAnswered: false });
 });
-
-test("a promotion with `expiries: shift` is refused below feature level 5", async () => {
-  const cluster = await Standby.following();
-  expect(await cluster.put({ promote: { expiries: "shift" } })).toMatchObject({ error: { neededLevel: 5 } });
-});

@@ -3,7 +3,6 @@ import { describe, expect, test } from "vitest";
 import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/codec.ts";
 import { type ClusterState, emptyState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster } from "../../../../operator/manager/core/desired-state.ts";
-import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import { beginNumbers, NUMBERS_BEGIN_MS } from "../../../../operator/manager/recovery/core/numbers.ts";
 import { MetadataKeys } from "../../../../operator/manager/store/keys.ts";
@@ -84,13 +83,7 @@ describe("transactions between two states", () => {
     expect([...current.tables.keys()]).toEqual([5]);
   });
 
-  test("the store key that records skipped epochs and ids may be absent, and 0.1.0 managers do not see it when they list keys", () => {
-    const { gaps, ...known } = { gaps: keys.gaps, cluster: keys.cluster, epoch: keys.epoch, counters: keys.counters };
-    expect(Object.values(known)).not.toContain(gaps);
-    // Managers of 0.1.0 list these prefixes, and parse every key that they find under them.
-    for (const listed of [keys.nodes, keys.tables, keys.assignments, keys.managers, keys.leader, keys.member("")]) {
-      expect(gaps.startsWith(listed)).toBe(false);
-    }
+  test("the store key that records skipped epochs and ids may be absent", () => {
     const state = emptyState(CLUSTER);
     const stored = [
       [keys.cluster, encodeRecord("cluster", { clusterId: CLUSTER, createdMs: 0 })],
@@ -153,8 +146,7 @@ describe("transactions between two states", () => {
 });
 
 describe("changes appended to an assignment", () => {
-  const placed = (slots: number, level = 2) =>
-    withLevel(planState(withTable(clusterWith(["", "", ""]), "t", { slots }), planContext()), level);
+  const placed = (slots: number) => planState(withTable(clusterWith(["", "", ""]), "t", { slots }), planContext());
   const changeKeys = (steps: ClusterState[]) =>
     [...replay(steps).values.keys()].filter((key) => /assignments\/\d+\//.test(key));
 
@@ -196,21 +188,20 @@ describe("changes appended to an assignment", () => {
   test("are merged into the stored assignment once they are too many or too large", () => {
     expect(changeKeys(changing(placed(256), Array(103).fill([7, 1])))).toHaveLength(2);
     expect(changeKeys(changing(placed(256), Array(4).fill([0, 100])))).toHaveLength(1);
-    expect(changeKeys(changing(placed(256, 1), [[7, 1]]))).toEqual([]);
   });
 });
 
-test.each([2, 3])("a change of external addresses raises the epoch only from feature level 3 (level %i)", (level) => {
+test("a change of external addresses raises the epoch", () => {
   const at = (port: number) => ({ port: 9224, addresses: { n: { host: "lb", port } } });
-  let { current } = replay([withLevel(clusterWith([""]), level)]);
+  let { current } = replay([clusterWith([""])]);
   for (const external of [at(1), at(2), undefined]) {
     const { desired } = current.settings;
     const put = desired && putCluster(current, { ...desired, spec: { ...desired.spec, external } });
     const next = put?.ok ? diffStates(current, put.state, keys).at(-1)?.state : undefined;
     if (next === undefined) throw new Error("nothing was stored");
-    expect(next.epoch - current.epoch).toBe(level - 2);
-    expect(toTopology(next, []).external).toEqual(level === 3 ? external : undefined);
-    expect(next.settings.configEpoch).toBe(level === 3 ? next.epoch : current.settings.configEpoch);
+    expect(next.epoch - current.epoch).toBe(1);
+    expect(toTopology(next, []).external).toEqual(external);
+    expect(next.settings.configEpoch).toBe(next.epoch);
     current = next;
   }
 });

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { NodeLoad, NodeReply, StatusReply } from "../../../../../node/meta/api/manager-api.ts";
 import type { ClusterObservation } from "../../../../../operator/controllers/core/cluster-observation.ts";
+import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { isWritten } from "../../../../../operator/kube/core/status-change.ts";
 import { leads, memberReply } from "../../../../support/operator/cluster-observations.ts";
 import { Reconciles } from "../../../../support/operator/reconciles.ts";
@@ -63,8 +64,8 @@ test("an I/O error and an unreachable leader are reported with their own reasons
   const failing = { disk: { state: "WriteFailed", sizeBytes: GB, availableBytes: GB, errorCode: "EROFS" } };
   expect(cluster.next(withSecond(node(1, failing)))).toEqual(["Warning DiskWriteFailed"]);
   expect(cluster.message("Available")).toContain("demo-nodes-1 (EROFS)");
-  const writeFaults = [{ reason: "PeerUnreachable", text: "a cannot reach b" }];
-  expect(cluster.next(withSecond(node(1, {}), { writeFaults }))).toEqual(["Warning PeerUnreachable"]);
+  const findings = [makeFinding("PeerUnreachable", { title: "A link is cut", text: "a cannot reach b" })];
+  expect(cluster.next(withSecond(node(1, {}), { findings }))).toEqual(["Warning PeerUnreachable"]);
 });
 
 test("a full disk does not block a scale-out", () => {

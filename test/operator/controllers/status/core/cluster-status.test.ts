@@ -8,6 +8,7 @@ import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts"
 import { reportCluster } from "../../../../../operator/controllers/status/core/cluster-status.ts";
 import { judgeMemory } from "../../../../../operator/controllers/status/core/judge-memory.ts";
 import { eventsOfCluster } from "../../../../../operator/controllers/status/core/status-events.ts";
+import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { withTransitionTimes } from "../../../../../operator/kube/core/status-change.ts";
 import { nodeSetName } from "../../../../../operator/resources/child-names.ts";
 import {
@@ -391,9 +392,8 @@ describe("failover", () => {
   });
 
   test("the Available condition says why slots refuse writes", () => {
-    expect(reconcile(at({ failoverObstacles: ["run it"] })).condition("Available")).toBe(
-      "False NoFailoverCandidate: run it",
-    );
+    const findings = [makeFinding("NoFailoverCandidate", { title: "A failover is blocked", text: "run it" })];
+    expect(reconcile(at({ findings })).condition("Available")).toBe("False NoFailoverCandidate: run it");
     const slots = { total: 8, withLeader: 8, underReplicated: 3, lost: 0, refusingWrites: 3 };
     expect(reconcile(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: table orders: 3 of 8 slots/);
   });

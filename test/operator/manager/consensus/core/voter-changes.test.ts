@@ -7,7 +7,6 @@ import { describeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { findConsensusFaults } from "../../../../../operator/manager/consensus/core/consensus-findings.ts";
 import { planVoters } from "../../../../../operator/manager/consensus/core/voter-changes.ts";
 import { trackAges, VoterGate } from "../../../../../operator/manager/consensus/core/voter-gate.ts";
-import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { changeSlots, findSlots } from "../../../../../operator/manager/core/slot-changes.ts";
@@ -25,7 +24,7 @@ function arrange(letters: string, { elected = REPLICA_SETTLED, keptEpoch = EPOCH
   const nodes = [...letters].map((_, number) => nodeIdOf(number));
   const letterOf = (node: NodeId) => letters[nodes.indexOf(node)];
   const spec = { slots: 1, replicas: letters.length, consistency: "Consistent" } as const;
-  const placed = planState(withTable(withLevel(clusterWith(nodes.map(() => "")), 3), "t", spec), planContext());
+  const placed = planState(withTable(clusterWith(nodes.map(() => "")), "t", spec), planContext());
   let state = changeSlots(
     { ...placed, epoch: EPOCH },
     findSlots(placed, () => true),

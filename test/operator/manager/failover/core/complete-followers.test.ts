@@ -5,7 +5,6 @@ import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../../node/meta/ap
 import type { NodeId } from "../../../../../node/meta/ids.ts";
 import type { StandbyState } from "../../../../../node/meta/tables/standby.ts";
 import { type ClusterState, toTopology } from "../../../../../operator/manager/core/cluster-state.ts";
-import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { raiseTerms, recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { findSlots } from "../../../../../operator/manager/core/slot-changes.ts";
@@ -33,7 +32,7 @@ interface Scene {
 }
 
 function setUp({ table, evidence, suspect, down, isSettled = true, change = (state) => state }: Scene) {
-  const leased = planLeases(withLevel(clusterWith(["", "", ""]), 3), { reportOf: () => undefined } as never);
+  const leased = planLeases(clusterWith(["", "", ""]), { reportOf: () => undefined } as never);
   const state = change(planState(withTable(leased, "t", { slots: 6, replicas: 2, ...table }), planContext()));
   const slots = findSlots(state, () => true).map(({ slot }) => slot);
   const isAlive = (node: NodeId) => node !== ABSENT && node !== nodeIdOf(down ?? 0);

@@ -3,7 +3,6 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../../../../node/base/prng.ts";
 import { type ClusterState, usableNodes } from "../../../../../operator/manager/core/cluster-state.ts";
-import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { leaderNodeOf } from "../../../../../operator/manager/core/slot-changes.ts";
 import type { MoveView } from "../../../../../operator/manager/moves/core/move-layout.ts";
@@ -21,7 +20,7 @@ const slotsOf = (state: ClusterState) => [...state.assignments.values()].flat();
 
 function place(nodes: number, ranges: number, replicas = 1): ClusterState {
   const splitKeys = listOf(ranges - 1, (index) => `${1000 + index}`);
-  const state = withTable(withLevel(clusterWith(listOf(nodes, () => "")), 3), "t", { splitKeys, replicas });
+  const state = withTable(clusterWith(listOf(nodes, () => "")), "t", { splitKeys, replicas });
   return planState(state, planContext({ nowMs: 1e6 }));
 }
 

@@ -3,7 +3,6 @@ import { keepDisplaced } from "../../../../../node/meta/topology/displaced-table
 import type { SlotAssignment, Topology, TopologyTable } from "../../../../../node/meta/topology/topology.ts";
 import { type ClusterState, findTable, toTopology } from "../../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster, putTable } from "../../../../../operator/manager/core/desired-state.ts";
-import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../../operator/manager/core/registration.ts";
 import {
@@ -95,13 +94,13 @@ describe("adopting a node's newer topology into restored metadata", () => {
     (name) => {
       const declared = (user: string) => ({ users: [{ name: user, rules: "", passwordHashes: [] }] });
       const { found, restored } = lose((state) => {
-        const before = put(withLevel(state, 3), name, declared("removed"));
+        const before = put(state, name, declared("removed"));
         const table = findTable(before, name)?.table.id as never;
         const change = { action: "set", name: "job", words: [] } as const;
         const result = relayChange(before, { id: "", table, knownEpoch: 0, change });
         return result.ok ? result.state : expect.unreachable(result.message);
       });
-      const state = adopt(put(withLevel(restored, 3), name, declared("added")), found, { wasDeclared: () => true });
+      const state = adopt(put(restored, name, declared("added")), found, { wasDeclared: () => true });
       expect(findTable(state, name)?.table.users?.map((user) => user.name)).toEqual(["added", "job"]);
     },
   );
@@ -248,7 +247,7 @@ describe("adopting a node's newer topology into restored metadata", () => {
 });
 
 test("after a metadata restore, the manager recovers the nodes' external addresses from a node's topology", () => {
-  const copy = plan(withLevel(clusterWith([""]), 3));
+  const copy = plan(clusterWith([""]));
   const external = { port: 9224, addresses: { n: { host: "lb", port: 6379 } } };
   const found = { ...toTopology(copy, []), epoch: copy.epoch + 1, external };
   expect(toTopology(adopt(elected(copy, 1), found), []).external).toEqual(external);
@@ -259,8 +258,8 @@ test.each([
   ["other ranges", { splitKeys: ["h"] }, "r-lost"],
   ["a Hash table with the same slot count", { slots: 2 }, "r-lost"],
 ])("a recovered Range table merges with a newly declared table only if the ranges match: %s", (_what, spec, name) => {
-  const { lost, found, restored } = lose((state) => put(withLevel(state, 3), "r", { splitKeys: ["g"] }));
-  const state = adopt(put(withLevel(restored, 3), "r", spec), found);
+  const { lost, found, restored } = lose((state) => put(state, "r", { splitKeys: ["g"] }));
+  const state = adopt(put(restored, "r", spec), found);
   const record = [...state.tables.values()].find(({ table }) => table.hashSeed === identityOf(lost, "r"));
   expect(record?.table.name.replace(/-\d+$/, "")).toBe(name);
   expect(record).toMatchObject({ spec: { splitKeys: ["g"] }, table: { firstKeys: ["", "Zw=="], orderedKeys: true } });
@@ -272,8 +271,8 @@ test.each([
   ["an exact table", {}, "a-lost"],
 ])("a recovered table stays approximate if its name was declared for %s", (_what, spec, name) => {
   const approximate = { keyCount: "Approximate" } as const;
-  const { lost, found, restored } = lose((state) => put(withLevel(state, 7), "a", approximate));
-  const state = adopt(spec ? put(withLevel(restored, 7), "a", spec) : restored, found);
+  const { lost, found, restored } = lose((state) => put(state, "a", approximate));
+  const state = adopt(spec ? put(restored, "a", spec) : restored, found);
   const record = [...state.tables.values()].find(({ table }) => table.hashSeed === identityOf(lost, "a"));
   expect(record?.table.name.replace(/-\d+$/, "")).toBe(name);
   expect(record).toMatchObject({ spec: approximate, table: approximate });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { NodeId } from "../../../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../../node/meta/protocol-version.ts";
 import {
   type ClusterState,
   emptyState,
@@ -21,7 +22,7 @@ const LOST_MS = NUMBERS_BEGIN_MS + 3_600_000;
 const PASSWORDS = ["1".repeat(64)];
 const REPORTED_TERM = 40;
 
-function lose(change: (state: ClusterState) => ClusterState = (state) => state, level = 3) {
+function lose(change: (state: ClusterState) => ClusterState = (state) => state, level = MAX_FEATURE_LEVEL) {
   const begun = beginNumbers(withLevel(clusterWith(["", "", ""]), level), LOST_MS);
   const tables = withTable(begun, "orders", { slots: 2, passwordHashes: PASSWORDS });
   return toTopology(planState(change(tables), planContext()), []);
@@ -31,7 +32,7 @@ function lose(change: (state: ClusterState) => ClusterState = (state) => state, 
  * Returns an empty state with the given nodes registered. Each node is a pair of numbers: one for its id, and one for its name.
  */
 function registered(nodes: readonly (readonly [id: number, name?: number])[], from = emptyState(CLUSTER)) {
-  const start = (id: number, name: number) => registerRequest(id, { name: `demo-nodes-${name}`, maxFeatureLevel: 3 });
+  const start = (id: number, name: number) => registerRequest(id, { name: `demo-nodes-${name}` });
   return nodes.reduce((state, [id, name = id]) => recordStart(state, start(id, name)), from);
 }
 
@@ -110,7 +111,11 @@ test("a rebuild that was interrupted after any transaction ends with the same ta
 });
 
 test("after a metadata rebuild, the feature level does not rise until the managers receive the cluster's spec again", () => {
-  expect(reachableLevel(rebuildFrom(registered(ALL), lose(undefined, 2), inputAt(LOST_MS)), [3])).toBe(2);
+  expect(
+    reachableLevel(rebuildFrom(registered(ALL), lose(undefined, MIN_FEATURE_LEVEL), inputAt(LOST_MS)), [
+      MAX_FEATURE_LEVEL,
+    ]),
+  ).toBe(MIN_FEATURE_LEVEL);
 });
 
 test("a table that is being restored is still marked `isRestoring` after a metadata rebuild", () => {

@@ -34,10 +34,8 @@ class Scene {
   readonly bystander = { ...this.leader };
   watch = this.newWatch();
 
-  constructor(featureLevel = 4) {
-    const empty = clusterWith(["", "", ""]);
-    const state = { ...empty, settings: { ...empty.settings, featureLevel } };
-    this.state = planState(withTable(state, "orders", SPEC), planContext());
+  constructor() {
+    this.state = planState(withTable(clusterWith(["", "", ""]), "orders", SPEC), planContext());
   }
 
   get record(): TableRecord {
@@ -159,8 +157,4 @@ test("after a metadata restore, `readOnly` is in the state Applying until the no
   const input = { nowMs: 0, isHeard: () => true, wasDeclared: () => true, positionOf: () => undefined };
   scene.state = adoptTopology(copy, toTopology(scene.state, []), input);
   expect(scene.plan()).toBe("Applying store the change");
-});
-
-test("readOnly is refused below feature level 4", () => {
-  expect(() => new Scene(3).put(READ_ONLY)).toThrow("readOnly needs feature level 4");
 });

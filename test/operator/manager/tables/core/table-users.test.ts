@@ -15,8 +15,6 @@ import {
   toTopology,
 } from "../../../../../operator/manager/core/cluster-state.ts";
 import { putTable } from "../../../../../operator/manager/core/desired-state.ts";
-import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
-import { withStoredField } from "../../../../../operator/manager/core/field-levels.ts";
 import { rebuildFrom } from "../../../../../operator/manager/recovery/core/rebuild.ts";
 import { MetadataKeys } from "../../../../../operator/manager/store/keys.ts";
 import { MAX_TRANSACTION_BYTES, transactionBytes } from "../../../../../operator/manager/store/metadata-store.ts";
@@ -38,7 +36,7 @@ const longPattern = (length: number) => `~${"k".repeat(length)}`;
 
 /** A cluster state in which each change raises the epoch, as the executor's commits do. */
 class Metadata {
-  state: ClusterState = withLevel(clusterWith([""]), 3);
+  state: ClusterState = clusterWith([""]);
 
   put(name: string, spec: Partial<TableSpec> = {}) {
     const request = { owner: "o", generation: 1, spec: tableSpec({ slots: 1, ...spec }) };
@@ -68,46 +66,6 @@ class Metadata {
     if (state !== this.state) this.state = { ...state, epoch: state.epoch + 1 };
   }
 }
-
-test.each(["-PKPATTERNMATCHDEL", "(~* +pkpatternmatchdel)"])(
-  "an ACL rule that needs feature level 6 is refused at level 5, while the table's other users can still be applied: %s",
-  (rules) => {
-    const metadata = new Metadata();
-    metadata.state = withLevel(metadata.state, 5);
-    const spec = { users: [user("a", rules), user("j", "+@json")] };
-    expect(metadata.put("t", spec)).toMatchObject({ path: "spec.users.rules", neededLevel: 6 });
-    const reverted = withStoredField(spec, undefined, "users.rules");
-    expect([reverted.users, metadata.put("t", reverted)]).toEqual([spec.users.slice(1), undefined]);
-    expect(metadata.relay("t", set("b", rules))).toContain("needs feature level 6");
-    metadata.state = withLevel(metadata.state, 6);
-    expect([metadata.put("t", spec), metadata.relay("t", set("b", rules))]).toEqual([undefined, 0]);
-  },
-);
-
-describe("an ACL rule for JSON or Bloom filters", () => {
-  test.each(["+@json", "-@BLOOM", "(+@bloom)", "(~a +@json)", "+JSON.GET", "(+bf.add)"])(
-    "needs feature level 4: %s",
-    (rules) => {
-      const metadata = new Metadata();
-      expect(metadata.put("t", { users: [user("a", "+@all ~json.* &bf.*")] })).toBeUndefined();
-      const spec = { users: [user("a", rules)] };
-      expect(metadata.put("t", spec)).toMatchObject({ code: "NotSupported", path: "spec.users.rules", neededLevel: 4 });
-      expect(metadata.relay("t", set("b", rules))).toContain("needs feature level 4");
-      metadata.state = withLevel(metadata.state, 4);
-      expect(metadata.put("t", spec)).toBeUndefined();
-      expect(metadata.relay("t", set("b", rules))).toBe(0);
-    },
-  );
-
-  test("does not delay user removals or password changes while it waits for the feature level", () => {
-    const stored = { users: [user("changed"), user("removed")] };
-    const passwordHashes = ["b".repeat(64)];
-    const users = [{ ...user("changed", "+JSON.GET"), passwordHashes }, user("late", "+bf.add"), user("new")];
-    expect(withStoredField({ users }, stored, "users.rules")).toEqual({
-      users: [{ ...user("changed"), passwordHashes }, user("new")],
-    });
-  });
-});
 
 describe("a table spec with users", () => {
   test("is stored unchanged, and nodes get its users sorted, normalised and marked as declared", () => {
@@ -181,7 +139,7 @@ describe("an ACL change that a node relays", () => {
     expect(metadata.record("t").userChanges).toHaveLength(REMEMBERED_CHANGES);
   });
 
-  test("changes nothing if a rule is invalid, the user is declared in the spec, or the feature level is too low", () => {
+  test("changes nothing if a rule is invalid, or the user is declared in the spec", () => {
     const metadata = new Metadata();
     metadata.put("t", { users: [user("d")] });
     metadata.relay("t", set("a"));
@@ -191,8 +149,6 @@ describe("an ACL change that a node relays", () => {
     expect(metadata.relay("t", set("d", "off"))).toContain("'t_d' is declared");
     expect(metadata.relay("t", { action: "delete", names: ["a", "d"] })).toContain("'t_d' is declared");
     expect(metadata.state).toBe(before);
-    metadata.state = withLevel(before, 2);
-    expect(metadata.relay("t", set("a", "on"))).toContain("needs feature level 3");
   });
 });
 
