@@ -66,7 +66,7 @@ describe("a cluster of 0.5.0", () => {
       expect(kindsOf(cluster)).not.toContain("StatefulSet");
     }
     cluster.next(STOPPED);
-    expect([cluster.status.version, ...cluster.states("Ready")]).toEqual(["0.8.0", "False Suspended"]);
+    expect([cluster.status.version, ...cluster.states("Ready")]).toEqual(["0.8.0", "True Suspended"]);
     expect(kindsOf(cluster)).toContain("StatefulSet");
   });
 

@@ -209,7 +209,7 @@ test("a cluster whose version is too old keeps its replicator unchanged, and its
   await reconciles.next(FOLLOW, { known });
   const before = reconciles.deployment;
   const scene = { known, version: "0.6.0" };
-  await reconciles.next({ replicaOf: { url, podTemplate: { labels: { team: "x" } } } }, scene);
+  await reconciles.next({ replicaOf: { url, podTemplate: { resources: { limits: { memory: "2Gi" } } } } }, scene);
   expect(before).toBeDefined();
   expect(reconciles.deployment).toBe(before);
   expect(plan(PROMOTE, scene).desired?.spec.replicaOf?.promote).toBeDefined();

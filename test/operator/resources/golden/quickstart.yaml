@@ -36,6 +36,7 @@ metadata:
     app.kubernetes.io/component: manager
 data:
   PIKA_CLUSTER_ID: 0123456789abcdef0123456789abcdef
+  PIKA_RAISE_HELD_LEVEL: "true"
 ---
 kind: ServiceAccount
 metadata:
@@ -88,6 +89,7 @@ spec:
   selector:
     pika.io/cluster: demo
     app.kubernetes.io/component: node
+    pika.io/pool: default
   ports:
     - name: redis
       port: 6379
@@ -214,6 +216,8 @@ spec:
     - ports:
         - port: 2379
           protocol: TCP
+        - port: 15008
+          protocol: TCP
       from:
         - podSelector:
             matchLabels:
@@ -225,6 +229,8 @@ spec:
               app.kubernetes.io/component: etcd
     - ports:
         - port: 2380
+          protocol: TCP
+        - port: 15008
           protocol: TCP
       from:
         - podSelector:
@@ -255,6 +261,8 @@ spec:
   ingress:
     - ports:
         - port: 9230
+          protocol: TCP
+        - port: 15008
           protocol: TCP
       from:
         - podSelector:
@@ -299,14 +307,28 @@ spec:
     - ports:
         - port: 6379
           protocol: TCP
+        - port: 15008
+          protocol: TCP
     - ports:
         - port: 9222
+          protocol: TCP
+        - port: 15008
           protocol: TCP
       from:
         - podSelector:
             matchLabels:
               pika.io/cluster: demo
               app.kubernetes.io/component: node
+    - ports:
+        - port: 9223
+          protocol: TCP
+        - port: 15008
+          protocol: TCP
+      from:
+        - podSelector:
+            matchLabels:
+              pika.io/cluster: demo
+              app.kubernetes.io/component: manager
     - ports:
         - port: 9223
           protocol: TCP
@@ -405,6 +427,7 @@ spec:
         pika.io/cluster: demo
         app.kubernetes.io/component: etcd
       annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
         pika.io/input-hash: 84ee192fb9f491c0ea5dd5a6e7c6f6068ff3d7ceba2e98f26e1aef020f89e615
     spec:
       serviceAccountName: demo-etcd
@@ -438,11 +461,11 @@ spec:
                     app.kubernetes.io/component: etcd
       initContainers:
         - name: member
-          image: localhost/pika:0.1.0
+          image: localhost/pika:0.8.0
           args:
             - etcd-member
             - --etcd-flags
-            - '{"name":"$(POD_NAME)","data-dir":"/data/etcd","listen-client-urls":"https://0.0.0.0:2379","advertise-client-urls":"https://$(POD_NAME).demo-etcd.team.svc.cluster.local:2379","listen-peer-urls":"https://0.0.0.0:2380","initial-advertise-peer-urls":"https://$(POD_NAME).demo-etcd.team.svc.cluster.local:2380","initial-cluster":"demo-etcd-0=https://demo-etcd-0.demo-etcd.team.svc.cluster.local:2380,demo-etcd-1=https://demo-etcd-1.demo-etcd.team.svc.cluster.local:2380,demo-etcd-2=https://demo-etcd-2.demo-etcd.team.svc.cluster.local:2380","initial-cluster-state":"new","initial-cluster-token":"0123456789abcdef0123456789abcdef","listen-metrics-urls":"http://0.0.0.0:2381","cert-file":"/etc/pika/tls/tls.crt","key-file":"/etc/pika/tls/tls.key","trusted-ca-file":"/etc/pika/tls/ca.crt","client-cert-auth":true,"client-cert-allowed-hostname":"clients.demo-etcd.team.svc.cluster.local","peer-cert-file":"/etc/pika/tls/tls.crt","peer-key-file":"/etc/pika/tls/tls.key","peer-trusted-ca-file":"/etc/pika/tls/ca.crt","peer-client-cert-auth":true,"peer-cert-allowed-hostname":"demo-etcd.team.svc.cluster.local","enable-grpc-gateway":false,"auto-compaction-mode":"periodic","auto-compaction-retention":"1h","quota-backend-bytes":1288490188}'
+            - '{"name":"$(POD_NAME)","data-dir":"/data/etcd","listen-client-urls":"https://0.0.0.0:2379","advertise-client-urls":"https://$(POD_NAME).demo-etcd.team.svc.cluster.local:2379","listen-peer-urls":"https://0.0.0.0:2380","initial-advertise-peer-urls":"https://$(POD_NAME).demo-etcd.team.svc.cluster.local:2380","initial-cluster":"demo-etcd-0=https://demo-etcd-0.demo-etcd.team.svc.cluster.local:2380,demo-etcd-1=https://demo-etcd-1.demo-etcd.team.svc.cluster.local:2380,demo-etcd-2=https://demo-etcd-2.demo-etcd.team.svc.cluster.local:2380","initial-cluster-state":"new","initial-cluster-token":"0123456789abcdef0123456789abcdef","listen-metrics-urls":"http://0.0.0.0:2381","cert-file":"/etc/pika/tls/tls.crt","key-file":"/etc/pika/tls/tls.key","trusted-ca-file":"/etc/pika/tls/ca.crt","client-cert-auth":true,"client-cert-allowed-hostname":"clients.demo-etcd.team.svc.cluster.local","peer-cert-file":"/etc/pika/tls/tls.crt","peer-key-file":"/etc/pika/tls/tls.key","peer-trusted-ca-file":"/etc/pika/tls/ca.crt","peer-client-cert-auth":true,"peer-cert-allowed-hostname":"demo-etcd.team.svc.cluster.local","peer-skip-client-san-verification":true,"enable-grpc-gateway":false,"auto-compaction-mode":"periodic","auto-compaction-retention":"1h","quota-backend-bytes":1288490188}'
             - --config-file
             - /data/etcd.json
             - --managers
@@ -508,6 +531,12 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 3
           terminationMessagePolicy: FallbackToLogsOnError
+          livenessProbe:
+            tcpSocket:
+              port: 2381
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 60
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -584,7 +613,8 @@ spec:
         pika.io/cluster: demo
         app.kubernetes.io/component: manager
       annotations:
-        pika.io/input-hash: e8c8fb713aae746c6a5b6b0a6ceb8ffccba10e3791c0c0b05c7201c68a78b6d4
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
+        pika.io/input-hash: 43171deffd844d27f7050d9cfa51f07d4ca9667df4d75bf526349685e5d4dcee
     spec:
       serviceAccountName: demo-manager
       automountServiceAccountToken: false
@@ -617,12 +647,14 @@ spec:
                     app.kubernetes.io/component: manager
       containers:
         - name: manager
-          image: localhost/pika:0.1.0
+          image: localhost/pika:0.8.0
           envFrom:
             - configMapRef:
                 name: demo-manager
           args:
             - manager
+            - --host
+            - ""
             - --port
             - "9230"
             - --metrics-port
@@ -658,8 +690,7 @@ spec:
           readinessProbe:
             httpGet:
               path: /readyz
-              port: 9230
-              scheme: HTTPS
+              port: 9231
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
@@ -667,8 +698,7 @@ spec:
           livenessProbe:
             httpGet:
               path: /healthz
-              port: 9230
-              scheme: HTTPS
+              port: 9231
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
@@ -739,7 +769,8 @@ spec:
         app.kubernetes.io/component: node
         pika.io/pool: default
       annotations:
-        pika.io/input-hash: 74b2a7605b780d1daa678b2bdb27e9ba75c1f299aeeb28a0e52f776498a855c1
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
+        pika.io/input-hash: 15830c4f315567105d6fb084116f0ce5b98e10d634e666fad2fb75b452305900
     spec:
       serviceAccountName: demo-nodes
       automountServiceAccountToken: false
@@ -772,13 +803,15 @@ spec:
                     app.kubernetes.io/component: node
       containers:
         - name: node
-          image: localhost/pika:0.1.0
+          image: localhost/pika:0.8.0
           args:
             - node
             - --name
             - $(POD_NAME)
             - --announce-host
             - $(POD_NAME).demo-nodes.team.svc.cluster.local
+            - --host
+            - ""
             - --port
             - "6379"
             - --peer-port
@@ -793,11 +826,17 @@ spec:
             - /etc/pika/tls
             - --managers
             - https://demo-manager-0.demo-manager.team.svc.cluster.local:9230,https://demo-manager-1.demo-manager.team.svc.cluster.local:9230,https://demo-manager-2.demo-manager.team.svc.cluster.local:9230
+            - --tcp-keepalive
+            - "60"
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: PIKA_MACHINE
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
           ports:
             - name: redis
               containerPort: 6379

@@ -36,6 +36,7 @@ metadata:
     app.kubernetes.io/component: manager
 data:
   PIKA_CLUSTER_ID: 0123456789abcdef0123456789abcdef
+  PIKA_RAISE_HELD_LEVEL: "true"
 ---
 kind: ServiceAccount
 metadata:
@@ -78,6 +79,7 @@ spec:
   selector:
     pika.io/cluster: demo
     app.kubernetes.io/component: node
+    pika.io/pool: default
   ports:
     - name: redis
       port: 6379
@@ -171,6 +173,8 @@ spec:
     - ports:
         - port: 9230
           protocol: TCP
+        - port: 15008
+          protocol: TCP
       from:
         - podSelector:
             matchLabels:
@@ -214,11 +218,23 @@ spec:
     - ports:
         - port: 9222
           protocol: TCP
+        - port: 15008
+          protocol: TCP
       from:
         - podSelector:
             matchLabels:
               pika.io/cluster: demo
               app.kubernetes.io/component: node
+    - ports:
+        - port: 9223
+          protocol: TCP
+        - port: 15008
+          protocol: TCP
+      from:
+        - podSelector:
+            matchLabels:
+              pika.io/cluster: demo
+              app.kubernetes.io/component: manager
     - ports:
         - port: 9223
           protocol: TCP
@@ -298,7 +314,8 @@ spec:
         pika.io/cluster: demo
         app.kubernetes.io/component: manager
       annotations:
-        pika.io/input-hash: e2c43bf17b18f1265db3f5aeae45f93a3ba9001dbf5e374fe23812d9e5e0ac76
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
+        pika.io/input-hash: 7b9c2a6520f0551a6b3f8420a9d9fa75a54612f609c3e9e81dbb1aab099d630d
     spec:
       serviceAccountName: demo-manager
       automountServiceAccountToken: false
@@ -331,12 +348,14 @@ spec:
                     app.kubernetes.io/component: manager
       containers:
         - name: manager
-          image: localhost/pika:0.1.0
+          image: localhost/pika:0.8.0
           envFrom:
             - configMapRef:
                 name: demo-manager
           args:
             - manager
+            - --host
+            - ""
             - --port
             - "9230"
             - --metrics-port
@@ -377,8 +396,7 @@ spec:
           readinessProbe:
             httpGet:
               path: /readyz
-              port: 9230
-              scheme: HTTPS
+              port: 9231
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3
@@ -386,8 +404,7 @@ spec:
           livenessProbe:
             httpGet:
               path: /healthz
-              port: 9230
-              scheme: HTTPS
+              port: 9231
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
@@ -474,7 +491,8 @@ spec:
         pika.io/pool: default
         pika.io/zone: a
       annotations:
-        pika.io/input-hash: 66cdab19883dad36598af7de42e97314f2b855c3482d5d1101983931467562b0
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
+        pika.io/input-hash: 9d660e054dae99532b71e15ae7ff53865b117bb32b18b695b250f8250418015f
     spec:
       serviceAccountName: demo-nodes
       automountServiceAccountToken: false
@@ -508,13 +526,15 @@ spec:
                       - a
       containers:
         - name: node
-          image: localhost/pika:0.1.0
+          image: localhost/pika:0.8.0
           args:
             - node
             - --name
             - $(POD_NAME)
             - --announce-host
             - $(POD_NAME).demo-nodes.team.svc.cluster.local
+            - --host
+            - ""
             - --port
             - "6379"
             - --peer-port
@@ -531,6 +551,8 @@ spec:
             - https://demo-manager-0.demo-manager.team.svc.cluster.local:9230,https://demo-manager-1.demo-manager.team.svc.cluster.local:9230,https://demo-manager-2.demo-manager.team.svc.cluster.local:9230
             - --zone
             - a
+            - --tcp-keepalive
+            - "60"
             - --cache-bytes
             - 64Mi
           env:
@@ -538,6 +560,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: PIKA_MACHINE
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             - name: A
               value: b
           ports:
@@ -654,7 +680,8 @@ spec:
         pika.io/pool: default
         pika.io/zone: b
       annotations:
-        pika.io/input-hash: 66cdab19883dad36598af7de42e97314f2b855c3482d5d1101983931467562b0
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
+        pika.io/input-hash: 9d660e054dae99532b71e15ae7ff53865b117bb32b18b695b250f8250418015f
     spec:
       serviceAccountName: demo-nodes
       automountServiceAccountToken: false
@@ -688,13 +715,15 @@ spec:
                       - b
       containers:
         - name: node
-          image: localhost/pika:0.1.0
+          image: localhost/pika:0.8.0
           args:
             - node
             - --name
             - $(POD_NAME)
             - --announce-host
             - $(POD_NAME).demo-nodes.team.svc.cluster.local
+            - --host
+            - ""
             - --port
             - "6379"
             - --peer-port
@@ -711,6 +740,8 @@ spec:
             - https://demo-manager-0.demo-manager.team.svc.cluster.local:9230,https://demo-manager-1.demo-manager.team.svc.cluster.local:9230,https://demo-manager-2.demo-manager.team.svc.cluster.local:9230
             - --zone
             - b
+            - --tcp-keepalive
+            - "60"
             - --cache-bytes
             - 64Mi
           env:
@@ -718,6 +749,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: PIKA_MACHINE
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             - name: A
               value: b
           ports:

@@ -2,7 +2,11 @@ import { describe, expect, test } from "vitest";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation, Pod } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
-import { metadataLostText, wrongClusterText } from "../../../../../operator/manager/core/store-refusal.ts";
+import {
+  metadataLostText,
+  type StoreRefusal,
+  wrongClusterText,
+} from "../../../../../operator/manager/core/store-refusal.ts";
 import { encodeReport } from "../../../../../operator/manager/member/member-report.ts";
 import {
   base64,
@@ -59,9 +63,9 @@ function pod(state: string, index: number): Pod {
 }
 
 /** Builds a crash-looping manager pod whose termination message ends with `words`. */
-function endedManager(words: string): Pod {
+function endedManager(refusal: StoreRefusal["refusal"], message: string): Pod {
   const [made] = readyPods("manager", 1);
-  const terminated = { exitCode: 1, message: `{"level":30}\npika: ${words}\n` };
+  const terminated = { exitCode: 1, message: `${JSON.stringify({ refusal, message })}\npika: ${message}\n` };
   const waiting = { reason: "CrashLoopBackOff" };
   return {
     ...made,
@@ -116,14 +120,19 @@ describe("members of the cluster's etcd", () => {
     ],
     [
       "belongs to another cluster",
-      { pods: [...readyPods("etcd", 3), endedManager(wrongClusterText("/p", "b".repeat(32), "a".repeat(32)))] },
+      {
+        pods: [
+          ...readyPods("etcd", 3),
+          endedManager("WrongCluster", wrongClusterText("/p", "b".repeat(32), "a".repeat(32))),
+        ],
+      },
       "Wait",
       "AdoptionMismatch",
       /are of cluster b{32}, expected is a{32}/,
     ],
     [
       "is empty",
-      { pods: [...readyPods("etcd", 3), endedManager(metadataLostText("/p", "a".repeat(32)))] },
+      { pods: [...readyPods("etcd", 3), endedManager("MetadataLost", metadataLostText("/p", "a".repeat(32)))] },
       "Fail",
       "MetadataLost",
       /are gone, but cluster a{32}/,
@@ -138,7 +147,7 @@ describe("members of the cluster's etcd", () => {
   });
 
   test("a manager's earlier exit message is ignored once it runs again", () => {
-    const ended = endedManager(metadataLostText("/p", "a".repeat(32)));
+    const ended = endedManager("MetadataLost", metadataLostText("/p", "a".repeat(32)));
     const [status] = ended.status?.containerStatuses ?? [];
     const runs = { ...ended, status: { containerStatuses: [{ ...status, state: { running: {} } }] } } as unknown as Pod;
     expect(chooseBlocker(plan("+++", { pods: [...readyPods("etcd", 3), runs] }).outcomes)).toMatchObject({

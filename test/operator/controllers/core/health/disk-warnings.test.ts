@@ -64,7 +64,7 @@ test("an I/O error and an unreachable leader are reported with their own reasons
   const failing = { disk: { state: "WriteFailed", sizeBytes: GB, availableBytes: GB, errorCode: "EROFS" } };
   expect(cluster.next(withSecond(node(1, failing)))).toEqual(["Warning DiskWriteFailed"]);
   expect(cluster.message("Available")).toContain("demo-nodes-1 (EROFS)");
-  const findings = [makeFinding("PeerUnreachable", { title: "A link is cut", text: "a cannot reach b" })];
+  const findings = [makeFinding("PeerUnreachable", { title: "", text: "a cannot reach b" })];
   expect(cluster.next(withSecond(node(1, {}), { findings }))).toEqual(["Warning PeerUnreachable"]);
 });
 

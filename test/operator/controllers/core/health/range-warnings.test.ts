@@ -7,7 +7,7 @@ import { eventsOfTable } from "../../../../../operator/controllers/status/core/s
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import { describeUneven } from "../../../../../operator/manager/insight/core/uneven-range.ts";
 import { tableReply } from "../../../../console/server/core/snapshots.ts";
-import { leads } from "../../../../support/operator/cluster-observations.ts";
+import { leads, withFindings } from "../../../../support/operator/cluster-observations.ts";
 
 test("a range that is too large or too hot causes one warning event, which is not repeated after a manager outage or election", () => {
   const uneven = (["RangeTooLarge", "RangeTooHot"] as const).map((kind) => ({
@@ -24,9 +24,10 @@ test("a range that is too large or too hot causes one warning event, which is no
     tableReply(1),
   ];
   let status: ReportedStatus = { conditions: [] };
-  const events = replies.map((known) => {
+  const events = replies.map((reply) => {
     const before = status;
-    const manager = known ? leads(3) : { kind: "Unavailable" };
+    const view = reply && withFindings({ ...leads(3), tables: [reply] });
+    const [manager, known] = [view ?? { kind: "Unavailable" }, view?.tables[0]];
     const observation = { live: { status }, spec: {}, manager } as unknown as TableObservation;
     const report = warningsOfTable(observation, known, healthOfTable(observation, known));
     status = { conditions: report.conditions, ...reportedPartOf(before, report) };

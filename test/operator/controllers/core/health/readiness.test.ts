@@ -1,4 +1,4 @@
-/** Tests that the `Ready` condition names the most serious cause first, when the manager's replies contain no findings. */
+/** Tests that the `Ready` condition names the most serious cause first. */
 
 import { describe, expect, test } from "vitest";
 import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
@@ -15,6 +15,7 @@ import {
   NOW_MS,
   observe,
   readyPods,
+  withFindings,
 } from "../../../../support/operator/cluster-observations.ts";
 import { Reconciles } from "../../../../support/operator/reconciles.ts";
 
@@ -114,7 +115,10 @@ describe("a table that was ready", () => {
     const { desired } = planTable(observation, hashPassword);
     const known = { name: "orders", ...desired, replicas: 2, isReady: false, notes: [], ...over } as TableReply;
     const spec = tableSpec.parse({ ...given, ...edit });
-    const { blocker } = planTable({ ...observation, spec, manager: { ...manager, tables: [known] } }, hashPassword);
+    const { blocker } = planTable(
+      { ...observation, spec, manager: withFindings({ ...manager, tables: [known] }) },
+      hashPassword,
+    );
     return `${blocker?.reason}: ${blocker?.message}`;
   }
   const behind = ["demo-nodes-0"];

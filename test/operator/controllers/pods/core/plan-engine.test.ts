@@ -119,7 +119,9 @@ test("after a stopped upgrade, nodes that had LevelDB count as converting, and a
   const cluster = clusterWith(undefined, "0.8.0");
   cluster.spec = { ...cluster.spec, failover: { replaceAfterSeconds: 600 } };
   cluster.status = { ...cluster.status, nodes: { engines: { rocksDB: 0, levelDB: 3 } } };
-  const starting = readyPods("node", 3).map((pod): Pod => ({ ...pod, status: { phase: "Running" } }));
+  const starting = readyPods("node", 3).map(
+    (pod, i): Pod => (i === 0 ? pod : { ...pod, status: { phase: "Running" } }),
+  );
   const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...starting];
   for (const hours of [0, 5])
     cluster.next({ pods, manager: managerOf(ROCKS, null, null), nowMs: NOW_MS + hours * HOUR_MS });

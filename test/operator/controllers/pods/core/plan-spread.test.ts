@@ -82,8 +82,9 @@ describe("scaling in", () => {
 
   test("shrinks the StatefulSet once the draining nodes are empty", () => {
     // The plan reports progress until the StatefulSet has really shrunk, so that the cluster does not appear ready too early.
-    expect(planOf(scene({ replicas: 3, members: five(DRAINING) }))).toEqual({
-      nodes: 3,
+    const members = [0, 1, 2, 3].map((ordinal) => member(ordinal));
+    expect(planOf(scene({ replicas: 4, members: [...members, member(4, DRAINING)] }))).toEqual({
+      nodes: 4,
       steps: [],
       progress: leaving(4),
     });
@@ -247,7 +248,7 @@ describe("nothing is drained or retired", () => {
     expect(planOf(scene({ replicas: 3, size: 3, members }))).toMatchObject({
       nodes: 5,
       steps: [],
-      blocked: expect.anything(),
+      progress: expect.stringContaining("are moving to the nodes that stay"),
     });
   });
 });

@@ -103,17 +103,16 @@ test("no node moves to a new zone if there are fewer nodes than zones", () => {
 test("a zone that is added gets its nodes only once a leading manager is available", () => {
   const cluster = new Zoned("a", 4);
   cluster.hasManager = false;
-  expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0*");
+  expect(cluster.reconcile("ab", 4)).toBe("a=4");
   cluster.hasManager = true;
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");
 });
 
 test("a zone that an older operator version left without nodes stays empty until it is removed and added again", () => {
   const cluster = new Zoned("a", 4);
-  cluster.hasManager = false;
   cluster.reconcile("ab", 4);
+  cluster.reconcile("a", 4);
   cluster.dropMarks();
-  cluster.hasManager = true;
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=0");
   cluster.reconcile("a", 4);
   expect(cluster.reconcile("ab", 4)).toBe("a=4 b=2*");

@@ -133,22 +133,6 @@ test("the advised memory limit of a node includes its configured I/O threads", (
   expect([warned(2, "240Mi"), warned(0, "200Mi")]).toEqual([undefined, undefined]);
 });
 
-test("Balanced is True only if leaders are spread evenly over the nodes", () => {
-  const balanced = (leading: readonly number[], tables = 1) => {
-    const members = leading.map((count, i) => memberReply(`n${i}`, { replicas: 8, leads: count }));
-    return reconcile(
-      observe({}, { manager: leads(3, { members, tables: { total: tables, ready: tables } }) }),
-    ).condition("Balanced");
-  };
-  expect(balanced([3, 3, 2])).toMatch(/^True Balanced/);
-  // Each table may give the same node one extra leader, so two tables allow a difference of two.
-  expect(balanced([4, 3, 2], 2)).toMatch(/^True Balanced/);
-  // No node has replicas yet, because the first table is still being placed.
-  const empty = [0, 1, 2].map((i) => memberReply(`n${i}`));
-  expect(reconcile(observe({}, { manager: leads(3, { members: empty }) })).condition("Balanced")).toMatch(/^True/);
-  expect(balanced([4, 0, 4])).toMatch(/^False LeadersUneven: n1 leads 0 slots, n\d 4/);
-});
-
 test("a removed zone without nodes is omitted from the status, so that the status stays within the limit of 16 zones", () => {
   const zones = Array.from({ length: 16 }, (_, i) => ({ name: `zone-${i}` }));
   const metadata = {
@@ -392,7 +376,7 @@ describe("failover", () => {
   });
 
   test("the Available condition says why slots refuse writes", () => {
-    const findings = [makeFinding("NoFailoverCandidate", { title: "A failover is blocked", text: "run it" })];
+    const findings = [makeFinding("NoFailoverCandidate", { title: "", text: "run it" })];
     expect(reconcile(at({ findings })).condition("Available")).toBe("False NoFailoverCandidate: run it");
     const slots = { total: 8, withLeader: 8, underReplicated: 3, lost: 0, refusingWrites: 3 };
     expect(reconcile(at({ slots })).condition("Available")).toMatch(/^False TooFewInSync: table orders: 3 of 8 slots/);

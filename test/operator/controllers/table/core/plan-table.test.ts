@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { Finding } from "../../../../../node/meta/api/findings-api.ts";
 import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
@@ -15,6 +16,7 @@ import {
   memberReply,
   NOW_MS,
   observe,
+  withFindings,
 } from "../../../../support/operator/cluster-observations.ts";
 import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
 
@@ -36,6 +38,13 @@ function observeTable(spec: object = {}, over: Partial<TableObservation> = {}): 
     nowMs: NOW_MS,
     ...over,
   };
+}
+
+function managerWith(tables: readonly TableReply[], nodes: readonly NodeReply[] = [], previous?: readonly Finding[]) {
+  return withFindings(
+    { kind: "Leads" as const, status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes },
+    previous,
+  );
 }
 
 const plan = (observation: TableObservation) => planTable(observation, hashPassword);
@@ -206,7 +215,7 @@ test("a table is sent to the manager once, with its password hash and a request 
   } as unknown as TableReply;
   const observation = observeTable(spec, {
     password: { k: base64("p") },
-    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+    manager: managerWith([known]),
   });
   expect(plan(observation)).toMatchObject({ desired: undefined, blocker: undefined });
   expect(tableStatusOf(observation, plan(observation))).toMatchObject({
@@ -298,10 +307,7 @@ test("a table with a single replica reports AvailabilityAtRisk even while it is 
       isReady: true,
       notes: [] as string[],
     } as TableReply;
-    const now = observeTable(
-      {},
-      { manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] } },
-    );
+    const now = observeTable({}, { manager: managerWith([known]) });
     return tableStatusOf(now, plan(now)).conditions?.find(({ type }) => type === "AvailabilityAtRisk")?.reason;
   };
   expect([riskOf(1), riskOf(2)]).toEqual(["SingleReplica", undefined]);
@@ -331,7 +337,7 @@ test("a table reports a change of its consistency mode, or the loss of a majorit
     const known = { name: "orders", ...desired, replicas: 3, slots, isReady: true, notes: [], ...over } as TableReply;
     const now: TableObservation = {
       ...observation,
-      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+      manager: managerWith([known]),
     };
     const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
     observation = { ...now, live: { ...now.live, status } };
@@ -367,7 +373,7 @@ test("the status updates the count of migrating slots only when moves begin or e
     } as TableReply;
     const now: TableObservation = {
       ...observation,
-      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes: [] },
+      manager: managerWith([known]),
     };
     const status = withTransitionTimes(now.live.status, tableStatusOf(now, plan(now)), now.nowMs);
     observation = { ...now, live: { ...now.live, status } };
@@ -379,12 +385,13 @@ test("the status updates the count of migrating slots only when moves begin or e
 test("a Together table that nearly fills its leader's disk emits one event, and the reported percentage changes only in steps", () => {
   let observation = observeTable({ leaders: "Together" });
   const events: string[] = [];
+  let previous: readonly Finding[] = [];
   const reconcile = (load: object | undefined, table: object = {}) => {
     const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
     const known = {
       id: 1,
       name: "orders",
-      spec: {},
+      spec: { slots: 64 },
       replicas: 2,
       slots,
       notes: [],
@@ -393,10 +400,9 @@ test("a Together table that nearly fills its leader's disk emits one event, and 
       ...table,
     };
     const nodes = [memberReply("n0", { load: load ? ({ tables: [[1, 1, 1]], ...load } as never) : null })];
-    const now = {
-      ...observation,
-      manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables: [known], nodes } as never,
-    };
+    const manager = managerWith([known as unknown as TableReply], nodes, previous);
+    previous = manager.tables[0]?.findings ?? [];
+    const now = { ...observation, manager };
     const { status, notices } = reportTable(now, plan(now));
     for (const { type, reason } of eventsOfTable(now.live.status, status, notices))
       if (type === "Warning") events.push(reason);
@@ -454,10 +460,7 @@ test("a node's full disk makes a table unready only if that node leads slots of 
     const load = { tables: [[table, 0, 0]], disk: { state: "Full" } } as unknown as NodeReply["load"];
     const nodes = [memberReply("n", { leads: 64, load })];
     const tables = [known as TableReply];
-    const now = observeTable(
-      {},
-      { manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes } },
-    );
+    const now = observeTable({}, { manager: managerWith(tables, nodes) });
     const { conditions = [] } = tableStatusOf(now, plan(now));
     return conditions.filter(({ type }) => type === "Ready" || type === "Available").map(({ reason }) => reason);
   };

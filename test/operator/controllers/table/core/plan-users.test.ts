@@ -17,6 +17,7 @@ import {
   leads,
   NOW_MS,
   observe,
+  withFindings,
 } from "../../../../support/operator/cluster-observations.ts";
 import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
 
@@ -53,13 +54,13 @@ function see(spec: object, { secrets, known, cluster, version = "0.8.0" }: Scene
     siblings: [live],
     password: userSecrets.get("table"),
     userSecrets,
-    manager: {
+    manager: withFindings({
       kind: "Leads",
       status: leads(3).status,
       clusterId: CLUSTER_ID,
       tables: known ? [known] : [],
       nodes: [],
-    },
+    }),
     clusterDomain: "cluster.local",
     nowMs: NOW_MS,
   };
