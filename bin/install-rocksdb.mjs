@@ -1,7 +1,8 @@
 /**
  * Runs after `npm install`. RocksDB's binaries are optional packages that ask for Node 22, so an npm that runs on Node 20
  * skips them, although this program brings its own Node. This script then fetches the binary for this platform.
- * It is plain JavaScript because that older Node runs it. It never fails the installation: nodes can fall back to LevelDB.
+ * It is plain JavaScript because that older Node runs it.
+ * It never fails the installation, because only nodes, restores and replicators need RocksDB.
  */
 
 import { execFileSync } from "node:child_process";
@@ -40,5 +41,6 @@ function install() {
 try {
   if (version !== undefined && !isInstalled()) install();
 } catch (error) {
-  console.warn(`pika: could not install ${name}@${version}, so new databases will use LevelDB: ${error.message}`);
+  const remedy = "Nodes and restores cannot start without it: fix the cause, and install pika again";
+  console.warn(`pika: could not install ${name}@${version} (${error.message}). ${remedy}`);
 }

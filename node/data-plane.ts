@@ -27,7 +27,6 @@ import { prepareLogDirectory } from "./binlog/staging.ts";
 import { SyncMark } from "./binlog/sync-mark.ts";
 import type { FsyncPolicy } from "./binlog/syncer.ts";
 import type { Command } from "./commands/table/command.ts";
-import type { LaterFormat } from "./engine/data-directory.ts";
 import { Engine } from "./engine/engine.ts";
 import { engineOptions } from "./engine/engine-options.ts";
 import type { MeasureSystem } from "./engine/reads/device-times.ts";
@@ -114,8 +113,6 @@ export interface DataPlaneDeps {
    * If the damage makes the database unwritable, the node refuses writes from then on.
    */
   readonly onDamage?: (error: unknown) => void;
-  /** Durably raises the data directory's format version (see `RecordWriterDeps`). Omit it if no other release will open the data. */
-  readonly raiseVersion?: (format: LaterFormat) => void;
   /** Ends the process at once, so that it acknowledges nothing that may not be durable. */
   readonly fatal: (error: unknown) => void;
 }
@@ -179,7 +176,6 @@ export class DataPlane implements Service {
       measureSystem: deps.measureSystem,
       memory: deps.memory,
       log: this.#gate,
-      raiseVersion: deps.raiseVersion,
       onDamage: deps.onDamage,
       fatal,
       ...(deps.onDamage && { onUnwritable: () => this.#room.refuseAll(UNWRITABLE) }),

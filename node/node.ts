@@ -26,9 +26,9 @@ import { ClientServer } from "./clients/client-server.ts";
 import { CommandRegistry, loggedCommands } from "./commands/registry.ts";
 import { DataPlane } from "./data-plane.ts";
 import { DataDirectory } from "./engine/data-directory.ts";
+import { loadBinding } from "./engine/rocksdb/binding.ts";
 import { BufferSweeper } from "./limits/buffer-sweeper.ts";
 import { CollectionLog } from "./limits/collection-log.ts";
-import { collectInSteps } from "./limits/garbage-watch.ts";
 import { MemoryGuard } from "./limits/memory-guard.ts";
 import { findLimits, type NodeLimits } from "./limits/node-limits.ts";
 import { SocketMemory } from "./limits/socket-memory.ts";
@@ -157,6 +157,8 @@ class PikaNode implements RunningNode {
   async start(): Promise<void> {
     try {
       checkKeyCountOptions(this.#options);
+      // Without RocksDB, fail before the node touches its directory or registers with a manager.
+      loadBinding();
       const { dataDir } = this.#options;
       const directory = openWithReserve(new NodeFileSystem(), dataDir, () =>
         DataDirectory.open({ path: dataDir, cluster: undefined }),
@@ -291,14 +293,16 @@ class PikaNode implements RunningNode {
     const sweeper = new BufferSweeper({
       log: new CollectionLog(),
       collectYoung: heapCollector("young"),
-      collectAll: collectInSteps,
     });
     await this.#run(sweeper);
     const storage = this.#createStorage(directory, topology, sweeper);
-    // An engine conversion uses the data directory until it ends, so `stop` must wait for it.
+    // A conversion uses the data directory until it ends, so `stop` must wait for it.
     const prepared = storage.prepare();
     this.#parts.push({ start: async () => {}, stop: () => prepared.catch(() => undefined) });
     await this.#wait.until(() => storage.progress, prepared);
+    // A member can get an approximate table at any time.
+    const format = { allowsApproximateSlots: this.#member !== undefined };
+    openWithReserve(new NodeFileSystem(), directory.path, () => directory.raiseFormat(format));
     const sockets = new SocketMemory(this.#limits.memoryLimit, this.#clock);
     const cache = () => plane.engine.elasticCache;
     const memory = new MemoryGuard(this.#limits.memory, { clock: this.#clock, cache, sockets, sweeper });
@@ -313,7 +317,7 @@ class PikaNode implements RunningNode {
         segmentBytes,
         followerLogBytes,
         copyLogBytes,
-        reserveLimitBytes: Math.max(LEAST_RESERVE_BYTES, RESERVE_MEMTABLES * this.#limits.memory.rocks.memtableBytes),
+        reserveLimitBytes: Math.max(LEAST_RESERVE_BYTES, RESERVE_MEMTABLES * this.#limits.memory.memtableBytes),
         ...(diskWatermarkBytes === 0 ? {} : { watermarkBytes: diskWatermarkBytes }),
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
@@ -329,7 +333,6 @@ class PikaNode implements RunningNode {
         store: storage.store,
         memory,
         onDamage: storage.damage.report,
-        raiseVersion: (format) => directory.noteFormat(format),
         files: new NodeFileSystem(storage.meter),
         coreWaitMs: measureCoreWaitMs,
         measureSystem: () => {
@@ -358,14 +361,13 @@ class PikaNode implements RunningNode {
     const isMember = this.#member !== undefined;
     const { signal, keepsDamaged = false, onStop } = this.#deps;
     this.#storage = new NodeStorage(
-      { ...this.#options, limits: this.#limits, isMember },
+      { ...this.#options, limits: this.#limits },
       {
         directory,
         clock: this.#clock,
         log: this.#log,
         sweeper,
         signal,
-        level: () => levelOf(topology()),
         canBeReplaced: () => isMember && !keepsDamaged && !holdsOnlyReplica(topology(), directory.identity.node),
         stop: onStop,
         peers: () => this.#member?.peerDisks,

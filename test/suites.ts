@@ -29,7 +29,6 @@ export const REPETITIONS: readonly string[] = [
   "e2e/retired-nodes",
   "e2e/runbooks",
   "e2e/scaling",
-  "e2e/storage-engines",
   "e2e/swarm",
   "e2e/verify",
   "e2e/warm-hand-overs",

@@ -14,7 +14,6 @@ import { silentLogger } from "../../node/base/log.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { type FileSystem, type LogFile, NodeFileSystem } from "../../node/binlog/file-system.ts";
 import { DataPlane } from "../../node/data-plane.ts";
-import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
 import { RocksStore } from "../../node/engine/rocksdb/rocksdb-store.ts";
 import type { Store } from "../../node/engine/store/store.ts";
 import { type ClusterId, type NodeId, replicaId, type TableId } from "../../node/meta/ids.ts";
@@ -28,8 +27,7 @@ import { isDiskFull, removeScratch, scratchError } from "./scratch-directory.ts"
 const MIB = 1024 * 1024;
 const CACHE_BYTES = 64 * MIB;
 const SEGMENT_BYTES = 16 * MIB;
-const BUFFERS = { memtableBytes: 16 * MIB, blockCacheBytes: 8 * MIB };
-const OPEN_FILES = 256;
+const TUNING = { memtableBytes: 16 * MIB, blockCacheBytes: 8 * MIB, indexBytes: 64 * MIB, descriptors: 256 };
 /** How long `close` waits for a failed data plane to stop. The plane may otherwise wait for its disk forever. */
 const FAILED_STOP_MS = 2000;
 const ANY_ID = "0".repeat(32);
@@ -159,13 +157,7 @@ export class ScratchPlane {
 }
 
 function createStore(location: string, onFailure: (error: unknown) => void): Store {
-  let store: Store;
-  try {
-    store = new RocksStore({ location, tuning: { ...BUFFERS, indexBytes: 64 * MIB, descriptors: OPEN_FILES } });
-  } catch (error) {
-    if (codeOf(error) !== "EngineUnavailable") throw error;
-    store = new LevelStore({ location, ...BUFFERS, maxOpenFiles: OPEN_FILES });
-  }
+  const store = new RocksStore({ location, tuning: TUNING });
   const write = store.write.bind(store);
   store.write = (batch, options) =>
     write(batch, { ...options, sync: false }).catch((error: unknown) => {

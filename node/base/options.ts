@@ -18,7 +18,13 @@ export type OptionSpec = OptionBase &
   /** With `isHost`, the text is a host name or an IP address, and brackets around an IPv6 address are removed. */
   (
     | { readonly kind: "text"; readonly default: string; readonly pattern?: RegExp; readonly isHost?: boolean }
-    | { readonly kind: "choice"; readonly default: string; readonly choices: readonly string[] }
+    | {
+        readonly kind: "choice";
+        readonly default: string;
+        readonly choices: readonly string[];
+        /** The choices that earlier releases had, each with its upgrade step. */
+        readonly removed?: Readonly<Record<string, string>>;
+      }
     | { readonly kind: "count"; readonly default: number; readonly min: number; readonly max: number }
     /** A size such as `1000`, `256Mi` or `1.5G` (text/sizes.ts). */
     | {
@@ -120,6 +126,8 @@ function readValue(spec: OptionSpec, value: unknown, where: string): unknown {
       throw invalid(where, `is ${show(value)}; allowed is a text${spec.pattern ? ` like ${spec.pattern.source}` : ""}`);
     case "choice":
       if (typeof value === "string" && spec.choices.includes(value)) return value;
+      if (typeof value === "string" && spec.removed && Object.hasOwn(spec.removed, value))
+        throw invalid(where, `is ${show(value)}, which is no longer supported: ${spec.removed[value]}`);
       throw invalid(where, `is ${show(value)}; allowed are ${spec.choices.join(", ")}`);
     case "count":
     case "bytes":

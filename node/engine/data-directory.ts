@@ -1,17 +1,14 @@
 /**
  * A node's data directory: its identity, and the lock that admits one process at a time.
  *
- *   identity.json   {"formatVersion": 1, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean}
- *                   With RocksDB, it has "formatVersion": 2 and "engine": "RocksDB". Release 0.2.0 refuses that version.
- *                   With long records, it has "formatVersion": 3 and "engine". Release 0.5.0 refuses that version.
- *                   With approximate slots, it has "formatVersion": 4 and "engine". Release 0.6.0 refuses that version.
+ *   identity.json   {"formatVersion": 3, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean, "engine": "RocksDB"}
+ *                   Version 1 has no "engine", and means LevelDB. docs/formats/README.md lists the versions.
  *   lock            the pid and start time of the process that uses the directory
- *   crash-check     the progress of the file check that follows a crash (crash-check.ts)
  *   protected       marks data that a standalone node created, to which protected mode applies (standalone-access.ts)
  *   reserve         reserves disk space for use when the disk is full (shard/disk/reserve.ts)
  *   data-check.json the progress of the background check for damage (storage/data-check.ts)
  *   slot-peaks.json the largest size of each slot since its last compaction (storage/space/slot-peaks.ts)
- *   database.next/  the new database during a conversion to another storage engine.
+ *   database.next/  the new database during the conversion from LevelDB (storage/conversion.ts).
  *                   While it replaces database/, identity.json has "isSwitching": true.
  *   database/  binlog/  lost-writes/  topology.json  notifications.json
  *   retired-<node id>/   a retired node's quarantined data: its identity.json, and the files in the line above
@@ -20,7 +17,7 @@
  * Invariants
  * - identity.json is durable before any data is written.
  * - The node id is created before any manager is contacted, so a crash during registration leaves no second id.
- * - identity.json is rewritten when the storage engine or the format version changes, and when the node joins its cluster.
+ * - identity.json is rewritten by a conversion, when the format version rises, and when the node joins its cluster.
  * - "hasData" is set once the database and the log exist. From then on, they must exist at every start.
  * - A quarantine writes its marker first, and moves the identity last. After a crash in between, the next start
  *   finishes the quarantine before it reads or creates any data.
@@ -40,7 +37,6 @@ import {
   linkSync,
   openSync,
   readdirSync,
-  readFileSync,
   renameSync,
   rmSync,
   statSync,
@@ -52,7 +48,6 @@ import { join } from "node:path";
 import { assert } from "../base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { makeDirectory } from "../base/files/directories.ts";
-import { type DiskCalls, runBlocking, UNWATCHED_CALLS } from "../base/files/disk-calls.ts";
 import { readTextIfPresent } from "../base/files/read-file.ts";
 import { replaceFile, syncDirectory } from "../base/files/whole-file.ts";
 import { isFields, parseJson } from "../base/plain-data.ts";
@@ -60,17 +55,12 @@ import { isRunning, markOf } from "../base/process/process-mark.ts";
 import { type ClusterId, type NodeId, parseClusterId, parseNodeId } from "../meta/ids.ts";
 import { STORAGE_ENGINES, type StorageEngine } from "../meta/storage-engine.ts";
 import { finishForcedClose } from "./rocksdb/forced-close.ts";
-import { storeError } from "./store/disk-store.ts";
 
+/** The format version of a directory that may hold approximate slots. It is the newest version. */
 const FORMAT_VERSION = 4;
-/** The format version of the release that supports long records, but not approximate slots. */
-const LONG_RECORDS_FORMAT_VERSION = 3;
-/** The format version of the releases that support both engines, but not long records. */
-const ENGINES_FORMAT_VERSION = 2;
-/**
- * The oldest format version, from the releases that support only LevelDB.
- * It is still written for a LevelDB directory without long records, so that those releases can open the directory.
- */
+/** The format version of a directory that holds only exact slots. */
+const EXACT_FORMAT_VERSION = 3;
+/** The oldest format version, which names no engine. */
 const LEVELDB_FORMAT_VERSION = 1;
 const DATABASE = "database";
 const NEXT_DATABASE = "database.next";
@@ -86,25 +76,20 @@ const LOCK_ATTEMPTS = 100;
 const OWNED = [DATABASE, "binlog", "lost-writes", "topology.json", "notifications.json"];
 
 export interface DataIdentity {
+  readonly formatVersion: number;
   /** Undefined until the node has joined a cluster (`join`). */
   readonly cluster: ClusterId | undefined;
   readonly node: NodeId;
   /** Whether the database and the log have ever existed (`noteData`). */
   readonly hasData: boolean;
+  /** LevelDB only in a directory of an earlier release, until its conversion. */
   readonly engine: StorageEngine;
   /**
    * Set while a converted database replaces the old database (`switchDatabase`).
    * The converted database is complete, but may still be in database.next/.
    */
   readonly isSwitching?: true;
-  /** Set once the database may hold long records, which were introduced by feature level 6 (`noteFormat`). */
-  readonly hasLongRecords?: true;
-  /** Set once the database may hold approximate slots, which feature level 7 introduced. It implies `hasLongRecords`. */
-  readonly hasApproximateSlots?: true;
 }
-
-/** A format in the database that an earlier release cannot read. */
-export type LaterFormat = "longRecords" | "approximateSlots";
 
 export interface DataDirectoryOptions {
   readonly path: string;
@@ -116,8 +101,6 @@ export interface DataDirectoryOptions {
 
 export class DataDirectory {
   readonly path: string;
-  /** Observes the calls that may block a running node. Otherwise its peers would take a stalled disk for a long command. */
-  calls: DiskCalls = UNWATCHED_CALLS;
   #identity: DataIdentity;
   #isHeld = true;
 
@@ -141,6 +124,8 @@ export class DataDirectory {
         if (known.isSwitching) directory.#finishSwitch();
         refuseLostDatabase(path, known);
         directory.dropNextDatabase();
+        // An earlier release may have named LevelDB, and stopped before it created the database.
+        if (!directory.hasDatabase) directory.#replaceIdentity(withRocksDb(directory.identity));
         if (options.cluster !== undefined) directory.join(options.cluster);
         return directory;
       }
@@ -169,38 +154,30 @@ export class DataDirectory {
     this.#replaceIdentity({ ...this.#identity, hasData: true });
   }
 
+  get mayHaveApproximateSlots(): boolean {
+    return this.#identity.formatVersion === FORMAT_VERSION;
+  }
+
   /**
-   * Records durably that the database may hold `format`, by raising the directory's format version.
-   * Releases without that format then refuse the directory. This cannot be undone.
-   * @throws OperatingError StoreFull, or another error code of the Store interface.
+   * Durably raises the format version, so that releases which would misread the data refuse the directory.
+   * Call it before the database is written. This cannot be undone.
    */
-  noteFormat(format: LaterFormat): void {
-    const mark = format === "longRecords" ? "hasLongRecords" : "hasApproximateSlots";
-    if (this.#identity[mark]) return;
-    try {
-      this.#replaceIdentity({ ...this.#identity, hasLongRecords: true, [mark]: true });
-    } catch (error) {
-      throw storeError(error, `writing ${IDENTITY}`, this.databasePath);
-    }
+  raiseFormat({ allowsApproximateSlots }: { readonly allowsApproximateSlots: boolean }): void {
+    const formatVersion = allowsApproximateSlots ? FORMAT_VERSION : EXACT_FORMAT_VERSION;
+    if (formatVersion > this.#identity.formatVersion) this.#replaceIdentity({ ...this.#identity, formatVersion });
   }
 
   get hasDatabase(): boolean {
     return existsSync(join(this.databasePath, "CURRENT"));
   }
 
-  /** Records durably which engine will create the database. */
-  setEngine(engine: StorageEngine): void {
-    assert(!this.hasDatabase, "an existing database changes its engine by a conversion");
-    if (engine !== this.#identity.engine) this.#replaceIdentity({ ...this.#identity, engine });
-  }
-
   /**
    * Replaces the database with the converted database at `nextDatabasePath`, which must be complete and closed.
    * If the process crashes during the switch, the next start finishes it.
    */
-  async switchDatabase(engine: StorageEngine): Promise<void> {
-    for (const path of [this.nextDatabasePath, this.path]) runBlocking(this.calls, "other", () => syncDirectory(path));
-    this.#replaceIdentity({ ...this.#identity, engine, isSwitching: true });
+  async switchDatabase(): Promise<void> {
+    for (const path of [this.nextDatabasePath, this.path]) syncDirectory(path);
+    this.#replaceIdentity({ ...withRocksDb(this.#identity), isSwitching: true });
     await rm(this.databasePath, { recursive: true, force: true });
     this.#finishSwitch();
   }
@@ -212,19 +189,17 @@ export class DataDirectory {
   }
 
   #finishSwitch(): void {
-    runBlocking(this.calls, "other", () => {
-      if (existsSync(this.nextDatabasePath)) {
-        rmSync(this.databasePath, { recursive: true, force: true });
-        renameSync(this.nextDatabasePath, this.databasePath);
-      }
-      syncDirectory(this.path);
-    });
+    if (existsSync(this.nextDatabasePath)) {
+      rmSync(this.databasePath, { recursive: true, force: true });
+      renameSync(this.nextDatabasePath, this.databasePath);
+    }
+    syncDirectory(this.path);
     const { isSwitching: _, ...identity } = this.#identity;
     this.#replaceIdentity(identity);
   }
 
   #replaceIdentity(identity: DataIdentity): void {
-    runBlocking(this.calls, "other", () => writeIdentity(this.path, identity));
+    writeIdentity(this.path, identity);
     this.#identity = identity;
   }
 
@@ -254,18 +229,6 @@ export class DataDirectory {
     if (!this.#isHeld) return;
     this.#isHeld = false;
     unlinkSync(join(this.path, LOCK));
-  }
-}
-
-/**
- * Whether the directory's last process died without releasing the lock, for example by a kill or a machine failure.
- * Call it before opening the directory.
- */
-export function wasLeftByCrash(path: string): boolean {
-  try {
-    return !isHeld(readFileSync(join(path, LOCK), "utf8"));
-  } catch {
-    return false;
   }
 }
 
@@ -355,11 +318,16 @@ function readIdentity(path: string): DataIdentity | undefined {
   const node = parseNodeId(String(fields?.nodeId));
   const hasData = fields?.hasData;
   const isClusterRight = cluster !== undefined || fields?.clusterId === null;
-  const hasLongRecords = version === LONG_RECORDS_FORMAT_VERSION || version === FORMAT_VERSION;
-  const hasEngine = version === ENGINES_FORMAT_VERSION || hasLongRecords;
-  const named = STORAGE_ENGINES.find((name) => hasEngine && name === fields?.engine);
-  const engine = version === LEVELDB_FORMAT_VERSION ? "LevelDB" : named;
-  if (engine === undefined || !isClusterRight || node === undefined || typeof hasData !== "boolean") {
+  const isVersionRight = typeof version === "number" && Number.isInteger(version) && version >= LEVELDB_FORMAT_VERSION;
+  const engine =
+    version === LEVELDB_FORMAT_VERSION ? "LevelDB" : STORAGE_ENGINES.find((name) => name === fields?.engine);
+  if (
+    !isVersionRight ||
+    engine === undefined ||
+    !isClusterRight ||
+    node === undefined ||
+    typeof hasData !== "boolean"
+  ) {
     throw new OperatingError(
       "DataDirectoryDamaged",
       `${file} is damaged; restore it, or give this node an empty directory`,
@@ -369,13 +337,12 @@ function readIdentity(path: string): DataIdentity | undefined {
     );
   }
   return {
+    formatVersion: version,
     cluster,
     node,
     hasData,
     engine,
     ...(fields?.isSwitching === true && { isSwitching: true }),
-    ...(hasLongRecords && { hasLongRecords: true }),
-    ...(version === FORMAT_VERSION && { hasApproximateSlots: true }),
   };
 }
 
@@ -428,18 +395,24 @@ function createIdentity(path: string, options: DataDirectoryOptions): DataIdenti
     );
   }
   const node = options.node ?? (randomBytes(16).toString("hex") as NodeId);
-  const identity: DataIdentity = { cluster: options.cluster, node, hasData: false, engine: "LevelDB" };
+  const identity: DataIdentity = {
+    formatVersion: EXACT_FORMAT_VERSION,
+    cluster: options.cluster,
+    node,
+    hasData: false,
+    engine: "RocksDB",
+  };
   writeIdentity(path, identity);
   return identity;
 }
 
+function withRocksDb(identity: DataIdentity): DataIdentity {
+  return { ...identity, formatVersion: Math.max(identity.formatVersion, EXACT_FORMAT_VERSION), engine: "RocksDB" };
+}
+
 function writeIdentity(path: string, identity: DataIdentity): void {
-  const { cluster, node, hasData, engine, isSwitching, hasLongRecords, hasApproximateSlots } = identity;
-  const first = { formatVersion: LEVELDB_FORMAT_VERSION, clusterId: cluster ?? null, nodeId: node, hasData };
-  const isFirst = engine === "LevelDB" && !isSwitching && !hasLongRecords;
-  const exactVersion = hasLongRecords ? LONG_RECORDS_FORMAT_VERSION : ENGINES_FORMAT_VERSION;
-  const formatVersion = hasApproximateSlots ? FORMAT_VERSION : exactVersion;
-  const fields = isFirst ? first : { ...first, formatVersion, engine, isSwitching };
+  const { formatVersion, cluster, node, hasData, engine, isSwitching } = identity;
+  const fields = { formatVersion, clusterId: cluster ?? null, nodeId: node, hasData, engine, isSwitching };
   replaceFile(join(path, IDENTITY), `${JSON.stringify(fields, undefined, 2)}\n`);
 }
 

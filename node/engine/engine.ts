@@ -47,7 +47,6 @@ import {
 } from "./format/key-codec.ts";
 import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./format/slot-record.ts";
 import { IncomingGenerations } from "./incoming-generations.ts";
-import { RecordWriter, type RecordWriterDeps } from "./long-records/record-writer.ts";
 import { WholeIterator } from "./long-records/whole-iterator.ts";
 import { IndexBuilder } from "./ordered/index-builder.ts";
 import type { IndexState } from "./ordered/index-format.ts";
@@ -80,7 +79,7 @@ const NOTHING = Buffer.alloc(0);
 /** Slot records read at a time when the database is opened. */
 const OPEN_SLICE = 1024;
 
-export interface EngineDeps extends Partial<RecordWriterDeps> {
+export interface EngineDeps {
   readonly memory: WorkingMemory;
   readonly store: Store;
   readonly clock: Clock;
@@ -138,7 +137,6 @@ export class Engine {
   readonly account: TimeAccount;
   readonly memory: WorkingMemory;
   readonly flusher: Flusher;
-  readonly writer: RecordWriter;
   readonly elasticCache: ElasticCache;
   readonly garbage: GarbageCollector;
   readonly keyspaces: KeyspaceCollector;
@@ -177,7 +175,6 @@ export class Engine {
     const dirty = new DirtyTracker(slab);
     const cache = new RecordCache(options, { slab, dirty, spaces: this.#byGeneration });
     this.#onDamage = (error) => deps.onDamage?.(error);
-    this.writer = new RecordWriter({ raiseVersion: deps.raiseVersion });
     const readFailed = (error: unknown): void => {
       if (deps.onUnwritable === undefined || !isStoreDamage(error)) deps.fatal(error);
     };
@@ -204,7 +201,6 @@ export class Engine {
       store,
       cache,
       reads,
-      writer: this.writer,
       clock,
       pace: new Pace(account, "flush"),
       log: deps.log,
@@ -329,7 +325,6 @@ export class Engine {
     this.#stored.delete(name);
     const isSame = stored?.replica === replica;
     const record = isSame ? stored : this.#newRecord(replica, identity.isApproximate);
-    if (record.approximation) this.writer.noteFormat("approximateSlots");
     const space = new SlotSpace(identity, record, !isSame || isEmpty(record));
     if (!isSame) space.nextExpiryMs = Number.POSITIVE_INFINITY;
     this.#spaces.set(name, space);

@@ -19,7 +19,6 @@ import { Approximation, EMPTY_APPROXIMATION } from "./counts/approximation.ts";
 import { DatabaseMap } from "./format/database-map.ts";
 import type { Generation } from "./format/key-codec.ts";
 import { MAX_TERM_ENDS, type SlotRecord } from "./format/slot-record.ts";
-import type { RecordWriter } from "./long-records/record-writer.ts";
 import { builtShare } from "./ordered/build-position.ts";
 import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
 import type { ExpiryGaps } from "./reads/expiry-gaps.ts";
@@ -29,7 +28,6 @@ import type { TreeId } from "./transaction.ts";
 export interface FrozenSet {
   readonly list: DirtyList;
   readonly hashKey: HashKey;
-  readonly writer: RecordWriter;
   /** The slot record that this flush will store. */
   record: SlotRecord;
   readonly approximation: Approximation | undefined;

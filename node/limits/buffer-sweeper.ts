@@ -14,13 +14,10 @@ import type { CollectionLog } from "./collection-log.ts";
 const SWEEP_EVERY_BYTES = 3 * 1024 * 1024;
 /** Each database entry counts as this many extra bytes, for the fixed cost of freeing its buffers. */
 const ENTRY_BYTES = 1024;
-/** A full collection is started once `noteAbandoned` has reported this much native memory. */
-const MAX_ABANDONED_BYTES = 32 * 1024 * 1024;
 
 export interface BufferSweeperDeps {
   readonly log: Pick<CollectionLog, "start" | "stop" | "endedCount" | "askIfMarking">;
   readonly collectYoung: () => void;
-  readonly collectAll: () => void;
 }
 
 export class BufferSweeper implements Service {
@@ -36,7 +33,6 @@ export class BufferSweeper implements Service {
   #knownCount = 0;
   #unsweptBytes = 0;
   #unreportedBytes = 0;
-  #abandonedBytes = 0;
 
   constructor(deps: BufferSweeperDeps) {
     this.#deps = deps;
@@ -53,14 +49,6 @@ export class BufferSweeper implements Service {
     this.#isRunning = false;
     this.#deps.log.stop();
   }
-
-  /** Reports native memory that a library holds without V8's knowledge. Only a full collection frees it. */
-  readonly noteAbandoned = (sizeBytes: number): void => {
-    this.#abandonedBytes += sizeBytes;
-    if (this.#abandonedBytes < MAX_ABANDONED_BYTES) return;
-    this.#abandonedBytes = 0;
-    this.#deps.collectAll();
-  };
 
   /** Reports that the database has returned `count` entries of `sizeBytes` in total. Their buffers will soon be garbage. */
   readonly noteEntries = (count: number, sizeBytes: number): void => this.#noteBytes(sizeBytes + count * ENTRY_BYTES);

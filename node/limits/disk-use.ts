@@ -9,17 +9,10 @@ import { join } from "node:path";
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
-import type { Logger } from "../base/log.ts";
 import { RESERVE_NAME } from "../shard/disk/reserve.ts";
 
 /** How often the directory is measured. For 10 GB (about 5,000 files), that takes a fraction of a second in the thread pool. */
 const MEASURE_EVERY_MS = 30_000;
-
-/** How many SST files the database can keep open, and the logger for the warning when it has more. */
-export interface TableLimit {
-  readonly openTables: number;
-  readonly log: Pick<Logger, "warn">;
-}
 
 export class DiskUse implements Service {
   /** The size of the data directory at the last measurement, or 0 before the first. */
@@ -27,13 +20,10 @@ export class DiskUse implements Service {
   readonly #directory: string;
   readonly #clock: Clock;
   #timer: RepeatingTimer | undefined;
-  /** The threshold for the warning about too many SST files. It is cleared after the warning, so that it is logged only once. */
-  #tableLimit: TableLimit | undefined;
   #isStopped = false;
   #firstMeasure: Promise<void> = Promise.resolve();
 
-  constructor(directory: string, clock: Clock, tableLimit?: TableLimit) {
-    this.#tableLimit = tableLimit;
+  constructor(directory: string, clock: Clock) {
     this.#directory = directory;
     this.#clock = clock;
   }
@@ -66,20 +56,6 @@ export class DiskUse implements Service {
       total += (await stat(join(entry.parentPath, entry.name)).catch(() => undefined))?.size ?? 0;
     }
     this.sizeBytes = total;
-    const database = join(this.#directory, "database");
-    this.#checkTables(
-      entries.filter(({ parentPath, name }) => parentPath === database && name.endsWith(".ldb")).length,
-    );
-  }
-
-  #checkTables(tableCount: number): void {
-    if (this.#tableLimit === undefined || tableCount <= this.#tableLimit.openTables) return;
-    const { openTables, log } = this.#tableLimit;
-    this.#tableLimit = undefined;
-    log.warn(
-      { tableCount, openTables },
-      "the database has more SST files than this node can keep open, so uncached reads are slow: raise its memory limit",
-    );
   }
 }
 

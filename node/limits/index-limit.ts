@@ -21,15 +21,15 @@ const BUFFER_SHARE = 1 / 2;
  * Returns the most memory that RocksDB's indexes may take: their own budget, plus all that they may borrow from the record cache
  * and the buffers.
  */
-export function indexLimitBytes({ rocks, cacheBytes, bufferBytes }: MemoryBudget): number {
+export function indexLimitBytes({ indexBytes, cacheBytes, bufferBytes }: MemoryBudget): number {
   const cacheShare = CACHE_SHARES.first + CACHE_SHARES.last;
-  return Math.floor(rocks.indexBytes + cacheShare * cacheBytes + BUFFER_SHARE * bufferBytes);
+  return Math.floor(indexBytes + cacheShare * cacheBytes + BUFFER_SHARE * bufferBytes);
 }
 
 /** Returns the size left for the record cache when the indexes take `indexBytes`. */
 export function cacheBytesBeside(budget: MemoryBudget, indexBytes: number): number {
-  const { rocks, cacheBytes } = budget;
-  const firstBytes = Math.min(indexBytes - rocks.indexBytes, CACHE_SHARES.first * cacheBytes);
+  const { cacheBytes } = budget;
+  const firstBytes = Math.min(indexBytes - budget.indexBytes, CACHE_SHARES.first * cacheBytes);
   const lastBytes = CACHE_SHARES.last * cacheBytes - Math.max(0, indexLimitBytes(budget) - indexBytes);
   return Math.ceil(cacheBytes - Math.max(0, firstBytes) - Math.max(0, lastBytes));
 }

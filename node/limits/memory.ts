@@ -8,20 +8,17 @@
 
 import { IO_THREAD_BYTES } from "../base/process/io-threads.ts";
 import { cacheBytesFor, cacheFloorFor, DEFAULT_CACHE_BYTES } from "../base/process/memory-limit.ts";
-import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_MEMTABLE_BYTES } from "../engine/engine-options.ts";
 
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
 
 export interface MemoryBudget {
   readonly cacheBytes: number;
-  /** The size of each of LevelDB's two memtables, and the size of its block cache. */
+  /** The size of each of RocksDB's two memtables, and the size of its block cache. */
   readonly memtableBytes: number;
   readonly blockCacheBytes: number;
-  /** The memory for the indexes of LevelDB's open SST files. */
+  /** The memory for the indexes and filters of open SST files. They may also borrow from the cache (index-limit.ts). */
   readonly indexBytes: number;
-  /** RocksDB's counterparts of `memtableBytes` and `indexBytes`. Its indexes may also borrow from the cache. */
-  readonly rocks: { readonly memtableBytes: number; readonly indexBytes: number };
   /**
    * The limit on the memory of the process plus its kernel socket buffers. It is checked when a client needs more memory.
    * The rest of the node's memory limit is left to the kernel.
@@ -41,18 +38,19 @@ export interface MemoryBudget {
 }
 
 /**
- * The fixed memory use of Node.js, our code, V8's young generation, and LevelDB without its buffers.
+ * The fixed memory use of Node.js, our code, V8's young generation, and RocksDB without its buffers.
  * The HTTP thread's 12 MiB are deliberately omitted, because including them would lower the size limit for commands.
  * The check against `processBytes` still covers them, because it measures actual use.
  */
 const RUNTIME_BYTES = 116 * MIB;
+/** The bounds of the memtable size that is set aside before all other budgets. Spare memory enlarges the memtables later. */
 const LEAST_MEMTABLE_BYTES = 4 * MIB;
+const MAX_RESERVED_MEMTABLE_BYTES = 16 * MIB;
 const CACHE_BYTES_PER_MEMTABLE_BYTE = 16;
-/**
- * LevelDB's peak memory, as a multiple of the memtable size. It keeps two memtables, and a third can start to fill while one is
- * being written out.
- */
+/** The memory that is set aside for the database's buffers, as a multiple of the memtable size. */
 const PEAK_MEMTABLES = 2.5;
+/** The block cache is small, because hot records are in the record cache. */
+const MAX_BLOCK_CACHE_BYTES = 8 * MIB;
 /** Redis's client-query-buffer-limit. */
 const MAX_COMMAND_BYTES = GIB;
 /**
@@ -62,9 +60,7 @@ const MAX_COMMAND_BYTES = GIB;
 const MAX_REPLY_BYTES = GIB;
 /** The buffer memory that the log, the database and sockets use at all times. */
 const OTHER_BUFFER_BYTES = 16 * MIB;
-/** The cap on memory for LevelDB's indexes. It is enough for 50,000 SST files, the most that LevelDB keeps open. */
-const MAX_INDEX_BYTES = 13 * GIB;
-const MAX_ROCKS_MEMTABLE_BYTES = 64 * MIB;
+const MAX_MEMTABLE_BYTES = 64 * MIB;
 /** The memory taken by the JavaScript worker thread of RocksStore. */
 const STORE_THREAD_BYTES = 12 * MIB;
 const PROCESS_SHARE = 0.82;
@@ -94,12 +90,12 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
   const cacheBytes = chosenCacheBytes === 0 ? Math.min(DEFAULT_CACHE_BYTES, fittingBytes) : chosenCacheBytes;
   const countedBytes = Math.min(cacheBytes, fittingBytes);
   // Size the memtable by the largest cache that would fit. A smaller configured cache does not imply fewer writes.
-  const memtableBytes = between(
+  const reservedMemtableBytes = between(
     LEAST_MEMTABLE_BYTES,
     fittingBytes / CACHE_BYTES_PER_MEMTABLE_BYTE,
-    LEVEL_MEMTABLE_BYTES,
+    MAX_RESERVED_MEMTABLE_BYTES,
   );
-  const leftBytes = limitBytes - RUNTIME_BYTES - PEAK_MEMTABLES * memtableBytes - countedBytes;
+  const leftBytes = limitBytes - RUNTIME_BYTES - PEAK_MEMTABLES * reservedMemtableBytes - countedBytes;
   const bufferBytes = Math.max(8 * LEAST_COMMAND_BYTES, Math.floor((3 * leftBytes) / 4));
   const workBytes = leftBytes + countedBytes - cacheFloorFor(countedBytes);
   const commandBytes = Math.max(
@@ -108,10 +104,8 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
   );
   return {
     cacheBytes,
-    memtableBytes,
-    blockCacheBytes: Math.min(LEVEL_BLOCK_CACHE_BYTES, memtableBytes / 2),
-    indexBytes: between(0, leftBytes / 8, MAX_INDEX_BYTES),
-    rocks: rocksBudget(leftBytes / 4, memtableBytes, cacheBytes),
+    blockCacheBytes: Math.min(MAX_BLOCK_CACHE_BYTES, reservedMemtableBytes / 2),
+    ...shareSpare(leftBytes / 4, reservedMemtableBytes, cacheBytes),
     processBytes: Math.max(limitBytes * PROCESS_SHARE, limitBytes - LEAST_KERNEL_BYTES),
     bufferBytes,
     clientBytes: Math.max(2 * LEAST_COMMAND_BYTES, Math.floor(leftBytes / 5)),
@@ -125,10 +119,14 @@ function shareOut(limitBytes: number, chosenCacheBytes: number): MemoryBudget {
  * But a small cache suggests that the user wants a small process, so the memtables then stay small too.
  * @param spareBytes The memory that is left after the budget for buffers.
  */
-function rocksBudget(spareBytes: number, countedMemtableBytes: number, cacheBytes: number): MemoryBudget["rocks"] {
+function shareSpare(
+  spareBytes: number,
+  reservedMemtableBytes: number,
+  cacheBytes: number,
+): Pick<MemoryBudget, "memtableBytes" | "indexBytes"> {
   const wantedBytes = Math.min(0.4 * spareBytes, cacheBytes / 2);
-  const memtableBytes = between(countedMemtableBytes, wantedBytes, MAX_ROCKS_MEMTABLE_BYTES);
-  const extraBytes = 2 * memtableBytes - PEAK_MEMTABLES * countedMemtableBytes + STORE_THREAD_BYTES;
+  const memtableBytes = between(reservedMemtableBytes, wantedBytes, MAX_MEMTABLE_BYTES);
+  const extraBytes = 2 * memtableBytes - PEAK_MEMTABLES * reservedMemtableBytes + STORE_THREAD_BYTES;
   return { memtableBytes, indexBytes: between(0, spareBytes - extraBytes, Number.MAX_SAFE_INTEGER) };
 }
 

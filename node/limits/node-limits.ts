@@ -55,10 +55,6 @@ export function findLimits(chosen: ChosenLimits, place: Place, log: Logger): Nod
 }
 
 /** Converts the budget to log fields. `memtableBytes` is logged as `writeBufferBytes`, because that field name has been released. */
-function toLogFields({ memtableBytes, rocks, ...rest }: MemoryBudget): Record<string, unknown> {
-  return {
-    ...rest,
-    writeBufferBytes: memtableBytes,
-    rocks: { writeBufferBytes: rocks.memtableBytes, indexBytes: rocks.indexBytes },
-  };
+function toLogFields({ memtableBytes, ...rest }: MemoryBudget): Record<string, unknown> {
+  return { ...rest, writeBufferBytes: memtableBytes };
 }

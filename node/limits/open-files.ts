@@ -7,12 +7,7 @@
 export interface OpenFileBudget {
   /** Connections of clients: `maxclients` is at most this. */
   readonly clients: number;
-  /**
-   * The file descriptors reserved for the database. This is not LevelDB's option `maxOpenFiles`.
-   * LevelDB 1.20 memory-maps its first 1,000 SST files, which then need no descriptors.
-   * It keeps further files open until they take a fifth of `ulimit -n`. Beyond that, it reopens a file for each read.
-   * engine/leveldb/held-files.ts uses any unused part of that fifth to keep the newest files open.
-   */
+  /** The database's files, most of which are SST and blob files. */
   readonly database: number;
   /** Files of the binlog: the one that is written, and those that recovery and followers read. */
   readonly log: number;
@@ -35,9 +30,9 @@ const REFUSED_SOCKETS = 48;
 /** The file descriptors reserved for each I/O thread: for its event loop, and for a socket that is being transferred to it. */
 const IO_THREAD_FILES = 8;
 const LOG_FILES = 16;
-/** Descriptors for LevelDB's log, manifest and lock, the SST files that a compaction writes, and files that reads open briefly. */
+/** Descriptors for the database's log, manifest and lock, the SST files that a compaction writes, and files that reads open briefly. */
 export const DATABASE_FILES = 16;
-/** The share of the open-file limit that LevelDB 1.20 takes for SST files. LevelDB reads the limit itself. */
+/** The share of the open-file limit for the database's SST and blob files. */
 const DATABASE_SHARE = 1 / 5;
 /**
  * The cap on file descriptors for peers. It allows an outgoing and an incoming link to each node of the largest cluster, plus

@@ -85,7 +85,7 @@ export interface MemberHost {
   readonly diskBytes: () => number;
   readonly meter: () => MeteredDisk | undefined;
   readonly memoryLimitBytes: number;
-  /** Returns the node's storage report, or undefined until the database is open. */
+  /** Returns the node's storage report, or undefined until the storage exists. */
   readonly storage: () => StorageReport | undefined;
   readonly hasFailed: () => boolean;
   readonly fatal: (error: unknown) => void;
@@ -305,7 +305,7 @@ export class Member {
           diskBytes: this.#node.diskBytes,
           meter: this.#node.meter,
           memoryLimitBytes: this.#node.memoryLimitBytes,
-          storage: () => makeEngineReport(this.#node.storage(), this.#options.engine),
+          storage: () => makeEngineReport(this.#node.storage()),
           clientCommandsOf: (table) => this.#calls?.tables.get(table)?.counts.commands() ?? 0,
           busyMs: () => performance.eventLoopUtilization().active,
           coreWaitMs: measureCoreWaitMs,

@@ -2,6 +2,7 @@
 
 import type { IndexReport } from "./reports/index-report.ts";
 
+/** Nodes use RocksDB. LevelDB is the engine of a directory that awaits its conversion, or of a node of 0.7.0. */
 export const STORAGE_ENGINES = ["RocksDB", "LevelDB"] as const;
 export type StorageEngine = (typeof STORAGE_ENGINES)[number];
 
@@ -11,14 +12,8 @@ export type Compression = (typeof COMPRESSIONS)[number];
 
 /** What a node says about its database. */
 export interface StorageReport {
-  readonly engine: StorageEngine;
-  /**
-   * Why the node does not use the desired engine, and the remedy.
-   * The desired engine is the one that was requested. Without a request, it is RocksDB for a new database.
-   */
-  readonly blocker?: string | undefined;
   /** The first damage that the node has found since its start. */
   readonly damage?: string | undefined;
-  /** The memory that RocksDB's indexes and filters need. Undefined with LevelDB. */
+  /** The memory that RocksDB's indexes and filters need. Undefined until the database is open. */
   readonly indexes?: IndexReport | undefined;
 }

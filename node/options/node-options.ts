@@ -67,8 +67,9 @@ export const nodeOptions = {
   engine: {
     kind: "choice",
     default: "auto",
-    choices: ["auto", "rocksdb", "leveldb"],
-    help: "storage engine; a database of the other engine is converted at startup; auto: keep it, and use RocksDB for a new one",
+    choices: ["auto", "rocksdb"],
+    removed: { leveldb: "leave the option out, and the node converts its LevelDB database to RocksDB when it starts" },
+    help: "storage engine; both values mean RocksDB, to which a LevelDB database is converted at startup",
   },
   managers: {
     kind: "list",
@@ -174,7 +175,7 @@ export const nodeOptions = {
     kind: "choice",
     default: "lz4",
     choices: COMPRESSIONS,
-    help: "compression of the files that RocksDB writes from now on; zstd takes less disk and more CPU; LevelDB always uses Snappy",
+    help: "compression of the files that RocksDB writes from now on; zstd takes less disk and more CPU",
   },
   fsync: {
     kind: "choice",

@@ -37,26 +37,11 @@ export function isDataFault(reason: unknown): boolean {
   return DATA_FAULTS.includes(codeOf(reason)) || codeOf(reason) === "EIO";
 }
 
-/** The code with which the managers refuse if the node has data that no other node has. */
-const LAST_COPY = "HoldsReplicas";
-
-interface Refusal {
-  /** The manager's error code. Absent if no manager has answered. */
-  readonly code?: string;
-  readonly text: string;
-}
-
 export interface ReplaceDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
   readonly damage: string;
-  /**
-   * Whether the managers already refused to replace this node after an earlier crash. If so, the node gives up at the first
-   * LAST_COPY refusal, because the other replicas have had time to report to the managers.
-   * Retrying at every start would leave a crash-looping node little time to serve clients.
-   */
-  readonly wasRefused: boolean;
 }
 
 /** Returns undefined once the managers have retired the node, or otherwise the reason why they have not. */
@@ -74,11 +59,8 @@ export async function askToBeReplaced(options: NodeOptions, deps: ReplaceDeps): 
   const call = { cluster: identity.cluster, timeoutMs: CALL_TIMEOUT_MS, signal, damage };
   try {
     for (;;) {
-      const refusal = await retireOnce(link, identity.node, call).catch(
-        (error: unknown): Refusal => ({ text: messageOf(error) }),
-      );
-      if (refusal === undefined || signal.aborted || clock.monotonicMs() >= untilMs) return refusal?.text;
-      if (deps.wasRefused && refusal.code === LAST_COPY) return refusal.text;
+      const refusal = await retireOnce(link, identity.node, call).catch(messageOf);
+      if (refusal === undefined || signal.aborted || clock.monotonicMs() >= untilMs) return refusal;
       await delay(clock, ASK_EVERY_MS, signal).catch(() => undefined);
     }
   } finally {
@@ -91,10 +73,10 @@ async function retireOnce(
   link: ManagerLink,
   node: string,
   { damage, ...call }: Pick<ManagerCall, "cluster" | "timeoutMs" | "signal"> & { readonly damage: string },
-): Promise<Refusal | undefined> {
+): Promise<string | undefined> {
   const status = readReply(await link.call({ ...call, method: "GET", path: "/v1/status" }), statusReplySchema);
   link.learn(status.managers, status.leader.url);
   const body = { expectedEpoch: status.epoch, isForced: true, damage };
   const refusal = readRefusal(await link.call({ ...call, method: "POST", path: `/v1/nodes/${node}/retire`, body }));
-  return refusal && { code: refusal.code, text: `${refusal.code}: ${refusal.message}` };
+  return refusal && `${refusal.code}: ${refusal.message}`;
 }

@@ -10,7 +10,6 @@
 
 import { delay, SystemClock } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
-import type { DamagedFile } from "../base/level-files/checksum.ts";
 import { createLogger, type Logger } from "../base/log.ts";
 import { Metrics } from "../base/metrics.ts";
 import { AdminHttp } from "../base/network/admin-http.ts";
@@ -18,14 +17,10 @@ import { setAsideRetired } from "../engine/data-directory.ts";
 import { createNode } from "../node.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 import { DAMAGE_FOUND } from "../storage/damage-watch.ts";
-import { CrashCheck } from "./crash-check.ts";
 import { askToBeReplaced, isDataFault } from "./replace-data.ts";
 
 /** The time limit for a shutdown. It stays below the pod's termination grace period of 60 s. */
 const STOP_LIMIT_MS = 45_000;
-/** The error code for a damaged file that CrashCheck found. The node itself has not hit the damage, so it can keep running. */
-const UNREADABLE = "FileUnreadable";
-const DAMAGE_TEXT = "a database file cannot be read completely: the disk is failing, or the file is damaged";
 const clock = new SystemClock({ keepsAlive: true });
 
 export interface RunDeps {
@@ -45,30 +40,19 @@ export async function runNode(options: NodeOptions, deps: RunDeps): Promise<void
   /** Whether the node keeps running on data that is known to be damaged, because it could not be replaced. */
   let keepsDamaged = false;
   while (!deps.signal.aborted) {
-    const check: CrashCheck | undefined = keepsDamaged ? undefined : CrashCheck.afterCrash(options.dataDir, clock);
-    const found: DamagedFile | undefined =
-      check && (await whileAlive(options, "the database's files to be read", () => check.findDamage(deps.signal)));
-    if (found !== undefined) {
-      if (await replaceDamaged(options, unreadable(found), { signal: deps.signal, check })) continue;
-      keepsDamaged = true;
-    }
-    const reason = await runOnce(options, { ...deps, keepsDamaged }, keepsDamaged ? undefined : check);
+    const reason = await runOnce(options, { ...deps, keepsDamaged });
     if (reason === undefined) return;
-    const isFound = codeOf(reason) === UNREADABLE || codeOf(reason) === DAMAGE_FOUND;
+    const isFound: boolean = codeOf(reason) === DAMAGE_FOUND;
     if (codeOf(reason) === "NodeRetired") setAside(options, reason);
     else if (!isFound && !isDataFault(reason)) throw reason;
-    else if (await replaceDamaged(options, reason, { signal: deps.signal, check })) continue;
+    else if (await replaceDamaged(options, reason, deps.signal)) continue;
     else if (!isFound) throw reason;
     keepsDamaged = isFound;
   }
 }
 
 /** Starts the node and runs it until it stops. Returns the error that stopped it, or undefined if the stop was requested. */
-async function runOnce(
-  options: NodeOptions,
-  deps: RunDeps & { readonly keepsDamaged: boolean },
-  check: CrashCheck | undefined,
-): Promise<unknown> {
+async function runOnce(options: NodeOptions, deps: RunDeps & { readonly keepsDamaged: boolean }): Promise<unknown> {
   const ended = Promise.withResolvers<unknown>();
   deps.signal.addEventListener("abort", () => ended.resolve(undefined), { once: true });
   const stopping = new AbortController();
@@ -83,51 +67,31 @@ async function runOnce(
   });
   const started = node.start();
   started.catch(ended.resolve);
-  const checked = check?.readRest(stopping.signal).then((found) => {
-    if (found === undefined) return;
-    // A member stops, so that it can be replaced. A standalone node has no other copy, so it keeps serving what it can read.
-    if (options.managers.length > 0) ended.resolve(unreadable(found));
-    else loggerOf(options).error({ file: found.path, reason: found.reason }, DAMAGE_TEXT);
-  });
   const reason = await Promise.race([started.then(() => ended.promise), ended.promise]);
-  // The time limit also covers the file check, because a read from a failing disk can hang forever.
-  const stopped = started
-    .catch(() => undefined)
-    .then(() => node.stop())
-    .then(() => checked);
+  const stopped = started.catch(() => undefined).then(() => node.stop());
   await withinLimit(stopped, deps.stopLimitMs ?? STOP_LIMIT_MS).catch((error: unknown) => {
     if (codeOf(error) === "NotStopped") loggerOf(options).error({}, messageOf(error));
     // A node with damaged data may fail to flush while it stops. Ignore that error, and report the damage instead.
     else if (isDataFault(reason) || codeOf(reason) === DAMAGE_FOUND) return;
     throw error;
   });
-  if (reason === undefined) CrashCheck.forget(options.dataDir);
   return reason;
-}
-
-function unreadable(found: DamagedFile): OperatingError {
-  return new OperatingError(UNREADABLE, `${DAMAGE_TEXT}: ${found.path}: ${found.reason}`, { data: { ...found } });
 }
 
 /**
  * Asks the managers to replace this node. Returns true if they agreed.
  * The data are then quarantined, and the node joins as a new one.
  */
-async function replaceDamaged(
-  options: NodeOptions,
-  reason: unknown,
-  { signal, check }: { readonly signal: AbortSignal; readonly check: CrashCheck | undefined },
-): Promise<boolean> {
+async function replaceDamaged(options: NodeOptions, reason: unknown, signal: AbortSignal): Promise<boolean> {
   const logger = loggerOf(options);
   logger.error({ error: reason }, "this node's data are damaged");
-  const asking = { clock, logger, signal, damage: messageOf(reason), wasRefused: check?.wasRefused === true };
+  const asking = { clock, logger, signal, damage: messageOf(reason) };
   const ask = () => askToBeReplaced(options, asking).catch(messageOf);
   const refusal = await whileAlive(options, "the managers to replace its damaged data", ask);
   if (refusal === undefined) {
     setAside(options, reason);
     return true;
   }
-  check?.noteRefused();
   logger.error({ refusal }, "no other node can replace the damaged data, so the data directory is left unchanged");
   return false;
 }
@@ -175,8 +139,6 @@ function loggerOf({ logLevel }: NodeOptions): Logger {
 }
 
 function setAside(options: NodeOptions, reason: unknown): void {
-  // The crash check's progress refers to the files that are about to be quarantined.
-  CrashCheck.forget(options.dataDir);
   const aside = setAsideRetired(options.dataDir);
   loggerOf(options).warn(
     { reason: messageOf(reason), aside },

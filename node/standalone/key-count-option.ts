@@ -31,10 +31,11 @@ export function checkKeyCountOptions(options: KeyCountOptions): void {
 
 /** Stores the choice in a new directory. @throws OperatingError `InvalidOption` if the directory has the other choice. */
 export function bindKeyCount(directory: DataDirectory, wanted: KeyCount): void {
-  const { hasData, hasApproximateSlots } = directory.identity;
-  if (wanted === "Approximate" && !hasData && !directory.hasDatabase) directory.noteFormat("approximateSlots");
-  else if (hasApproximateSlots ? wanted === "Exact" : wanted === "Approximate") {
-    const stored: KeyCount = hasApproximateSlots ? "Approximate" : "Exact";
+  const { identity, hasDatabase, mayHaveApproximateSlots: isApproximate } = directory;
+  if (wanted === "Approximate" && !identity.hasData && !hasDatabase)
+    directory.raiseFormat({ allowsApproximateSlots: true });
+  else if (isApproximate ? wanted === "Exact" : wanted === "Approximate") {
+    const stored: KeyCount = isApproximate ? "Approximate" : "Exact";
     const text =
       `--key-count is ${wanted}, but data directory ${directory.path} was created with ${stored}, which cannot be changed: ` +
       `start with --key-count ${stored}, or start a node on an empty directory and copy the data with pika import`;

@@ -22,7 +22,7 @@ export interface HttpThreadDeps extends Pick<AdminHttpDeps, "log" | "metrics"> {
   readonly node: string;
   /** Returns what the node is waiting for, for /readyz. It is called only while the flag `isReady` is unset. */
   readonly waitingFor: () => string | undefined;
-  /** Whether the database is being converted to another engine. It is polled every BEAT_MS. */
+  /** Whether the database is being converted from LevelDB. It is polled every BEAT_MS. */
   readonly isConverting: () => boolean;
   /** Whether the node is cut off from its cluster, for /servingz. It is polled every BEAT_MS. */
   readonly isIsolated: () => boolean;

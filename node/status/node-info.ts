@@ -57,7 +57,7 @@ function describePersistence({ plane, storage }: NodeInfoSources): InfoLines {
     binlog_late_syncs: log.syncer.lateSyncCount,
     binlog_recovered_entries: log.recovered.entryCount,
     ...(storage && {
-      storage_engine: storage.report?.engine.toLowerCase() ?? "none",
+      storage_engine: "rocksdb",
       data_damaged: Number(storage.damage.damage !== undefined),
       data_check_last_time: Math.floor(storage.check.finishedMs / 1000),
     }),

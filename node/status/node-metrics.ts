@@ -236,7 +236,7 @@ function observeStorage(observe: Observe, storage: NodeStorage): void {
     "when the background check last read all data without finding damage, or 0",
     () => storage.check.finishedMs / 1000,
   );
-  const indexes = () => storage.report?.indexes;
+  const indexes = () => storage.report.indexes;
   observe(
     "index_bytes",
     "memory that RocksDB needs to keep all its SST files open with full filters",

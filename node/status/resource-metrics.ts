@@ -81,7 +81,7 @@ export function observeResources(metrics: Metrics, node: ObservedResources): voi
   );
   observe(
     "engine_compaction_pending_bytes",
-    "bytes that RocksDB still has to compact, estimated; 0 with LevelDB",
+    "bytes that RocksDB still has to compact, estimated",
     () => figures.store.pendingCompactionBytes,
   );
   observe(

@@ -1,6 +1,6 @@
 /**
  * Detects whether a database has lost batches that were synced to it. If the write-ahead log or manifest is missing or truncated,
- * both LevelDB and RocksDB silently open an older state, which looks like the result of a crash.
+ * the storage engine silently opens an older state, which looks like the result of a crash.
  *
  * Synced batches are numbered. Each writes a "mark", a database entry with its number, and deletes the previous mark.
  * The first batch also writes an "origin" entry. After each batch, its number goes into the file `LAST-BATCH` in the database's
@@ -12,7 +12,6 @@
  *   the first ones     the origin entry is missing
  *
  * LAST-BATCH is never synced, so it may lag behind the database, but is never ahead. If it is missing, nothing is checked.
- * Releases without this check leave both the marks and the file untouched.
  *
  *   LAST-BATCH: the number in 16 digits, a space, and the CRC-32 of these digits in 8 hex digits
  */
@@ -47,7 +46,7 @@ export class BatchMarks {
   }
 
   /** Reads the marks of a database that was just opened. @throws OperatingError `StoreCorrupt` if it has lost batches. */
-  static async verify(store: Store, location: string): Promise<BatchMarks> {
+  static async verify(store: Pick<Store, "iterate">, location: string): Promise<BatchMarks> {
     const path = join(location, LAST_BATCH_FILE);
     const iterator = store.iterate(batchMarkRange());
     const entries = await iterator.next(MAX_MARKS + 1).finally(() => iterator.close());

@@ -19,7 +19,6 @@ import type { Segment } from "../binlog/log-index.ts";
 import { checkSegment } from "../binlog/segment-check.ts";
 import type { DiskStore } from "../engine/store/disk-store.ts";
 import { isStoreDamage } from "../engine/store/store.ts";
-import type { StorageEngine } from "../meta/storage-engine.ts";
 
 const DATA_CHECK_FILE = "data-check.json";
 /** The highest rate at which the check reads: 32 MiB a second, or about 20 TB a week. */
@@ -38,7 +37,6 @@ export interface DataCheckDeps {
   readonly clock: Clock;
   readonly log: Pick<Logger, "info" | "warn">;
   readonly store: Pick<DiskStore, "check">;
-  readonly engine: () => StorageEngine;
   readonly segments: () => readonly Segment[];
   /**
    * Returns the time account that paces the check of binlog segments on the command thread. Called only if segments exist.
@@ -49,13 +47,16 @@ export interface DataCheckDeps {
 }
 
 interface Progress {
-  /** The storage engine that returned `position`. After a conversion to the other engine, that position is invalid. */
-  readonly engine?: StorageEngine;
   /** When the last pass began and when the last complete one ended, in ms since 1970. */
   readonly startedMs: number;
   readonly finishedMs: number;
   /** Where the check of the database resumes. Set only during a pass. */
   readonly position?: string | undefined;
+}
+
+interface StoredProgress extends Progress {
+  /** The storage engine that was checked. After a conversion, the file still describes the LevelDB database, and is ignored. */
+  readonly engine: string;
 }
 
 export class DataCheck implements Service {
@@ -110,7 +111,7 @@ export class DataCheck implements Service {
   }
 
   async #pass(): Promise<void> {
-    const { clock, log, store, segments, engine, account } = this.#deps;
+    const { clock, log, store, segments, account } = this.#deps;
     const startedMs = this.#progress.position === undefined ? clock.wallMs() : this.#progress.startedMs;
     if (this.#progress.position === undefined) {
       for (const segment of [...segments()]) {
@@ -120,7 +121,7 @@ export class DataCheck implements Service {
     do {
       const { next, sizeBytes, share } = await store.check(this.#progress.position);
       const finishedMs = next === undefined ? clock.wallMs() : this.#progress.finishedMs;
-      this.#progress = { engine: engine(), startedMs, finishedMs, position: next };
+      this.#progress = { startedMs, finishedMs, position: next };
       if (next === undefined || clock.monotonicMs() - this.#savedMs >= SAVE_EVERY_MS) await this.#save();
       await this.#throttle(sizeBytes, next === undefined ? 0 : share);
     } while (this.#progress.position !== undefined && this.periodMs > 0);
@@ -139,9 +140,11 @@ export class DataCheck implements Service {
 
   async #load(): Promise<Progress> {
     try {
-      const { engine, startedMs, finishedMs, position } = JSON.parse(await readFile(this.#path, "utf8")) as Progress;
+      const { engine, startedMs, finishedMs, position } = JSON.parse(
+        await readFile(this.#path, "utf8"),
+      ) as StoredProgress;
       const isValid = Number.isFinite(startedMs) && Number.isFinite(finishedMs) && /^[0-9a-f]*$/.test(position ?? "");
-      if (isValid && engine === this.#deps.engine()) return { engine, startedMs, finishedMs, position };
+      if (isValid && engine === "RocksDB") return { startedMs, finishedMs, position };
     } catch {
       // The file is missing, or a crash has truncated it. The check then starts a new pass.
     }
@@ -151,7 +154,8 @@ export class DataCheck implements Service {
   /** Saves the progress. Errors such as a full disk are ignored, because they lose only the progress. */
   async #save(): Promise<void> {
     this.#savedMs = this.#deps.clock.monotonicMs();
-    await writeFile(this.#path, `${JSON.stringify(this.#progress)}\n`).catch(() => undefined);
+    const stored: StoredProgress = { engine: "RocksDB", ...this.#progress };
+    await writeFile(this.#path, `${JSON.stringify(stored)}\n`).catch(() => undefined);
   }
 
   get #path(): string {

@@ -37,8 +37,8 @@ export interface IndexMemoryOptions extends Pick<NodeLimits, "memory" | "ioThrea
 export interface IndexMemoryDeps {
   readonly clock: Clock;
   readonly log: Pick<Logger, "warn">;
-  /** Measures the memory that the SST files' indexes and filters use. Returns undefined unless the engine is RocksDB. */
-  readonly indexUse: () => Promise<IndexUse> | undefined;
+  /** Measures the memory that the SST files' indexes and filters use. */
+  readonly indexUse: () => Promise<IndexUse>;
   readonly limitCache: (sizeBytes: number) => void;
   /** Limits the reads that run at once. */
   readonly limitReads: (count: number) => void;
@@ -46,7 +46,7 @@ export interface IndexMemoryDeps {
 }
 
 export class IndexMemory implements Service {
-  /** The memory that the indexes need, and their limit, as last measured. Undefined unless the engine is RocksDB. */
+  /** The memory that the indexes need, and their limit, as last measured. */
   report: IndexReport | undefined;
   readonly #options: IndexMemoryOptions;
   readonly #deps: IndexMemoryDeps;
@@ -70,7 +70,7 @@ export class IndexMemory implements Service {
 
   async #measure(): Promise<void> {
     // Skip this measurement if it fails. That is expected while the database is closed to recover from a full disk.
-    const use = await this.#deps.indexUse()?.catch(() => undefined);
+    const use = await this.#deps.indexUse().catch(() => undefined);
     if (use === undefined) return;
     const { memory, chosenCacheBytes, ioThreads } = this.#options;
     const [neededBytes, limitBytes] = [Math.round(use.fullBytes), indexLimitBytes(memory)];

@@ -57,7 +57,6 @@ import { benchMemory } from "./node/memory.ts";
 import { benchNeighbours } from "./node/neighbours.ts";
 import { benchRestart } from "./node/restart.ts";
 import { benchSlowReads } from "./node/slow-reads.ts";
-import { benchLargeDatabase } from "./table-files/table-files.ts";
 
 interface BenchOptions extends MoveOptions, LargeCommandOptions {
   /** The number of interleaved rounds of each load. */
@@ -97,7 +96,6 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "beyond-memory-30gb": ["30 GB in 640 MiB, beside Kvrocks", (options) => benchGrowth(MANY_BYTES, options)],
   "beyond-memory-zstd": ["JSON with LZ4 and with zstd", benchCompression],
   modules: ["JSON and Bloom filters, beside Kvrocks", benchModules],
-  "large-database": ["A database of 100 GB", benchLargeDatabase],
   "slow-reads": ["Slow reads", benchSlowReads],
   "slow-follower": ["A follower with slow reads", benchSlowFollower],
   restart: ["Restart after a kill", benchRestart],
@@ -117,7 +115,6 @@ const ONLY_BY_NAME = new Set([
   "beyond-memory-30gb",
   "beyond-memory-keys",
   "beyond-memory-tenfold",
-  "large-database",
   "standby",
 ]);
 

@@ -31,7 +31,7 @@ const KIND_OFFSET = 8;
 
 /** Counts the entries of each kind in the database of a stopped node. */
 async function countEntries(location: string): Promise<Record<string, number>> {
-  const store = createDiskStore("RocksDB", location);
+  const store = createDiskStore(location);
   await store.open();
   const iterator = store.iterate({ gte: Buffer.of(0), lt: Buffer.of(0xff) });
   const counts = new Map<number | undefined, number>();

@@ -218,10 +218,6 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   // Disk
   "`diskWatermarkBytes`": ["room: {Math.max(# * MIB, diskBytes} * MIB", "WATERMARK_SHARE"],
   "open SST files of RocksDB": ["tuning: SHARDS"],
-  "open SST files of LevelDB": [
-    "1 / {leftBytes / #, MAX_INDEX_BYTES}",
-    "{leftBytes / #, MAX_INDEX_BYTES} * LEVEL_TABLE_INDEX_BYTES / LEVEL_TABLE_BYTES",
-  ],
 
   // Long commands
   "into steps of about": ["stepped-command: STEP_MS"],

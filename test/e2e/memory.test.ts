@@ -1,6 +1,6 @@
 /**
  * The memory of a node's process, with a data set many times its cache. Two figures are bounded:
- * - RssAnon, which is what the kernel counts, and which includes LevelDB's memory.
+ * - RssAnon, which is what the kernel counts, and which includes RocksDB's memory.
  * - Live memory, which is the heap and the buffers after a full collection. It has little noise, so its bounds are tight.
  * A burst is compared with what the node had just before it.
  */
@@ -19,7 +19,7 @@ const MIB = 1024 * 1024;
 const CACHE_BYTES = 32 * MIB;
 /**
  * The limit for RssAnon.
- * It allows about 70 MiB for Node.js, 60 for LevelDB and 48 for V8's young generation, plus the cache and the temporary data
+ * It allows about 70 MiB for Node.js, 60 for RocksDB and 48 for V8's young generation, plus the cache and the temporary data
  * of one event-loop iteration. The measured value is 240 to 260 MiB.
  */
 const BOUND_MIB = 320;

@@ -6,17 +6,16 @@ import { renameSync } from "node:fs";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
-import { LEVEL_BLOCK_CACHE_BYTES, LEVEL_MEMTABLE_BYTES } from "../../node/engine/engine-options.ts";
-import { LevelStore } from "../../node/engine/leveldb/leveldb-store.ts";
 import type { VerifyReport } from "../../operator/cli/verify/verify-report.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { verifyTable } from "../support/processes/verify-table.ts";
+import { createDiskStore } from "../support/storage/disk-stores.ts";
 
 const MANIFEST = `
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata: { name: demo }
-spec: { nodes: { replicas: 3, storage: { engine: LevelDB } } }
+spec: { nodes: { replicas: 3 } }
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
@@ -38,8 +37,7 @@ async function writeUntil(redis: Redis, isDone: () => boolean): Promise<void> {
 
 /** Changes the last byte of the key's record in a stopped node's database. */
 async function changeRecord(dataDirectory: string, key: string): Promise<void> {
-  const sizes = { memtableBytes: LEVEL_MEMTABLE_BYTES, blockCacheBytes: LEVEL_BLOCK_CACHE_BYTES };
-  const store = new LevelStore({ location: join(dataDirectory, "database"), ...sizes });
+  const store = createDiskStore(join(dataDirectory, "database"));
   await store.open();
   const iterator = store.iterate({ gte: Buffer.of(0), lt: Buffer.of(0xff) });
   const batch = store.newBatch();

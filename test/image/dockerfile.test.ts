@@ -88,5 +88,5 @@ describe.runIf(hasImageBuilder())("the Dockerfile", () => {
     expect(native.trim()).toBe("function");
   });
 
-  test("gives a new node RocksDB, and does not fall back to LevelDB", () => expectNodeOnRocksDb(root));
+  test("gives a new node RocksDB", () => expectNodeOnRocksDb(root));
 });

@@ -264,7 +264,7 @@ describe.runIf(hasCommit(NEWEST_RELEASE, "an upgrade with a backup and a standby
           .flatMap(([start, forms]) => Object.entries(forms).map(([size, form]) => [`${start} ${size}`, form])),
       );
       for (const name of NAMES) {
-        const store = createDiskStore("RocksDB", join(source.dataOf(name), "database"));
+        const store = createDiskStore(join(source.dataOf(name), "database"));
         await store.open();
         const { forms, bufferCount } = await readForms(store).finally(() => store.close());
         expect(forms).toMatchObject(expected);

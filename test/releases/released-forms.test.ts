@@ -30,7 +30,7 @@ function open(set: string, release = RELEASE): OpenedRelease {
 }
 
 async function readStored({ cluster }: OpenedRelease, node = "alone"): Promise<StoredForms> {
-  const store = createDiskStore("RocksDB", join(cluster.dataOf(node), "database"));
+  const store = createDiskStore(join(cluster.dataOf(node), "database"));
   await store.open();
   return await readForms(store).finally(() => store.close());
 }

@@ -1,4 +1,4 @@
-/** Checks the size verification and the key sampling that quotas use, on the databases of releases, with both storage engines. */
+/** Checks the size verification and the key sampling that quotas use, on the databases of releases. */
 
 import { globSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,6 +9,7 @@ import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
 import { generationRange, KIND_PAGE, recordKeyOffset } from "../../node/engine/format/key-codec.ts";
 import type { StoreEntry } from "../../node/engine/store/store.ts";
+import { LevelReader } from "../../node/storage/level-reader.ts";
 import { testMemory } from "../support/limits/test-memory.ts";
 import { createDiskStore, putAll } from "../support/storage/disk-stores.ts";
 import { unpackSet } from "./release-set.ts";
@@ -23,20 +24,19 @@ function sizeOf({ key, value }: StoreEntry): number {
 }
 
 test.each([
-  ["a8365fb", "LevelDB", 0],
+  ["a8365fb", 0],
   // This release's stored size still includes a collection that was deleted just before the node stopped.
-  ["40b0731", "RocksDB", 46_260],
-] as const)("the data of %s, in %s", async (release, engineName, driftBytes) => {
+  ["40b0731", 46_260],
+] as const)("the data of %s", async (release, driftBytes) => {
   const directory = mkdtempSync(join(tmpdir(), "pika-released-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   unpackSet(releasePath(release, "alone-stopped.tar.br"), directory);
-  const released = createDiskStore("LevelDB", dirname(globSync(join(directory, "**/CURRENT"))[0] as string));
-  await released.open();
+  const released = await LevelReader.open(dirname(globSync(join(directory, "**/CURRENT"))[0] as string), () => {});
   const iterator = released.iterate(ALL);
   const entries = await iterator.next(1_000_000, 2 ** 30);
   await iterator.close();
   await released.close();
-  const store = createDiskStore(engineName, join(directory, "copy"));
+  const store = createDiskStore(join(directory, "copy"));
   const engine = new Engine(engineOptions(1024 * 1024), {
     memory: testMemory,
     store,

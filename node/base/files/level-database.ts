@@ -1,6 +1,6 @@
 /**
- * LevelDB with bytes as keys and values. This is the only file that imports the package classic-level. A node's data
- * (engine/leveldb/leveldb-store.ts) and a single manager's metadata (store/embedded-store.ts) are both kept in such a database.
+ * LevelDB with bytes as keys and values. This is the only file that imports the package classic-level. A single manager's
+ * metadata (store/embedded-store.ts) are kept in such a database, and a node converts one (storage/level-reader.ts).
  */
 
 import { type BatchOperation, ClassicLevel, type DatabaseOptions } from "classic-level";

@@ -8,8 +8,7 @@
  *   6 (removed), level, number                                     06 02 a3 01
  */
 
-import { readFileSync, statSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ByteReader } from "../bytes/byte-reader.ts";
 import { messageOf } from "../errors.ts";
@@ -17,9 +16,15 @@ import type { DamagedFile } from "./checksum.ts";
 import { readPayloads } from "./record-log.ts";
 
 export interface LevelTable {
-  readonly number: number;
   readonly path: string;
   readonly sizeBytes: number;
+}
+
+interface Manifest {
+  /** The size of each SST file, by its number. */
+  readonly sizes: Map<number, number>;
+  /** The number of the oldest write-ahead log that is still needed, or 0 in a database that was never opened. */
+  logNumber: number;
 }
 
 const [COMPARATOR, LOG_NUMBER, NEXT_FILE, LAST_SEQUENCE, COMPACT_POINTER, REMOVED, ADDED, , PREVIOUS_LOG] = [
@@ -31,30 +36,31 @@ const [COMPARATOR, LOG_NUMBER, NEXT_FILE, LAST_SEQUENCE, COMPACT_POINTER, REMOVE
  * Returns none if the manifest is unreadable, which LevelDB reports itself when it opens.
  */
 export function listLevelTables(location: string): readonly LevelTable[] {
+  return [...(readManifest(location)?.sizes ?? [])]
+    .sort(([left], [right]) => left - right)
+    .map(([number, sizeBytes]) => ({ path: pathOf(location, number, "ldb"), sizeBytes }));
+}
+
+/**
+ * Returns the write-ahead log that the manifest names, if that file is missing. A truncated manifest looks the same, because
+ * it names a log that was deleted long ago. LevelDB would open either without an error, and delete the newer SST files.
+ */
+export function findMissingLog(location: string): DamagedFile | undefined {
+  const number = readManifest(location)?.logNumber ?? 0;
+  const path = pathOf(location, number, "log");
+  if (number === 0 || existsSync(path)) return undefined;
+  return { path, reason: "this write-ahead log is missing, or the manifest is truncated" };
+}
+
+function readManifest(location: string): Manifest | undefined {
   try {
     const current = readFileSync(join(location, "CURRENT"), "latin1").trim();
-    return tablesOf(location, readFileSync(join(location, current)));
+    const manifest: Manifest = { sizes: new Map(), logNumber: 0 };
+    for (const edit of readPayloads(readFileSync(join(location, current)))) applyEdit(edit, manifest);
+    return manifest;
   } catch {
-    return [];
+    return undefined;
   }
-}
-
-/** Like `listLevelTables`, but reads on another thread. */
-export async function listLevelTablesInBackground(location: string): Promise<readonly LevelTable[]> {
-  try {
-    const current = (await readFile(join(location, "CURRENT"), "latin1")).trim();
-    return tablesOf(location, await readFile(join(location, current)));
-  } catch {
-    return [];
-  }
-}
-
-function tablesOf(location: string, manifest: Buffer): readonly LevelTable[] {
-  const sizes = new Map<number, number>();
-  for (const edit of readPayloads(manifest)) applyEdit(edit, sizes);
-  return [...sizes]
-    .sort(([left], [right]) => left - right)
-    .map(([number, sizeBytes]) => ({ number, path: tablePath(location, number), sizeBytes }));
 }
 
 /** Returns the first SST file that is missing or shorter than the manifest says. It costs one stat per file, and reads no data. */
@@ -71,11 +77,12 @@ export function findShortTable(tables: readonly LevelTable[]): DamagedFile | und
 }
 
 /** LevelDB 1.20, which every release has used, names its SST files `.ldb`. Only RocksDB writes `.sst` files here. */
-function tablePath(location: string, number: number): string {
-  return join(location, `${String(number).padStart(6, "0")}.ldb`);
+function pathOf(location: string, number: number, ending: "ldb" | "log"): string {
+  return join(location, `${String(number).padStart(6, "0")}.${ending}`);
 }
 
-function applyEdit(edit: Buffer, sizes: Map<number, number>): void {
+function applyEdit(edit: Buffer, manifest: Manifest): void {
+  const { sizes } = manifest;
   const input = new ByteReader((problem) => new RangeError(`the manifest has ${problem}`), edit);
   while (input.remaining > 0) {
     const tag = input.varint();
@@ -84,6 +91,8 @@ function applyEdit(edit: Buffer, sizes: Map<number, number>): void {
         input.bytes();
         break;
       case LOG_NUMBER:
+        manifest.logNumber = input.varint();
+        break;
       case NEXT_FILE:
       case LAST_SEQUENCE:
       case PREVIOUS_LOG:

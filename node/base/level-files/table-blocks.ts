@@ -26,6 +26,8 @@ const snappy: { uncompress(compressed: Buffer): Buffer } = createRequire(import.
 const FOOTER_BYTES = 48;
 const MAGIC = 0xdb4775248b80fb57n;
 const CHECKSUM_BYTES = 4;
+/** How much of a file is read at a time. Checksumming that much takes this thread about a third of a millisecond. */
+const PART_BYTES = 256 * 1024;
 
 /** The file range of a block's content and compression byte. The checksum starts at `end`. */
 interface Block {
@@ -34,14 +36,11 @@ interface Block {
 }
 
 /**
- * Verifies the block checksums of an SST file, and returns the damage, if any. It reads through the buffer `into`, and awaits
- * `pause` before each read. A missing file is not damage, because a compaction has moved its data elsewhere.
+ * Verifies the block checksums of an SST file, and returns the damage, if any.
+ * A missing file is not damage, because a compaction has moved its data elsewhere.
  */
-export async function readTable(
-  { path, sizeBytes }: LevelTable,
-  into: Buffer,
-  pause: () => Promise<void>,
-): Promise<DamagedFile | undefined> {
+export async function verifyTable({ path, sizeBytes }: LevelTable): Promise<DamagedFile | undefined> {
+  const into = Buffer.allocUnsafeSlow(PART_BYTES);
   try {
     await using file = await open(path, "r");
     let part = { start: 0, end: 0 };
@@ -49,7 +48,6 @@ export async function readTable(
       let crc = 0;
       for (let at = block.start; ; ) {
         if (at < part.start || at + CHECKSUM_BYTES > part.end) {
-          await pause();
           part = { start: at, end: Math.min(sizeBytes, at + into.length) };
           await readFully(file, into.subarray(0, part.end - at), at);
         }

@@ -4,7 +4,7 @@
  *
  * They were measured under a cgroup limit, with SETs of 4 kB,
  * large values, many clients and pipelines (test/e2e/memory-limit.test.ts).
- * Node.js and our code take about 60 MiB, V8's young generation 48 MiB, and LevelDB 2.5 times its memtable.
+ * Node.js and our code take about 60 MiB, V8's young generation 48 MiB, and the database 2.5 times its memtable.
  */
 
 const MIB = 1024 * 1024;

@@ -8,7 +8,6 @@
  */
 
 import { assert } from "../../base/assert.ts";
-import type { RecordWriter } from "../long-records/record-writer.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import {
   ENTRY_HEADER_BYTES,
@@ -126,14 +125,13 @@ export class DirtyTracker {
   }
 
   /** Moves all of a slot's dirty state into a frozen set for the flusher. The set reflects the slot's current applied index. */
-  freeze(space: SlotSpace, writer: RecordWriter): FrozenSet {
+  freeze(space: SlotSpace): FrozenSet {
     assert(space.frozen === undefined, "a slot has at most one frozen set");
     space.arriving?.finish();
     const list = space.dirty ?? new DirtyList();
     const frozen: FrozenSet = {
       list,
       hashKey: space.hashKey,
-      writer,
       record: space.toRecord(),
       approximation: space.approximation,
       droppedTrees: new Set(space.droppedTrees),

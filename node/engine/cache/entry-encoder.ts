@@ -11,7 +11,7 @@ import { bodyKey, expiryKey, rawPageKey, recordKey } from "../format/key-codec.t
 import { keyspaceOf } from "../format/keyspace-salt.ts";
 import { recordDueMs } from "../format/record-format.ts";
 import { encodeHead } from "../long-records/head.ts";
-import type { BatchOutput } from "../long-records/record-writer.ts";
+import { type BatchOutput, putRecord } from "../long-records/record-writer.ts";
 import type { FrozenSet } from "../slot-space.ts";
 import {
   ENTRY_HEADER_BYTES,
@@ -60,7 +60,7 @@ export function encodeEntry(
     return;
   }
   if (flags & FLAG_MAPPED) out.put(key, encodeHead(value, loadMap(slab, ref)));
-  else if (frozen.writer.put(out, key, value)) words[at + WORD_FLAGS] = flags | FLAG_NEW_BODY;
+  else if (putRecord(out, key, value)) words[at + WORD_FLAGS] = flags | FLAG_NEW_BODY;
   else if (flags & (FLAG_WAS_LONG | FLAG_NEW_BODY)) {
     words[at + WORD_FLAGS] = (flags & ~FLAG_NEW_BODY) | FLAG_WAS_LONG;
     out.delete(bodyKey(key));

@@ -9,12 +9,10 @@
  * Invariants
  * - A batch is written only after everything that was executed before the freeze is durable in the log (`LogGate`).
  * - Every batch is written with `sync`, so flushed data is durable (docs/decisions/0010-every-flush-is-synced.md).
- *   Syncing only a later batch would not suffice, because LevelDB 1.20 closes a full log file without syncing it.
- *   A power cut could then lose a slot's older batch and keep a newer one.
  * - Only one flush job runs at a time. A slot is in at most one job.
  * - A full disk loses nothing. The unwritten entries become dirty again, and the database is reopened once there is room.
  *   Damage is reported to `onUnwritable`, and any other failure of the database to `fatal`.
- * - A batch that failed on a full disk is in doubt: LevelDB's own log may have it, so it may appear after the reopening.
+ * - A batch that failed on a full disk is in doubt: the database's own log may have it, so it may appear after the reopening.
  *   Each affected slot's `flushed` record is therefore read again after the reopening.
  * - A batch in doubt must not appear while its slot replays the same log entries, or they would be applied twice.
  *   So the reopening waits until the slot has replayed them, and no slot is reverted while the database is closed.
@@ -29,7 +27,6 @@ import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { slotKey } from "../format/key-codec.ts";
 import { decodeSlotRecord } from "../format/slot-record.ts";
-import type { RecordWriter } from "../long-records/record-writer.ts";
 import type { ReadPath } from "../reads/read-path.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type Store, type StoreBatch, type WriteOptions } from "../store/store.ts";
@@ -74,7 +71,6 @@ export interface FlusherDeps {
   readonly store: Store;
   readonly cache: RecordCache;
   readonly reads: ReadPath;
-  readonly writer: RecordWriter;
   readonly clock: Clock;
   readonly pace: Pace;
   readonly log: LogGate;
@@ -239,7 +235,6 @@ export class Flusher {
    * If that fails with StoreFull, the database is reopened later, as after a failed flush.
    */
   async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
-    this.#deps.writer.beforeWrite();
     await this.#deps.store.write(batch, options).catch(this.#noteFailedWrite);
   }
 
@@ -416,7 +411,7 @@ export class Flusher {
       this.#held = this.#held.filter((other) => other !== space);
       return space.frozen;
     }
-    return space.isQueued ? this.#deps.cache.dirty.freeze(space, this.#deps.writer) : undefined;
+    return space.isQueued ? this.#deps.cache.dirty.freeze(space) : undefined;
   }
 
   async #exclusively(work: () => Promise<void>): Promise<void> {
@@ -479,7 +474,7 @@ export class Flusher {
         waiting.push(space);
         continue;
       }
-      offer(space, dirty.freeze(space, this.#deps.writer));
+      offer(space, dirty.freeze(space));
     }
     dirty.queue = waiting;
     this.#held = stillHeld;
@@ -532,7 +527,6 @@ export class Flusher {
       if (written.length === 0) return true;
       await log.syncExecuted(written.map(toApplied));
       this.#makeRoomFor(assembled.batch);
-      this.#deps.writer.beforeWrite();
       await store.write(assembled.batch, { sync: true });
       this.flushCount++;
       this.flushedBytes += assembled.batch.sizeBytes;

@@ -1,7 +1,6 @@
 /**
  * Splits up a large flush: its new pages are written in small batches, before the atomic final batch.
- * A value of 100 MB must not go into one batch. LevelDB would copy that batch on the main thread each time it grows, and then
- * hold several copies of it.
+ * A value of 100 MB must not go into one batch. The storage engine would hold several copies of it.
  *
  * Invariants
  * 1. A page is written early only if no stored data refers to it. So only the final batch changes the slot's stored state.
@@ -24,7 +23,6 @@ import { type FlushJobDeps, type FlushPart, measureUnseen } from "./flush-job.ts
 const NOTHING = Buffer.alloc(0);
 /**
  * A batch of pages is written once it reaches this size. Pages are added in groups, so it can end up larger, but below 4 MiB.
- * LevelDB copies such a batch in a millisecond or two.
  */
 const BATCH_BYTES = 3 * 1024 * 1024;
 /** How many dirty entries one call of `findNewPages` checks. */

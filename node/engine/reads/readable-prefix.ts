@@ -19,7 +19,6 @@ export interface ReadablePrefix {
 /**
  * Reads records from `fromHash` on, until it has about `limit` records or reaches damaged data.
  * After a failed read, it retries with half as many records, to get as close to the damage as possible.
- * It uses no records from a failed read, because LevelDB skips a damaged block and reports the error only afterwards.
  */
 export async function readPrefix(
   store: Store,

@@ -5,7 +5,7 @@ import { codeOf, messageOf } from "../../base/errors.ts";
 /** The minimum versions of libstdc++ and glibc that RocksDB's glibc build needs. A test checks them against the binary. */
 export const NEEDED_VERSIONS = { libstdcxx: "GLIBCXX_3.4.30", glibc: "GLIBC_2.34" } as const;
 
-const IMAGE = "run the node in Pika's container image";
+const IMAGE = "use Pika's container image";
 
 /**
  * Returns the message for a failed load, with a remedy. `errors` has one error per package tried.

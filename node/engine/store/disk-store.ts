@@ -1,6 +1,6 @@
 /**
  * The interface of a Store on disk, which adds checks and statistics.
- * This file also has the error handling that both storage engines share.
+ * This file also has the error handling that RocksDB's store shares with the reader of LevelDB.
  */
 
 import { OperatingError } from "../../base/errors.ts";

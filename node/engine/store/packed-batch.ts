@@ -93,17 +93,6 @@ export function forEachEntry(chunk: Buffer, visit: EntryVisitor): void {
   }
 }
 
-/** Calls `put` or `delete` for each entry. Keys and values lie in the chunks. */
-export function unpack(chunks: Chunks, into: Pick<StoreBatch, "put" | "delete">): void {
-  for (const chunk of chunks.map(bufferOf)) {
-    forEachEntry(chunk, (keyStart, keyEnd, valueEnd) => {
-      const key = chunk.subarray(keyStart, keyEnd);
-      if (valueEnd === undefined) into.delete(key);
-      else into.put(key, chunk.subarray(keyEnd, valueEnd));
-    });
-  }
-}
-
 /** Returns the keys and values of a packed batch's puts, and skips its deletes. The entries point into `chunks`. */
 export function entriesOf(chunks: Chunks): StoreEntry[] {
   const entries: StoreEntry[] = [];

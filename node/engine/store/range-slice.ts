@@ -2,7 +2,7 @@
 
 import { copyRange } from "../../base/bytes/bytes.ts";
 import { bufferOf, type Chunks } from "./packed-batch.ts";
-import type { RangeRead, RangeSlice, StoreEntry } from "./store.ts";
+import type { RangeRead, RangeSlice } from "./store.ts";
 
 const FIRST_BYTES = 4096;
 const FIRST_BOUNDS = 256;
@@ -71,16 +71,6 @@ export function unpackSlices({ chunks, counts, areEnds }: PackedSlices): RangeSl
     end += 2 * count;
     return { buf, bounds: bounds.subarray(start, end + 1), count, isEnd: areEnds[i] === true };
   });
-}
-
-/**
- * Packs entries into a slice. `entries` must be in the order of the read,
- * and must either cover the whole range or reach a limit of `read`.
- */
-export function sliceOf(entries: readonly StoreEntry[], read: RangeRead): RangeSlice {
-  const packer = new SlicePacker();
-  packer.endSlice(entries.every(({ key, value }) => packer.add(key, value, read)));
-  return unpackSlices(packer.take())[0] as RangeSlice;
 }
 
 export function sliceKey({ buf, bounds }: RangeSlice, position: number): Buffer {

@@ -7,7 +7,7 @@ export interface StoreStatistics {
   /** The number of write stalls, in which the storage engine slowed or stopped writes to let a flush or compaction catch up. */
   readonly stallCount: number;
   readonly stallMs: number;
-  /** The estimated bytes that compactions still have to rewrite. LevelDB does not report this, so it is 0 there. */
+  /** The estimated bytes that compactions still have to rewrite. */
   readonly pendingCompactionBytes: number;
 }
 

@@ -1,6 +1,6 @@
 /**
  * The interface to the storage engine: an ordered map of byte strings, with atomic batches and snapshots.
- * RocksStore, LevelStore and EmptyStore implement it. Tests and the simulation use an in-memory implementation.
+ * RocksStore implements it. Tests and the simulation use an in-memory implementation.
  * A Store does not interpret its keys. Their format is in docs/formats/keys.md.
  */
 
@@ -24,7 +24,7 @@ export interface WriteOptions {
   /** The batch is durable when the write returns. */
   readonly sync: boolean;
   /**
-   * Allows a non-atomic write, which is faster in RocksDB. Readers may then see only a prefix of the batch, and a crash or
+   * Allows a non-atomic write, which is faster. Readers may then see only a prefix of the batch, and a crash or
    * failure may leave only a prefix.
    * The batch must not contain a key twice.
    */
@@ -72,7 +72,7 @@ export interface RangeSlice {
 
 /**
  * A point-in-time view of the database, used to create iterators and StorePins that all see the same state.
- * Close it right after creating them, because an open snapshot can trigger a bug in LevelDB (leveldb-store.ts).
+ * Close it right after creating them, because it keeps compactions from dropping old values.
  */
 export interface StoreSnapshot {
   close(): Promise<void>;
@@ -134,6 +134,6 @@ export interface Store {
   readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]>;
   /** Compacts a range, to free the disk space of its deleted keys. */
   compact(range: StoreRange): Promise<void>;
-  /** Ends the current SST file, so that later writes go into another one. Only RocksDB offers this. */
-  flushMemtable?(): Promise<void>;
+  /** Ends the current SST file, so that later writes go into another one. */
+  flushMemtable(): Promise<void>;
 }

@@ -1,44 +1,28 @@
-/**
- * The storage engine report in a node's heartbeat. It was added in 0.3.0: older nodes do not send it,
- * and older managers ignore it.
- */
+/** The report on a node's database in its heartbeat. */
 
 import { z } from "zod";
-import { STORAGE_ENGINES, type StorageReport } from "../storage-engine.ts";
+import type { StorageReport } from "../storage-engine.ts";
 import { indexReportSchema } from "./index-report.ts";
 
 const MAX_TEXT_LENGTH = 1024;
 
 export const engineReportSchema = z.object({
-  /** A StorageEngine; later versions may add others. Absent while the database is not open, or is empty and has no engine yet. */
+  /** A StorageEngine. A node of 0.7.0 may have LevelDB, or none yet (the transition `onlyRocksDb`). */
   engine: z.string().max(32).optional(),
-  /** The engine that `--engine` names. Absent for `auto`. */
   requested: z.string().max(32).optional(),
+  /** Why a node of 0.7.0 could not convert its database. */
   blocker: z.string().max(MAX_TEXT_LENGTH).optional(),
   damage: z.string().max(MAX_TEXT_LENGTH).optional(),
   indexes: indexReportSchema.optional(),
 });
 export type EngineReport = z.infer<typeof engineReportSchema>;
 
-/**
- * Builds the report. Long texts are truncated, because a manager would otherwise refuse the whole heartbeat.
- * @param option the value of `--engine`.
- */
-export function makeEngineReport(storage: StorageReport | undefined, option: string): EngineReport {
-  return {
-    engine: storage?.engine,
-    requested: STORAGE_ENGINES.find((engine) => engine.toLowerCase() === option),
-    blocker: storage?.blocker?.slice(0, MAX_TEXT_LENGTH),
-    damage: storage?.damage?.slice(0, MAX_TEXT_LENGTH),
-    indexes: storage?.indexes,
-  };
+/** Builds the report. A long text is truncated, because a manager would otherwise refuse the whole heartbeat. */
+export function makeEngineReport(storage: StorageReport | undefined): EngineReport {
+  return { engine: "RocksDB", damage: storage?.damage?.slice(0, MAX_TEXT_LENGTH), indexes: storage?.indexes };
 }
 
-/**
- * Returns a node's storage engine, from the `load` of its last heartbeat.
- * A heartbeat without `storage` comes from an old release that supports only LevelDB.
- */
+/** Returns a node's storage engine, from the `load` of its last heartbeat. */
 export function engineOf(load: { readonly storage?: EngineReport | undefined } | null | undefined): string | undefined {
-  if (!load) return undefined;
-  return load.storage === undefined ? "LevelDB" : load.storage.engine;
+  return load?.storage?.engine;
 }

@@ -25,7 +25,7 @@ import {
   KIND_PAGE,
 } from "../../engine/format/key-codec.ts";
 import { isHead, LONG_RECORD_BYTES } from "../../engine/long-records/head.ts";
-import type { RecordWriter } from "../../engine/long-records/record-writer.ts";
+import { putRecord } from "../../engine/long-records/record-writer.ts";
 import { WholeIterator } from "../../engine/long-records/whole-iterator.ts";
 import type { Store, StoreBatch, StoreIterator } from "../../engine/store/store.ts";
 import type { RangeComparison, SnapshotEntry, SnapshotRange } from "../replica/replica-log.ts";
@@ -46,7 +46,6 @@ const MAX_BATCHES_IN_FLIGHT = 2;
 export interface IncomingCopyDeps {
   readonly store: Store;
   readonly write: Store["write"];
-  readonly writer: RecordWriter;
   readonly pace: Pace;
   /**
    * Aborts the scan of the data that an interrupted copy has left behind.
@@ -231,7 +230,6 @@ export class IncomingCopy {
     }
     this.#hasDeletionsInFlight = !mayBeSplit;
     // Sync every batch, because it must be durable before the slot switches.
-    // In LevelDB, a later synced batch does not make this one durable (docs/decisions/0010).
     const written = this.#deps.write(batch, { sync: true, mayBeSplit });
     this.#inFlight.push(
       written.catch((error: unknown) => {
@@ -246,7 +244,7 @@ export class IncomingCopy {
         ? this.#storeKey(entry.buf, entry.keyStart, entry.keyEnd)
         : this.#storeKey(entry.key, 0, entry.key.length);
     this.#noteTree(key, GENERATION_BYTES);
-    if (isRecordKey(key)) this.#deps.writer.put(batch, key, entry.value);
+    if (isRecordKey(key)) putRecord(batch, key, entry.value);
     else batch.put(key, entry.value);
   }
 

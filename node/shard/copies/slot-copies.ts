@@ -51,8 +51,6 @@ export class EngineSlotCopies implements SlotCopies {
     const { engine, room } = this.#deps;
     const space = spaceOf(engine, shard);
     if (!shard.isConsistent || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
-    // To skip the index, choose a key range without it instead of stopping early.
-    // LevelDB reports a damaged block only when an iterator reaches the end of its range.
     const rangeOf = skipsIndex ? generationDataRange : generationRange;
     return await this.#freeze(shard, (snapshot, record) => {
       const iterator = record && room.sources.guard(() => engine.iterateWhole(rangeOf(record.generation), snapshot));
@@ -69,7 +67,6 @@ export class EngineSlotCopies implements SlotCopies {
     const copy = new IncomingCopy(generation, kept !== undefined, {
       store,
       write,
-      writer: engine.writer,
       pace: this.#paceOf(shard),
       signal,
     });
@@ -156,7 +153,7 @@ export class EngineSlotCopies implements SlotCopies {
 async function separateFiles({ table, slot }: SlotShard, { engine, store }: SlotCopiesDeps): Promise<void> {
   if ((engine.slot(table, slot)?.sizeBytes ?? 0) < COMPACT_FROM_BYTES) return;
   // A failed flush can be ignored here, because RocksDB remembers the error and fails the next write with it.
-  await store.flushMemtable?.().catch(() => undefined);
+  await store.flushMemtable().catch(() => undefined);
 }
 
 class EngineSnapshotSink implements SnapshotSink {

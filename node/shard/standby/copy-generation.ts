@@ -135,7 +135,6 @@ export class CopyGeneration {
     return new IncomingCopy(await engine.incoming.create(undefined), false, {
       store,
       write,
-      writer: engine.writer,
       pace,
       signal: undefined,
     });

@@ -1,11 +1,10 @@
 /** Calculates the free space that compactions need. A compaction that fills the disk fails, and then blocks deletes too. Pure. */
 
-import { LEVEL_TABLE_BYTES } from "../../engine/engine-options.ts";
 import { blobCompactionBytes, FILES_PER_REWRITTEN_FILE, type FileUse } from "../../engine/rocksdb/blob-files.ts";
 
 const MIB = 1024 * 1024;
-/** Free space for one compaction, with a margin. LevelDB's largest compaction writes 25 SST files before it deletes any. */
-const HEADROOM_BYTES = 32 * LEVEL_TABLE_BYTES;
+/** Free space for a usual compaction, with a margin. */
+const HEADROOM_BYTES = 256 * MIB;
 /** RocksDB's largest compaction reads 25 SST files of 64 MiB. */
 const LARGEST_COMPACTION_BYTES = 25 * 64 * MIB;
 /** Extra room for a memtable's flush, the manifest and the node's log. */

@@ -1,5 +1,5 @@
 /**
- * Reclaims the disk space of deleted data. LevelDB and RocksDB compact only when writes arrive, so a node that is idle or refuses
+ * Reclaims the disk space of deleted data. RocksDB compacts only when writes arrive, so a node that is idle or refuses
  * writes would never free that space.
  * Each pass of the reclaimer may compact the following, in small steps:
  *

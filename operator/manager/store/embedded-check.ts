@@ -5,12 +5,11 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import type { DamagedFile } from "../../../node/base/level-files/checksum.ts";
 import { listLevelTables } from "../../../node/base/level-files/level-tables.ts";
 import { findDamagedLog } from "../../../node/base/level-files/record-log.ts";
-import { readTable } from "../../../node/base/level-files/table-blocks.ts";
+import { verifyTable } from "../../../node/base/level-files/table-blocks.ts";
 import type { Logger } from "../../../node/base/log.ts";
 
 /** How often the store's files are checked for damage. A check is cheap, because the metadata is only a few megabytes. */
 const CHECK_EVERY_MS = 3600 * 1000;
-const PART_BYTES = 256 * 1024;
 
 /**
  * Checks the store's files for damage. Call this before the store is opened.
@@ -37,9 +36,8 @@ export function watchMetadataFiles(directory: string, clock: Clock, logger: Pick
 }
 
 async function findDamagedTable(directory: string): Promise<DamagedFile | undefined> {
-  const part = Buffer.allocUnsafeSlow(PART_BYTES);
   for (const table of listLevelTables(directory)) {
-    const damaged = await readTable(table, part, async () => {});
+    const damaged = await verifyTable(table);
     if (damaged !== undefined) return damaged;
   }
   return undefined;

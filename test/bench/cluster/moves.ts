@@ -146,7 +146,7 @@ function shapesOf({ slotBytes, valueBytes, keyCount, fieldCount, stringBytes }: 
   ];
 }
 
-/** Returns random base64 text. The storage engines' compression only removes repeats, so it cannot shrink this text. */
+/** Returns random base64 text. The storage engine's compression only removes repeats, so it cannot shrink this text. */
 function randomText(length: number): string {
   return randomBytes(Math.ceil(length * 0.75))
     .toString("base64")

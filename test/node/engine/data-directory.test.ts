@@ -14,10 +14,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { UNWATCHED_CALLS } from "../../../node/base/files/disk-calls.ts";
 import { DataDirectory, setAsideRetired } from "../../../node/engine/data-directory.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
 import { canRun } from "../../support/not-run.ts";
+import { editIdentity, readIdentityFile } from "../../support/storage/level-directory.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const root = mkdtempSync(join(tmpdir(), "data-"));
@@ -28,27 +28,6 @@ const cluster = "c".repeat(32) as ClusterId;
 const fresh = () => join(root, String(count++), "node");
 const coded = (code: string) => expect.objectContaining({ code });
 
-test("a change of the identity or of the engine is reported as blocking calls to the disk, which do not nest", async () => {
-  const directory = DataDirectory.open({ path: fresh(), cluster });
-  const readIdentity = () => readFileSync(join(directory.path, "identity.json"), "utf8");
-  let reported = readIdentity();
-  const events: string[] = [];
-  directory.calls = {
-    ...UNWATCHED_CALLS,
-    begin: () => events.push(readIdentity() === reported ? "begin" : "unreported change"),
-    end: () => {
-      reported = readIdentity();
-      events.push("end");
-    },
-  };
-  mkdirSync(directory.nextDatabasePath);
-  await directory.switchDatabase("RocksDB");
-  directory.noteFormat("longRecords");
-  expect(reported).toBe(readIdentity());
-  expect(events.join(" ")).toMatch(/^(begin end ?)+$/);
-  directory.release();
-});
-
 test("the first start creates the node's identity, and later starts reuse it", () => {
   const path = fresh();
   const first = DataDirectory.open({ path, cluster });
@@ -57,34 +36,25 @@ test("the first start creates the node's identity, and later starts reuse it", (
   first.release();
   const second = DataDirectory.open({ path, cluster: undefined, node: first.identity.node });
   expect(second.identity).toEqual(first.identity);
-  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 1 });
+  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({
+    formatVersion: 3,
+    engine: "RocksDB",
+  });
 });
 
-test.each(["LevelDB", "RocksDB"] as const)(
-  "storing long records permanently raises the directory's format version to 3: %s",
-  (engine) => {
-    const path = fresh();
-    const first = DataDirectory.open({ path, cluster });
-    first.setEngine(engine);
-    first.noteFormat("longRecords");
-    first.release();
-    const second = DataDirectory.open({ path, cluster });
-    expect(second.identity).toMatchObject({ engine, hasLongRecords: true });
-    second.setEngine(engine === "LevelDB" ? "RocksDB" : "LevelDB");
-    expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 3 });
-  },
-);
-
-test("storing approximate slots permanently raises the directory's format version to 4", () => {
+test("the format version is raised to 3, or to 4 for approximate slots, and is never lowered", () => {
   const path = fresh();
-  const first = DataDirectory.open({ path, cluster });
-  first.noteFormat("approximateSlots");
-  first.release();
-  const second = DataDirectory.open({ path, cluster });
-  expect(second.identity).toEqual(first.identity);
-  second.noteFormat("longRecords");
-  second.setEngine("RocksDB");
-  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ formatVersion: 4 });
+  DataDirectory.open({ path, cluster }).release();
+  editIdentity(path, { formatVersion: 2 });
+  mkdirSync(join(path, "database"));
+  writeFileSync(join(path, "database/CURRENT"), "");
+  const versions = [false, true, false].map((allowsApproximateSlots) => {
+    const directory = DataDirectory.open({ path, cluster });
+    directory.raiseFormat({ allowsApproximateSlots });
+    directory.release();
+    return readIdentityFile(path).formatVersion;
+  });
+  expect(versions).toEqual([3, 4, 4]);
 });
 
 const lacksLimits = spawnSync("prlimit", ["--version"]).status === 0 ? "" : "prlimit of util-linux is not installed";

@@ -5,7 +5,7 @@ import { BufferSweeper } from "../../../node/limits/buffer-sweeper.ts";
 const MIB = 1024 * 1024;
 
 async function start() {
-  const heap = { isMarking: false, endedCount: 0, askedCount: 0, youngCount: 0, fullCount: 0 };
+  const heap = { isMarking: false, endedCount: 0, askedCount: 0, youngCount: 0 };
   const askIfMarking = (then: (isMarking: boolean) => void) => {
     heap.askedCount++;
     then(heap.isMarking);
@@ -16,7 +16,6 @@ async function start() {
       heap.youngCount++;
       heap.endedCount++;
     },
-    collectAll: () => heap.fullCount++,
   });
   await sweeper.start();
   onTestFinished(() => sweeper.stop());
@@ -32,7 +31,7 @@ test.each([
   async (_, count, sizeBytes, youngCount) => {
     const { heap, sweeper } = await start();
     for (let slice = 0; slice < 12; slice++) sweeper.noteEntries(count, sizeBytes);
-    expect(heap).toMatchObject({ youngCount, fullCount: 0 });
+    expect(heap).toMatchObject({ youngCount });
   },
 );
 
@@ -69,10 +68,4 @@ test("the sweeper does not even query the GC state while V8 keeps collecting by 
   await sweeper.stop();
   sweeper.noteEntries(1, 3 * MIB);
   expect(heap).toMatchObject({ askedCount: 0, youngCount: 0 });
-});
-
-test("abandoned long-lived buffers trigger a full GC after every 32 MiB", async () => {
-  const { heap, sweeper } = await start();
-  for (let count = 0; count < 80; count++) sweeper.noteAbandoned(MIB);
-  expect(heap).toMatchObject({ youngCount: 0, fullCount: 2 });
 });

@@ -24,28 +24,6 @@ test("disk use is measured periodically as the size of all files below the direc
   rmSync(directory, { recursive: true });
 });
 
-test.each([
-  [2, [{ tableCount: 3, openTables: 2 }]],
-  [3, []],
-])(
-  "a warning is logged only if not all three SST files can stay open (limit: %i, warnings: %j)",
-  async (openTables, wanted) => {
-    const directory = mkdtempSync(join(tmpdir(), "pika-disk-use-"));
-    mkdirSync(join(directory, "database"));
-    for (const name of ["1.ldb", "2.ldb", "3.ldb", "LOG"]) writeFileSync(join(directory, "database", name), "x");
-    const warned: unknown[] = [];
-    const use = new DiskUse(directory, new VirtualClock(), {
-      openTables,
-      log: { warn: (fields) => warned.push(fields) },
-    });
-    await use.start();
-    await waitFor(() => use.sizeBytes > 0);
-    await use.stop();
-    rmSync(directory, { recursive: true });
-    expect(warned).toEqual(wanted);
-  },
-);
-
 test("disk use keeps its last value while the directory cannot be listed", async () => {
   const directory = mkdtempSync(join(tmpdir(), "pika-disk-use-"));
   const use = new DiskUse(directory, new VirtualClock());

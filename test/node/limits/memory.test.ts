@@ -8,13 +8,13 @@ const MIB = 1024 * 1024;
 test("a small memory limit gives a small cache, small memtables and a low maximum command size", () => {
   const { cacheBytes, memtableBytes, commandBytes } = memoryBudget(200 * MIB, 0);
   expect(cacheBytes).toBe(13 * MIB);
-  expect(memtableBytes).toBe(4 * MIB);
+  expect(memtableBytes / MIB).toBeCloseTo(6.1);
   expect(commandBytes).toBeLessThan(10 * MIB);
 });
 
 test("a large or missing memory limit gives the full default sizes, and no larger cache", () => {
   const large = memoryBudget(16 * 1024 * MIB, 0);
-  expect(large).toMatchObject({ cacheBytes: 256 * MIB, memtableBytes: 16 * MIB, blockCacheBytes: 8 * MIB });
+  expect(large).toMatchObject({ cacheBytes: 256 * MIB, memtableBytes: 64 * MIB, blockCacheBytes: 8 * MIB });
   expect([large.commandBytes, large.replyBytes]).toEqual([1024 * MIB, 1024 * MIB]);
   expect(memoryBudget(16 * 1024 * MIB, 32 * MIB)).toMatchObject({
     memtableBytes: 16 * MIB,
@@ -30,7 +30,7 @@ test.each([
 ])(
   "without a memory limit, a configured cache of %d MiB gives RocksDB memtables of %d MiB",
   (cacheMib, memtableMib) => {
-    expect(memoryBudget(Number.POSITIVE_INFINITY, cacheMib * MIB).rocks.memtableBytes).toBe(memtableMib * MIB);
+    expect(memoryBudget(Number.POSITIVE_INFINITY, cacheMib * MIB).memtableBytes).toBe(memtableMib * MIB);
   },
 );
 

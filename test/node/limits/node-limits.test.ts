@@ -42,8 +42,9 @@ test.each([
 
 test("I/O threads reduce the memory and open-file budgets, but not the maximum command and reply sizes", () => {
   const [none, two] = [find({ memoryBytes: 640 * MIB }).limits, find({ memoryBytes: 640 * MIB }, 4).limits];
+  const reservedMemtableBytes = ({ blockCacheBytes }: typeof none.memory) => 2 * blockCacheBytes;
   const sharedBytes = ({ memory }: typeof none) =>
-    memory.cacheBytes + 2.5 * memory.memtableBytes + (4 / 3) * memory.bufferBytes;
+    memory.cacheBytes + 2.5 * reservedMemtableBytes(memory) + (4 / 3) * memory.bufferBytes;
   expect((sharedBytes(none) - sharedBytes(two)) / MIB).toBeCloseTo((2 * IO_THREAD_BYTES) / MIB);
   expect(two.memory).toMatchObject({ commandBytes: none.memory.commandBytes, replyBytes: none.memory.replyBytes });
   expect(none.openFiles.clients - two.openFiles.clients).toBe(16);

@@ -1,15 +1,15 @@
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, globSync, truncateSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { createLevelDatabase } from "../../../node/base/files/level-database.ts";
 import { readOptions } from "../../../node/base/options.ts";
 import { DataDirectory, identityOf } from "../../../node/engine/data-directory.ts";
 import { RocksStore } from "../../../node/engine/rocksdb/rocksdb-store.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
-import { CrashCheck } from "../../../node/program/crash-check.ts";
 import { runNode } from "../../../node/program/run-node.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -20,6 +20,7 @@ import {
   SECRET,
   waitForLeader,
 } from "../../support/managers/managers.ts";
+import { changeToLevelDb } from "../../support/storage/level-directory.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
@@ -87,19 +88,34 @@ test("runNode fails with NotStopped if the shutdown exceeds its time limit", asy
   await waitFor(() => !existsSync(join(directory, "data", "lock")), { what: "the data directory to be free" });
 });
 
-test("a hanging disk read of the crash check does not keep the node from exiting", async () => {
-  const check = { findDamage: async () => undefined, readRest: () => new Promise<undefined>(() => {}) };
-  const afterCrash = vi.spyOn(CrashCheck, "afterCrash").mockReturnValue(check as unknown as CrashCheck);
-  onTestFinished(() => afterCrash.mockRestore());
-  const options = readOptions(nodeOptions, [
-    { describe: (option) => option, values: { ...flags([]), logLevel: "silent" } },
-  ]);
-  const stopping = new AbortController();
-  const ended = runNode(options, { signal: stopping.signal, programVersion: "0", stopLimitMs: 500 });
-  await waitFor(() => existsSync(join(directory, "data", "binlog")), { what: "the node to run" });
-  stopping.abort();
-  await expect(ended).rejects.toMatchObject({ code: "NotStopped" });
-  await waitFor(() => !existsSync(join(directory, "data", "lock")), { what: "the data directory to be free" });
+test("a node that cannot load RocksDB exits with the remedy, and creates no data directory", () => {
+  // Fail as the dynamic linker of RHEL 9 does.
+  const preload = `const { dlopen } = process;
+    process.dlopen = (module, path) => {
+      if (/rocksdb[^/]*$/.test(path)) throw new Error("libstdc++.so.6: version GLIBCXX_3.4.30 not found");
+      dlopen(module, path);
+    };`;
+  const program = [`--import=data:text/javascript,${encodeURIComponent(preload)}`, join(ROOT, "bin/pika-start.ts")];
+  const args = [
+    "node",
+    "--data-dir",
+    join(directory, "data"),
+    "--host",
+    "127.0.0.1",
+    "--port",
+    "0",
+    "--http-port",
+    "0",
+  ];
+  const { status, stdout, stderr } = spawnSync(process.execPath, [...program, ...args], { timeout: 25_000 });
+  expect(`${stdout}${stderr}`).toMatch(/RocksDB cannot be loaded .* put a newer libstdc\+\+\.so\.6 in LD_LIBRARY_PATH/);
+  expect([status, existsSync(join(directory, "data"))]).toEqual([1, false]);
+});
+
+test("--engine leveldb is refused with the upgrade step", () => {
+  const read = (engine: string) => readOptions(nodeOptions, [{ describe: () => "--engine", values: { engine } }]);
+  expect(() => read("leveldb")).toThrow(/no longer supported: leave the option out, and the node converts/);
+  expect(read("rocksdb").engine).toBe("rocksdb");
 });
 
 test("a starting node exits with WrongCluster if its managers belong to another cluster", async () => {
@@ -117,7 +133,7 @@ test("a starting node exits with WrongCluster if its managers belong to another 
   await expect(runNode(options, { signal, programVersion: "0" })).rejects.toMatchObject({ code: "WrongCluster" });
 });
 
-test.each(["leveldb", "rocksdb"])(
+test.each(["LevelDB", "RocksDB"])(
   "a node with a truncated SST file gets its data again from the other replicas: %s",
   async (engine) => {
     const { manager } = await play.manager(await play.embedded());
@@ -133,7 +149,6 @@ test.each(["leveldb", "rocksdb"])(
         ...flags([manager.url]),
         ...ports,
         name,
-        engine,
         dataDir: join(directory, name),
         logLevel: "silent",
       };
@@ -160,10 +175,15 @@ test.each(["leveldb", "rocksdb"])(
       what: "a cluster with all replicas",
     });
     await first.stop();
-    // Restart once, because LevelDB turns its write-ahead log into SST files when it is reopened.
+    // Restart once, because the database turns its write-ahead log into SST files when it is reopened.
     await (await start("one", "c", 1)).stop();
     const path = join(directory, "one");
     const before = identityOf(path)?.node;
+    if (engine === "LevelDB") {
+      await changeToLevelDb(path);
+      const database = createLevelDatabase(join(path, "database"));
+      await database.open().then(() => database.close());
+    }
     truncateSync(globSync(join(path, "database/*.{ldb,sst}"))[0] ?? "", 5);
     await writeFile(join(path, "lock"), "999999999 1\n");
     const again = await start("one", "d");

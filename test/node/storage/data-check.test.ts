@@ -32,7 +32,6 @@ async function start(directory: string, periodMs: number, onStep: (step: number)
   const deps = { directory, clock, log: silentLogger, store: { check }, segments: () => [] };
   const service = new DataCheck(periodMs, {
     ...deps,
-    engine: () => "RocksDB",
     account: () => new TimeAccount(clock),
     onDamage: (error) => seen.damage.push(error),
   });

@@ -4,14 +4,12 @@ import { randomBytes } from "node:crypto";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, expect, test } from "vitest";
 import { codeOf } from "../../../node/base/errors.ts";
-import { DataDirectory } from "../../../node/engine/data-directory.ts";
 import { isStoreDamage, type StoreEntry } from "../../../node/engine/store/store.ts";
-import { STORAGE_ENGINES, type StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { isDataFault } from "../../../node/program/replace-data.ts";
 import { LAST_BATCH_FILE } from "../../../node/storage/batch-marks.ts";
-import { ALL_KEYS, convertDatabase } from "../../../node/storage/conversion.ts";
+import { ALL_KEYS } from "../../../node/storage/conversion.ts";
 import { NodeStore } from "../../../node/storage/node-store.ts";
 import { startDiskNode } from "../../support/nodes/disk-node.ts";
 import { numberedKeys } from "../../support/nodes/ordered-nodes.ts";
@@ -34,9 +32,8 @@ function copyOf(directory: string): string {
   return copy;
 }
 
-function storeAt(engine: StorageEngine, location: string): NodeStore {
-  const create = () => createDiskStore(engine, location);
-  return new NodeStore({ location, create, beforeFirstWrite: undefined, onDamage: () => {} });
+function storeAt(location: string): NodeStore {
+  return new NodeStore(createDiskStore(location), { location, onDamage: () => {} });
 }
 
 /** Writes a batch of 100 entries. Some are large enough for blob files. */
@@ -49,9 +46,9 @@ function putBatch(store: NodeStore, number: number): Promise<void> {
 }
 
 /** Returns the path of a database as a crash leaves it, with 400 entries in two SST files and the write-ahead log. */
-async function crashedDatabase(engine: StorageEngine): Promise<string> {
+async function crashedDatabase(): Promise<string> {
   const location = join(root, `${count++}`);
-  const store = storeAt(engine, location);
+  const store = storeAt(location);
   await store.open();
   for (const number of [1, 2, 3, 4]) {
     await putBatch(store, number);
@@ -66,8 +63,8 @@ async function crashedDatabase(engine: StorageEngine): Promise<string> {
  * Opens and reads the database. Returns the number of entries if it is intact.
  * Returns `damage` if it opens but reports damage, and `refused` if it does not open.
  */
-async function openDatabase(engine: StorageEngine, location: string): Promise<number | "damage" | "refused"> {
-  const store = storeAt(engine, location);
+async function openDatabase(location: string): Promise<number | "damage" | "refused"> {
+  const store = storeAt(location);
   const read = async (): Promise<readonly StoreEntry[]> => {
     const iterator = store.iterate(OUR_KEYS);
     return await iterator.next(1000).finally(() => iterator.close());
@@ -85,49 +82,35 @@ async function openDatabase(engine: StorageEngine, location: string): Promise<nu
   }
 }
 
-describe.each(STORAGE_ENGINES)("%s", (engine) => {
-  const LOST = engine === "RocksDB" ? "refused" : expect.stringMatching(/damage|refused/);
-  test.each([
-    ["write-ahead log", /^\d+\.log$/, "refused"],
-    ["manifest", /^MANIFEST/, "refused"],
-    ["CURRENT", /^CURRENT$/, "refused"],
-    ["SST file", /\.(sst|ldb)$/, LOST],
-    ...(engine === "RocksDB" ? [["blob file", /\.blob$/, "damage"] as const] : []),
-    ["files without data", /^(OPTIONS|IDENTITY|LOG|LOCK|LAST-BATCH)/, 400],
-  ] as const)("loses no data silently if a file is missing or damaged: %s", async (kind, pattern, expected) => {
-    const original = await crashedDatabase(engine);
-    for (const [name, harm] of Object.entries(HARMS)) {
-      const location = copyOf(original);
-      const paths = filesIn(location, pattern);
-      for (const path of kind === "files without data" ? paths : paths.slice(-1)) harm(path);
-      expect([name, await openDatabase(engine, location)]).toEqual([name, expected]);
-      if (name === "truncated") expect(await openDatabase(engine, location), "the next start").toEqual(expected);
-    }
-  });
+test.each([
+  ["write-ahead log", /^\d+\.log$/, "refused"],
+  ["manifest", /^MANIFEST/, "refused"],
+  ["CURRENT", /^CURRENT$/, "refused"],
+  ["SST file", /\.sst$/, "refused"],
+  ["blob file", /\.blob$/, "damage"],
+  ["files without data", /^(OPTIONS|IDENTITY|LOG|LOCK|LAST-BATCH)/, 400],
+] as const)("loses no data silently if a file is missing or damaged: %s", async (kind, pattern, expected) => {
+  const original = await crashedDatabase();
+  for (const [name, harm] of Object.entries(HARMS)) {
+    const location = copyOf(original);
+    const paths = filesIn(location, pattern);
+    for (const path of kind === "files without data" ? paths : paths.slice(-1)) harm(path);
+    expect([name, await openDatabase(location)]).toEqual([name, expected]);
+    if (name === "truncated") expect(await openDatabase(location), "the next start").toEqual(expected);
+  }
+});
 
-  test("refuses to convert a database that has lost its latest writes", async () => {
-    const path = join(root, `${count++}`);
-    const directory = DataDirectory.open({ path, cluster: undefined });
-    directory.setEngine(engine);
-    cpSync(await crashedDatabase(engine), directory.databasePath, { recursive: true });
-    HARMS.empty(filesIn(directory.databasePath, /^\d+\.log$/).at(-1) as string);
-    const other = engine === "RocksDB" ? "LevelDB" : "RocksDB";
-    await expect(convertDatabase(other, { directory, createStore: createDiskStore })).rejects.toSatisfy(isStoreDamage);
-    directory.release();
-  });
-
-  test("opens a database that has lost its latest writes once LAST-BATCH is deleted, and still detects later losses", async () => {
-    const location = await crashedDatabase(engine);
-    HARMS.empty(filesIn(location, /^\d+\.log$/).at(-1) as string);
-    rmSync(join(location, LAST_BATCH_FILE));
-    const store = storeAt(engine, location);
-    await store.open();
-    await putBatch(store, 5);
-    const crashed = copyOf(location);
-    await store.close();
-    HARMS.empty(filesIn(crashed, /^\d+\.log$/).at(-1) as string);
-    expect([await openDatabase(engine, location), await openDatabase(engine, crashed)]).toEqual([300, "refused"]);
-  });
+test("opens a database that has lost its latest writes once LAST-BATCH is deleted, and still detects later losses", async () => {
+  const location = await crashedDatabase();
+  HARMS.empty(filesIn(location, /^\d+\.log$/).at(-1) as string);
+  rmSync(join(location, LAST_BATCH_FILE));
+  const store = storeAt(location);
+  await store.open();
+  await putBatch(store, 5);
+  const crashed = copyOf(location);
+  await store.close();
+  HARMS.empty(filesIn(crashed, /^\d+\.log$/).at(-1) as string);
+  expect([await openDatabase(location), await openDatabase(crashed)]).toEqual([300, "refused"]);
 });
 
 test.each([
@@ -135,7 +118,7 @@ test.each([
   ["batches in between", 1],
 ])("a database that has its last batch is still refused if it lacks %s", async (_, keptCount) => {
   const location = join(root, `${count++}`);
-  const store = storeAt("LevelDB", location);
+  const store = storeAt(location);
   await store.open();
   const logOf = (directory: string) => filesIn(directory, /^\d+\.log$/).at(-1) as string;
   if (keptCount > 0) await putBatch(store, 1);
@@ -147,15 +130,15 @@ test.each([
   writeFileSync(logOf(early), readFileSync(logOf(location)));
   cpSync(join(location, LAST_BATCH_FILE), join(early, LAST_BATCH_FILE));
   await store.close();
-  expect(await openDatabase("LevelDB", early)).toBe("refused");
+  expect(await openDatabase(early)).toBe("refused");
 });
 
 test("RocksDB has the same options after its OPTIONS file was lost", async () => {
-  const original = await crashedDatabase("RocksDB");
+  const original = await crashedDatabase();
   const optionsAfter = async (harm: (path: string) => void) => {
     const location = copyOf(original);
     for (const path of filesIn(location, /^OPTIONS/)) harm(path);
-    await openDatabase("RocksDB", location);
+    await openDatabase(location);
     return readFileSync(filesIn(location, /^OPTIONS/).at(-1) as string, "utf8").replaceAll(/0x[0-9a-f]+/g, "");
   };
   const usual = await optionsAfter(() => {});
@@ -165,7 +148,7 @@ test("RocksDB has the same options after its OPTIONS file was lost", async () =>
 test("if a file such as the binlog or identity.json is damaged, a node either has all keys or refuses to start", async () => {
   const keys = numberedKeys("key:", 200);
   const original = join(root, `${count++}`);
-  const first = await startDiskNode(original, "LevelDB");
+  const first = await startDiskNode(original);
   await first.send(keys.map((key) => ["SET", key, key]));
   await first.stop();
   // Delete the reserve file, because it is large and each start creates it again.
@@ -178,7 +161,7 @@ test("if a file such as the binlog or identity.json is damaged, a node either ha
     for (const [how, harm] of Object.entries(HARMS)) {
       const directory = copyOf(original);
       harm(join(directory, name));
-      const outcome = await startDiskNode(directory, "LevelDB").then(
+      const outcome = await startDiskNode(directory).then(
         (node) => node.ask("MGET", ...keys).finally(node.stop),
         (error: unknown) => (isDataFault(error) || codeOf(error) === "DataWithoutIdentity" ? "damage" : error),
       );

@@ -1,7 +1,6 @@
 /** Starts a standalone node on a real data directory, and connects a client to it. */
 
 import { onTestFinished } from "vitest";
-import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 import { openEnd, type TestEnd } from "../backup/import-bench.ts";
 import { createWholeNode } from "./whole-node.ts";
 
@@ -10,8 +9,8 @@ export interface DiskNode extends TestEnd {
 }
 
 /** Starts a node that is stopped when the test ends. Rejects with the node's own error if it fails to start. */
-export async function startDiskNode(dataDir: string, engine: StorageEngine): Promise<DiskNode> {
-  const node = createWholeNode({ dataDir, engine: engine.toLowerCase(), standaloneSlots: "4", dataCheckSeconds: "0" });
+export async function startDiskNode(dataDir: string): Promise<DiskNode> {
+  const node = createWholeNode({ dataDir, standaloneSlots: "4", dataCheckSeconds: "0" });
   const stop = () => node.stop();
   onTestFinished(stop);
   await node.start().catch(async (error: unknown) => {

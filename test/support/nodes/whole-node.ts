@@ -2,6 +2,7 @@
 
 import { silentLogger } from "../../../node/base/log.ts";
 import { readOptions } from "../../../node/base/options.ts";
+import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import { createNode, type RunningNode } from "../../../node/node.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 
@@ -15,5 +16,5 @@ export function createWholeNode(
 ): RunningNode {
   const all = { host: "127.0.0.1", port: "0", peerPort: "0", httpPort: "0", ...values };
   const options = readOptions(nodeOptions, [{ describe: (option) => option, values: all }]);
-  return createNode(options, { log: silentLogger, onStop: () => {}, ...deps });
+  return createNode(options, { log: silentLogger, programVersion: THIS_RELEASE.version, onStop: () => {}, ...deps });
 }

@@ -38,7 +38,7 @@ async function digestsOf(path: string): Promise<Map<string, string>> {
     },
     {
       clock: new SystemClock(),
-      store: createDiskStore(directory.identity.engine, directory.databasePath),
+      store: createDiskStore(directory.databasePath),
       files: new NodeFileSystem(),
       memory: testMemory,
       seeds: new Prng(1),

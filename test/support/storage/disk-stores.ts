@@ -1,20 +1,16 @@
-/** Creates LevelDB and RocksDB stores for tests. Their memtables are so small that a few megabytes make several SST files. */
+/** Creates RocksDB stores for tests. Their memtables are so small that a few megabytes make several SST files. */
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { LevelStore } from "../../../node/engine/leveldb/leveldb-store.ts";
 import { RocksStore } from "../../../node/engine/rocksdb/rocksdb-store.ts";
 import type { DiskStore } from "../../../node/engine/store/disk-store.ts";
-import type { StorageEngine } from "../../../node/meta/storage-engine.ts";
 
 const MIB = 1024 * 1024;
 
 export const SMALL_TUNING = { memtableBytes: MIB, blockCacheBytes: MIB, indexBytes: 64 * MIB, descriptors: 1000 };
 
-export function createDiskStore(engine: StorageEngine, location: string): DiskStore {
-  return engine === "RocksDB"
-    ? new RocksStore({ location, tuning: SMALL_TUNING })
-    : new LevelStore({ location, ...SMALL_TUNING });
+export function createDiskStore(location: string): RocksStore {
+  return new RocksStore({ location, tuning: SMALL_TUNING });
 }
 
 export async function putAll(store: DiskStore, entries: Iterable<readonly [Buffer, Buffer]>): Promise<void> {

@@ -6,7 +6,7 @@
 
 import { assert } from "../../../node/base/assert.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { sliceOf } from "../../../node/engine/store/range-slice.ts";
+import { SlicePacker, unpackSlices } from "../../../node/engine/store/range-slice.ts";
 import type {
   RangeRead,
   RangeSlice,
@@ -30,7 +30,7 @@ export interface MemoryStoreFaults {
   /** Awaited before each batch is applied. If it rejects, the write fails with that error. */
   beforeWrite?: () => Promise<void>;
   /**
-   * If set, a batch that fails with StoreFull is applied anyway at the next `open`, as can happen through LevelDB's log.
+   * If set, a batch that fails with StoreFull is applied anyway at the next `open`, as can happen through the database's log.
    * All writes until then fail too.
    */
   keepsRefused?: boolean;
@@ -235,6 +235,10 @@ export class MemoryStore implements Store {
     this.#checkOpen();
   }
 
+  async flushMemtable(): Promise<void> {
+    this.#checkOpen();
+  }
+
   #checkOpen(): void {
     if (!this.#isOpen) throw new OperatingError("StoreFailed", "the memory store is not open");
   }
@@ -279,4 +283,14 @@ function entriesOf(data: Data, range: StoreRange): readonly StoreEntry[] {
     if (value) entries.push({ key: Buffer.from(key, "latin1"), value: Buffer.from(value) });
   }
   return entries;
+}
+
+/**
+ * Packs entries into a slice. `entries` must be in the order of the read,
+ * and must either cover the whole range or reach a limit of `read`.
+ */
+function sliceOf(entries: readonly StoreEntry[], read: RangeRead): RangeSlice {
+  const packer = new SlicePacker();
+  packer.endSlice(entries.every(({ key, value }) => packer.add(key, value, read)));
+  return unpackSlices(packer.take())[0] as RangeSlice;
 }

@@ -1,7 +1,6 @@
 /** Tests when the engine splits a long record into a head and a body, and that a body never outlives its record. */
 
 import { expect, test, vi } from "vitest";
-import { OperatingError } from "../../../../node/base/errors.ts";
 import { bodyRange, generationRange } from "../../../../node/engine/format/key-codec.ts";
 import { RECORD_LIST } from "../../../../node/engine/format/record-format.ts";
 import type { Transaction } from "../../../../node/engine/transaction.ts";
@@ -29,38 +28,11 @@ const setList = (sizeBytes: number) => (tx: Transaction) =>
     sizeBytes,
   );
 
-test("a long record is split only after the directory's format version is raised", async () => {
-  const events: string[] = [];
-  const harness = await EngineHarness.open({ deps: { raiseVersion: () => events.push("raise") } });
-  harness.store.faults.beforeWrite = async () => void events.push("write");
+test("a record is split only if it is long", async () => {
+  const harness = await EngineHarness.open();
   expect(await flushAfter(harness, set("short"), setList(2000))).toBe(0);
   expect(await flushAfter(harness, set(LONG))).toBe(1);
   expect(await flushAfter(harness, setList(2049))).toBe(2);
-  expect(events).toEqual(["write", "raise", "write", "write"]);
-});
-
-test("no approximate slot is stored before the directory's format version is raised for it", async () => {
-  const events: string[] = [];
-  const raiseVersion = (format: string) => {
-    if (events.push(format) === 1) throw new OperatingError("StoreFull", "no room");
-  };
-  const harness = await EngineHarness.open({ isApproximate: true, deps: { raiseVersion } });
-  harness.store.faults.beforeWrite = async () => void events.push("write");
-  await expect(flushAfter(harness, set("a"))).rejects.toMatchObject({ code: "StoreFull" });
-  await flushAfter(harness);
-  await flushAfter(harness, set("b"));
-  expect(events).toEqual(["approximateSlots", "approximateSlots", "write", "write"]);
-});
-
-test("no long record is written while a full disk prevents raising the directory's format version", async () => {
-  const raiseVersion = vi.fn().mockImplementationOnce(() => {
-    throw new OperatingError("StoreFull", "no room");
-  });
-  const harness = await EngineHarness.open({ deps: { raiseVersion } });
-  await expect(flushAfter(harness, set(LONG))).rejects.toMatchObject({ code: "StoreFull" });
-  expect(await countLongRecords(harness.store, harness.space.generation)).toBe(0);
-  expect(await flushAfter(harness)).toBe(1);
-  expect([raiseVersion.mock.calls.length, harness.failures]).toEqual([2, []]);
 });
 
 test.each([

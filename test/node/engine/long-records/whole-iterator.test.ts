@@ -1,4 +1,4 @@
-/** Tests, on each store, the three ways to read the long records that `RecordWriter` has stored: whole, head only, and raw. */
+/** Tests, on each store, the three ways to read the long records that `putRecord` has stored: whole, head only, and raw. */
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { bodyKey, generationRange, pageKey, recordKey, recordRange } from "../../../../node/engine/format/key-codec.ts";
 import { encodeHead, wholeRecordBytes } from "../../../../node/engine/long-records/head.ts";
 import { readWhole, readWholeSync, TORN } from "../../../../node/engine/long-records/point-reads.ts";
-import { RecordWriter } from "../../../../node/engine/long-records/record-writer.ts";
+import { putRecord } from "../../../../node/engine/long-records/record-writer.ts";
 import { WholeIterator } from "../../../../node/engine/long-records/whole-iterator.ts";
 import type { Store, StoreEntry, StoreRange } from "../../../../node/engine/store/store.ts";
 import { budget } from "../../../support/random-budget.ts";
@@ -18,7 +18,6 @@ import { MemoryStore } from "../../../support/storage/memory-store.ts";
 import { countLongRecords } from "../../../support/storage/stored-halves.ts";
 
 const NAME = { buf: Buffer.from("a"), start: 0, end: 1 };
-const writer = new RecordWriter({});
 
 test("a long record's head and the key of its body are encoded as documented", () => {
   const record = Buffer.concat([Buffer.of(1), Buffer.alloc(8000, "x")]);
@@ -27,9 +26,9 @@ test("a long record's head and the key of its body are encoded as documented", (
   expect(bodyKey(key).toString("hex")).toBe("000000000000000700019d3c01f261");
 });
 
-describe.each(["memory", "RocksDB", "LevelDB"] as const)("long records in the %s store", (engine) => {
+describe.each(["memory", "RocksDB"] as const)("long records in the %s store", (engine) => {
   const folder = mkdtempSync(join(tmpdir(), "long-records-"));
-  const store: Store = engine === "memory" ? new MemoryStore() : createDiskStore(engine, folder);
+  const store: Store = engine === "memory" ? new MemoryStore() : createDiskStore(folder);
   let generation = 0;
   beforeAll(() => store.open());
   afterAll(() => store.close().finally(() => rmSync(folder, { recursive: true })));
@@ -57,7 +56,7 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("long records in the %s
     const place = { generation: ++generation, keyspace: 0 };
     const keys = sizes.map((_, i) => recordKey(place, i, NAME));
     const batch = store.newBatch();
-    for (const [i, key] of keys.entries()) writer.put(batch, key, Buffer.alloc(sizes[i] as number, 1));
+    for (const [i, key] of keys.entries()) putRecord(batch, key, Buffer.alloc(sizes[i] as number, 1));
     await store.write(batch, { sync: false });
     return keys;
   }
@@ -76,7 +75,7 @@ describe.each(["memory", "RocksDB", "LevelDB"] as const)("long records in the %s
       const rows = drawn.map(({ form, keyspace, kind, sizeBytes }, i) => {
         const key = form === "page" ? pageKey(generation, 1, i) : recordKey({ generation, keyspace }, i, NAME);
         const value = Buffer.alloc(sizeBytes, i).fill(form === "page" ? 0xff : kind, 0, 1);
-        if (form === "record") writer.put(batch, key, value);
+        if (form === "record") putRecord(batch, key, value);
         else if (form !== "absent") batch.put(key, value);
         return { key, value: form === "absent" ? undefined : value, form };
       });

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { PackedBatch, unpack } from "../../../../node/engine/store/packed-batch.ts";
+import { bufferOf, forEachEntry, PackedBatch } from "../../../../node/engine/store/packed-batch.ts";
 
 const bytes = fc
   .tuple(fc.nat(255), fc.oneof(fc.nat(20), fc.nat(70_000)))
@@ -14,10 +14,12 @@ test("a packed batch unpacks to the same puts and deletes in order, after its bu
       const chunks = batch.take();
       const found: string[] = [];
       const show = (key: Buffer, value?: Buffer) => `${key.toString("latin1")}=${value?.toString("latin1")}`;
-      unpack(structuredClone(chunks, { transfer: chunks.map(({ buffer }) => buffer) }), {
-        put: (key, value) => found.push(show(key, value)),
-        delete: (key) => found.push(show(key)),
-      });
+      for (const chunk of structuredClone(chunks, { transfer: chunks.map(({ buffer }) => buffer) }).map(bufferOf)) {
+        forEachEntry(chunk, (keyStart, keyEnd, valueEnd) => {
+          const value = valueEnd === undefined ? undefined : chunk.subarray(keyEnd, valueEnd);
+          found.push(show(chunk.subarray(keyStart, keyEnd), value));
+        });
+      }
       expect(found).toEqual(operations.map(([key, value]) => show(key, value)));
     }),
   );

@@ -1,15 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { InfoLog } from "../../../../node/engine/leveldb/info-log.ts";
-import { LevelStore } from "../../../../node/engine/leveldb/leveldb-store.ts";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
 import { parseStatistics } from "../../../../node/engine/rocksdb/statistics-text.ts";
 import { NO_STATISTICS } from "../../../../node/engine/store/statistics.ts";
-import { STORAGE_ENGINES } from "../../../../node/meta/storage-engine.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { SMALL_TUNING } from "../../../support/storage/disk-stores.ts";
 import { waitFor } from "../../../support/wait-for.ts";
@@ -20,36 +17,33 @@ function newDirectory(): string {
   return path;
 }
 
-test.each(STORAGE_ENGINES)(
-  "%s counts compactions and write stalls, and keeps the counts when it is reopened",
-  async (engine) => {
-    const location = newDirectory();
-    const tuning = { ...SMALL_TUNING, memtableBytes: 64 * 1024 };
-    const store = engine === "RocksDB" ? new RocksStore({ location, tuning }) : new LevelStore({ location, ...tuning });
-    await store.open();
-    onTestFinished(() => store.close());
-    expect(await store.statistics()).toEqual(NO_STATISTICS);
-    // Each batch fills a memtable, so the writes outrun the flushes.
-    const overload = async () => {
-      for (let round = 0; round < 20; round++) {
-        const batch = store.newBatch();
-        for (let i = 0; i < 70; i++) batch.put(randomBytes(8), randomBytes(1000));
-        await store.write(batch, { sync: false });
-      }
-      const { compactionCount, compactionMs, stallCount, stallMs } = await store.statistics();
-      return Math.min(compactionCount, compactionMs, stallCount, stallMs) > 0;
-    };
-    await waitFor(overload, { what: "a compaction and a stall" });
-    const before = await store.statistics();
-    await store.close();
-    await expect(store.statistics()).rejects.toMatchObject({ code: "StoreFailed" });
-    await store.open();
-    const after = await store.statistics();
-    for (const name of ["compactionCount", "compactionMs", "stallCount", "stallMs"] as const) {
-      expect(after[name]).toBeGreaterThanOrEqual(before[name]);
+test("RocksDB counts compactions and write stalls, and keeps the counts when it is reopened", async () => {
+  const location = newDirectory();
+  const tuning = { ...SMALL_TUNING, memtableBytes: 64 * 1024 };
+  const store = new RocksStore({ location, tuning });
+  await store.open();
+  onTestFinished(() => store.close());
+  expect(await store.statistics()).toEqual(NO_STATISTICS);
+  // Each batch fills a memtable, so the writes outrun the flushes.
+  const overload = async () => {
+    for (let round = 0; round < 20; round++) {
+      const batch = store.newBatch();
+      for (let i = 0; i < 70; i++) batch.put(randomBytes(8), randomBytes(1000));
+      await store.write(batch, { sync: false });
     }
-  },
-);
+    const { compactionCount, compactionMs, stallCount, stallMs } = await store.statistics();
+    return Math.min(compactionCount, compactionMs, stallCount, stallMs) > 0;
+  };
+  await waitFor(overload, { what: "a compaction and a stall" });
+  const before = await store.statistics();
+  await store.close();
+  await expect(store.statistics()).rejects.toMatchObject({ code: "StoreFailed" });
+  await store.open();
+  const after = await store.statistics();
+  for (const name of ["compactionCount", "compactionMs", "stallCount", "stallMs"] as const) {
+    expect(after[name]).toBeGreaterThanOrEqual(before[name]);
+  }
+});
 
 const CF_STATS = `
 Priority    Files   Size     Score Comp(sec) CompMergeCPU(sec) Comp(cnt) Avg(sec)
@@ -75,37 +69,5 @@ test("parseStatistics returns finite, non-negative numbers for garbled input", (
       Object.values(parseStatistics(cfStats, dbStats)).every((value) => Number.isFinite(value) && value >= 0),
     ),
     { numRuns: budget(300) },
-  );
-});
-
-const LEVEL_LOG = `2026/01/31-23:59:59.500000 7f3c Compacting 4@0 + 1@1 files
-2026/01/31-23:59:59.750000 7f3d Too many L0 files; waiting...
-2026/01/31-23:59:59.875000 7f3d Too many L0 files; waiting...
-${"x".repeat(70_000)}
-2026/02/01-00:00:00.500000 7f3c compacted to: files[ 0 2 0 0 0 0 0 ]
-2026/02/01-00:00:01.000000 7f3c Level-0 table #9: started
-2026/02/01-00:00:01.250000 7f3d Current memtable full; waiting...
-2026/02/01-00:00:01.375000 7f3c Level-0 table #9: 65536 bytes OK
-2026/02/01-00:00:01.500000 7f3c Level-0 table #11: started
-2026/02/01-00:00:02.000000 7f3c Compacting 4@0 + 1@1 files
-2026/02/01-00:00:00.000000 7f3c compacted to: files[ 0 2 0 0 0 0 0 ]
-`;
-
-test("statistics from LevelDB's LOG file are correct even if it is read while a line is half written", async () => {
-  const location = newDirectory();
-  const cut = fc.oneof(fc.nat(200), fc.integer({ min: 70_000, max: LEVEL_LOG.length }));
-  await fc.assert(
-    fc.asyncProperty(fc.array(cut), async (cuts) => {
-      writeFileSync(join(location, "LOG"), "");
-      const log = new InfoLog(location);
-      const ends = [...cuts.toSorted((one, other) => one - other), LEVEL_LOG.length];
-      for (const [i, end] of ends.entries()) {
-        appendFileSync(join(location, "LOG"), LEVEL_LOG.slice(ends[i - 1] ?? 0, end));
-        await Promise.all([log.read(), log.read()]);
-      }
-      const expected = { compactionCount: 2, compactionMs: 1000, stallCount: 2, stallMs: 1500 };
-      expect(await log.read()).toEqual({ ...NO_STATISTICS, ...expected });
-    }),
-    { numRuns: budget(20) },
   );
 });

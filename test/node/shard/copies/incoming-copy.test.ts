@@ -5,7 +5,6 @@ import { nextTurn } from "../../../../node/base/clock.ts";
 import { Pace } from "../../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../../node/base/time/time-account.ts";
 import { bodyKey, generationRange, pageKey, recordKey } from "../../../../node/engine/format/key-codec.ts";
-import { RecordWriter } from "../../../../node/engine/long-records/record-writer.ts";
 import { WholeIterator } from "../../../../node/engine/long-records/whole-iterator.ts";
 import { cutIntoRanges, describeRange } from "../../../../node/shard/copies/copy-ranges.ts";
 import { IncomingCopy } from "../../../../node/shard/copies/incoming-copy.ts";
@@ -21,13 +20,12 @@ function pageOf(tree: number, value: Buffer): SnapshotEntry {
   return { key: pageKey(GENERATION, tree, 1).subarray(8), value };
 }
 
-const writer = new RecordWriter({});
 const pace = new Pace(new TimeAccount(new VirtualClock()), "copy");
 
 async function resume(left: readonly SnapshotEntry[], signal?: AbortSignal) {
   const store = new MemoryStore();
   await store.open();
-  const deps = { store, write: store.write.bind(store), writer, pace, signal };
+  const deps = { store, write: store.write.bind(store), pace, signal };
   const first = new IncomingCopy(GENERATION, false, deps);
   await first.write(left);
   await first.close();
@@ -127,7 +125,7 @@ test("a failed background write fails the copy, and no further batch is written"
   const { store } = await resume([]);
   let writeCount = 0;
   const write = () => Promise.reject(new Error(`write ${++writeCount} failed`));
-  const copy = new IncomingCopy(GENERATION, false, { store, write, writer, pace, signal: undefined });
+  const copy = new IncomingCopy(GENERATION, false, { store, write, pace, signal: undefined });
   await copy.write([pageOf(1, Buffer.alloc(1))]);
   await expect(copy.write([pageOf(2, Buffer.alloc(1))])).rejects.toThrow("write 1 failed");
   await expect(copy.finish()).rejects.toThrow("write 1 failed");
@@ -143,7 +141,7 @@ async function copyWithHeldWrites(left: readonly SnapshotEntry[]) {
     writes.push(held);
     return held.promise;
   };
-  return { writes, copy: new IncomingCopy(GENERATION, true, { store, write, writer, pace, signal: undefined }) };
+  return { writes, copy: new IncomingCopy(GENERATION, true, { store, write, pace, signal: undefined }) };
 }
 
 async function idleTurns(): Promise<void> {

@@ -1,4 +1,4 @@
-/** Tests, with the real engines, that the disk space of deleted data is freed. */
+/** Tests, with the real storage engine, that the disk space of deleted data is freed. */
 
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
@@ -7,7 +7,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { generationRange } from "../../../../node/engine/format/key-codec.ts";
 import { sumBlobs } from "../../../../node/engine/rocksdb/blob-files.ts";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
-import type { StorageEngine } from "../../../../node/meta/storage-engine.ts";
 import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
 import { BlobCollector } from "../../../../node/storage/space/blob-collector.ts";
 import { makeFolder } from "../../../support/backup/import-bench.ts";
@@ -18,7 +17,7 @@ import { waitFor } from "../../../support/wait-for.ts";
 const MIB = 1024 * 1024;
 const keyOf = (i: number) => Buffer.concat([generationRange(1).gte, Buffer.from(`x${i}`)]);
 const sizeOf = (location: string) =>
-  filesIn(location, /\.(sst|ldb|blob|log)$/).reduce(
+  filesIn(location, /\.(sst|blob|log)$/).reduce(
     (sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0),
     0,
   );
@@ -64,30 +63,25 @@ test("blob collection needs some free space, but less than the size of the live 
 
 test("an idle node frees disk space after DEL, expiry or FLUSHALL, even across a restart", async () => {
   const keys = Array.from({ length: 600 }, (_, i) => `key ${i}`);
-  const run = async (engine: StorageEngine, commands: readonly string[][], isRestarted: boolean) => {
+  const run = async (commands: readonly string[][], isRestarted: boolean) => {
     const dataDir = makeFolder();
     const database = join(dataDir, "database");
-    const node = await startDiskNode(dataDir, engine);
+    const node = await startDiskNode(dataDir);
     await node.send(keys.map((key) => ["SET", key, randomBytes(24_000).toString("base64")]));
     await node.stop();
-    const full = await startDiskNode(dataDir, engine);
+    const full = await startDiskNode(dataDir);
     expect(sizeOf(database)).toBeGreaterThan(12 * MIB);
     await full.send([...commands, ["SAVE"]]);
-    if (isRestarted) await full.stop().then(() => startDiskNode(dataDir, engine));
+    if (isRestarted) await full.stop().then(() => startDiskNode(dataDir));
     await waitFor(() => sizeOf(database) < 2 * MIB, { timeoutMs: 50_000 });
   };
   const deletes = keys.map((key) => ["DEL", key]);
   const expiries = keys.map((key) => ["PEXPIRE", key, "1"]);
-  await Promise.all([
-    run("RocksDB", expiries, false),
-    run("RocksDB", deletes, true),
-    run("RocksDB", [["FLUSHALL"]], true),
-    run("LevelDB", deletes, true),
-  ]);
+  await Promise.all([run(expiries, false), run(deletes, true), run([["FLUSHALL"]], true)]);
 }, 60_000);
 
 test("COMPACT accepts Pika's argument forms, and INFO then shows is_compact:Yes", async () => {
-  const { ask, send } = await startDiskNode(makeFolder(), "RocksDB");
+  const { ask, send } = await startDiskNode(makeFolder());
   expect(await ask("INFO", "stats")).toContain("is_compact:No");
   const valid = [[], ["ALL"], ["hash"], ["db0,db15"], ["db1", "zset"]];
   expect(await send(valid.map((words) => ["COMPACT", ...words]))).toEqual(valid.map(() => "OK"));

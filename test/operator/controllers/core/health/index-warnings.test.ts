@@ -13,7 +13,7 @@ function needing(percent: number) {
     recommendedBytes: mib * 2 ** 20,
   }));
   const members = [undefined, ...reports].map((indexes, number) => {
-    const storage = engineReportSchema.parse(makeEngineReport({ engine: "RocksDB", indexes }, "auto"));
+    const storage = engineReportSchema.parse(makeEngineReport({ indexes }));
     return memberReply(`demo-nodes-${number}`, { isReady: true, load: { ...IDLE_LOAD, storage } });
   });
   return { manager: leads(3, { members }) };
