@@ -23,9 +23,9 @@ const SOURCE: Place = { urls: [SOURCE_URL], databases: [0] };
 const DATABASE = 9;
 /**
  * A seed with one of these faults runs no import. Skewed clocks change the target's expiries, and the import's writes would
- * distort the growth that `grow` measures.
+ * distort the growth that `grow` measures. During `roll`, the import would need a client certificate.
  */
-const EXCLUDING_FAULTS: readonly FaultName[] = ["clock", "all-clocks", "grow"];
+const EXCLUDING_FAULTS: readonly FaultName[] = ["clock", "all-clocks", "grow", "roll"];
 /** A table that one of these faults targets cannot be the import's target. The manual says that the import then fails. */
 const REFUSING_FAULTS: readonly FaultName[] = [
   "recreate",

@@ -4,7 +4,7 @@ import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
 import type { Step } from "../plan/plan.ts";
 import { applyEdit, clusterSettings, type Edit, type Setup, tableSettings } from "../plan/setup.ts";
-import { type Situation, type TablePromise, UNDISTURBED, weakest, whenNodeFails, whenNodeStops } from "./promises.ts";
+import { type Situation, type TablePromise, UNDISTURBED, weakest, whenNodeFails } from "./promises.ts";
 
 /** The effects that editing a field may have on clients. Edits of fields without an `EditEffect` must not affect clients. */
 interface EditEffect {
@@ -20,7 +20,6 @@ const nodesOf = (setup: Setup) =>
 const mayFail = () => ({ ...UNDISTURBED, mayFail: true });
 
 const EDIT_EFFECTS: Readonly<Record<string, EditEffect>> = {
-  "nodes.storage.engine": { hit: nodesOf, promise: (situation) => whenNodeStops({ ...situation, isOnVictim: true }) },
   "nodes.replicas": {
     hit: (before, after) => nodesOf(before).slice(nodesOf(after).length),
     promise: () => UNDISTURBED,

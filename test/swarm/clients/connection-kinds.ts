@@ -4,6 +4,7 @@
  */
 
 import { RespClient, type Words } from "../../support/clients/resp-client.ts";
+import { CLIENT_IDENTITY } from "../cluster/client-identity.ts";
 import { type ClusterSettings, LOCAL_USER, type TableSettings, USER } from "../plan/setup.ts";
 
 export interface ConnectionKind {
@@ -48,7 +49,7 @@ export function connect(
   kinds: Login["kinds"] = [],
 ): Promise<RespClient> {
   const hasTls = tlsMode === "Required" || (tlsMode === "Preferred" && kinds.includes("tls"));
-  return RespClient.connect(port, hasTls ? { tls: {} } : {});
+  return RespClient.connect(port, hasTls ? { tls: CLIENT_IDENTITY } : {});
 }
 
 /** Returns the URL with which `pika` commands such as `import` and `compare` reach the table on the given port. */

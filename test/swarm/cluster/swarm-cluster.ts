@@ -26,6 +26,7 @@ import type { CommandResult } from "../../support/processes/program.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { ARCHIVE } from "../plan/fields.ts";
 import { CLUSTER, clusterSettings, renderManifests, type Setup } from "../plan/setup.ts";
+import { CLIENT_CA_SECRET } from "./client-identity.ts";
 import { SwarmEtcd } from "./etcd.ts";
 import { Firewall } from "./firewall.ts";
 import { Machine } from "./machine.ts";
@@ -76,7 +77,7 @@ export class SwarmCluster {
   readonly #state = new StateDirectory(this.directory, CLUSTER);
   readonly #machines = new Map<string, Machine>();
   readonly #disks = new Map<string, SmallDisk>();
-  readonly #secrets: object[] = [];
+  readonly #secrets: object[] = [CLIENT_CA_SECRET];
   readonly #paused = new Set<string>();
   /** Every `pika up` process that was started so far. */
   readonly #supervisors: PikaProcess[] = [];

@@ -8,7 +8,7 @@ import type { Equipment } from "../cluster/node-limits.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import type { Dice } from "../plan/dice.ts";
 import type { Step } from "../plan/plan.ts";
-import type { Setup, TableSettings } from "../plan/setup.ts";
+import type { Setup, Spec, TableSettings } from "../plan/setup.ts";
 
 /** The context that a fault receives while it runs. */
 export interface Scene {
@@ -43,6 +43,8 @@ export interface Scene {
 export interface Fault {
   /** Whether the fault may be drawn for this setup and target table, which requires a guarantee in the manual. Default: true. */
   isPossible?(setup: Setup, table: string): boolean;
+  /** Values of PikaCluster fields, by path, that a seed with this fault gets. Without them, `isPossible` would rarely hold. */
+  readonly clusterValues?: Spec;
   /** Selects the tables for which the fault is hardest. Most steps hit a leader of such a table. */
   readonly prefers?: (table: TableSettings) => boolean;
   /** The fault deletes all keys of the step's table. */

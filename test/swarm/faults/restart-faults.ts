@@ -7,6 +7,7 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import type { Outage } from "../checks/episode.ts";
 import { hasSpareReplica, UNDISTURBED } from "../checks/promises.ts";
 import { type BatchLayout, findBatchProblems, hasPossibleBatch } from "../checks/restart-batches.ts";
+import { CLIENT_CA_REF } from "../cluster/client-identity.ts";
 import type { SwarmCluster } from "../cluster/swarm-cluster.ts";
 import { allTableSettings, applyEdit, clusterSettings, type Setup, valueAt } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
@@ -37,16 +38,21 @@ async function readLayout(cluster: SwarmCluster): Promise<BatchLayout> {
   return { nodes: cluster.nodes, maxUnavailable, groups: new Map(groups) };
 }
 
-/** Triggers a rolling restart by switching all nodes to the other storage engine, and checks each batch. */
-async function roll(scene: Scene): Promise<void> {
+/** Turns client certificates on and off again. No other change makes `pika up` restart nodes in batches. */
+async function rollTwice(scene: Scene): Promise<void> {
+  const { setup } = scene.cluster;
+  await roll(scene, applyEdit(setup, { path: "tls.clientCertificates", value: { caSecretRef: CLIENT_CA_REF } }));
+  await roll(scene, setup);
+}
+
+/** Applies a setup that restarts all nodes, and checks each batch. */
+async function roll(scene: Scene, setup: Setup): Promise<void> {
   const { cluster, load } = scene;
   const pidOf = (node: string) => cluster.record?.children.find(({ name }) => name === node)?.pid;
   const oldPids = new Map(cluster.nodes.map((node) => [node, pidOf(node)]));
-  const hasLevelDb = (await cluster.manager.nodes()).some(({ engine, isAlive }) => isAlive && engine === "LevelDB");
   // Switching a machine off does not affect its running process. It only blocks the next process at startup.
   for (const node of cluster.nodes) cluster.machine(node).set({ isOff: true });
-  const edit = { path: "nodes.storage.engine", value: hasLevelDb ? "RocksDB" : "LevelDB" };
-  const applying = cluster.apply(applyEdit(cluster.setup, edit));
+  const applying = cluster.apply(setup);
   let due = cluster.nodes;
   let [hasBatch, chanceCount] = [false, 0];
   let previous: Outage[] = [];
@@ -79,8 +85,9 @@ async function roll(scene: Scene): Promise<void> {
 
 export const RESTART_FAULTS = {
   roll: {
-    isPossible: allowsBatches,
+    clusterValues: { "tls.mode": "Required" },
+    isPossible: (setup) => allowsBatches(setup) && clusterSettings(setup).tlsMode === "Required",
     promise: () => UNDISTURBED,
-    begin: roll,
+    begin: rollTwice,
   },
 } as const satisfies Record<string, Fault>;

@@ -133,7 +133,8 @@ export function drawPlan(seed: number, forced: Forced = NOTHING_FORCED): Plan {
   return untilDrawn("a plan", (attempt) => {
     // Some combinations of faults fit no setup, so draw new faults after every ATTEMPTS_FOR_FAULTS failed attempts.
     if (forced.faults.length === 0 && attempt % ATTEMPTS_FOR_FAULTS === 0) faults = drawFaults(dice, seed);
-    const setup = drawSetup(dice, forced);
+    const needed = faults.map(({ name }) => (FAULTS[name] as Fault).clusterValues);
+    const setup = drawSetup(dice, { ...forced, cluster: Object.assign({}, ...needed, forced.cluster) });
     const steps = setup && drawSteps(dice, setup, { ...forced, faults });
     if (!setup || !steps || !forced.workloads.every((workload) => canRun(workload, setup))) return undefined;
     if (forced.kinds.includes("local-reads") && !hasLocalUser(setup, TABLES[0])) return undefined;
