@@ -77,7 +77,8 @@ test.each(SCOPES)("every field of $kind in scope is drawn, with each of its choi
       .flatMap(specsOf)
       .flatMap((spec) => listDrawn(spec, "")),
   );
-  const wanted = listWanted(kind, scope);
+  // The schema keeps LevelDB for clusters of 0.7.0, but `pika up` refuses it.
+  const wanted = listWanted(kind, scope).filter((line) => line !== "nodes.storage.engine = LevelDB");
   expect(wanted.length).toBeGreaterThan(20);
   expect(
     wanted.filter((line) => !drawn.has(line)),
