@@ -49,8 +49,7 @@ export class FollowerReads {
     const isPlainRead = isOfOneSlot && command.flags.includes("readonly") && !isBlocking(call);
     if (!isPlainRead || call.weightBytes > LARGE_BYTES || missCount >= MAX_FOLLOWER_MISSES) return undefined;
     if (table.isRedis74 && command.traits.includes("showsPolls")) return undefined;
-    const executor = this.#executors.find(table.id, slot);
-    if (executor === undefined || !this.isFresh(table, slot)) return undefined;
+    if (this.#executors.find(table.id, slot) === undefined || !this.isFresh(table, slot)) return undefined;
     // WAIT counts a follower as soon as it has logged a write. A client that has used WAIT expects to see that write, so the
     // follower must have executed its whole log.
     if (session.hasWaited && !this.freshness?.hasExecutedAll(table.id, slot)) return undefined;
@@ -63,9 +62,9 @@ export class FollowerReads {
     reply.isRedis74 = table.isRedis74;
     const outcome = this.#executors.readAsFollower?.(table.id, slot, { command, argv, reply });
     if (!command.isQuick) backlog.spend(table.id, clock.monotonicMs() - fromMs);
-    if (outcome !== "miss") return outcome === "done" ? "done" : undefined;
+    if (typeof outcome !== "object") return outcome === "done" ? "done" : undefined;
     session.missCount = missCount + 1;
-    void executor.loaded().then(() => reader.wake());
+    void outcome.loaded.then(() => reader.wake());
     if (!command.hasOneKey)
       this.#world.local.readAhead.start(table, { command, argv, isFollowerRead: () => true }, READ_AHEAD_KEYS);
     return "retry";

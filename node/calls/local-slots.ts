@@ -14,6 +14,7 @@ import type { ScriptNeed } from "../scripts/attendance.ts";
 import type { ScriptRunner } from "../scripts/script-runner.ts";
 import type { Outcome, SlotExecutor } from "../shard/executor.ts";
 import type { CallLoads } from "../shard/misses/call-loads.ts";
+import type { Miss } from "../shard/slot-data.ts";
 import type { BlockedCalls } from "./blocking/blocked.ts";
 import type { CallOrigin } from "./call-origin.ts";
 import { RecentWrites } from "./core/recent-writes.ts";
@@ -32,7 +33,7 @@ const HEAVY_BYTES = 64 * 1024;
  * The result of trying to execute a call on this node. The call has had an effect only with `done` or a `RunningTask`.
  * - `done`: the reply is written, and may be sent once the turn is in the log.
  * - `RunningTask`: the task has started, and replies later.
- * - `miss`: a record must first be read from disk.
+ * - `Miss`: a record must first be read from disk.
  * - `watchLoad`: a WATCH must first read a key from disk, or an EXEC the log since its WATCH.
  * - `block`: a blocking command found no data.
  * - `long`: the command must run in steps.
@@ -116,7 +117,8 @@ export class LocalSlots {
     const stop = passGates(call, pace, this.#gateDeps);
     if (stop !== undefined) return typeof stop === "string" ? stop : refuseOrWait(call, stop, reply);
     const isSmall = isLight(call);
-    if (!isSmall && this.#scanLoads.find(call) !== undefined) return "miss";
+    const scanMiss = isSmall ? undefined : this.#scanLoads.find(call);
+    if (scanMiss !== undefined) return scanMiss;
     const isUntimed = isSmall || !pace.takesTurns;
     const outerLimitBytes = this.outputLimitBytes;
     this.#pace = pace;
@@ -129,20 +131,13 @@ export class LocalSlots {
     this.outputLimitBytes = outerLimitBytes;
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;
     if (call.isWrite && attempt === "done" && pace.takesTurns) deps.turn.noteWrite(call.weightBytes);
-    if (attempt !== "backlog" && attempt !== "miss") pace.throttle?.noteRun(deps.turn.number);
+    if (attempt === "done" || (attempt !== "backlog" && !isMiss(attempt))) pace.throttle?.noteRun(deps.turn.number);
     return attempt;
   }
 
   /** Resolves when a call that was `locked` may be tried again. Its arguments must stay valid until then. */
   awaitLock(call: SlotCall): Promise<void> {
     return findLock(call, this.#deps)?.wait(stepsOf(call)) ?? Promise.resolve();
-  }
-
-  /** Call this after a cache miss. Resolves when the disk read has finished, and the call may be retried. */
-  awaitLoad(call: SlotCall): Promise<void> {
-    const executor = this.executorOf(call);
-    executor.uncountMiss();
-    return this.#scanLoads.find(call) ?? this.#scanLoads.add(call, executor.loaded());
   }
 
   /** Begins to pin and load the data of a call that keeps missing the cache. The result must be closed. */
@@ -183,7 +178,7 @@ export class LocalSlots {
     const mark = reply.length;
     const outcome =
       call.kind === "command" && !call.isAcross
-        ? executor.execute(call.command, call.argv, reply)
+        ? executor.execute(call, reply)
         : this.#runTransactional(call, executor, reply);
     if (outcome === "done") {
       const { blocked } = this.#deps;
@@ -201,6 +196,7 @@ export class LocalSlots {
     reply.rewind(mark);
     if (outcome === "long" && (call.kind !== "command" || call.command.program !== undefined))
       return { need: this.#deps.scripts.takeNeed() };
+    if (typeof outcome === "object") this.#scanLoads.add(call, outcome);
     if (outcome !== "refused") return outcome;
     const { refusal } = executor;
     return refusal?.reason === "limit" ? refuseOrWait(call, refusal, reply) : "elsewhere";
@@ -219,13 +215,13 @@ export class LocalSlots {
       if (added !== true) return added || "elsewhere";
       reply.ok();
     } else if (call.kind === "command") {
-      outcome = executor.executeAcross({ command: call.command, argv: call.argv }, reply, call.table);
+      outcome = executor.executeAcross(call, reply);
       if (outcome === "done") call.writtenSlots = executor.writtenSlots;
     } else if (isIntact === false) reply.nilArray();
     else {
       reply.array(call.steps.length);
       if (call.steps.length === 0) return "done";
-      outcome = executor.executeAll(call.steps, reply, call.table);
+      outcome = executor.executeAll(call, reply);
       if (outcome === "done") call.writtenSlots = executor.writtenSlots;
     }
     return outcome;
@@ -240,6 +236,10 @@ export class LocalSlots {
       return refuse(call, failureText(error, this.#deps.log), reply);
     }
   }
+}
+
+export function isMiss(attempt: Attempt): attempt is Miss {
+  return typeof attempt === "object" && "loaded" in attempt;
 }
 
 function refuseOrWait(call: SlotCall, { error, isShortage }: RefusalReply, reply: ReplyWriter): Attempt {

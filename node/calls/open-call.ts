@@ -18,6 +18,7 @@ import type { NodeId } from "../meta/ids.ts";
 import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../resp/reply.ts";
 import type { ScriptNeed } from "../scripts/attendance.ts";
 import type { CallLoads } from "../shard/misses/call-loads.ts";
+import type { Miss } from "../shard/slot-data.ts";
 import { UNPINNED_MISSES } from "../shard/slot-data.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { REPEATED } from "./abandoned-calls.ts";
@@ -234,7 +235,11 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   #attemptWith(loads: CallLoads, reply: ReplyWriter): Attempt {
-    return loads.attempt(() => this.lane.attemptLocally(this.call, reply));
+    const { call } = this;
+    call.loads = loads;
+    const attempt = loads.attempt(() => this.lane.attemptLocally(call, reply));
+    call.loads = undefined;
+    return attempt;
   }
 
   /**
@@ -391,6 +396,7 @@ export class OpenCall implements AskedCall, SharedRead {
   #follow(attempt: Attempt): void {
     if (needsTime(attempt) && this.#loadKeysFirst()) return;
     if (typeof attempt === "string") this.#followOutcome(attempt);
+    else if ("loaded" in attempt) this.#load(attempt);
     else if ("shortage" in attempt) this.fail(refusalTextOf(this.call, attempt.shortage), true);
     else if ("need" in attempt) this.#attendScript(attempt.need);
     else this.#awaitTask(attempt);
@@ -400,9 +406,6 @@ export class OpenCall implements AskedCall, SharedRead {
     switch (outcome) {
       case "elsewhere":
         this.#route();
-        break;
-      case "miss":
-        this.#load();
         break;
       case "block":
         this.block();
@@ -503,10 +506,10 @@ export class OpenCall implements AskedCall, SharedRead {
     return !(this.call.table.isConsistent && this.lane.world.held.hasBusyReplica(this.call));
   }
 
-  #load(): void {
+  #load({ loaded }: Miss): void {
     const { call } = this;
     const { local } = this.lane.world;
-    const loaded = local.awaitLoad(call);
+    local.executorOf(call).uncountMiss();
     if (++this.#missCount > (isWide(call) ? 1 : UNPINNED_MISSES)) this.#loads ??= local.openLoads(call);
     if (!this.#loads?.hasKeysLeft) local.readAhead.noteMiss(call);
     this.#retryAfter(this.#loads === undefined ? loaded : Promise.all([loaded, this.#loads.noteMiss()]));

@@ -12,6 +12,7 @@ import type { NodeId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
 import type { BatchStep } from "../shard/executor.ts";
+import type { CallLoads } from "../shard/misses/call-loads.ts";
 import type { TableView } from "./tables.ts";
 import type { Watch } from "./watch.ts";
 
@@ -42,6 +43,8 @@ interface CallBase extends CallTarget {
    * Set only for a call that can write outside `slot`, such as a script.
    */
   writtenSlots?: readonly number[];
+  /** The loads of a call that keeps missing the cache. Its OpenCall sets them for each of its attempts. */
+  loads?: CallLoads | undefined;
 }
 
 export interface CommandCall extends CallBase {

@@ -67,6 +67,7 @@ import {
   type StoreRange,
   type StoreSnapshot,
 } from "./store/store.ts";
+import { Loads } from "./transactions/loads.ts";
 import { OverlayTransaction } from "./transactions/overlay-transaction.ts";
 import { SideTransactions } from "./transactions/side-transactions.ts";
 import type { SlotChanges, TransactionDeps } from "./transactions/transaction-deps.ts";
@@ -229,15 +230,28 @@ export class Engine {
     });
     const background = { store, cache, reads, clock, account, spaces: () => this.#spaces.values(), fatal: readFailed };
     this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.flusher.runAlone(work) });
-    const begin = (space: SlotSpace, nowMs: number, seed: number) => this.begin(space, nowMs, seed);
-    this.keyspaces = new KeyspaceCollector({ ...background, begin, isBehind: () => this.flusher.writeDelayMs() > 0 });
-    this.expirer = new Expirer({ ...background, begin });
+    this.keyspaces = new KeyspaceCollector({
+      ...background,
+      begin: this.#beginFor("garbage"),
+      isBehind: () => this.flusher.writeDelayMs() > 0,
+    });
+    this.expirer = new Expirer({ ...background, begin: this.#beginFor("expiry") });
     this.indexes = new IndexSwitch({ store, dirty, pieces: reads.pieces });
     const indexWork = this.#indexWorkDeps(background, deps);
     this.sweeper = new Sweeper({ ...indexWork, expirer: this.expirer, relief: () => this.flusher.relief() });
     this.indexBuilder = new IndexBuilder({ ...indexWork, pieces: reads.pieces });
     this.indexMerger = new IndexMerger(indexWork);
     this.warmIntake = new WarmIntake({ cache, reads, clock, isServed: deps.isServed ?? (() => false) });
+  }
+
+  /** Returns a `begin` for background work, whose reads are counted for its kind. */
+  #beginFor(kind: WorkKind): Engine["begin"] {
+    const loads = new Loads(kind);
+    return (space, nowMs, seed) => {
+      const tx = this.begin(space, nowMs, seed);
+      tx.loads = loads;
+      return tx;
+    };
   }
 
   #indexWorkDeps(background: BackgroundDeps, { isDiskLow }: EngineDeps): IndexWorkDeps {
@@ -439,8 +453,8 @@ export class Engine {
    * Starts to load a record into the cache on the thread pool. Returns false instead if the record is cached, known to be absent,
    * or quick to read.
    */
-  readAhead(wanted: WantedRecord): boolean {
-    return this.#reads.readAhead(wanted);
+  readAhead(wanted: WantedRecord, kind: WorkKind = "command"): boolean {
+    return this.#reads.readAhead(wanted, kind);
   }
 
   /**

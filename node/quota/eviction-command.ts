@@ -12,6 +12,7 @@ import { ReplyWriter } from "../resp/reply.ts";
 import { headerNumber } from "../resp/reply-scan.ts";
 import { UNMEASURED_MEMORY } from "../resp/working-memory.ts";
 import type { Outcome, SlotExecutor } from "../shard/executor.ts";
+import type { CallLoads } from "../shard/misses/call-loads.ts";
 
 const DEL = commandNamed("del");
 
@@ -42,13 +43,18 @@ export class EvictionCommand {
   }
 
   /** Deletes `keys`, which are latin1 strings with one character per byte. */
-  run(slot: SlotExecutor, database: number, keys: readonly string[]): Deletion {
+  run(
+    slot: SlotExecutor,
+    { database, keys }: { readonly database: number; readonly keys: readonly string[] },
+    loads: CallLoads,
+  ): Deletion {
     const argv = Argv.join(["DEL", ...keys].map((key) => Buffer.from(key, "latin1")));
     argv.database = database;
-    for (let position = 1; position < argv.count; position++) slot.readAhead(argv, position, { need: "header" });
+    for (let position = 1; position < argv.count; position++)
+      slot.readAhead(argv, position, { need: "header", kind: "eviction" });
     this.#spared = [];
     this.#reply.clear();
-    const outcome = slot.execute(this.#command, argv, this.#reply);
+    const outcome = slot.execute({ command: this.#command, argv, loads }, this.#reply);
     return { outcome, count: outcome === "done" ? headerNumber(this.#reply.buf, 0) : 0, spared: this.#spared };
   }
 

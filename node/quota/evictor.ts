@@ -205,7 +205,7 @@ export class Evictor {
     const victims = this.#search.take(ledger.excessBytes, BATCH_KEYS);
     const before = counts.evictedKeys;
     for (const group of Map.groupBy(victims, ({ slot, database }) => `${slot} ${database}`).values()) {
-      const loads = this.#world.shards.openMissLoads(this.#owner.table);
+      const loads = this.#world.shards.openMissLoads(this.#owner.table, "eviction");
       try {
         for (let left: readonly Victim[] = group; left.length > 0 && !this.#isPaused; )
           left = await this.#delete(left, loads);
@@ -229,11 +229,11 @@ export class Evictor {
     if (shard === undefined || keys.length === 0) return [];
     assert(!this.#isPaused, "nothing is evicted after a stop, or while a script holds the table");
     const { index } = shard.log;
-    const { outcome, count, spared } = loads.attempt(() => this.#command.run(shard, database, keys));
+    const { outcome, count, spared } = loads.attempt(() => this.#command.run(shard, { database, keys }, loads));
     shard.housekeeping.count("evictions", index);
-    if (outcome === "miss") {
+    if (typeof outcome === "object") {
       shard.uncountMiss();
-      await Promise.all([shard.loaded(), loads.noteMiss()]);
+      await Promise.all([outcome.loaded, loads.noteMiss()]);
       return free;
     }
     if (outcome !== "done") return [];

@@ -9,6 +9,7 @@
 import type { Activity } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
 import type { TimeAccount } from "../base/time/time-account.ts";
+import type { WorkKind } from "../base/time/work-kinds.ts";
 import type { DataCommand } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
 import type { RecordNeed } from "../engine/transaction.ts";
@@ -24,16 +25,16 @@ import type { KeyChanges } from "./changes/key-changes.ts";
 import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
 import type { CallLoads } from "./misses/call-loads.ts";
 import type { Leadership, Leaderships } from "./replica/leaderships.ts";
+import type { Miss } from "./slot-data.ts";
 import type { ScriptRuns } from "./transactions/script-runs.ts";
 
 /**
  * `done`: the reply is written. `block`: a blocking command found nothing, no reply was written.
- * `miss`: nothing happened; wait for `loaded()` of the slot, then run again.
  * `refused`: this replica may not serve it; no reply was written, `refusal` says why.
  * `long`: nothing happened, because the command is too much work for one turn; run it with `beginLong`. Finding that
  * out is cheap. Blocking commands are never long.
  */
-export type Outcome = "done" | "block" | "miss" | "refused" | "long";
+export type Outcome = "done" | "block" | "refused" | "long" | Miss;
 
 /**
  * The result of one step of a long run.
@@ -69,6 +70,22 @@ export interface BatchStep {
   readonly argv: Argv;
 }
 
+interface Retried {
+  /** The loads of a caller whose attempts keep missing. They pin what this attempt misses, and decide whether it may miss. */
+  readonly loads?: CallLoads | undefined;
+}
+
+export interface CommandRequest extends BatchStep, Retried {}
+
+export interface AcrossRequest extends CommandRequest {
+  readonly table: TableReach;
+}
+
+export interface BatchRequest extends Retried {
+  readonly steps: readonly BatchStep[];
+  readonly table: TableReach;
+}
+
 export type Refusal =
   | { readonly reason: "notLeader" }
   | { readonly reason: "fenced" }
@@ -76,14 +93,16 @@ export type Refusal =
   /** The command hit a limit, or failed. This variant carries the error reply, such as `OOM …` or `ERR …`. */
   | ({ readonly reason: "limit" } & RefusalReply);
 
-/** One slot's replica, as seen by the code that runs commands. */
 export interface KeyAhead {
   /** The default is `value`. */
   readonly need?: RecordNeed;
+  /** The kind of work for which the read is counted. The default is `command`. */
+  readonly kind?: WorkKind;
   /** Whether this node may answer the command from its follower. */
   readonly isFreshFollower?: boolean | undefined;
 }
 
+/** One slot's replica, as seen by the code that runs commands. */
 export interface SlotExecutor {
   readonly table: TableId;
   readonly slot: number;
@@ -110,16 +129,16 @@ export interface SlotExecutor {
   /** Why the last call answered `refused`. */
   readonly refusal: Refusal | undefined;
   /** Runs one command and, if it changed data, makes its log entry. */
-  execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome;
+  execute(request: CommandRequest, reply: ReplyWriter): Outcome;
   /**
    * Runs the commands of an EXEC atomically. Their replies are appended in order, after the array header that the caller wrote.
    * A command that would block replies as if it had timed out, so the outcome is never `block`.
    * The outcome is `long` if the commands are too much work for one turn.
    * In a `Together` table, the keys may be in any slots. The call is refused while one of those slots is not served here.
    */
-  executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome;
+  executeAll(request: BatchRequest, reply: ReplyWriter): Outcome;
   /** Like `executeAll`, but for a single script, or a single command with keys in several slots. It may also return `block`. */
-  executeAcross(step: BatchStep, reply: ReplyWriter, reach: TableReach): Outcome;
+  executeAcross(request: AcrossRequest, reply: ReplyWriter): Outcome;
   /** The slots that the last `executeAll` or `executeAcross` has changed. */
   readonly writtenSlots: readonly number[];
   /**
@@ -130,8 +149,6 @@ export interface SlotExecutor {
   beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun;
   /** Begins to read the record of a key into the cache. False if that is not needed, or this replica does not serve. */
   readAhead(argv: Argv, position: number, how?: KeyAhead): boolean;
-  /** Resolves when the data for the last cache miss is loaded, so that the command can be retried. */
-  loaded(): Promise<void>;
   /** Takes the last cache miss out of the slot's count towards MAX_MISSES, because the caller counts its own (`openLoads`). */
   uncountMiss(): void;
   /**

@@ -21,8 +21,10 @@ import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import { ReplyWriter } from "../resp/reply.ts";
 import type { PreparedWrite } from "./long-runs/long-run.ts";
+import type { CallLoads } from "./misses/call-loads.ts";
 import type { ShardNode } from "./shard-node.ts";
 import type { Shards } from "./shards.ts";
+import type { Miss } from "./slot-data.ts";
 import type { SlotShard } from "./slot-shard.ts";
 
 /**
@@ -47,24 +49,24 @@ export class FieldReaper implements ExpiredFields {
 
   async removeSome(space: SlotSpace, key: DatabaseKey): Promise<number | undefined> {
     const table = space.table as TableId;
-    const loads = this.#shards.openMissLoads(table);
+    const loads = this.#shards.openMissLoads(table, "expiry");
     try {
       for (;;) {
         const shard = this.#shards.find(table, space.slot);
         if (shard === undefined || !this.#mayWrite(shard, key)) return undefined;
-        const outcome = loads.attempt(() => this.#tryRemove(shard, key));
-        if (outcome !== "miss") return outcome;
-        await Promise.all([shard.data.loaded(), loads.noteMiss()]);
+        const outcome = loads.attempt(() => this.#tryRemove(shard, key, loads));
+        if (typeof outcome !== "object") return outcome;
+        await Promise.all([outcome.loaded, loads.noteMiss()]);
       }
     } finally {
       loads.close();
     }
   }
 
-  #tryRemove(shard: SlotShard, key: DatabaseKey): number | "miss" | undefined {
-    const argv = this.#readBatch(shard, key);
-    if (argv === undefined) return "miss";
-    return argv.count === 2 ? 0 : this.#execute(shard, argv);
+  #tryRemove(shard: SlotShard, key: DatabaseKey, loads: CallLoads): number | Miss | undefined {
+    const argv = this.#readBatch(shard, key, loads);
+    if ("loaded" in argv) return argv;
+    return argv.count === 2 ? 0 : this.#execute(shard, argv, loads);
   }
 
   noteEmptied({ table, slot }: SlotSpace, key: DatabaseKey): void {
@@ -91,21 +93,15 @@ export class FieldReaper implements ExpiredFields {
     );
   }
 
-  /**
-   * Returns an HDEL for the next batch of expired fields, oldest first. It may have no fields.
-   * Returns undefined after a cache miss.
-   */
-  #readBatch({ data, state }: SlotShard, { database, key }: DatabaseKey): Argv | undefined {
+  /** Returns an HDEL for the next batch of expired fields, oldest first. It may have no fields. */
+  #readBatch({ data, state }: SlotShard, { database, key }: DatabaseKey, loads: CallLoads): Argv | Miss {
     const parts = [Buffer.from("HDEL"), key];
-    data.begin({ nowMs: state.nowMs, seed: 0, level: this.#node.deps.level(), mayMiss: true });
+    data.begin({ nowMs: state.nowMs, seed: 0, level: this.#node.deps.level(), mayMiss: true }, loads.carried);
     try {
       data.tx.database = database;
       if (this.#hash.open(data.tx, Argv.join(parts), 1)) parts.push(...this.#hash.listExpired(BATCH));
     } catch (thrown) {
-      if (thrown === MISS) {
-        data.rollbackMiss();
-        return undefined;
-      }
+      if (thrown === MISS) return { loaded: data.rollbackMiss() };
       data.rollback();
       throw thrown;
     }
@@ -117,15 +113,16 @@ export class FieldReaper implements ExpiredFields {
 
   /**
    * Executes and logs the HDEL, and returns the number of removed fields.
-   * Returns "miss" after a cache miss, and undefined if the HDEL cannot run now, for example because the key is locked.
+   * Returns undefined if the HDEL cannot run now, for example because the key is locked.
    */
-  #execute(shard: SlotShard, argv: Argv): number | "miss" | undefined {
+  #execute(shard: SlotShard, argv: Argv, loads: CallLoads): number | Miss | undefined {
     const node = this.#node;
     const command = node.deps.resolve(argv);
     assert(typeof command !== "string" && command.scope === "data", "HDEL is a command over data");
     if (node.changes.locks.findBlocking(shard.table, [{ command, argv }]) !== undefined) return undefined;
     const write: PreparedWrite = {
       command,
+      loads,
       execute: (context) => {
         context.tx.database = argv.database;
         node.events.run(shard.table, command, { argv, ...context });
@@ -139,8 +136,11 @@ export class FieldReaper implements ExpiredFields {
     };
     this.#reply.rewind(0);
     const outcome = shard.executePrepared(write, this.#reply);
-    if (outcome === "miss") shard.uncountMiss();
-    if (outcome !== "done") return outcome === "miss" ? outcome : undefined;
+    if (outcome === "refused") return undefined;
+    if (outcome !== "done") {
+      shard.uncountMiss();
+      return outcome;
+    }
     node.events.announceLast();
     this.#shards.requestEnd();
     return argv.count - 2;

@@ -10,7 +10,7 @@ import { MISS } from "../engine/transaction.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type { KeyspaceCounts } from "./keyspace-counts.ts";
 import type { ShardNode } from "./shard-node.ts";
-import type { SlotData } from "./slot-data.ts";
+import type { Miss, SlotData } from "./slot-data.ts";
 
 export interface FollowerRead {
   readonly command: DataCommand;
@@ -19,10 +19,10 @@ export interface FollowerRead {
 }
 
 /**
- * Only `done` writes a reply. After `miss`, the read may be retried once `loaded()` resolves. After `refused`, the leader must
- * answer. For example, a read in steps is refused, because the next replayed entry would interrupt it.
+ * Only `done` writes a reply. After `refused`, the leader must answer.
+ * For example, a read in steps is refused, because the next replayed entry would interrupt it.
  */
-export type FollowerOutcome = "done" | "miss" | "refused";
+export type FollowerOutcome = "done" | "refused" | Miss;
 
 export function readOnFollower(
   node: ShardNode,
@@ -49,10 +49,9 @@ export function readOnFollower(
     outcome = command.execute(context) === BLOCK ? "refused" : "done";
   } catch (thrown) {
     // Refuse on any other error. The command then fails again on the leader, which reports the error.
-    outcome = thrown === MISS ? "miss" : "refused";
+    outcome = thrown === MISS ? { loaded: data.rollbackMiss() } : "refused";
   }
-  if (outcome === "miss") data.rollbackMiss();
-  else data.rollback();
+  if (typeof outcome === "string") data.rollback();
   if (outcome !== "done") reply.rewind(mark);
   else if (command.countsLookups) node.countLookups(slot.keyspace);
   reply.end();

@@ -23,6 +23,8 @@ import { areUnchanged, isAbsent, loadExpiry, markKeys, readExpiry } from "./chan
 import type { Refusal } from "./executor.ts";
 import { Housekeeping } from "./housekeeping.ts";
 import type { KeyspaceCounts } from "./keyspace-counts.ts";
+import type { CallLoads } from "./misses/call-loads.ts";
+import type { ReplayAttempt } from "./replay/entry-replay.ts";
 import { type MutableState, replayEntry } from "./replay/entry-replay.ts";
 import type { ReplayPause } from "./replay/pause.ts";
 import { SlotReplayer } from "./replay/slot-replayer.ts";
@@ -80,8 +82,6 @@ export abstract class ShardState implements RunSlot {
   #isReady = false;
   /** The cache misses since the last executed command, of callers that do not count their own, such as eviction. */
   protected missCount = 0;
-  /** Resolves when the data for the last cache miss is loaded. Set only if the miss was in a `TableRun`, which may span slots. */
-  protected runLoading: Promise<void> | undefined;
   readonly #replayer: SlotReplayer;
   #undoing: Promise<void> = Promise.resolve();
   #time = new SlotTime();
@@ -241,7 +241,6 @@ export abstract class ShardState implements RunSlot {
     if (this.#role === "leader") this.node.changes.listener?.onLost(this.table);
     this.#role = role;
     this.#isReady = false;
-    this.runLoading = undefined;
   }
 
   /** Lets an unfenced leader begin to serve. The whole log must be applied. */
@@ -272,9 +271,9 @@ export abstract class ShardState implements RunSlot {
     else if (this.#role === "leader" && this.state.index === this.log.index) this.becomeReady();
   }
 
-  /** Executes one log entry. Returns false after a cache miss. With `mayBeLong`, it throws LONG if the entry must run in steps. */
-  replay(entry: EntryBytes, mayMiss: boolean, mayBeLong = false): boolean {
-    return replayEntry(this.node, { slot: this, mayMiss, mayBeLong }, entry);
+  /** Executes one log entry. After a cache miss, it returns the load to wait for. */
+  replay(entry: EntryBytes, { loads, mayBeLong }: ReplayAttempt): Promise<void> | undefined {
+    return replayEntry(this.node, { slot: this, loads, mayBeLong }, entry);
   }
 
   /**
@@ -374,13 +373,13 @@ export abstract class ShardState implements RunSlot {
     return this.#time.nowMs(this.node, this.state.nowMs);
   }
 
-  protected begin(seed: number, leastMs = 0): void {
+  protected begin(seed: number, loads?: CallLoads, leastMs = 0): void {
     const { stamp, deps } = this.node;
     stamp.nowMs = Math.max(this.nowMs(), leastMs);
     stamp.seed = seed;
     stamp.level = deps.level();
-    stamp.mayMiss = this.node.loads.current?.mayMiss ?? this.missCount < MAX_MISSES;
-    this.data.begin(stamp);
+    stamp.mayMiss = loads?.mayMiss ?? this.missCount < MAX_MISSES;
+    this.data.begin(stamp, loads?.carried);
     lookups.found = 0;
     lookups.absent = 0;
   }

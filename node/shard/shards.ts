@@ -4,6 +4,7 @@
  */
 
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import type { WorkKind } from "../base/time/work-kinds.ts";
 import type { SlotLog } from "../binlog/log-index.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
 import type { TableId } from "../meta/ids.ts";
@@ -120,8 +121,8 @@ export class Shards implements Executors {
   }
 
   /** Like `openLoads`, for the node's own commands. It pins only what their attempts miss. */
-  openMissLoads(table: TableId): CallLoads {
-    return this.#node.loads.open({ table, kind: "command", steps: [], dataOf: () => undefined });
+  openMissLoads(table: TableId, kind: WorkKind): CallLoads {
+    return this.#node.loads.open({ table, kind, steps: [], dataOf: () => undefined });
   }
 
   readAsFollower(table: TableId, slot: number, read: FollowerRead): FollowerOutcome {

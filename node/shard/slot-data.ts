@@ -9,14 +9,16 @@
 
 import type { BufferRange } from "../base/bytes/bytes.ts";
 import { nextTurn } from "../base/clock.ts";
+import type { WorkKind } from "../base/time/work-kinds.ts";
 import { MAX_BODY_BYTES } from "../binlog/segment.ts";
 import { DeadBytes } from "../engine/cleanup/dead-bytes.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { AppliedPosition, SlotRecord } from "../engine/format/slot-record.ts";
 import type { PinSet } from "../engine/pins/pin-set.ts";
+import type { WantedRecord } from "../engine/reads/read-path.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import { MISS, type RecordNeed, type Transaction, View } from "../engine/transaction.ts";
-import type { Loads } from "../engine/transactions/loads.ts";
+import type { Loads, MissPins } from "../engine/transactions/loads.ts";
 import type { OverlayTransaction } from "../engine/transactions/overlay-transaction.ts";
 import type { ValueDraft } from "../engine/transactions/value-draft.ts";
 import type { RecordCopy, ValueSnapshot } from "../engine/transactions/value-snapshot.ts";
@@ -45,6 +47,11 @@ export interface TransactionStamp {
   readonly mayMiss: boolean;
 }
 
+/** The outcome of an attempt that needs uncached data. Nothing has happened, and the caller may try again once `loaded` resolves. */
+export interface Miss {
+  readonly loaded: Promise<void>;
+}
+
 export interface SlotState extends AppliedPosition {
   readonly nowMs: number;
 }
@@ -58,8 +65,8 @@ export interface LastingTransaction {
   resume(mayMiss?: boolean): void;
   /** Call this after each command. It invalidates all Views that the command was given. */
   endCommand(): void;
-  /** Loads the data for the last cache miss. */
-  loadMissed(): Promise<void>;
+  /** Loads the data for the last cache miss, and pins it in `pins`. */
+  loadMissed(pins?: MissPins): Promise<void>;
 }
 
 export class SlotData {
@@ -67,7 +74,6 @@ export class SlotData {
   /** The engine's shared transaction. It belongs to this slot only from `begin` until the commit or rollback. */
   tx: OverlayTransaction = undefined as never;
   readonly #engine: Engine;
-  #loading: Promise<void> = Promise.resolve();
   #level = 1;
 
   constructor(engine: Engine, space: SlotSpace) {
@@ -156,12 +162,12 @@ export class SlotData {
       this.tx = tx;
     };
     resume();
-    return { resume, endCommand: () => tx.endCommand(), loadMissed: () => tx.loadMissed() };
+    return { resume, endCommand: () => tx.endCommand(), loadMissed: (pins) => tx.loadMissed(pins) };
   }
 
   /** Starts to prefetch a record into the cache. Returns false if that is not needed. */
-  readAhead(database: number, key: BufferRange, need: RecordNeed): boolean {
-    return this.#engine.readAhead({ space: this.space, database, key, need });
+  readAhead({ database, key, need }: Omit<WantedRecord, "space">, kind: WorkKind = "command"): boolean {
+    return this.#engine.readAhead({ space: this.space, database, key, need }, kind);
   }
 
   /** Whether reads of the thread pool are pending while a transaction is open. `wouldMiss` is false without any. */
@@ -211,17 +217,12 @@ export class SlotData {
     this.tx.rollback();
   }
 
-  /** Rolls back after a MISS, and starts loading the missing data in the background. */
-  rollbackMiss(): void {
+  /** Rolls back after a MISS, and starts loading the missing data. Resolves when the transaction may be tried again. */
+  rollbackMiss(): Promise<void> {
     this.tx.rollback();
     // Ignore a failed background read. The command is retried, and gets the error once it falls back to a synchronous read.
     // Delay the retry until the next turn, so that a read that keeps failing cannot starve other work.
-    this.#loading = this.tx.loadMissed().catch(nextTurn);
-  }
-
-  /** Resolves when the data for the last cache miss is loaded. */
-  loaded(): Promise<void> {
-    return this.#loading;
+    return this.tx.loadMissed().catch(nextTurn);
   }
 
   /** For a long read: returns a stable snapshot of the value of a record that has just been read. */
@@ -284,9 +285,9 @@ export function copyRecord(tx: Transaction, key: Buffer): Buffer | undefined {
 export function peekRecord(
   data: SlotData,
   { database, key }: DatabaseKey,
-  nowMs: number,
+  { nowMs, loads }: { readonly nowMs: number; readonly loads?: Loads },
 ): Buffer | undefined | typeof MISS {
-  data.begin({ nowMs, seed: 0, level: 1, mayMiss: false });
+  data.begin({ nowMs, seed: 0, level: 1, mayMiss: false }, loads);
   try {
     data.tx.database = database;
     return copyRecord(data.tx, key);

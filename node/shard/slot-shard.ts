@@ -21,7 +21,16 @@ import { isStoreDamage } from "../engine/store/store.ts";
 import { MISS } from "../engine/transaction.ts";
 import { MemoryShortage, toRefusalReply } from "../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
-import type { BatchStep, KeyAhead, LongRun, Outcome, Refusal, SlotExecutor } from "./executor.ts";
+import type {
+  AcrossRequest,
+  BatchRequest,
+  CommandRequest,
+  KeyAhead,
+  LongRun,
+  Outcome,
+  Refusal,
+  SlotExecutor,
+} from "./executor.ts";
 import { KeptSeeds } from "./kept-seeds.ts";
 import { LongRead } from "./long-runs/long-read.ts";
 import type { PreparedWrite, RunHost } from "./long-runs/long-run.ts";
@@ -31,6 +40,7 @@ import { readOnlyText } from "./read-only-text.ts";
 import { LARGE_COMMAND_BYTES } from "./sampling/key-sampler.ts";
 import type { FinishedRun } from "./shard-node.ts";
 import { RECOVERING, ShardState } from "./shard-state.ts";
+import type { Miss } from "./slot-data.ts";
 import { MAX_ENTRY_BYTES, MAX_MISSES, TOO_LARGE } from "./slot-data.ts";
 import { readPagesAhead, STEPS_AHEAD } from "./transactions/batch-read-ahead.ts";
 import { NOT_SERVED, type RunRequest, TableRun, TOO_EARLY } from "./transactions/table-run.ts";
@@ -41,12 +51,12 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   /** The seeds that random commands reuse when they retry after a cache miss. Created at the first such miss. */
   #keptSeeds: KeptSeeds | undefined;
 
-  execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
+  execute(request: CommandRequest, reply: ReplyWriter): Outcome {
     const { activity } = this.node;
     const { index } = this.log;
-    activity.enter(this.log.table, command.activityCode);
+    activity.enter(this.log.table, request.command.activityCode);
     // No `finally` is needed, because `#execute` catches everything that a command throws.
-    const outcome = this.#execute(command, argv, reply);
+    const outcome = this.#execute(request, reply);
     activity.leave();
     if (this.log.index !== index) {
       assert(outcome === "done", "a command that misses the cache, blocks or fails is not logged");
@@ -55,7 +65,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return outcome;
   }
 
-  #execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
+  #execute({ command, argv, loads }: CommandRequest, reply: ReplyWriter): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.node;
     if (this.isReadOnly && command.isWrite) return this.#refuseWith(readOnlyText(this));
@@ -66,7 +76,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     }
     const mark = reply.begin();
     const { shortContext: context, stamp } = node;
-    this.begin(command.isRandom ? this.#drawSeed([argv]) : 0);
+    this.begin(command.isRandom ? this.#drawSeed([argv]) : 0, loads);
     context.argv = argv;
     context.reply = reply;
     context.table = this.log.table;
@@ -89,7 +99,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
         return "long";
       }
       const outcome = this.#abort(thrown, reply, mark);
-      if (command.isRandom && outcome === "miss") this.#keepSeed([argv]);
+      if (command.isRandom && outcome !== "refused") this.#keepSeed([argv], outcome);
       return outcome;
     }
     reply.end();
@@ -120,20 +130,20 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return this.data.wouldMiss(key, needOf(command, argv));
   }
 
-  executeAll(batch: readonly BatchStep[], reply: ReplyWriter, reach: TableReach): Outcome {
+  executeAll({ steps, table, loads }: BatchRequest, reply: ReplyWriter): Outcome {
     this.node.activity.enter(this.table, EXEC_CODE);
     try {
-      return this.#runTogether({ batch, reach, mayBlock: false }, reply, 0);
+      return this.#runTogether({ batch: steps, reach: table, mayBlock: false, loads }, reply, 0);
     } finally {
       this.node.activity.leave();
     }
   }
 
-  executeAcross(step: BatchStep, reply: ReplyWriter, reach: TableReach): Outcome {
-    if (step.command.program === undefined) beginShortTry();
-    this.node.activity.enter(this.table, step.command.activityCode);
+  executeAcross({ command, argv, table, loads }: AcrossRequest, reply: ReplyWriter): Outcome {
+    if (command.program === undefined) beginShortTry();
+    this.node.activity.enter(this.table, command.activityCode);
     try {
-      return this.#runTogether({ batch: [step], reach, mayBlock: true }, reply, 0);
+      return this.#runTogether({ batch: [{ command, argv }], reach: table, mayBlock: true, loads }, reply, 0);
     } finally {
       this.node.activity.leave();
       endShortTry();
@@ -153,10 +163,10 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return new Run(this, this.node, { command, argv });
   }
 
-  executePrepared(write: PreparedWrite, reply: ReplyWriter): "done" | "miss" | "refused" {
+  executePrepared(write: PreparedWrite, reply: ReplyWriter): "done" | "refused" | Miss {
     assert(this.isLeading, "only the leader executes a prepared write");
     const mark = reply.begin();
-    this.begin(0);
+    this.begin(0, write.loads);
     const checkCeiling = (wouldGrow: () => boolean) => this.node.checkCeiling(this.table, wouldGrow);
     try {
       write.execute({ reply, tx: this.data.tx, part: WHOLE_REPLY, stamp: this.node.stamp, checkCeiling });
@@ -201,13 +211,9 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return this.#refuseWith(`ERR internal error: ${messageOf(thrown)}`);
   }
 
-  readAhead(argv: Argv, position: number, { need = "value", isFreshFollower = false }: KeyAhead = {}): boolean {
+  readAhead(argv: Argv, position: number, { need = "value", isFreshFollower = false, kind }: KeyAhead = {}): boolean {
     const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
-    return (this.isServing || isFreshFollower) && this.data.readAhead(argv.database, key, need);
-  }
-
-  loaded(): Promise<void> {
-    return this.runLoading ?? this.data.loaded();
+    return (this.isServing || isFreshFollower) && this.data.readAhead({ database: argv.database, key, need }, kind);
   }
 
   uncountMiss(): void {
@@ -220,15 +226,15 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   }
 
   /** Keeps the seed of a random command that has just had a cache miss, for its retry. */
-  #keepSeed(argvs: readonly Argv[]): void {
+  #keepSeed(argvs: readonly Argv[], { loaded }: Miss): void {
     this.#keptSeeds ??= new KeptSeeds();
-    this.#keptSeeds.keep(argvs, this.node.stamp.seed, this.loaded());
+    this.#keptSeeds.keep(argvs, this.node.stamp.seed, loaded);
   }
 
   #runTogether(what: RunRequest, reply: ReplyWriter, leastMs: number): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.node;
-    const { batch, reach } = what;
+    const { batch, reach, loads } = what;
     if (this.isReadOnly && batch.some(({ command }) => isPlainWrite(command)))
       return this.#refuseWith(readOnlyText(this));
     if (batch.some(({ command }) => command.isLimited) && this.#refusesGrowth(true)) return "refused";
@@ -239,15 +245,15 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     }
     const mark = reply.begin();
     const isRandom = batch.some(({ command }) => command.isRandom);
-    this.begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0, leastMs);
-    const run = new TableRun(node, this, { reach });
+    this.begin(isRandom ? this.#drawSeed(batch.map((one) => one.argv)) : 0, loads, leastMs);
+    const run = new TableRun(node, this, { reach, loads });
     let outcome: Outcome;
     try {
       outcome = run.executeAll(what, reply);
       this.writtenSlots = run.commit();
     } catch (thrown) {
       if (thrown === MISS) run.noteMiss();
-      this.runLoading = run.rollback();
+      const loaded = run.rollback();
       reply.rewind(mark);
       reply.end();
       if (thrown === LONG) return "long";
@@ -258,9 +264,16 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
         return this.refuseFault(thrown);
       }
       this.missCount++;
-      this.#readPagesAhead(what, run.stepIndex + 1, reply);
-      if (isRandom) this.#keepSeed(batch.map((one) => one.argv));
-      return "miss";
+      const pageLoads = this.#readPagesAhead(what, run.stepIndex + 1, reply);
+      const miss = {
+        loaded: pageLoads.length === 0 ? loaded : Promise.all([loaded, ...pageLoads]).then(() => undefined),
+      };
+      if (isRandom)
+        this.#keepSeed(
+          batch.map((one) => one.argv),
+          miss,
+        );
+      return miss;
     }
     reply.end();
     this.missCount = 0;
@@ -269,19 +282,21 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   }
 
   /** Whether a script or EXEC has missed so often on a slow disk that it should hold its table, where a miss does not restart it. */
-  #shouldHoldTable({ batch, mayBlock }: RunRequest): boolean {
-    const { loads } = this.node;
-    const hasMissedOften = loads.current?.hasMissedOften ?? this.missCount >= MAX_MISSES;
-    return hasMissedOften && loads.isDiskSlow && (!mayBlock || batch[0]?.command.traits.includes("script") === true);
+  #shouldHoldTable({ batch, mayBlock, loads }: RunRequest): boolean {
+    const hasMissedOften = loads?.hasMissedOften ?? this.missCount >= MAX_MISSES;
+    return (
+      hasMissedOften &&
+      this.node.loads.isDiskSlow &&
+      (!mayBlock || batch[0]?.command.traits.includes("script") === true)
+    );
   }
 
   /** After an EXEC has missed although its records were loaded, loads pages for its commands from `from` on. */
-  #readPagesAhead({ batch, reach }: RunRequest, from: number, reply: ReplyWriter): void {
+  #readPagesAhead({ batch, reach, loads }: RunRequest, from: number, reply: ReplyWriter): Promise<void>[] {
     const { node } = this;
-    if (node.loads.current?.hasKeysLeft !== false || !node.loads.isDiskSlow) return;
-    const slots = { layout: reach, dataOf: node.ledDataOf(this.table), reply };
-    const loads = readPagesAhead(node, batch.slice(from, from + STEPS_AHEAD), slots);
-    this.runLoading = Promise.all([this.runLoading, ...loads]).then(() => undefined);
+    if (loads === undefined || loads.hasKeysLeft || !node.loads.isDiskSlow) return [];
+    const slots = { layout: reach, dataOf: node.ledDataOf(this.table), reply, loads: loads.carried };
+    return readPagesAhead(node, batch.slice(from, from + STEPS_AHEAD), slots);
   }
 
   #commitFinished(finished: FinishedRun, reply: ReplyWriter): Outcome {
@@ -301,17 +316,15 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     }
   }
 
-  #abort(thrown: unknown, reply: ReplyWriter, mark: number): "miss" | "refused" {
+  #abort(thrown: unknown, reply: ReplyWriter, mark: number): Miss | "refused" {
     if (thrown !== MISS) {
       this.#rollback(reply, mark);
       return this.refuseFault(thrown);
     }
     reply.rewind(mark);
     reply.end();
-    this.data.rollbackMiss();
-    this.runLoading = undefined;
     this.missCount++;
-    return "miss";
+    return { loaded: this.data.rollbackMiss() };
   }
 
   #rollback(reply: ReplyWriter, mark: number): void {

@@ -120,11 +120,6 @@ export class TimeAccount {
     return Math.max(0, this.#sliceEndMs - this.#clock.monotonicMs());
   }
 
-  /** The kind of the work whose slice is running, if any. */
-  get runningKind(): WorkKind | undefined {
-    return this.#running?.kind;
-  }
-
   /** Returns the total time charged to a kind of work since the node started. */
   totalMsOf(kind: WorkKind): number {
     return this.#kinds[kind].totalMs;

@@ -29,6 +29,7 @@ import { type DatabaseKey, nameOf } from "../../meta/tables/databases.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import type { Executors, Outcome, SlotExecutor } from "../../shard/executor.ts";
 import type { CallLoads } from "../../shard/misses/call-loads.ts";
+import type { Miss } from "../../shard/slot-data.ts";
 import { RESTORING } from "../replies/refusals.ts";
 import { type Reply, render, renderShort } from "../replies/replies.ts";
 import type { TableHolds } from "../scripts/table-holds.ts";
@@ -279,8 +280,8 @@ export class BlockedCalls {
         (this.#hasType(watched, group) ? this.#serveWaiter(waiter, watched, retry) : "block");
       hasOffered ||= outcome === "offered";
       if (outcome === "offered") continue;
-      hasMissed ||= outcome === "miss";
-      if (outcome === "miss") this.#serveOnceLoaded(watched);
+      hasMissed ||= typeof outcome === "object";
+      if (typeof outcome === "object") this.#serveOnceLoaded(watched, outcome);
       // `emptied` lists the queues on which no more waiters are tried in this round. Do not add the queue of a stream read that
       // was refused. Its entries are still there for the next reader, and there may be no further write to wake that reader.
       if (outcome !== "done" && (outcome !== "refused" || reading === undefined)) emptied.add(retry.queue);
@@ -309,9 +310,9 @@ export class BlockedCalls {
    * Starts an offer (offer.ts) if the blocked pop needs one before it may take elements. Returns:
    * - undefined if the command may be executed now.
    * - `offered` if it must wait for the answer to its own offer, or to an earlier waiter's.
-   * - `block` if no element is left for it, or `miss` if the key must first be read from disk.
+   * - `block` if no element is left for it, or a `Miss` if the key must first be read from disk.
    */
-  #offerIfNeeded(waiter: Waiter, retry: Retry, round: Round): "offered" | "block" | "miss" | undefined {
+  #offerIfNeeded(waiter: Waiter, retry: Retry, round: Round): "offered" | "block" | Miss | undefined {
     const { watched, freeCounts } = round;
     const { client } = waiter.blocked;
     const known = watched.offers.get(waiter);
@@ -410,13 +411,11 @@ export class BlockedCalls {
     let outcome = "block" as Outcome;
     const bytes = render(this.#executors.memory, call.protocol, (reply) => {
       reply.isRedis74 = call.table.isRedis74;
-      const execute = () =>
-        isAcross
-          ? executor.executeAcross(retry, reply, call.table)
-          : executor.execute(retry.command, retry.argv, reply);
+      const request = { command: retry.command, argv: retry.argv, table: call.table, loads: waiter.loads };
+      const execute = () => (isAcross ? executor.executeAcross(request, reply) : executor.execute(request, reply));
       outcome = waiter.loads?.attempt(execute) ?? execute();
     });
-    if (outcome === "miss") {
+    if (typeof outcome === "object") {
       executor.uncountMiss();
       waiter.loads ??= this.#executors.openLoads(call.table, []);
       void waiter.loads.noteMiss();
@@ -434,8 +433,8 @@ export class BlockedCalls {
    * Serves the key's waiters again once the record is loaded after a cache miss.
    * This is needed even if the waiter that missed has left, because the waiters after it were skipped.
    */
-  #serveOnceLoaded(watched: WatchedKey): void {
-    void watched.executor.loaded().then(() => this.#serveAgain(watched));
+  #serveOnceLoaded(watched: WatchedKey, { loaded }: Miss): void {
+    void loaded.then(() => this.#serveAgain(watched));
   }
 
   #serveAgain(watched: WatchedKey): void {
@@ -459,14 +458,18 @@ export class BlockedCalls {
 
   /** Returns the reply of PTTL, or undefined if the key cannot be read now. */
   #readTtl(watched: WatchedKey): number | undefined {
-    const ttl = renderShort(2, (reply) => watched.executor.execute(this.#ttlCommand, askOf("PTTL", watched), reply));
+    const ttl = renderShort(2, (reply) =>
+      watched.executor.execute({ command: this.#ttlCommand, argv: askOf("PTTL", watched) }, reply),
+    );
     return ttl.length === 0 ? undefined : Number(ttl.toString("latin1", 1));
   }
 
   #hasType(watched: WatchedKey, group: string): boolean {
     const wanted = WANTED_TYPES[group];
     if (wanted === undefined) return true;
-    const type = renderShort(2, (reply) => watched.executor.execute(this.#typeCommand, askOf("TYPE", watched), reply));
+    const type = renderShort(2, (reply) =>
+      watched.executor.execute({ command: this.#typeCommand, argv: askOf("TYPE", watched) }, reply),
+    );
     // TYPE writes no reply if it could not run, for example on a cache miss. Return true then.
     // The waiter's own command hits the same problem, and the caller handles it there.
     return type.length === 0 || type.toString("latin1") === wanted;
@@ -543,14 +546,14 @@ function isStalled({ blocked: { client } }: Waiter): boolean {
  * Returns how many elements the key has for a pop. Returns undefined if the pop would be refused or fail.
  * The pop is then executed, and reports the error itself.
  */
-function countElements({ executor }: WatchedKey, { command, argv }: Retry): number | "block" | "miss" | undefined {
+function countElements({ executor }: WatchedKey, { command, argv }: Retry): number | "block" | Miss | undefined {
   const position = present(findKeyPositions(command.keys, argv)?.[0], "the key of a blocked pop");
   const question = splitKeyByKey(command, argv).ask({ position }, "WAIT");
   let outcome = "block" as Outcome;
   const answer = renderShort(2, (reply) => {
-    outcome = executor.execute(readyCommand, question, reply);
+    outcome = executor.execute({ command: readyCommand, argv: question }, reply);
   });
-  if (outcome === "block" || outcome === "miss") return outcome;
+  if (outcome === "block" || typeof outcome === "object") return outcome;
   return outcome === "done" && !isErrorReply(answer) ? parseReadiness(answer).count : undefined;
 }
 

@@ -21,6 +21,7 @@ import type { Executors } from "../../shard/executor.ts";
 import { NOT_SERVED } from "../../shard/transactions/table-run.ts";
 import type { CallOrigin } from "../call-origin.ts";
 import type { Attempt, Pace } from "../local-slots.ts";
+import { isMiss } from "../local-slots.ts";
 import { execAbortText, failureText } from "../replies/refusals.ts";
 import { type Reply, render } from "../replies/replies.ts";
 import type { Backlog } from "../scheduling/backlog.ts";
@@ -246,8 +247,7 @@ export class AttendedCall {
     });
     if (typeof outcome === "object" && "need" in outcome) return outcome.need;
     if (typeof outcome === "object" && "shortage" in outcome) throw new MemoryShortage(outcome.shortage);
-    if (outcome === "miss")
-      return { ready: loadWaits.wait(call, executors.find(call.table.id, call.slot)?.loaded() ?? Promise.resolve()) };
+    if (isMiss(outcome)) return { ready: loadWaits.wait(call, outcome.loaded) };
     if (outcome === "held") return { ready: new Promise<void>((resolve) => holds.wait(call.table.id, resolve)) };
     if (outcome !== "done") throw NOT_SERVED;
     this.#isOver = true;

@@ -1,6 +1,7 @@
 /** The pins of one command (pins.ts), and the disk reads that fill them. */
 
 import { hash32 } from "../../base/bytes/hash.ts";
+import type { WorkKind } from "../../base/time/work-kinds.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { recordKey } from "../format/key-codec.ts";
 import { saltOf } from "../format/keyspace-salt.ts";
@@ -28,27 +29,26 @@ export class PinSet {
     this.#reads = reads;
   }
 
-  /** The number of different entries that `pinMisses` has pinned. */
+  /** The number of different entries that `pinMissed` has pinned. */
   get missedCount(): number {
     return this.#missed.size;
   }
 
-  /** Runs `work`, and pins the records and pages that it loads after a MISS. */
-  pinMisses<Result>(work: () => Result): Result {
-    const { pins } = this.#cache;
-    const outer = pins.onMissed;
+  /** Runs an attempt of the command. If it pins a missed entry, it will be repeated, so its cache hits are not counted. */
+  attempt<Result>(work: () => Result): Result {
     const [missedCount, hitCount] = [this.missedCount, this.#hits.lookupCount];
-    pins.onMissed = this.pinMissed;
     try {
       return work();
     } finally {
       if (this.missedCount > missedCount) this.#hits.discardSince(hitCount);
-      pins.onMissed = outer;
     }
   }
 
   /** Pins the records, and reads those that are not in memory. A failed read is left to the command, which gets its error. */
-  load(records: readonly WantedRecord[]): { readonly readCount: number; readonly loaded: Promise<void> } {
+  load(
+    records: readonly WantedRecord[],
+    kind: WorkKind,
+  ): { readonly readCount: number; readonly loaded: Promise<void> } {
     const cache = this.#cache;
     this.hasLostValues ||= cache.pins.isFull && this.#named.some(hasLostValue);
     const missing: MissedEntry[] = [];
@@ -67,7 +67,7 @@ export class PinSet {
       if (pin !== undefined) this.#named.push(pin);
       if (!isCached && cache.pins.findCopy(entry, needsValue) === undefined) missing.push(entry);
     }
-    const loaded = missing.length === 0 ? Promise.resolve() : this.#reads.loadAll(missing).catch(() => undefined);
+    const loaded = missing.length === 0 ? Promise.resolve() : this.#reads.loadAll(missing, kind).catch(() => undefined);
     return { readCount: missing.length, loaded };
   }
 
@@ -77,10 +77,10 @@ export class PinSet {
   }
 
   /** Pins an entry that is about to be loaded. */
-  readonly pinMissed = (entry: EntryName): void => {
+  pinMissed(entry: EntryName): void {
     const pin = this.#cache.pins.take(entry, true);
     if (pin === undefined) return;
     if (this.#missed.has(pin)) this.#cache.pins.release(pin);
     else this.#missed.add(pin);
-  };
+  }
 }

@@ -73,8 +73,6 @@ export class Pins {
   /** The sum of all pins' holders. */
   holdCount = 0;
   limitBytes = 0;
-  /** While this is set, it is called with each entry that is loaded after a MISS. */
-  onMissed: ((entry: EntryName) => void) | undefined;
   readonly #byHash = new Map<number, Pin>();
   #copiedBytes = 0;
   #heapBytes = 0;

@@ -256,16 +256,23 @@ export class ReadPath {
   }
 
   /** Reads a record synchronously. Returns undefined if it has read only a head, which is then in the record's pin. */
-  readRecordSync(entry: MissedEntry): StoredValue | undefined {
-    const stored = this.readSync(entry.space, entry.databaseKey, entry.isHeadEnough && this.#cache.pins.hasRoom);
-    if (entry.isOverwrite) this.readers.current(entry.space.table).overwriteCount++;
+  readRecordSync(entry: MissedEntry, kind: WorkKind): StoredValue | undefined {
+    const { space, databaseKey } = entry;
+    const stored = this.readSync(
+      { space, databaseKey, isHeadEnough: entry.isHeadEnough === true && this.#cache.pins.hasRoom },
+      kind,
+    );
+    if (entry.isOverwrite) this.readers.of(kind, entry.space.table).overwriteCount++;
     if (!isLoneHead(stored)) return stored;
     this.heads.keep(entry, stored.head);
     return undefined;
   }
 
   /** Reads one value synchronously. Any failure other than damage stops the node. */
-  readSync(space: SlotSpace, key: Buffer, isHeadEnough = false): StoredValue {
+  readSync(
+    { space, databaseKey: key, isHeadEnough = false }: Pick<MissedEntry, "space" | "databaseKey" | "isHeadEnough">,
+    kind: WorkKind,
+  ): StoredValue {
     const startMs = this.#clock.monotonicMs();
     let stored: StoredValue;
     try {
@@ -280,7 +287,7 @@ export class ReadPath {
       this.#onDamage?.(error);
       throw this.#failed(error);
     }
-    const reader = this.readers.current(space.table);
+    const reader = this.readers.of(kind, space.table);
     reader.readCount++;
     this.#scheduler.noteBlocking(reader, startMs, stored.value?.length ?? 0);
     this.syncReadCount++;
@@ -291,7 +298,7 @@ export class ReadPath {
    * Starts loading a record on the thread pool before a command needs it, and returns true.
    * Returns false if the record is cached or known to be absent, if reads are fast, or if the table has too many reads pending.
    */
-  readAhead({ space, database, key, need }: WantedRecord): boolean {
+  readAhead({ space, database, key, need }: WantedRecord, kind: WorkKind): boolean {
     if (space.isComplete || !shouldOverlap(this.mode)) return false;
     const keyspace = space.databases?.keyspaces[database] ?? database;
     const { buf, start, end } = key;
@@ -301,7 +308,7 @@ export class ReadPath {
     if (this.#cache.index.find(generation, hash, buf, start, end) !== 0 || !this.#cache.mayBeStored(space, hash))
       return false;
     if (need === "nothing" && this.maySkip(space, database, hash)) return false;
-    if (!this.#allowanceOf(this.readers.current(space.table)).hasRoom(space.table)) return false;
+    if (!this.#allowanceOf(this.readers.of(kind, space.table)).hasRoom(space.table)) return false;
     const databaseKey = recordKey({ generation, keyspace }, plainHash, key);
     const name = databaseKey.subarray(recordKeyOffset(databaseKey));
     const entry = {
@@ -314,30 +321,34 @@ export class ReadPath {
       isOverwrite: need === "nothing",
     };
     if (entry.isHeadEnough && this.#cache.pins.findCopy(entry, false) !== undefined) return false;
-    this.loadAhead(entry);
+    this.loadAhead(entry, kind);
     return true;
   }
 
   /** Starts loading an entry that no command waits for yet. A command that needs it will get any error itself. */
-  loadAhead(entry: MissedEntry): void {
-    this.#request(entry, URGENCY.ahead).catch(() => undefined);
+  loadAhead(entry: MissedEntry, kind: WorkKind): void {
+    this.#request(entry, kind, URGENCY.ahead).catch(() => undefined);
   }
 
   /** Loads the one entry that a command waits for on the thread pool. Resolves when the entry is cached. */
-  load(entry: MissedEntry): Promise<void> {
+  load(entry: MissedEntry, kind: WorkKind): Promise<void> {
     this.#endGroup();
-    return this.#request(entry, URGENCY.single);
+    return this.#request(entry, kind, URGENCY.single);
   }
 
   /** Loads any number of entries for one command. They take turns with the reads of the table's other commands. */
-  async loadAll(entries: readonly MissedEntry[]): Promise<void> {
+  async loadAll(entries: readonly MissedEntry[], kind: WorkKind): Promise<void> {
     this.#endGroup();
-    await Promise.all(entries.map((entry) => this.#request(entry, URGENCY.grouped)));
+    await Promise.all(entries.map((entry) => this.#request(entry, kind, URGENCY.grouped)));
   }
 
   /** Like `loadAll`, but returns the stored pages instead of caching them. The caller must detect pages that change meanwhile. */
-  async fetchPages(space: SlotSpace, databaseKeys: readonly Buffer[]): Promise<readonly (Buffer | undefined)[]> {
-    const reader = this.readers.current(space.table);
+  async fetchPages(
+    space: SlotSpace,
+    databaseKeys: readonly Buffer[],
+    kind: WorkKind,
+  ): Promise<readonly (Buffer | undefined)[]> {
+    const reader = this.readers.of(kind, space.table);
     this.#endGroup();
     const fetches = databaseKeys.map((databaseKey): Fetch => {
       return {
@@ -366,9 +377,9 @@ export class ReadPath {
     };
   }
 
-  #request(wanted: MissedEntry, asked: number): Promise<void> {
+  #request(wanted: MissedEntry, kind: WorkKind, asked: number): Promise<void> {
     const entry = wanted.isHeadEnough && !this.#cache.pins.hasRoom ? { ...wanted, isHeadEnough: false } : wanted;
-    const reader = this.readers.current(entry.space.table);
+    const reader = this.readers.of(kind, entry.space.table);
     const urgency = reader.isMaintenance ? URGENCY.maintenance : asked;
     const group = asked === URGENCY.single ? undefined : this.#openGroup();
     let load = this.#loads.find(entry);

@@ -49,12 +49,6 @@ export class Readers {
     this.#account = account;
   }
 
-  /** Returns the reader for the code that is running: background work during its time slice, and otherwise a command. */
-  current(table: number): Reader {
-    const kind = this.#account.runningKind;
-    return this.of(kind === undefined || kind === "script" ? "command" : kind, table);
-  }
-
   of(kind: WorkKind, table?: number): Reader {
     let readers = this.#byTable.get(table);
     if (readers === undefined) {

@@ -1,5 +1,6 @@
 /**
  * The state of one command's disk reads. Every transaction carries one, and the transactions of one command carry the same.
+ * It names the kind of work for which the read queue counts the reads, and the pins that keep what the command misses.
  *
  * A *probe* runs a lookup ahead of time. Its first uncached read ends it, and is added to a load instead of blocking the thread.
  * - A command that runs in one go probes after a MISS. The probed entries are loaded together with the missed one.
@@ -13,6 +14,8 @@
 
 import { assert } from "../../base/assert.ts";
 import { requestPause, type Steps } from "../../base/steps.ts";
+import type { WorkKind } from "../../base/time/work-kinds.ts";
+import type { EntryName } from "../pins/pins.ts";
 import type { MissedEntry, ReadPath } from "../reads/read-path.ts";
 import { MAX_LOAD_ENTRIES, MISS, type TransactionLoads, WALK_PAGES } from "../transaction.ts";
 
@@ -37,7 +40,14 @@ export interface PrefetchState {
   readonly wantedLater: Load;
 }
 
+export interface MissPins {
+  /** Pins an entry that is about to be loaded. */
+  pinMissed(entry: EntryName): void;
+}
+
 export class Loads implements TransactionLoads {
+  readonly kind: WorkKind;
+  readonly pins: MissPins | undefined;
   /** The load of the MISS that is being thrown. */
   missed: Load | undefined;
   hasStepBlocked = false;
@@ -45,6 +55,11 @@ export class Loads implements TransactionLoads {
   #probed: Load | undefined;
   /** Set while a step runs. */
   #step: PrefetchState | undefined;
+
+  constructor(kind: WorkKind = "command", pins?: MissPins) {
+    this.kind = kind;
+    this.pins = pins;
+  }
 
   get isProbing(): boolean {
     return this.#probed !== undefined;

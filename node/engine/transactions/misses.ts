@@ -88,8 +88,8 @@ export class Misses {
     assert(missed !== undefined, "something was missed");
     if (missed.kind === "range") return this.#reads.loadRange(missed.start, missed.limit);
     if (missed.kind === "piece") return this.#reads.pieces.load(missed.index, missed.piece);
-    if (missed.entries.length === 1) return this.#reads.load(missed.entries[0] as MissedEntry);
-    return this.#reads.loadAll(missed.entries);
+    if (missed.entries.length === 1) return this.#reads.load(missed.entries[0] as MissedEntry, this.loads.kind);
+    return this.#reads.loadAll(missed.entries, this.loads.kind);
   }
 
   /** Counts a miss, and returns whether the key must be read on the thread pool instead of on this thread. */

@@ -138,7 +138,7 @@ export class OverlayPages {
       if (origin === undefined && !this.#isLasting) this.#missRestOfValue(tree, page);
       throw MISS;
     }
-    const { value } = this.#reads.readSync(space, databaseKey);
+    const { value } = this.#reads.readSync({ space, databaseKey }, this.#misses.loads.kind);
     if (value === undefined) throw lostPage(space, tree, page);
     return value;
   }

@@ -282,12 +282,11 @@ export class OverlayTransaction implements Transaction {
   }
 
   /**
-   * Loads the data for which the last attempt threw MISS. Call it right after `rollback`.
+   * Loads the data for which the last attempt threw MISS, and pins it in `pins`. Call it right after `rollback`.
    * Rejects with the database's OperatingError.
    */
-  loadMissed(): Promise<void> {
-    const { onMissed } = this.#cache.pins;
-    if (onMissed !== undefined) for (const entry of this.#misses.entries) onMissed(entry);
+  loadMissed(pins = this.loads.pins): Promise<void> {
+    if (pins !== undefined) for (const entry of this.#misses.entries) pins.pinMissed(entry);
     return this.#misses.load();
   }
 
@@ -314,7 +313,7 @@ export class OverlayTransaction implements Transaction {
       this.#misses.noteEntry(missed);
       return true;
     }
-    const stored = this.#reads.readRecordSync(missed);
+    const stored = this.#reads.readRecordSync(missed, this.loads.kind);
     if (stored !== undefined) this.#addLoaded(hash, key, stored);
     return false;
   }
@@ -618,7 +617,7 @@ export class OverlayTransaction implements Transaction {
     this.#lastEnd = -1;
     if (value === undefined) return false;
     if (out.need === "header" && pin.holderCount === 1 && ++pin.useCount === HEADER_USES)
-      this.#reads.loadAhead(this.#describe(hash, key, "value"));
+      this.#reads.loadAhead(this.#describe(hash, key, "value"), this.loads.kind);
     out.buf = value;
     out.start = 0;
     out.end = value.length;
@@ -671,7 +670,10 @@ export class OverlayTransaction implements Transaction {
   #readStored(hash: number, key: BufferRange, need: RecordNeed): StoredValue | PinnedCopy {
     const missed = this.#describe(hash, key, need);
     if (this.#misses.mustMiss(missed.databaseKey)) this.#misses.missEntry(missed);
-    return this.#reads.readRecordSync(missed) ?? present(this.#findPinned(hash, key, false), "the pin of a head");
+    return (
+      this.#reads.readRecordSync(missed, this.loads.kind) ??
+      present(this.#findPinned(hash, key, false), "the pin of a head")
+    );
   }
 
   #describe(hash: number, key: BufferRange, need: RecordNeed): MissedEntry {

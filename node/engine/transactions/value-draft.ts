@@ -18,6 +18,7 @@ import type { Ref } from "../cache/slab.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { type Transaction, type TreeId, View } from "../transaction.ts";
 import { DESCRIPTOR_BYTES } from "../trees/tree-pages.ts";
+import type { Loads } from "./loads.ts";
 import type { OverlayTransaction } from "./overlay-transaction.ts";
 
 /** The first temporary id for a draft's new trees. It is far above the tree ids of any slot. */
@@ -57,8 +58,9 @@ export class ValueDraft {
   }
 
   /** Begins the engine's transaction on the draft. It sees only the records that were written to the draft. */
-  begin(nowMs: number): OverlayTransaction {
+  begin(nowMs: number, loads: Loads): OverlayTransaction {
     this.#deps.tx.begin(this.#space, nowMs, 0);
+    this.#deps.tx.loads = loads;
     return this.#deps.tx;
   }
 

@@ -204,7 +204,7 @@ export class ValueSnapshot extends ReadOnlyTransaction implements PageReader {
       if (position !== undefined && stored === undefined)
         throw new OperatingError("StoreFailed", "the database was closed when the value changed");
       const keys = names.map((name) => pageKey(this.generation, this.#treeOf(name), pageOf(name)));
-      const values = await (stored?.getMany(keys) ?? reads.fetchPages(this.#space, keys));
+      const values = await (stored?.getMany(keys) ?? reads.fetchPages(this.#space, keys, this.loads.kind));
       // A closed snapshot is not notified of changes, so these pages may be stale and must not be cached.
       if (this.#isClosed) return;
       // Ignore a page that a write has changed during the read, because the result may be too new.

@@ -135,7 +135,7 @@ export class WarmIntake {
     const key = { buf: entry.buf, start: entry.keyStart, end: entry.keyEnd };
     const databaseKey = recordKey({ generation, keyspace }, (hash ^ saltOf(keyspace)) >>> 0, key);
     // The store reports a failed read itself.
-    const found = await reads.fetchPages(space, [databaseKey]).catch(() => undefined);
+    const found = await reads.fetchPages(space, [databaseKey], "warming").catch(() => undefined);
     if (found === undefined || found[0]?.equals(entry.value)) return true;
     // A difference proves nothing if a newer value may have reached the database during the read.
     const ref = cache.index.find(generation, hash, key.buf, key.start, key.end);

@@ -14,6 +14,7 @@ import { isRecordExpired, recordType } from "../../engine/format/record-format.t
 import { measureRecord } from "../../engine/reads/record-sampler.ts";
 import { ignoreDamage } from "../../engine/store/store.ts";
 import { MISS, View } from "../../engine/transaction.ts";
+import { Loads } from "../../engine/transactions/loads.ts";
 import { MAX_KEY_BYTES, MAX_SHOWN_KEYS } from "../../meta/api/insight-api.ts";
 import { type AnswerOf, MAX_REPORTED_HOT_KEYS } from "../../meta/api/insight-relay.ts";
 import type { TableId } from "../../meta/ids.ts";
@@ -120,11 +121,12 @@ export async function measureKey(
 ): Promise<{ readonly type: string; readonly sizeBytes: number } | undefined> {
   const [bytes, value] = [Buffer.from(key, "latin1"), new View()];
   await new Pace(engine.account, "monitoring", shard?.table).nextSlice();
+  const loads = new Loads("monitoring");
   for (let loadCount = 0; shard?.isLeading && loadCount <= MAX_LOADS; loadCount++) {
     const { data } = shard;
     const nowMs = Math.max(Math.floor(clock.wallMs()), shard.state.nowMs);
-    data.begin({ nowMs, seed: 0, level: MIN_FEATURE_LEVEL, mayMiss: true });
-    let hasMissed = false;
+    data.begin({ nowMs, seed: 0, level: MIN_FEATURE_LEVEL, mayMiss: true }, loads);
+    let loaded: Promise<void> | undefined;
     try {
       data.tx.database = database;
       const isLive =
@@ -133,12 +135,11 @@ export async function measureKey(
       return { type: typeName(recordType(value.buf, value.start)), sizeBytes: measureRecord(bytes.length, value) };
     } catch (thrown) {
       if (thrown !== MISS) return ignoreDamage(thrown);
-      hasMissed = true;
+      loaded = data.rollbackMiss();
     } finally {
-      if (hasMissed) data.rollbackMiss();
-      else data.rollback();
+      if (loaded === undefined) data.rollback();
     }
-    await data.loaded();
+    await loaded;
   }
   return undefined;
 }

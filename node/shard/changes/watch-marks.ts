@@ -29,7 +29,7 @@ import { MISS, View } from "../../engine/transaction.ts";
 import { type DatabaseKey, nameOf, nameOfKey } from "../../meta/tables/databases.ts";
 import type { MarkedKeys, WatchMark } from "../../meta/watch-mark.ts";
 import type { ShardNode } from "../shard-node.ts";
-import type { SlotData, SlotState } from "../slot-data.ts";
+import type { Miss, SlotData, SlotState } from "../slot-data.ts";
 import type { KeyExpiry } from "./key-watchers.ts";
 
 /**
@@ -62,9 +62,15 @@ const pausedScans = new WeakMap<readonly MarkedKeys[], LogScan>();
 /**
  * Returns the key's expiry times, or undefined if it has no record. A damaged key is treated as having no expiry.
  * Writes to it are still noticed, and commands that need its value get the error.
- * @throws MISS while the database is closed, or with `mayMiss`. The load has then begun.
+ * @throws MISS while the database is closed.
  */
-export function readExpiry(slot: WatchedSlot, key: DatabaseKey, mayMiss = false): KeyExpiry | undefined {
+export function readExpiry(slot: WatchedSlot, key: DatabaseKey): KeyExpiry | undefined {
+  const found = tryReadExpiry(slot, key, false);
+  if (found !== undefined && "loaded" in found) throw MISS;
+  return found;
+}
+
+function tryReadExpiry(slot: WatchedSlot, key: DatabaseKey, mayMiss: boolean): KeyExpiry | Miss | undefined {
   const { data } = slot;
   data.begin({ nowMs: slot.nowMs(), seed: 0, level: 1, mayMiss });
   try {
@@ -72,8 +78,8 @@ export function readExpiry(slot: WatchedSlot, key: DatabaseKey, mayMiss = false)
     data.rollback();
     return expiry;
   } catch (thrown) {
-    if (thrown === MISS) data.rollbackMiss();
-    else data.rollback();
+    if (thrown === MISS) return { loaded: data.rollbackMiss() };
+    data.rollback();
     return ignoreDamage(thrown) ?? { endMs: 0 };
   }
 }
@@ -89,24 +95,14 @@ function findExpiry({ tx }: SlotData, { database, key }: DatabaseKey): KeyExpiry
 
 /** Starts to load the next record or page that `readExpiry` needs. Returns undefined if it needs none. */
 export function loadExpiry(slot: WatchedSlot, key: DatabaseKey): Promise<void> | undefined {
-  try {
-    readExpiry(slot, key, true);
-    return undefined;
-  } catch (thrown) {
-    if (thrown !== MISS) throw thrown;
-    return slot.data.loaded();
-  }
+  const found = tryReadExpiry(slot, key, true);
+  return found !== undefined && "loaded" in found ? found.loaded : undefined;
 }
 
 /** Whether the key is missing or expired. Returns false if finding that out would mean waiting for the disk. */
 export function isAbsent(slot: WatchedSlot, key: DatabaseKey): boolean {
-  try {
-    const expiry = readExpiry(slot, key, true);
-    return expiry === undefined || (expiry.endMs !== 0 && expiry.endMs <= slot.nowMs());
-  } catch (thrown) {
-    if (thrown !== MISS) throw thrown;
-    return false;
-  }
+  const found = tryReadExpiry(slot, key, true);
+  return found === undefined || (!("loaded" in found) && found.endMs !== 0 && found.endMs <= slot.nowMs());
 }
 
 /** Implements `SlotExecutor.markWatch`. Returns undefined while the database is closed. */

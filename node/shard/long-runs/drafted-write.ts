@@ -6,12 +6,14 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { type Clock, nextTurn } from "../../base/clock.ts";
+import type { WorkKind } from "../../base/time/work-kinds.ts";
 import type { WriteSlices } from "../../commands/steps/write-slices.ts";
 import type { DataCommand, DataContext } from "../../commands/table/command.ts";
 import { levelOf } from "../../commands/table/levels.ts";
 import { isRecordExpired } from "../../engine/format/record-format.ts";
 import { RecentPins } from "../../engine/pins/recent-pins.ts";
 import { MISS, type Transaction } from "../../engine/transaction.ts";
+import { Loads } from "../../engine/transactions/loads.ts";
 import type { OverlayTransaction } from "../../engine/transactions/overlay-transaction.ts";
 import type { ValueDraft } from "../../engine/transactions/value-draft.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
@@ -30,6 +32,8 @@ export interface SlicedCommand {
   readonly slices: WriteSlices;
   /** The feature level that the command's log entry has, or is expected to get. */
   readonly level: number;
+  /** The kind of work for which the reads are counted. */
+  readonly kind: WorkKind;
 }
 
 export class DraftedWrite {
@@ -54,10 +58,11 @@ export class DraftedWrite {
   #missCount = 0;
   #hasRehearsed = false;
   readonly #pins: RecentPins;
+  readonly #loads: Loads;
   readonly #memory: WorkingMemory;
 
   constructor(
-    { command, argv, slices, level }: SlicedCommand,
+    { command, argv, slices, level, kind }: SlicedCommand,
     data: SlotData,
     { clock, memory }: { readonly clock: Clock; readonly memory: WorkingMemory },
   ) {
@@ -70,6 +75,7 @@ export class DraftedWrite {
     this.#data = data;
     this.#clock = clock;
     this.#pins = new RecentPins(data);
+    this.#loads = new Loads(kind);
     this.#draft = data.openDraft();
   }
 
@@ -121,7 +127,7 @@ export class DraftedWrite {
   }
 
   #readOldValue(nowMs: number): void {
-    const value = peekRecord(this.#data, { database: this.#database, key: this.#key }, nowMs);
+    const value = peekRecord(this.#data, { database: this.#database, key: this.#key }, { nowMs, loads: this.#loads });
     if (value === MISS) this.close();
     else this.#oldValue = value !== undefined && !isRecordExpired(value, 0, nowMs) ? value : undefined;
   }
@@ -132,7 +138,7 @@ export class DraftedWrite {
    */
   #transact(draft: ValueDraft, nowMs: number): boolean {
     const isSlice = this.#phase === "slicing" && !this.#slices.isDone;
-    const tx = draft.begin(nowMs);
+    const tx = draft.begin(nowMs, this.#loads);
     if (this.#missCount >= MAX_MISSES) tx.readSynchronously();
     let isRight = true;
     try {
@@ -158,14 +164,14 @@ export class DraftedWrite {
   }
 
   #loadMissed(tx: OverlayTransaction): Promise<void> {
-    return this.#pins.newest.pinMisses(() => tx.loadMissed()).catch(nextTurn);
+    return tx.loadMissed(this.#pins.newest).catch(nextTurn);
   }
 
   /** Starts loading pages for later slices. Neighbouring elements share their pages, so each slice alone may miss only one. */
   #readAhead(draft: ValueDraft, nowMs: number): void {
     if (this.#hasRehearsed || !this.#data.isDiskSlow) return;
     this.#hasRehearsed = true;
-    const tx = draft.begin(nowMs);
+    const tx = draft.begin(nowMs, this.#loads);
     try {
       this.#slices.rehearse?.(tx, this.#level, this.#memory);
     } catch (thrown) {

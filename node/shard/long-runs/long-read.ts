@@ -51,7 +51,7 @@ export class LongRead extends SlotRun {
   #openSnapshot(): ValueSnapshot | undefined {
     const { data } = this.host;
     const nowMs = this.host.nowMs();
-    const value = peekRecord(data, { database: this.argv.database, key: this.argv.view(1) }, nowMs);
+    const value = peekRecord(data, { database: this.argv.database, key: this.argv.view(1) }, { nowMs });
     return value === MISS ? undefined : data.openSnapshot({ value, nowMs });
   }
 }

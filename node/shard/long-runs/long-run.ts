@@ -8,8 +8,9 @@ import type { DataCommand, DataContext } from "../../commands/table/command.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { LongRun, SlotExecutor, StepOutcome } from "../executor.ts";
 import type { KeyspaceCounts } from "../keyspace-counts.ts";
+import type { CallLoads } from "../misses/call-loads.ts";
 import type { ShardNode } from "../shard-node.ts";
-import type { SlotData } from "../slot-data.ts";
+import type { Miss, SlotData } from "../slot-data.ts";
 
 /** How long a run waits for its leader to serve again before it is refused. */
 const MAX_UNSERVED_MS = 2000;
@@ -18,6 +19,7 @@ const SERVING_POLL_MS = 2;
 /** The last step of a long write, which is one transaction of the slot. */
 export interface PreparedWrite {
   readonly command: DataCommand;
+  readonly loads: CallLoads;
   execute(context: Omit<DataContext, "argv">): void;
   /** Appends the log entry. It is called just before the commit, and only if `execute` changed data. */
   append(): void;
@@ -40,7 +42,7 @@ export interface RunHost extends Pick<SlotExecutor, "onTouched" | "isServing"> {
   /** Refuses the run temporarily, so that the caller starts the command again. */
   refuseForNow(): "refused";
   refuseFault(thrown: unknown): "refused";
-  executePrepared(write: PreparedWrite, reply: ReplyWriter): Exclude<StepOutcome, "more">;
+  executePrepared(write: PreparedWrite, reply: ReplyWriter): "done" | "refused" | Miss;
 }
 
 export abstract class SlotRun implements LongRun {

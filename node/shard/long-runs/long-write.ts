@@ -49,10 +49,11 @@ export class LongWrite extends SlotRun {
       steps,
       dataOf: () => (host.isServing ? host.data : undefined),
     });
-    const outcome = this.#loads.attempt(() => host.executePrepared(this.#prepared(), reply));
+    const write = this.#prepared(this.#loads);
+    const outcome = this.#loads.attempt(() => host.executePrepared(write, reply));
     if (outcome === "done") this.#announce?.();
-    if (outcome !== "miss") return outcome;
-    return this.waitFor(Promise.all([host.data.loaded(), this.#loads.noteMiss()]).then(() => undefined));
+    if (typeof outcome === "string") return outcome;
+    return this.waitFor(Promise.all([outcome.loaded, this.#loads.noteMiss()]).then(() => undefined));
   }
 
   protected release(): void {
@@ -83,16 +84,17 @@ export class LongWrite extends SlotRun {
     const slices = this.#slices;
     if (slices === undefined) return undefined;
     const { deps } = this.node;
-    const drafted = new DraftedWrite({ command, argv, slices, level: deps.level() }, host.data, deps);
+    const drafted = new DraftedWrite({ command, argv, slices, level: deps.level(), kind: "command" }, host.data, deps);
     const key = { database: argv.database, key: argv.view(1) };
     if (slices.needsOldValue) this.#forgetKey = host.onTouched(key, () => drafted.close());
     return drafted;
   }
 
-  #prepared(): PreparedWrite {
+  #prepared(loads: CallLoads): PreparedWrite {
     const { command, argv, node, host } = this;
     return {
       command,
+      loads,
       execute: (context) => {
         context.tx.database = argv.database;
         const execute: DataCommand["execute"] = (whole) => (this.#drafted ?? command).execute(whole);

@@ -1,19 +1,21 @@
 /** Loads and pins what the probes of one command in steps have asked for (engine/transactions/loads.ts). It must be closed. */
 
+import type { WorkKind } from "../../base/time/work-kinds.ts";
 import { RecentPins } from "../../engine/pins/recent-pins.ts";
 import { type Load, Loads, type PrefetchState } from "../../engine/transactions/loads.ts";
 import type { SlotData } from "../slot-data.ts";
 
 export class Prefetcher implements PrefetchState {
   /** The command's transactions must carry these. */
-  readonly loads = new Loads();
+  readonly loads: Loads;
   slowReadCount = 0;
   walkCount = 1;
   readonly wanted: Load = { entries: [] };
   readonly wantedLater: Load = { entries: [] };
   readonly #pins: RecentPins;
 
-  constructor(data: SlotData) {
+  constructor(data: SlotData, kind: WorkKind) {
+    this.loads = new Loads(kind);
     this.#pins = new RecentPins(data);
   }
 
@@ -43,6 +45,6 @@ export class Prefetcher implements PrefetchState {
   #start({ entries, reads }: Load): Promise<void> | undefined {
     if (entries.length === 0) return undefined;
     for (const entry of entries) this.#pins.newest.pinMissed(entry);
-    return reads?.loadAll(entries.splice(0)).catch(() => undefined);
+    return reads?.loadAll(entries.splice(0), this.loads.kind).catch(() => undefined);
   }
 }

@@ -114,9 +114,9 @@ export class Stages {
       if (value === undefined) return;
     } catch (thrown) {
       if (thrown === MISS) {
-        data.rollbackMiss();
+        const loaded = data.rollbackMiss();
         // A command that has begun to use the stage meanwhile tracks the slot itself.
-        void data.loaded().then(() => slot.isLeading && !this.#slots.has(slot) && this.adopt(slot, missCount + 1));
+        void loaded.then(() => slot.isLeading && !this.#slots.has(slot) && this.adopt(slot, missCount + 1));
         return;
       }
       // The stage's record could not be read. The sweep reads it again, and reports any failure.

@@ -175,8 +175,7 @@ export class SteppedCommand {
       if (ahead.moveTo(index)) yield* ahead.load();
       const isFirst = this.#draft === undefined;
       this.#draft ??= this.#data.openDraft();
-      const tx = this.#draft.begin(this.#stamp.nowMs);
-      tx.loads = this.#home.loads;
+      const tx = this.#draft.begin(this.#stamp.nowMs, this.#home.loads);
       tx.readSynchronously();
       try {
         for (let i = 0; isFirst && i < newCount; i++) tx.newTreeId();

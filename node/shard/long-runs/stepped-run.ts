@@ -96,7 +96,7 @@ export class SteppedRun extends SlotRun {
   /** The slots that the run has accessed, each with its `interruptionCount` at the first access. */
   readonly #slots = new Map<RunSlot, number>();
   readonly #commands: SteppedCommand[] = [];
-  readonly #prefetcher = new Prefetcher(this.host.data);
+  readonly #prefetcher = new Prefetcher(this.host.data, "command");
   readonly #writes: PreparedWrite[] = [];
   readonly #reply = new ReplyWriter(this.node.deps.memory);
   /** The bytes of `#reply` that earlier steps have passed to the caller. */

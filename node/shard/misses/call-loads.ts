@@ -3,7 +3,8 @@
  * It pins what the attempts miss, and after each miss loads twice as many of the named keys. The last attempt finds everything in
  * memory, and runs in one piece, so it needs no lock.
  *
- *   while (loads.attempt(execute) === "miss") await Promise.all([slot.loaded(), loads.noteMiss()]); loads.close();
+ *   const outcome = loads.attempt(() => slot.execute({ command, argv, loads }, reply));
+ *   after a miss: await Promise.all([outcome.loaded, loads.noteMiss()]), and try again. In the end: loads.close()
  *
  * Invariant: the attempts end. A miss either makes progress, which the number of pins limits, or counts towards MAX_MISSES.
  */
@@ -11,12 +12,14 @@
 import type { Clock } from "../../base/clock.ts";
 import { Pace } from "../../base/time/pace.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
+import type { WorkKind } from "../../base/time/work-kinds.ts";
 import { needOf } from "../../commands/table/command.ts";
 import { slotOfKey } from "../../commands/table/key-slots.ts";
 import { findKeyPositions } from "../../commands/table/keys.ts";
 import type { Engine } from "../../engine/engine.ts";
 import type { PinSet } from "../../engine/pins/pin-set.ts";
 import type { WantedRecord } from "../../engine/reads/read-path.ts";
+import { Loads } from "../../engine/transactions/loads.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
 import type { KeyedCommand } from "../long-runs/key-set.ts";
@@ -32,7 +35,8 @@ const MAX_MS_PER_ENTRY = 20;
 
 export interface LoadRequest {
   readonly table: TableId;
-  readonly kind: "command" | "replay";
+  /** The kind of work for which the reads and the time are counted. */
+  readonly kind: WorkKind;
   /** The commands whose keys are loaded. Their arguments must stay valid until `close`. */
   readonly steps: Iterable<KeyedCommand>;
   /** Undefined if all keys are in one slot. */
@@ -49,8 +53,8 @@ interface NodeLoadsDeps {
 
 /** The state that all CallLoads of a node share. */
 export class NodeLoads {
-  /** The loads of the attempt that is running, if it has any. */
-  current: CallLoads | undefined;
+  /** The object that a replay's transaction carries until its entry has its own CallLoads. */
+  readonly ofReplays = new Loads("replay");
   /** The size of the log entries that replays keep in memory while they load their data. */
   entryBytes = 0;
   readonly deps: NodeLoadsDeps;
@@ -78,6 +82,8 @@ export class NodeLoads {
 type Records = Iterator<WantedRecord | undefined>;
 
 export class CallLoads {
+  /** The object that the attempts' transactions must carry, so that their misses are pinned. */
+  readonly carried: Loads;
   readonly #node: NodeLoads;
   readonly #request: LoadRequest;
   readonly #pins: PinSet;
@@ -97,6 +103,7 @@ export class CallLoads {
     this.#node = node;
     this.#request = request;
     this.#pins = node.deps.engine.openPins();
+    this.carried = new Loads(request.kind, this.#pins);
     this.#pace = new Pace(node.deps.account, request.kind, request.table);
     this.#named = this.#recordsOf(request.steps);
   }
@@ -118,14 +125,11 @@ export class CallLoads {
   /** Runs one attempt. After a MISS, `work` must start the load of the missed data before it returns. */
   attempt<Result>(work: () => Result): Result {
     const node = this.#node;
-    const outer = node.current;
     const { missedCount } = this.#pins;
     const fromMs = node.deps.clock.monotonicMs();
-    node.current = this;
     try {
-      return this.#pins.pinMisses(work);
+      return this.#pins.attempt(work);
     } finally {
-      node.current = outer;
       const worthMs = MAX_MS_PER_ENTRY * (this.#pins.missedCount - missedCount);
       this.#hasProgressed = node.deps.clock.monotonicMs() - fromMs < worthMs;
     }
@@ -171,7 +175,7 @@ export class CallLoads {
       if (chunk.length === 0) break;
       await window.reserve();
       if (this.#pace.isOver()) await this.#pace.nextSlice();
-      const { readCount, loaded } = this.#pins.load(this.#isClosed ? [] : chunk);
+      const { readCount, loaded } = this.#pins.load(this.#isClosed ? [] : chunk, this.#request.kind);
       this.#pace.end();
       window.release(CHUNK_KEYS - readCount);
       loads.push(loaded.then(() => window.release(readCount)));

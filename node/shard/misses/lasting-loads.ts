@@ -8,7 +8,7 @@ import type { CallLoads, LoadRequest, NodeLoads } from "./call-loads.ts";
 
 export class LastingLoads {
   /** The object that the run's transactions carry. */
-  readonly carried = new Loads();
+  readonly carried: Loads;
   readonly #node: NodeLoads;
   readonly #request: Omit<LoadRequest, "steps">;
   /** Set from a command's first miss until `endCommand`. */
@@ -17,6 +17,7 @@ export class LastingLoads {
   constructor(node: NodeLoads, request: Omit<LoadRequest, "steps">) {
     this.#node = node;
     this.#request = request;
+    this.carried = new Loads(request.kind);
   }
 
   /** Whether the current command should be attempted in a way that may miss. */
@@ -29,9 +30,9 @@ export class LastingLoads {
    * @param work returns the transaction that has thrown MISS, if any.
    */
   attempt(step: KeyedCommand, work: () => LastingTransaction | undefined): Promise<unknown> | undefined {
-    // Ignore a failed read. The command gets the error once it reads synchronously.
-    const tryOnce = () => work()?.loadMissed().catch(nextTurn);
     const loads = this.#loads;
+    // Ignore a failed read. The command gets the error once it reads synchronously.
+    const tryOnce = () => work()?.loadMissed(loads?.carried.pins).catch(nextTurn);
     const loading = loads === undefined ? tryOnce() : loads.attempt(tryOnce);
     if (loading === undefined) return undefined;
     if (loads !== undefined) return Promise.all([loading, loads.noteMiss()]);

@@ -7,18 +7,21 @@ import type { BatchStep } from "../executor.ts";
 import type { CallLoads } from "../misses/call-loads.ts";
 import type { ShardNode } from "../shard-node.ts";
 import { type SlotData, UNPINNED_MISSES } from "../slot-data.ts";
+import type { ReplayAttempt } from "./entry-replay.ts";
 import { type LongBatch, type LongEntry, readStep, readSteppedEntry } from "./entry-replay.ts";
 
 /** An entry of this size may have more keys than the replay's read-ahead covers, so its first miss loads them all. */
 const WIDE_ENTRY_BYTES = 16 * 1024;
 /** The size of the entries that may wait for their data outside the queue of large writes. */
 const MAX_UNQUEUED_BYTES = 8 * 1024 * 1024;
+const MAY_BE_LONG: ReplayAttempt = { loads: undefined, mayBeLong: true };
+const IN_ONE_GO: ReplayAttempt = { loads: undefined, mayBeLong: false };
 
 export interface LoadingSlot {
   readonly log: SlotLog;
   readonly data: SlotData;
   readonly isClosed: boolean;
-  replay(entry: EntryBytes, mayMiss: boolean, mayBeLong: boolean): boolean;
+  replay(entry: EntryBytes, attempt: ReplayAttempt): Promise<void> | undefined;
 }
 
 export class EntryLoads {
@@ -36,16 +39,20 @@ export class EntryLoads {
     return this.#node.loads.entryBytes > MAX_UNQUEUED_BYTES;
   }
 
-  /** Like `slot.replay`. After a miss, wait for the slot's load and for `noteMiss`, and pass the same entry again. */
-  replay(slot: LoadingSlot, entry: EntryBytes, mayBeLong: boolean): boolean {
+  /** Like `slot.replay`. After a miss, wait for the returned load and for `noteMiss`, and pass the same entry again. */
+  replay(slot: LoadingSlot, entry: EntryBytes, mayBeLong: boolean): Promise<void> | undefined {
     const loads = this.#loads;
-    if (loads === undefined ? slot.replay(entry, true, mayBeLong) : retry(loads, { slot, entry, mayBeLong })) {
+    const loading =
+      loads === undefined
+        ? slot.replay(entry, mayBeLong ? MAY_BE_LONG : IN_ONE_GO)
+        : retry(loads, { slot, entry, mayBeLong });
+    if (loading === undefined) {
       if (this.#missCount > 0 || loads !== undefined) this.endEntry();
-      return true;
+      return undefined;
     }
     if (++this.#missCount > UNPINNED_MISSES || entry.end - entry.start >= WIDE_ENTRY_BYTES)
       this.#loads ??= this.#open(slot, readSteppedEntry(this.#node, entry));
-    return false;
+    return loading;
   }
 
   /** Returns the further load that the entry needs after a miss, if any. */
@@ -79,8 +86,11 @@ export class EntryLoads {
   }
 }
 
-function retry(loads: CallLoads, what: { slot: LoadingSlot; entry: EntryBytes; mayBeLong: boolean }): boolean {
-  return loads.attempt(() => what.slot.replay(what.entry, loads.mayMiss, what.mayBeLong));
+function retry(
+  loads: CallLoads,
+  what: { slot: LoadingSlot; entry: EntryBytes; mayBeLong: boolean },
+): Promise<void> | undefined {
+  return loads.attempt(() => what.slot.replay(what.entry, { loads, mayBeLong: what.mayBeLong }));
 }
 
 /** Yields the entry's commands. It stops at a damaged or unknown one, which the replay reports. */

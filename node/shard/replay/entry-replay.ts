@@ -30,6 +30,7 @@ import { MAX_FEATURE_LEVEL } from "../../meta/protocol-version.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { BatchStep } from "../executor.ts";
 import type { DraftedWrite } from "../long-runs/drafted-write.ts";
+import type { CallLoads } from "../misses/call-loads.ts";
 import { dryRun, isInMemory, mayReadMuch } from "../misses/dry-run.ts";
 import { LastingLoads } from "../misses/lasting-loads.ts";
 import type { ShardNode } from "../shard-node.ts";
@@ -68,14 +69,18 @@ export interface ReplayedData {
   beforeReplayCommit(): void;
 }
 
-interface ReplayTarget<Slot = ReplayedData> {
-  readonly slot: Slot;
-  readonly mayMiss: boolean;
+export interface ReplayAttempt {
+  /** The loads of an entry that keeps missing. Without them, the attempt may miss. */
+  readonly loads?: CallLoads | undefined;
   /**
    * Whether the replay may throw LONG.
    * Nothing has changed then, and the caller uses `readSteppedEntry` to replay the entry in steps.
    */
-  readonly mayBeLong?: boolean;
+  readonly mayBeLong?: boolean | undefined;
+}
+
+interface ReplayTarget<Slot = ReplayedData> extends ReplayAttempt {
+  readonly slot: Slot;
 }
 
 type TriedTarget = ReplayTarget<Pick<ReplayedData, "data">>;
@@ -96,22 +101,19 @@ export interface LongBatch {
   readonly bytes: EntryBytes;
 }
 
-/**
- * Executes `entry`, and advances the slot's `state` to it. Returns false, without any change, after a cache miss.
- * Retry after `data.loaded()`.
- */
-export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryBytes): boolean {
+/** Executes `entry`, and advances the slot's `state` to it. After a cache miss, it changes nothing and returns the load. */
+export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryBytes): Promise<void> | undefined {
   const { header } = node;
   readHeader(entry.view, entry.start, header);
   makeRoomFor(node, entry, COPIES.other);
   node.activity.enter(header.table, REPLAY_CODE);
   try {
     begin(node, target, header);
-    const trailer = findSourceTrailer(entry);
-    if (trailer !== undefined && !storeTrailer(target.slot.data, header, trailer)) return false;
-    if (header.kind === KIND_COMMANDS && !executeCommands(node, target, entry)) return false;
-    commit(target, header, entry.crc);
-    return true;
+    const loading =
+      storeTrailer(target.slot.data, header, findSourceTrailer(entry)) ??
+      (header.kind === KIND_COMMANDS ? executeCommands(node, target, entry) : undefined);
+    if (loading === undefined) commit(target, header, entry.crc);
+    return loading;
   } finally {
     node.activity.leave();
   }
@@ -119,11 +121,11 @@ export function replayEntry(node: ShardNode, target: ReplayTarget, entry: EntryB
 
 /** Executes a later entry early and rolls it back, only to start loading the data that it needs. */
 export function tryOutEntry(node: ShardNode, data: SlotData, entry: EntryBytes): void {
-  const target = { slot: { data }, mayMiss: true, mayBeLong: true };
+  const target = { slot: { data }, mayBeLong: true };
   readHeader(entry.view, entry.start, node.header);
   try {
     begin(node, target, node.header);
-    if (executeCommands(node, target, entry)) data.rollback();
+    if (executeCommands(node, target, entry) === undefined) data.rollback();
   } catch {
     // Ignore the error: this execution only prefetches, and was rolled back. A faulty entry throws again when it is replayed.
   }
@@ -151,18 +153,18 @@ export function readSteppedEntry(node: ShardNode, entry: EntryBytes): LongEntry 
 
 /**
  * Replays an entry with many commands in one transaction, and yields before each command. A yielded load must be awaited.
- * Nothing changes unless the generator runs to its end. Returns false after a cache miss, and true on success.
+ * Nothing changes unless the generator runs to its end. After a cache miss, it returns the load.
  */
 export function* replayLongBatch(
   node: ShardNode,
-  target: ReplayTarget,
+  slot: ReplayedData,
   batch: LongBatch,
-): Generator<Promise<unknown> | undefined, boolean> {
-  const { data } = target.slot;
+): Generator<Promise<unknown> | undefined, Promise<void> | undefined> {
+  const { data } = slot;
   const { header, bytes } = batch;
   const dataOf = () => (data.space.isDropped ? undefined : data);
   const loads = new LastingLoads(node.loads, { table: tableId(header.table), kind: "replay", dataOf });
-  const lasting = data.beginLasting(stampOf(node, target, header), loads.carried);
+  const lasting = data.beginLasting(stampOf(node, header, false), loads.carried);
   const trailer = findSourceTrailer(bytes);
   let isOpen = true;
   try {
@@ -174,7 +176,7 @@ export function* replayLongBatch(
       yield;
       const step = loads.mayMiss ? readStep(node, bytes, at) : undefined;
       while (step !== undefined && !isInMemory(step, data) && mayReadMuch(step) && loads.mayMiss) {
-        const stamp = { ...stampOf(node, target, header), seed: seedInBatch(header.seed, position) };
+        const stamp = { ...stampOf(node, header, false), seed: seedInBatch(header.seed, position) };
         lasting.resume(true);
         const place = { tx: data.tx, stamp, reply: node.replayReply };
         const loading = loads.attempt(step, () => (dryRun(step, place) ? undefined : lasting));
@@ -182,15 +184,15 @@ export function* replayLongBatch(
         yield loading;
       }
       lasting.resume();
-      stampOf(node, target, header);
+      stampOf(node, header, false);
       at = executeNext(node, data, { header, bytes, at, position });
       lasting.endCommand();
       loads.endCommand();
     }
     makeRoomFor(node, bytes, COPIES.sliced);
     isOpen = false;
-    commit(target, header, bytes.crc);
-    return true;
+    commit({ slot }, header, bytes.crc);
+    return undefined;
   } catch (thrown) {
     if (!isOpen) throw thrown;
     isOpen = false;
@@ -236,7 +238,7 @@ function keep(read: LongEntry, entry: EntryBytes): LongEntry {
   return entry.end - entry.start >= LARGE_ENTRY_BYTES ? read : { ...read, argv: read.argv.own() };
 }
 
-/** Finishes the replay of a long entry by committing its prepared draft. Returns false, without any change, after a cache miss. */
+/** Finishes the replay of a long entry by committing its prepared draft. After a cache miss, it changes nothing and returns the load. */
 export function commitLongEntry(
   node: ShardNode,
   target: ReplayTarget,
@@ -247,11 +249,12 @@ export function commitLongEntry(
     trailer,
     drafted,
   }: LongEntry & { readonly drafted: Pick<DraftedWrite, "execute" | "beforeCommit"> },
-): boolean {
+): Promise<void> | undefined {
   begin(node, target, header);
   const { data } = target.slot;
   const { tx } = data;
-  if (trailer !== undefined && !storeTrailer(data, header, trailer)) return false;
+  const loading = storeTrailer(data, header, trailer);
+  if (loading !== undefined) return loading;
   try {
     tx.database = argv.database;
     drafted.execute({ argv, reply: node.replayReply, tx, part: WHOLE_REPLY, stamp: node.stamp });
@@ -262,15 +265,15 @@ export function commitLongEntry(
   }
   drafted.beforeCommit();
   commit(target, header, crc);
-  return true;
+  return undefined;
 }
 
-function begin(node: ShardNode, target: TriedTarget, header: EntryHeader): void {
-  target.slot.data.begin(stampOf(node, target, header));
+function begin(node: ShardNode, { slot, loads }: TriedTarget, header: EntryHeader): void {
+  slot.data.begin(stampOf(node, header, loads?.mayMiss ?? true), loads?.carried ?? node.loads.ofReplays);
 }
 
 /** Copies the entry's time, seed and feature level into the node's shared `stamp`, and returns it. */
-function stampOf({ stamp }: ShardNode, { mayMiss }: TriedTarget, header: EntryHeader): TransactionStamp {
+function stampOf({ stamp }: ShardNode, header: EntryHeader, mayMiss: boolean): TransactionStamp {
   if (header.level > MAX_FEATURE_LEVEL) throw unknownEntry(`feature level ${header.level}`, header);
   stamp.nowMs = header.nowMs;
   stamp.seed = header.seed;
@@ -289,34 +292,35 @@ function commit({ slot }: ReplayTarget, header: EntryHeader, crc: number): void 
   data.commit(state);
 }
 
-/** Rolls the transaction back. Returns false if `thrown` is MISS, and otherwise rethrows it. */
-function abort(data: SlotData, thrown: unknown): false {
-  if (thrown === MISS) {
-    data.rollbackMiss();
-    return false;
-  }
+/** Rolls the transaction back. Returns the load if `thrown` is MISS, and otherwise rethrows it. */
+function abort(data: SlotData, thrown: unknown): Promise<void> {
+  if (thrown === MISS) return data.rollbackMiss();
   data.rollback();
   throw thrown;
 }
 
-/** Stores the source position from an entry's trailer. After a MISS, it rolls the transaction back and returns false. */
-function storeTrailer(data: SlotData, { table }: EntryHeader, trailer: Buffer): boolean {
+/** Stores the source position from an entry's trailer, if any. After a MISS, it rolls the transaction back and returns the load. */
+function storeTrailer(data: SlotData, { table }: EntryHeader, trailer: Buffer | undefined): Promise<void> | undefined {
   try {
-    storeSourcePosition(data.tx, table, trailer);
-    return true;
+    if (trailer !== undefined) storeSourcePosition(data.tx, table, trailer);
+    return undefined;
   } catch (thrown) {
     return abort(data, thrown);
   }
 }
 
-function executeCommands(node: ShardNode, { slot: { data }, mayBeLong }: TriedTarget, bytes: EntryBytes): boolean {
+function executeCommands(
+  node: ShardNode,
+  { slot: { data }, mayBeLong }: TriedTarget,
+  bytes: EntryBytes,
+): Promise<void> | undefined {
   const { header } = node;
   if (mayBeLong) beginShortTry();
   try {
     if (mayBeLong && header.count > MAX_SHORT_COMMANDS) throw LONG;
     for (let position = 0, at = bytes.start + ENTRY_HEADER_BYTES; position < header.count; position++)
       at = executeNext(node, data, { header, bytes, at, position });
-    return true;
+    return undefined;
   } catch (thrown) {
     return abort(data, thrown);
   } finally {

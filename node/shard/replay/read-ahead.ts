@@ -61,10 +61,7 @@ export class ReplayReadAhead {
     node.readingAheadCount++;
   }
 
-  /**
-   * Starts prefetching. Call it after each cache miss of the replay.
-   * Call `SlotData.loaded()` first and keep its promise. Afterwards, `loaded()` would refer to the prefetch's reads instead.
-   */
+  /** Starts prefetching. Call it after each cache miss of the replay. */
   start(): void {
     const distance = Math.max(LEAST_DISTANCE, Math.floor(NODE_DISTANCE / this.#node.readingAheadCount));
     const hadCollections = this.#hasCollections;
@@ -111,11 +108,8 @@ export class ReplayReadAhead {
       if (data === undefined) continue;
       for (const position of findKeyPositions(command.keys, argv) ?? []) {
         if (this.#keysLeft-- <= 0) return hasCollection;
-        data.readAhead(
-          argv.database,
-          { buf: argv.buf, start: argv.start(position), end: argv.end(position) },
-          needOf(command, argv),
-        );
+        const key = { buf: argv.buf, start: argv.start(position), end: argv.end(position) };
+        data.readAhead({ database: argv.database, key, need: needOf(command, argv) }, "replay");
       }
     }
     return hasCollection;

@@ -56,7 +56,8 @@ interface SliceEnd {
   loading?: Promise<void>;
   /** The load of old log. */
   loadingLog?: Promise<void>;
-  hasMissed: boolean;
+  /** The load for the entry's cache miss. */
+  loadingMissed?: Promise<void> | undefined;
 }
 
 /** Ends a replay's wait for the other slots' replays, so that it notices a change of its role. */
@@ -84,12 +85,12 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
       if (slot.isClosed || state.index >= to) return;
       // A replay that has its turn in the queue of large writes must not wait for slots that may be queued behind it.
       const end = replaySlice(node, slot, { to, loads, pace, whenAhead: place ? "overtake" : "wait" });
-      if (end.long === undefined && !end.hasMissed) pace.end();
+      if (end.long === undefined && !end.loadingMissed) pace.end();
       isJustLoaded = end.loading !== undefined && place !== undefined;
       const loadingKeys = end.long && (place || !loads.mustQueue) ? loads.loadLong(slot, end.long) : undefined;
-      if (end.hasMissed || loadingKeys) {
-        const loaded = loadingKeys ?? Promise.all([data.loaded(), loads.noteMiss()]);
-        if (end.hasMissed) {
+      if (end.loadingMissed || loadingKeys) {
+        const loaded = loadingKeys ?? Promise.all([end.loadingMissed, loads.noteMiss()]);
+        if (end.loadingMissed) {
           readAhead ??= new ReplayReadAhead(node, () => lookAhead(node, slot, findEnd));
           readAhead.start();
         }
@@ -144,7 +145,7 @@ function lookAhead({ log }: ShardNode, slot: ReplayedSlot, findEnd: () => number
 
 function replaySlice(node: ShardNode, slot: ReplayedSlot, { to, loads, pace, whenAhead }: SliceOptions): SliceEnd {
   const { log } = node.deps;
-  const end: SliceEnd = { hasMissed: false };
+  const end: SliceEnd = { loadingMissed: undefined };
   let count = 0;
   let sizeBytes = 0;
   const onLoading = (loaded: Promise<void>, isLarge: boolean) => {
@@ -158,7 +159,7 @@ function replaySlice(node: ShardNode, slot: ReplayedSlot, { to, loads, pace, whe
       if (end.long !== undefined) return false;
     }
     try {
-      end.hasMissed = !loads.replay(slot, entry, true);
+      end.loadingMissed = loads.replay(slot, entry, true);
     } catch (thrown) {
       if (thrown !== LONG) throw thrown;
       // `loads` keeps its state, because the entry is executed again after waiting in the queue for long writes.
@@ -167,7 +168,7 @@ function replaySlice(node: ShardNode, slot: ReplayedSlot, { to, loads, pace, whe
       return false;
     }
     sizeBytes += entry.end - entry.start;
-    if (end.hasMissed || (isTimed && pace.isOver())) return false;
+    if (end.loadingMissed || (isTimed && pace.isOver())) return false;
     return ++count < SLICE_ENTRIES && sizeBytes < SLICE_BYTES;
   });
   assert(isHeld, "the log holds what the database lacks");
@@ -179,18 +180,17 @@ async function replayBatch(
   slot: ReplayedSlot,
   { batch, pace }: { readonly batch: LongBatch; readonly pace: Pace },
 ): Promise<void> {
-  const { data } = slot;
-  const commands = replayLongBatch(node, { slot, mayMiss: false }, batch);
+  const commands = replayLongBatch(node, slot, batch);
   const advance = () => showReplay(node, batch, () => commands.next());
   try {
     for (; !slot.isClosed; await pace.nextSlice()) {
       let next = advance();
       while (!next.done && next.value === undefined && !pace.isOver()) next = advance();
-      if (next.done) return next.value ? undefined : await data.loaded();
+      if (next.done) return await next.value;
       await next.value;
     }
   } finally {
-    commands.return(false);
+    commands.return(undefined);
   }
 }
 
@@ -203,19 +203,20 @@ async function replayLong(
   const { slices } = entry;
   const { clock } = node.deps;
   const drafted = slices
-    ? new DraftedWrite({ ...entry, slices, level: entry.header.level }, data, node.deps)
+    ? new DraftedWrite({ ...entry, slices, level: entry.header.level, kind: "replay" }, data, node.deps)
     : new SteppedReplay(entry, data, node.deps);
   const pauses = node.account.rests.begin();
   const loads = node.loads.open({ table: slot.log.table, kind: "replay", steps: [], dataOf: () => data });
-  const commit = () => commitLongEntry(node, { slot, mayMiss: loads.mayMiss }, { ...entry, drafted });
+  const commit = () => commitLongEntry(node, { slot, loads }, { ...entry, drafted });
   try {
     while (!slot.isClosed) {
       const fromMs = clock.monotonicMs();
       const outcome = showReplay(node, entry, () => drafted.step(entry.header.nowMs));
       pauses.noteStep(fromMs);
       if (outcome === "ready") {
-        if (showReplay(node, entry, () => loads.attempt(commit))) return;
-        await Promise.all([data.loaded(), loads.noteMiss()]);
+        const loading = showReplay(node, entry, () => loads.attempt(commit));
+        if (loading === undefined) return;
+        await Promise.all([loading, loads.noteMiss()]);
       } else if (outcome === "miss") await drafted.loading;
       else if (slot.role === "follower") await new Promise<void>((resolve) => pauses.after(resolve));
       if (outcome === "more" || pace.isOver()) await pace.nextSlice();

@@ -62,10 +62,8 @@ async function replayInFileOrder(
     if (shard === undefined || entry.index !== shard.state.index + 1) return;
     // Leave a large write, and its slot's later entries, to `replayRest`, which executes the write in steps.
     if (readLongEntry(node, entry) !== undefined) return;
-    if (!loads.replay(shard, entry, false)) {
-      loading = shard.data.loaded();
-      return "again";
-    }
+    loading = loads.replay(shard, entry, false);
+    if (loading !== undefined) return "again";
     entryCount++;
     return;
   };

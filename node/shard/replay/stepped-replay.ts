@@ -30,7 +30,7 @@ export class SteppedReplay {
     const { nowMs, seed, level } = entry.header;
     this.#step = entry;
     this.#clock = clock;
-    this.#prefetcher = new Prefetcher(data);
+    this.#prefetcher = new Prefetcher(data, "replay");
     this.#reply = new ReplyWriter(memory, { isLimited: false });
     this.#stepped = new SteppedCommand(oneSlot(data), { nowMs, seed, level }, { loads: this.#prefetcher.loads });
     this.#steps = this.#prepare(this.#stepped);

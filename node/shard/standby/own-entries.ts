@@ -26,9 +26,10 @@ import { LiveRecord } from "../../datatypes/record.ts";
 import { copyFromString, stringSize } from "../../datatypes/string/string.ts";
 import { MISS } from "../../engine/transaction.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
+import type { CallLoads } from "../misses/call-loads.ts";
 import type { ShardNode } from "../shard-node.ts";
 import type { Shards } from "../shards.ts";
-import type { SlotData } from "../slot-data.ts";
+import type { Miss, SlotData } from "../slot-data.ts";
 import type { SlotShard } from "../slot-shard.ts";
 import { refusal } from "./refusal.ts";
 import type { InternalString } from "./standby-keys.ts";
@@ -94,24 +95,26 @@ export class OwnEntries {
 
   /** Runs `read` in a transaction at the slot's time, and retries it after each cache miss. `read` must not change any data. */
   async inspect<Result>(read: (data: SlotData) => Result): Promise<Result> {
-    const { data, table } = this.#shard;
-    const loads = this.#deps.shards.openMissLoads(table);
+    const { table } = this.#shard;
+    const loads = this.#deps.shards.openMissLoads(table, "replay");
     try {
       for (;;) {
         this.check();
-        const found = loads.attempt(() => this.#tryRead(read, loads.mayMiss));
-        if (found !== undefined) return found.result;
-        await Promise.all([data.loaded(), loads.noteMiss()]);
+        const found = loads.attempt(() => this.#tryRead(read, loads));
+        if ("result" in found) return found.result;
+        await Promise.all([found.loaded, loads.noteMiss()]);
       }
     } finally {
       loads.close();
     }
   }
 
-  /** Returns undefined after a cache miss. */
-  #tryRead<Result>(read: (data: SlotData) => Result, mayMiss: boolean): { readonly result: Result } | undefined {
+  #tryRead<Result>(read: (data: SlotData) => Result, loads: CallLoads): { readonly result: Result } | Miss {
     const { data, state } = this.#shard;
-    data.begin({ nowMs: state.nowMs, seed: 0, level: this.#deps.node.deps.level(), mayMiss });
+    data.begin(
+      { nowMs: state.nowMs, seed: 0, level: this.#deps.node.deps.level(), mayMiss: loads.mayMiss },
+      loads.carried,
+    );
     try {
       const result = read(data);
       data.rollback();
@@ -121,8 +124,7 @@ export class OwnEntries {
         data.rollback();
         throw thrown;
       }
-      data.rollbackMiss();
-      return undefined;
+      return { loaded: data.rollbackMiss() };
     }
   }
 

@@ -3,6 +3,7 @@
 import { beginShortTry, endShortTry } from "../../commands/steps/in-steps.ts";
 import { needOf } from "../../commands/table/command.ts";
 import { slotOfKey } from "../../commands/table/key-slots.ts";
+import type { Loads } from "../../engine/transactions/loads.ts";
 import type { SlotLayout } from "../../meta/slot.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import type { BatchStep } from "../executor.ts";
@@ -29,7 +30,9 @@ export function readRecordsAhead(steps: readonly BatchStep[], slots: BatchSlots)
     const at = onlyKeyOf(step);
     if (at === undefined) continue;
     const key = { buf: argv.buf, start: argv.start(at), end: argv.end(at) };
-    slots.dataOf(slotOfKey(argv, at, slots.layout))?.readAhead(argv.database, key, needOf(step.command, argv));
+    slots
+      .dataOf(slotOfKey(argv, at, slots.layout))
+      ?.readAhead({ database: argv.database, key, need: needOf(step.command, argv) });
   }
 }
 
@@ -37,27 +40,24 @@ export function readRecordsAhead(steps: readonly BatchStep[], slots: BatchSlots)
 export function readPagesAhead(
   { stamp, deps }: ShardNode,
   steps: readonly BatchStep[],
-  { layout, dataOf, reply }: BatchSlots & { readonly reply: ReplyWriter },
+  { layout, dataOf, reply, loads }: BatchSlots & { readonly reply: ReplyWriter; readonly loads: Loads },
 ): Promise<void>[] {
   const endMs = deps.clock.monotonicMs() + DRY_RUNS_MS;
-  const loads: Promise<void>[] = [];
+  const loading: Promise<void>[] = [];
   for (const step of steps) {
     const { command, argv } = step;
     const at = onlyKeyOf(step);
     if (at === undefined || !command.isQuick || command.isRandom || argv.count > MAX_ARGUMENTS) continue;
     const data = dataOf(slotOfKey(argv, at, layout));
     if (data === undefined || command.group === "string" || command.group === "generic") continue;
-    data.begin(stamp);
+    data.begin(stamp, loads);
     beginShortTry();
     if (dryRun(step, { tx: data.tx, stamp, reply })) data.rollback();
-    else {
-      data.rollbackMiss();
-      loads.push(data.loaded());
-    }
+    else loading.push(data.rollbackMiss());
     endShortTry();
     if (deps.clock.monotonicMs() > endMs) break;
   }
-  return loads;
+  return loading;
 }
 
 function onlyKeyOf({ command: { hasOneKey, keys }, argv }: BatchStep): number | undefined {

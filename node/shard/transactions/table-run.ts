@@ -48,6 +48,7 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, isErrorReply } from "../../resp/reply-scan.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { BatchStep } from "../executor.ts";
+import type { CallLoads } from "../misses/call-loads.ts";
 import { dryRun, isInMemory, mayReadMuch } from "../misses/dry-run.ts";
 import { LastingLoads } from "../misses/lasting-loads.ts";
 import { readOnlyText } from "../read-only-text.ts";
@@ -82,11 +83,14 @@ export interface RunRequest {
   readonly reach: TableReach;
   /** Whether a blocking command may wait. False in an EXEC, where such a command replies as if it had timed out. */
   readonly mayBlock: boolean;
+  readonly loads?: CallLoads | undefined;
 }
 
 interface RunShape {
   readonly reach: TableReach;
   readonly lastingStamp?: MutableStamp;
+  /** The loads of a call that keeps missing. A run that spans several turns has its own instead. */
+  readonly loads?: CallLoads | undefined;
 }
 
 /** A run's state in one slot: its transaction, and the writes to log. */
@@ -124,6 +128,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   #loading: Promise<unknown> | undefined;
   /** The object that all of the run's transactions carry. */
   readonly #carried: Loads;
+  readonly #callLoads: CallLoads | undefined;
   /** Whether the transactions of a `LastingRun` may throw MISS now, because nothing is being written. */
   #mayMiss = false;
   #missed: Share[] = [];
@@ -152,10 +157,11 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
    * `home` is the slot to which the call was routed. Pass `lastingStamp` for a run that may span several turns.
    * Without it, the caller must already have begun a transaction on `home`, with `node.stamp`.
    */
-  constructor(node: ShardNode, home: RunSlot, { reach, lastingStamp }: RunShape) {
+  constructor(node: ShardNode, home: RunSlot, { reach, lastingStamp, loads }: RunShape) {
     this.reach = reach;
     this.#node = node;
     this.#lastingStamp = lastingStamp;
+    this.#callLoads = loads;
     const { table } = home.log;
     this.#loads =
       lastingStamp &&
@@ -370,7 +376,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     try {
       return this.execute(command, argv, reply);
     } catch (thrown) {
-      if (thrown === MISS && !command.hasOneKey) this.#node.loads.current?.noteCalled({ command, argv: argv.own() });
+      if (thrown === MISS && !command.hasOneKey) this.#callLoads?.noteCalled({ command, argv: argv.own() });
       throw thrown;
     }
   }
@@ -498,10 +504,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const loads: Promise<void>[] = [];
     for (const share of this.#shares.splice(0).reverse()) {
       const data = dataOf(share);
-      if (share.hasMissed) {
-        data.rollbackMiss();
-        loads.push(data.loaded());
-      } else data.rollback();
+      if (share.hasMissed) loads.push(data.rollbackMiss());
+      else data.rollback();
     }
     return Promise.all(loads).then(() => undefined);
   }

@@ -31,6 +31,7 @@ import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
 import { testMemory } from "../../support/limits/test-memory.ts";
 import type { ReplicaMachine } from "../../support/replication/replica-machine.ts";
 import { Site } from "../../support/standby/standby-machines.ts";
+import { retryMisses } from "../../support/storage/test-run.ts";
 
 const registry = new CommandRegistry<never>(loggedCommands);
 const EQUAL = "the standby equals its source";
@@ -156,8 +157,8 @@ async function writeMixture(world: ArchiverWorld, options: { isReplicated?: bool
     for (const line of lines) {
       const argv = Argv.of(...line);
       const execute = () =>
-        replica.shard.execute(registry.resolve(argv) as DataCommand, argv, new ReplyWriter(testMemory));
-      while (execute() !== "done") await replica.shard.loaded();
+        replica.shard.execute({ command: registry.resolve(argv) as DataCommand, argv }, new ReplyWriter(testMemory));
+      expect(await retryMisses(execute)).toBe("done");
     }
   }
   return world.write(3, options);

@@ -31,7 +31,7 @@ function execute(): void {
   node.plane.executors.sampler.countdown = 2 ** 30;
   for (const argv of argvs) {
     reply.rewind(0);
-    shard.execute(command, argv, reply);
+    shard.execute({ command, argv }, reply);
   }
 }
 

@@ -27,13 +27,12 @@ async function start(node: number, read: string) {
   const execute = slot.execute.bind(slot);
   const gate = Promise.withResolvers<void>();
   let [isSlow, executionCount, missCount] = [true, 0, 0];
-  vi.spyOn(slot, "loaded").mockReturnValue(gate.promise);
-  vi.spyOn(slot, "execute").mockImplementation((command, argv, reply) => {
-    const isCounted = read.toLowerCase().startsWith(command.name);
+  vi.spyOn(slot, "execute").mockImplementation((request, reply) => {
+    const isCounted = read.toLowerCase().startsWith(request.command.name);
     if (isCounted && isSlow) missCount++;
-    if (isCounted && isSlow) return "miss";
+    if (isCounted && isSlow) return { loaded: gate.promise };
     if (isCounted) executionCount++;
-    return execute(command, argv, reply);
+    return execute(request, reply);
   });
   const connectionOf = (id: number) =>
     [...harness.node(node).server.clients.all()].find(({ session }) => session.id === id);

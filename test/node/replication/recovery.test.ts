@@ -130,7 +130,7 @@ it("a recovering leader keeps a multi-slot transaction whole, however long the s
   await cluster.pass(5);
   const step = { command: commandNamed("mset"), argv: Argv.of("mset", "a", 1, "b", 2) };
   const reach = { ...hashLayout(2), hasOrderedKeys: false, isTogether: true };
-  cluster.replica(0, 0).shard.executeAll([step], new ReplyWriter(testMemory), reach);
+  cluster.replica(0, 0).shard.executeAll({ steps: [step], table: reach }, new ReplyWriter(testMemory));
   cluster.machine(0).plane.executors.endTurn();
   await cluster.pass(200);
   const ends = [0, 1].map((slot) => cluster.replica(slot, 1).last);

@@ -171,7 +171,12 @@ test("long commands use their selected database, even across a SWAPDB and in a r
 test("a COPY … DB that was refused at feature level 1 copies nothing when it is replayed at a higher level", async () => {
   let node = await start(new TestDisk(), 1);
   const reply = new ReplyWriter(testMemory);
-  node.replica(0).shard.executeAll([callOf(["SET", "a", 1]), callOf(["COPY", "a", "a", "DB", 1])], reply, ONE_SLOT);
+  node
+    .replica(0)
+    .shard.executeAll(
+      { steps: [callOf(["SET", "a", 1]), callOf(["COPY", "a", "a", "DB", 1])], table: ONE_SLOT },
+      reply,
+    );
   expect(reply.buf.toString("latin1", 0, reply.length)).toMatch(/^\+OK\r\n-ERR syntax error/);
   await node.endTurn();
   node = await start(await node.die());

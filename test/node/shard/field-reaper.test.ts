@@ -24,7 +24,7 @@ const lead = () => new TestDataPlane(new TestDisk(), OPTIONS).lead(1);
 const shardOf = (node: TestDataPlane) => node.replica(0).shard;
 const run = (node: TestDataPlane, line: string) => node.run(0, ...line.split(" "));
 const recordOf = (node: TestDataPlane) =>
-  (peekRecord(shardOf(node).data, KEY, 0) as Buffer | undefined)?.toString("hex");
+  (peekRecord(shardOf(node).data, KEY, { nowMs: 0 }) as Buffer | undefined)?.toString("hex");
 
 /** Starts a leader with the hash `h`. Its field `kept` has no expiry, and `count` other fields expire in a second. */
 async function leadWith(count: number): Promise<TestDataPlane> {

@@ -26,10 +26,10 @@ async function countTries(node: TestDataPlane, ...commands: readonly (readonly (
     const [first] = batch;
     const outcome =
       batch.length === 1 && first
-        ? shard.execute(first.command, first.argv, reply)
-        : shard.executeAll(batch, reply, ONE_SLOT);
-    if (outcome !== "miss") return { outcome, count };
-    await shard.loaded();
+        ? shard.execute(first, reply)
+        : shard.executeAll({ steps: batch, table: ONE_SLOT }, reply);
+    if (typeof outcome === "string") return { outcome, count };
+    await outcome.loaded;
   }
   return { outcome: "endless", count: MAX_TRIES };
 }

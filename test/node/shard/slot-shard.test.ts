@@ -47,8 +47,8 @@ test("a command that throws unexpectedly returns an internal error and changes n
   const reply = new ReplyWriter(testMemory);
   const shard = node.shard(0);
   for (const run of [
-    () => shard.execute(command, argv, reply),
-    () => shard.executeAll([{ command, argv }], reply, ONE_SLOT),
+    () => shard.execute({ command, argv }, reply),
+    () => shard.executeAll({ steps: [{ command, argv }], table: ONE_SLOT }, reply),
   ]) {
     expect(run()).toBe("refused");
     expect(shard.refusal).toEqual({ reason: "limit", error: "ERR internal error: a broken invariant" });
@@ -273,27 +273,20 @@ test("a command that misses the cache, blocks or throws leaves no write and no p
     throw MISS;
   });
   // The test throws MISS itself, so the engine has no read to start. A plain rollback replaces `rollbackMiss`.
-  vi.spyOn(shard.data, "rollbackMiss").mockImplementationOnce(() => shard.data.rollback());
-  expect(shard.execute(missing, Argv.of("x"), reply)).toBe("miss");
-  await shard.loaded();
-  expect(
-    shard.execute(
-      customCommand(() => BLOCK),
-      Argv.of("x"),
-      reply,
-    ),
-  ).toBe("block");
+  vi.spyOn(shard.data, "rollbackMiss").mockImplementationOnce(async () => shard.data.rollback());
+  expect(shard.execute({ command: missing, argv: Argv.of("x") }, reply)).toEqual({ loaded: expect.any(Promise) });
+  expect(shard.execute({ command: customCommand(() => BLOCK), argv: Argv.of("x") }, reply)).toBe("block");
   const failing = customCommand((context) => {
     write(context);
     throw new TypeError("broken");
   });
-  expect(shard.execute(failing, Argv.of("x"), reply)).toBe("refused");
+  expect(shard.execute({ command: failing, argv: Argv.of("x") }, reply)).toBe("refused");
   expect(shard.refusal).toEqual({ reason: "limit", error: "ERR internal error: broken" });
   expect(node.failures).toEqual([new TypeError("broken")]);
   expect(reply.length).toBe(before);
   expect(node.shard(0).recordCount).toBe(0);
   expect(shard.log.index).toBe(0);
-  expect(shard.execute(customCommand(write, ["readonly"]), Argv.of("x"), reply)).toBe("refused");
+  expect(shard.execute({ command: customCommand(write, ["readonly"]), argv: Argv.of("x") }, reply)).toBe("refused");
   expect(shard.refusal).toEqual({ reason: "limit", error: expect.stringContaining("flag write") });
   expect(node.shard(0).recordCount).toBe(0);
 });

@@ -51,10 +51,11 @@ export class Clients {
   /** Wraps the slots that the node leads, to record where and in which term each command is executed. */
   watch({ machine, agent }: NodeProcess): void {
     machine.data.watch.onLead = ({ shard }) => {
-      shard.execute = (command, argv, reply) => {
+      shard.execute = (request, reply) => {
+        const { argv } = request;
         const start = reply.length;
         const term = shard.log.leadTerm;
-        const outcome = SlotShard.prototype.execute.call(shard, command, argv, reply);
+        const outcome = SlotShard.prototype.execute.call(shard, request, reply);
         const write = outcome === "done" && argv.count === 3 && this.commands[Number(argv.text(2).slice(1, -1))];
         if (write)
           write.executed = {

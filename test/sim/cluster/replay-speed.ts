@@ -31,20 +31,13 @@ export class ReplaySpeed {
   #slow(shard: SlotShard, clock: Clock, reserveMs: () => number): void {
     const replay = shard.replay.bind(shard);
     let paidIndex = 0;
-    shard.replay = (entry, mayMiss, mayBeLong) => {
+    shard.replay = (entry, attempt) => {
+      const mayMiss = attempt.loads?.mayMiss ?? true;
       const isFree = this.entriesPerSecond === Number.POSITIVE_INFINITY || !mayMiss || entry.index === paidIndex;
       const waitMs = isFree ? 0 : reserveMs();
       paidIndex = entry.index;
       // A timer takes at least 1 ms, so shorter waits are accumulated until they reach that.
-      if (waitMs < 1) return replay(entry, mayMiss, mayBeLong);
-      // Fake a cache miss. The replay then calls `data.loaded()` at once to wait for the disk, and gets the delay instead.
-      const { data } = shard;
-      const { loaded } = data;
-      data.loaded = () => {
-        data.loaded = loaded;
-        return delay(clock, waitMs);
-      };
-      return false;
+      return waitMs < 1 ? replay(entry, attempt) : delay(clock, waitMs);
     };
   }
 }

@@ -5,16 +5,13 @@
  * `appendError` fails the log append at the end of the turn.
  */
 
-import type { Argv } from "../../../node/base/argv.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { CommandRegistry, loggedCommands } from "../../../node/commands/registry.ts";
-import type { DataCommand } from "../../../node/commands/table/command.ts";
 import { Engine } from "../../../node/engine/engine.ts";
 import { engineOptions } from "../../../node/engine/engine-options.ts";
 import type { TableId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import type { ReplyWriter } from "../../../node/resp/reply.ts";
 import type { Executors, Outcome, Refusal, SlotExecutor } from "../../../node/shard/executor.ts";
 import { ShardNode } from "../../../node/shard/shard-node.ts";
 import { Shards } from "../../../node/shard/shards.ts";
@@ -32,8 +29,10 @@ const HASH_KEY = { k0: 0x01234567, k1: 0x89abcdef | 0 };
 
 /** A SlotShard with faults that a test switches on. */
 class MapExecutor extends SlotShard {
-  /** The number of upcoming executions that report a cache miss. Each simulated load takes one event-loop iteration. */
+  /** The number of upcoming executions that report a cache miss. */
   missNext = 0;
+  /** Returns the load of such a miss. By default, it takes one event-loop iteration. */
+  loaded: () => Promise<void> = settle;
   executedCount = 0;
   /**
    * The last refusal that the shard set by itself. If `refusal` differs from this, a test set it, and all commands are refused.
@@ -50,8 +49,8 @@ class MapExecutor extends SlotShard {
     this.becomeReady();
   }
 
-  override execute(command: DataCommand, argv: Argv, reply: ReplyWriter): Outcome {
-    return this.#unlessFaulty(() => super.execute(command, argv, reply));
+  override execute(...parts: Parameters<SlotExecutor["execute"]>): Outcome {
+    return this.#unlessFaulty(() => super.execute(...parts));
   }
 
   override executeAll(...parts: Parameters<SlotExecutor["executeAll"]>): Outcome {
@@ -62,14 +61,10 @@ class MapExecutor extends SlotShard {
     return this.#unlessFaulty(() => super.executeAcross(...parts));
   }
 
-  override async loaded(): Promise<void> {
-    await Promise.all([super.loaded(), settle()]);
-  }
-
   #unlessFaulty(run: () => Outcome): Outcome {
     if (this.missNext > 0) {
       this.missNext--;
-      return "miss";
+      return { loaded: this.loaded() };
     }
     if (this.refusal !== undefined && this.refusal !== this.#ownRefusal) return "refused";
     const outcome = run();

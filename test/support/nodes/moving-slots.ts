@@ -92,7 +92,9 @@ export class MovingSlots {
   /** Runs a command directly on the slot's data, whether or not any node serves the slot. */
   executeInData(slot: number, name: string, ...words: string[]): void {
     const command = commandNamed(name.toLowerCase());
-    render(testMemory, 2, (reply) => this.#data.add(TABLE, slot).execute(command, Argv.of(name, ...words), reply));
+    render(testMemory, 2, (reply) =>
+      this.#data.add(TABLE, slot).execute({ command, argv: Argv.of(name, ...words) }, reply),
+    );
   }
 
   indexOf(slot: number): number {

@@ -19,6 +19,7 @@ import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { testMemory } from "../limits/test-memory.ts";
 import { ReplicaMachine } from "../replication/replica-machine.ts";
 import { LOG_IDENTITY, TABLE } from "../storage/test-log.ts";
+import { retryMisses } from "../storage/test-run.ts";
 
 const registry = new CommandRegistry<never>(loggedCommands);
 const SOURCE_START_MS = 1_700_000_000_000;
@@ -88,11 +89,7 @@ export class Site {
     const { shard } = this.replica();
     const reply = new ReplyWriter(testMemory);
     const reach = { ...hashLayout(this.slots.length), hasOrderedKeys: false, isTogether: true };
-    for (let outcome = shard.executeAll(batch, reply, reach); outcome !== "done"; ) {
-      expect(outcome).toBe("miss");
-      await shard.loaded();
-      outcome = shard.executeAll(batch, reply, reach);
-    }
+    expect(await retryMisses(() => shard.executeAll({ steps: batch, table: reach }, reply))).toBe("done");
     this.machine.plane.executors.endTurn();
     return reply.buf.toString("latin1", 0, reply.length);
   }

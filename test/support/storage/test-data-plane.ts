@@ -99,7 +99,7 @@ function withReply(execute: () => Outcome): Execution {
 
 /** Executes a command once, without retrying a cache miss or ending the current turn. */
 export function executeAt(shard: SlotShard, argv: Argv): Execution {
-  return withReply(() => shard.execute(commandOf(argv), argv, reply));
+  return withReply(() => shard.execute({ command: commandOf(argv), argv }, reply));
 }
 
 /** Runs a command without ending the current turn, and retries it after each cache miss. @throws Error if the slot refuses it. */
@@ -108,8 +108,8 @@ export async function runAtLeader(shard: SlotShard, argv: Argv): Promise<string>
     const { outcome, reply: text } = executeAt(shard, argv);
     if (outcome === "done") return text;
     if (outcome === "long") return await new TestRun(shard, argv).finish();
-    if (outcome !== "miss") throw new Error(`${outcome} ${JSON.stringify(shard.refusal)}`);
-    await shard.loaded();
+    if (typeof outcome === "string") throw new Error(`${outcome} ${JSON.stringify(shard.refusal)}`);
+    await outcome.loaded;
   }
 }
 
@@ -182,7 +182,7 @@ export class TestDataPlane {
   /** Executes the commands as one EXEC, without retrying a cache miss. */
   executeAll(slot: number, ...commands: readonly Words[]): Execution {
     const batch = commands.map((parts) => Argv.of(...parts)).map((argv) => ({ argv, command: commandOf(argv) }));
-    return withReply(() => this.shard(slot).executeAll(batch, reply, ONE_SLOT));
+    return withReply(() => this.shard(slot).executeAll({ steps: batch, table: ONE_SLOT }, reply));
   }
 
   /** Runs a command without ending the current turn, and retries it after each cache miss. */

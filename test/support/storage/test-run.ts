@@ -6,6 +6,7 @@ import { Argv } from "../../../node/base/argv.ts";
 import { CommandRegistry, dataCommands } from "../../../node/commands/registry.ts";
 import { type Protocol, ReplyWriter } from "../../../node/resp/reply.ts";
 import type { LongRun, Outcome, SlotExecutor, StepOutcome } from "../../../node/shard/executor.ts";
+import type { Miss } from "../../../node/shard/slot-data.ts";
 import { testMemory } from "../limits/test-memory.ts";
 import { ONE_SLOT } from "./test-log.ts";
 
@@ -32,9 +33,17 @@ export function longText(sizeBytes: number, mark = "t"): string {
     .slice(0, sizeBytes);
 }
 
+/** Repeats `attempt` after each cache miss, and returns its first other outcome. */
+export async function retryMisses(attempt: () => Outcome): Promise<Exclude<Outcome, Miss>> {
+  for (let outcome = attempt(); ; outcome = attempt()) {
+    if (typeof outcome === "string") return outcome;
+    await outcome.loaded;
+  }
+}
+
 export function outcomeOf(executor: SlotExecutor, parts: Parts): Outcome {
   const { command, argv } = callOf(parts);
-  return executor.execute(command, argv, new ReplyWriter(testMemory));
+  return executor.execute({ command, argv }, new ReplyWriter(testMemory));
 }
 
 /** Runs the command inside an EXEC, where it is not split into steps, and returns its reply. */
@@ -43,10 +52,10 @@ export async function runWhole(executor: SlotExecutor, parts: Parts | Argv, prot
   reply.protocol = protocol;
   const batch = [callOf(parts)];
   for (;;) {
-    const outcome = executor.executeAll(batch, reply, ONE_SLOT);
+    const outcome = executor.executeAll({ steps: batch, table: ONE_SLOT }, reply);
     if (outcome === "done") return reply.buf.toString("latin1", 0, reply.length);
-    if (outcome !== "miss") throw new Error(`${outcome} ${JSON.stringify(executor.refusal)}`);
-    await executor.loaded();
+    if (typeof outcome === "string") throw new Error(`${outcome} ${JSON.stringify(executor.refusal)}`);
+    await outcome.loaded;
   }
 }
 

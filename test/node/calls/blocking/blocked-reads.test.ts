@@ -29,7 +29,7 @@ async function start(via: number) {
   for (const [node, { executors }] of own.nodes.entries())
     executors.find = () => (node === leader ? executor : undefined);
   const parkedCount = () =>
-    execute.mock.calls.filter(([, argv], i) => {
+    execute.mock.calls.filter(([{ argv }], i) => {
       const isAnsweredWithStart = via !== leader && argv.text(argv.count - 1) === "$";
       return execute.mock.results[i]?.value === "block" && !isAnsweredWithStart;
     }).length;
@@ -112,7 +112,7 @@ describe.each([
     await readers[0]?.expect(served("s", 1));
     await readers[1]?.expect(served("s", 2));
     await readers[5]?.expect(served("s", 1));
-    expect(execute.mock.calls.filter(([, argv]) => ["d", "e"].includes(argv.text(3)))).toEqual([]);
+    expect(execute.mock.calls.filter(([{ argv }]) => ["d", "e"].includes(argv.text(3)))).toEqual([]);
     expect(await write("XPENDING s g", "XPENDING s h")).toMatch(/^\*4\r\n:2\r\n.*\*4\r\n:0\r\n/s);
     await write("XADD s 3 f v");
     await readers[2]?.expect(served("s", 3));
@@ -157,8 +157,7 @@ describe.each([
     const { own, write, wait, executor, execute } = await start(via);
     const [first, second] = [await wait("XREAD BLOCK 0 STREAMS s 0"), await wait("XREAD BLOCK 0 STREAMS s 0")];
     const { promise, resolve } = Promise.withResolvers<void>();
-    executor.loaded = () => promise;
-    executor.onTouched({ database: 0, key: Buffer.from("s") }, () => execute.mockReturnValueOnce("miss"));
+    executor.onTouched({ database: 0, key: Buffer.from("s") }, () => execute.mockReturnValueOnce({ loaded: promise }));
     await write("XADD s 1 f v");
     await (await own.client(via)).send(commands(`CLIENT UNBLOCK ${own.clientId(via, 2)} ERROR`)).expect(":1\r\n");
     await first.expect("-UNBLOCKED");

@@ -282,9 +282,9 @@ test("replies to a blocked local client do not leak into the replies to forwarde
   client.send("BLPOP b 0\r\nECHO private\r\n");
   await waitFor(() => harness?.nodes[0]?.server.clients.blockedCount === 1);
   const execute = executor.execute.bind(executor);
-  executor.execute = (what, argv, reply) => {
-    if (what.name === "blpop") executor.refusal = { reason: "limit", error: "OOM no room" };
-    return execute(what, argv, reply);
+  executor.execute = (request, reply) => {
+    if (request.command.name === "blpop") executor.refusal = { reason: "limit", error: "OOM no room" };
+    return execute(request, reply);
   };
   await expectAnswers(run(["RPUSH b 1"], [1]), [":1"]);
   await client.expect("-OOM no room\r\n$7\r\nprivate\r\n");

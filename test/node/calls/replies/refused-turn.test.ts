@@ -32,7 +32,9 @@ const shardOf = (slot: number) => leader.plane.executors.find(tableId(1), slot) 
 /** Executes a SET as if a client had sent it. Returns whether it was acknowledged, and whether it is in the binlog. */
 async function write(slot: number): Promise<{ isAcknowledged: boolean; isLogged: boolean }> {
   const shard = shardOf(slot);
-  expect(shard.execute(commandNamed("set"), Argv.of("SET", "k", "v"), new ReplyWriter(testMemory))).toBe("done");
+  expect(
+    shard.execute({ command: commandNamed("set"), argv: Argv.of("SET", "k", "v") }, new ReplyWriter(testMemory)),
+  ).toBe("done");
   const { index } = shard.log;
   const error = await leader.calls.turn.ended();
   return { isAcknowledged: error === undefined, isLogged: shard.log.index >= index };

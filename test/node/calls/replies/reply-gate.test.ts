@@ -153,7 +153,7 @@ it("after a read of an expired key, the leader logs its current time before a lo
   const expiresMs = await expire(await connect(leader));
   const { executors } = leader.plane;
   for (const shard of shardsOf(leader))
-    shard.execute(commandNamed("get"), Argv.of("GET", "k"), new ReplyWriter(testMemory));
+    shard.execute({ command: commandNamed("get"), argv: Argv.of("GET", "k") }, new ReplyWriter(testMemory));
   const hold = executors.scriptRuns.hold({ table: tableId(1), slot: 0 }, ONE_SLOT);
   executors.endTurn();
   expect(shardsOf(leader).every(({ state }) => state.nowMs >= expiresMs)).toBe(true);

@@ -15,12 +15,12 @@ async function start(costMs: number) {
   const execute = executor.execute.bind(executor);
   const executed: string[] = [];
   const turnMs = new Map<number, number>();
-  executor.execute = (what, argv, reply) => {
-    const takenMs = what.name === "get" ? 0 : costMs;
-    executed.push(what.name);
+  executor.execute = (request, reply) => {
+    const takenMs = request.command.name === "get" ? 0 : costMs;
+    executed.push(request.command.name);
     clock.advance(takenMs);
     turnMs.set(own.executors.turnCount, (turnMs.get(own.executors.turnCount) ?? 0) + takenMs);
-    return execute(what, argv, reply);
+    return execute(request, reply);
   };
   return { own, executed, longestTurnMs: () => Math.max(...turnMs.values()) };
 }

@@ -40,10 +40,10 @@ class World {
     for (const [index, name] of NAMES.entries()) {
       for (const executor of executors.leading(tableId(index + 1))) {
         const execute = executor.execute.bind(executor);
-        executor.execute = (what, argv, reply) => {
+        executor.execute = (request, reply) => {
           started.clock.stall(started.costMs[name]);
           started.usedMs[name] += started.costMs[name];
-          return execute(what, argv, reply);
+          return execute(request, reply);
         };
       }
     }

@@ -100,7 +100,7 @@ test("a JSON.ARRPOP that was refused in a RESP2 transaction pops nothing in a bi
   const node = await open(new TestDisk());
   await node.run(0, "JSON.GET", "k");
   const batch = [callOf(["JSON.SET", "k", "$", "[1,2]"]), callOf(["JSON.ARRPOP", "k", "FORMAT", "EXPAND", "$"])];
-  expect(node.replica(0).shard.executeAll(batch, new ReplyWriter(testMemory), ONE_SLOT)).toBe("done");
+  expect(node.replica(0).shard.executeAll({ steps: batch, table: ONE_SLOT }, new ReplyWriter(testMemory))).toBe("done");
   await node.endTurn();
   const before = await node.run(0, "JSON.GET", "k");
   expect(before).toContain("[1,2]");

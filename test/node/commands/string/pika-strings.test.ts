@@ -74,7 +74,7 @@ test("SET VX in a log entry of feature level 1 stays a syntax error when it is r
   const large = longText(600_000);
   const old = await open(new TestDisk(), 1);
   const batch = [callOf(["SET", "k", "old"]), callOf(["SET", "k", "new", "VX", "old"])];
-  expect(old.replica(0).shard.executeAll(batch, new ReplyWriter(testMemory), ONE_SLOT)).toBe("done");
+  expect(old.replica(0).shard.executeAll({ steps: batch, table: ONE_SLOT }, new ReplyWriter(testMemory))).toBe("done");
   for (const value of ["new", large])
     expect(await old.run(0, "SET", "k", value, "VX", "old")).toBe("-ERR syntax error\r\n");
   await old.endTurn();

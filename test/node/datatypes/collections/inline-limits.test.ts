@@ -85,7 +85,8 @@ function start(level = 6, check = checkCollections) {
 
 async function startNode(level: () => number, disk = new TestDisk()) {
   const node = await new TestDataPlane(disk, { level, cacheBytes: 2 ** 22, segmentBytes: 2 ** 22 }).lead(1);
-  const record = () => peekRecord(node.shard(0).data, { database: 0, key: Buffer.from("k") }, 0) as Buffer | undefined;
+  const record = () =>
+    peekRecord(node.shard(0).data, { database: 0, key: Buffer.from("k") }, { nowMs: 0 }) as Buffer | undefined;
   const isTree = () => isRecordTree(record() ?? Buffer.of(0), 0);
   const stored = () => ({ record: record()?.toString("hex"), sizeBytes: node.plane.engine.slot(TABLE, 0)?.sizeBytes });
   return { node, record, isTree, stored };

@@ -31,6 +31,7 @@ async function start(maxReplyBytes = 1024 * 1024) {
       set,
       ...set.load(
         keys.map((key) => ({ space, database: 0, key: rangeOf(key), need: needsValue ? "value" : "header" })),
+        "command",
       ),
     };
   };
@@ -104,7 +105,7 @@ test("only the set whose values overflow reports a loss", async () => {
   await large.loaded;
   const small = pin(KEYS.slice(0, 1));
   await small.loaded;
-  for (const { set } of [large, small]) set.load([]);
+  for (const { set } of [large, small]) set.load([], "command");
   expect([large.set.hasLostValues, small.set.hasLostValues]).toEqual([true, false]);
 });
 

@@ -62,7 +62,7 @@ test.each([
   const harness = await EngineHarness.open();
   const { reads } = readPathOver(harness);
   harness.slowReads(latencyUs);
-  for (let i = 0; i < 50; i++) reads.readSync(harness.space, Buffer.of(i));
+  for (let i = 0; i < 50; i++) reads.readSync({ space: harness.space, databaseKey: Buffer.of(i) }, "command");
   const counts = { alone: 0, together: 0 };
   for (let i = 0; i < 20; i++, await nextTurn()) if (reads.shouldMiss(false)) counts.alone++;
   for (let i = 0; i < 20; i++) if (reads.shouldMiss(false)) counts.together++;
@@ -74,7 +74,7 @@ test("a command stops blocking after 20 ms, even if only one of its reads in 40 
   const { reads } = readPathOver(harness);
   for (let i = 0; i < 5000 && !reads.shouldMiss(false); i++) {
     harness.slowReads(i % 40 === 0 ? 2000 : 0);
-    reads.readSync(harness.space, Buffer.of(i));
+    reads.readSync({ space: harness.space, databaseKey: Buffer.of(i) }, "command");
   }
   expect(harness.clock.monotonicMs()).toBe(20);
 });

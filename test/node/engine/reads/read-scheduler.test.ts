@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import { delay, nextTurn } from "../../../../node/base/clock.ts";
-import { Pace } from "../../../../node/base/time/pace.ts";
 import type { WorkKind } from "../../../../node/base/time/work-kinds.ts";
 import { DirtyTracker } from "../../../../node/engine/cache/dirty-tracker.ts";
 import { RecordCache } from "../../../../node/engine/cache/record-cache.ts";
@@ -63,19 +62,17 @@ async function openDisk(limits = SMALL, system?: { readonly deviceMs: number; re
     });
   };
   const get = async (space: SlotSpace) => {
-    if (reads.shouldMiss(false)) await reads.load(newEntry(space));
-    else reads.readSync(space, newEntry(space).databaseKey);
+    if (reads.shouldMiss(false)) await reads.load(newEntry(space), "command");
+    else reads.readSync(newEntry(space), "command");
   };
-  const loadMany = (space: SlotSpace, length: number) => reads.loadAll(Array.from({ length }, () => newEntry(space)));
-  const readAhead = (space: SlotSpace, length: number) =>
-    Array.from({ length }).filter(() => reads.readAhead({ space, database: 0, key: newKey(), need: "value" })).length;
-  const runAs = <Result>(kind: WorkKind, work: () => Result) => {
-    const pace = new Pace(account, kind);
-    expect(pace.isOver()).toBe(false);
-    const result = work();
-    pace.end();
-    return result;
-  };
+  const loadMany = (space: SlotSpace, length: number, kind: WorkKind = "command") =>
+    reads.loadAll(
+      Array.from({ length }, () => newEntry(space)),
+      kind,
+    );
+  const readAhead = (space: SlotSpace, length: number, kind: WorkKind = "command") =>
+    Array.from({ length }).filter(() => reads.readAhead({ space, database: 0, key: newKey(), need: "value" }, kind))
+      .length;
   /** Moves the clock until the work is done, and returns how long that took. */
   const time = async (work: Promise<unknown>) => {
     const startMs = clock.monotonicMs();
@@ -100,8 +97,8 @@ async function openDisk(limits = SMALL, system?: { readonly deviceMs: number; re
     await time(Promise.all(counts));
     return await Promise.all(counts);
   };
-  while (!reads.mode.isAsynchronous) reads.readSync(one, newEntry(one).databaseKey);
-  return { disk, clock, account, reads, one, other, operate, newEntry, get, loadMany, readAhead, runAs, time, race };
+  while (!reads.mode.isAsynchronous) reads.readSync(newEntry(one), "command");
+  return { disk, clock, account, reads, one, other, operate, newEntry, get, loadMany, readAhead, time, race };
 }
 
 test("a cold read overtakes the pipelines of another table and of its own", async () => {
@@ -118,8 +115,8 @@ test("a command with ten reads does not wait for one with thousands in the same 
 });
 
 test("a table that has used up its read-ahead leaves some to other tables and to its own replay", async () => {
-  const { one, other, readAhead, runAs, time, clock } = await openDisk();
-  const counts = [readAhead(one, 5000), readAhead(other, 64), runAs("replay", () => readAhead(one, 64))];
+  const { one, other, readAhead, time, clock } = await openDisk();
+  const counts = [readAhead(one, 5000), readAhead(other, 64), readAhead(one, 64, "replay")];
   expect(counts).toEqual([4096, 64, 64]);
   await time(delay(clock, 500));
   expect(readAhead(one, 64)).toBe(64);
@@ -133,17 +130,17 @@ test.each([
   { kind: "eviction", weight: 1, share: 8 / 9 },
   { kind: "expiry", weight: 1, share: 1 / 8 },
 ] as const)("$kind reads of a table of weight $weight get $share of the disk", async ({ kind, weight, share }) => {
-  const { one, other, account, loadMany, runAs, time } = await openDisk();
+  const { one, other, account, loadMany, time } = await openDisk();
   account.shares.of(other.table).weight = weight;
   void loadMany(one, 2000);
-  const elapsedMs = await time(runAs(kind, () => loadMany(other, 100)));
+  const elapsedMs = await time(loadMany(other, 100, kind));
   expect(100 / (elapsedMs / 1000) / SMALL.iops).toBeCloseTo(share, 1);
 });
 
 test("expiry gets a tenth of a saturated disk, more while it stays behind, and less again after a break", async () => {
-  const { one, clock, loadMany, runAs, time, race } = await openDisk({ iops: 100, latencyMs: 2 });
+  const { one, clock, loadMany, time, race } = await openDisk({ iops: 100, latencyMs: 2 });
   void loadMany(one, 8000);
-  const expire = () => runAs("expiry", () => loadMany(one, 32));
+  const expire = () => loadMany(one, 32, "expiry");
   const measureShare = async () => 320 / (await time(expire()));
   expect(await measureShare()).toBeGreaterThan(0.1);
   await race(60_000, [expire]);
@@ -153,13 +150,12 @@ test("expiry gets a tenth of a saturated disk, more while it stays behind, and l
 });
 
 test("a background read is promoted when a client needs the same record, and is read once", async () => {
-  const { one, reads, newEntry, runAs, time } = await openDisk();
+  const { one, reads, newEntry, time } = await openDisk();
   const entry = newEntry(one);
-  const all = runAs("expiry", () =>
-    Promise.all([...Array.from({ length: 200 }, () => reads.load(newEntry(one))), reads.load(entry)]),
-  );
+  const entries = [...Array.from({ length: 200 }, () => newEntry(one)), entry];
+  const all = Promise.all(entries.map((each) => reads.load(each, "expiry")));
   await nextTurn();
-  expect(await time(reads.load(entry))).toBeLessThan(70);
+  expect(await time(reads.load(entry, "command"))).toBeLessThan(70);
   await time(all);
   expect(reads.asyncReadCount).toBe(201);
 });

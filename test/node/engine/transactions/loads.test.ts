@@ -10,7 +10,7 @@ import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { isLongWrite } from "../../../../node/shard/long-runs/long-write.ts";
 import { expand, expandEach } from "../../../cold-data/data.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
-import { callOf, runWhole, TestRun } from "../../../support/storage/test-run.ts";
+import { callOf, retryMisses, runWhole, TestRun } from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const OPTIONS = { cacheBytes: 64 * MIB, segmentBytes: 8 * MIB, level: () => MAX_FEATURE_LEVEL };
@@ -97,8 +97,11 @@ test.each(["COPY list new", "LPOS list absent"])(
   "%s in an EXEC starts again only a few times for 3,000 pages",
   async (line) => {
     const node = await openCold([expand("RPUSH list 3000[ <long> ]")], 2);
-    let missCount = 0;
-    for (; node.executeAll(0, expand(line)).outcome === "miss"; missCount++) await node.shard(0).loaded();
+    let missCount = -1;
+    await retryMisses(() => {
+      missCount++;
+      return node.executeAll(0, expand(line)).outcome;
+    });
     expect(missCount).toBeGreaterThan(0);
     expect(missCount).toBeLessThanOrEqual(12);
   },

@@ -18,7 +18,7 @@ test("after a large transaction across many slots, only about one slot's share o
   onTestFinished(() => start.mockRestore());
   const listUsedEntries = () => {
     start.mockClear();
-    expect(node.shard(0).executeAll(batch, new ReplyWriter(testMemory), reach)).toBe("done");
+    expect(node.shard(0).executeAll({ steps: batch, table: reach }, new ReplyWriter(testMemory))).toBe("done");
     return new Set(start.mock.contexts);
   };
   const first = listUsedEntries();

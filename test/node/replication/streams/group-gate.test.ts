@@ -46,11 +46,17 @@ async function start(slotCount: number) {
 
 function transact(slots: number, argv: Argv) {
   const step = { command: commandNamed(argv.text(0)), argv };
-  leader.replica(0).shard.executeAll([step], new ReplyWriter(testMemory), {
-    ...hashLayout(slots),
-    hasOrderedKeys: false,
-    isTogether: true,
-  });
+  leader.replica(0).shard.executeAll(
+    {
+      steps: [step],
+      table: {
+        ...hashLayout(slots),
+        hasOrderedKeys: false,
+        isTogether: true,
+      },
+    },
+    new ReplyWriter(testMemory),
+  );
 }
 
 beforeEach(async () => {

@@ -46,7 +46,12 @@ test("a follower catches up over transactions that span slots, while its leader 
   const argv = Argv.of("mset", "a", 1, "b", 2, "c", 3, "d", 4);
   const layout = { ...hashLayout(slotCount), hasOrderedKeys: false, isTogether: true };
   const afterTurn = () => {
-    leader.replica(0).shard.executeAll([{ command: commandNamed("mset"), argv }], new ReplyWriter(testMemory), layout);
+    leader
+      .replica(0)
+      .shard.executeAll(
+        { steps: [{ command: commandNamed("mset"), argv }], table: layout },
+        new ReplyWriter(testMemory),
+      );
     leader.plane.executors.endTurn();
   };
   writeOldLog(leader, { afterTurn });

@@ -14,7 +14,15 @@ import { SteppedReplay } from "../../../../node/shard/replay/stepped-replay.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
-import { callOf, elements, longText, outcomeOf, type Parts, TestRun } from "../../../support/storage/test-run.ts";
+import {
+  callOf,
+  elements,
+  longText,
+  outcomeOf,
+  type Parts,
+  retryMisses,
+  TestRun,
+} from "../../../support/storage/test-run.ts";
 
 const MIB = 1024 * 1024;
 const COUNT = 4500;
@@ -68,7 +76,7 @@ async function fill(node: TestDataPlane, line: string): Promise<void> {
 async function runWhole(node: TestDataPlane, parts: Parts | Argv): Promise<string> {
   const { shard } = node.replica(0);
   const reply = new ReplyWriter(testMemory);
-  while (shard.executeAll([callOf(parts)], reply, REACH) === "miss") await shard.loaded();
+  await retryMisses(() => shard.executeAll({ steps: [callOf(parts)], table: REACH }, reply));
   return reply.buf.toString("latin1", 0, reply.length);
 }
 
@@ -80,8 +88,8 @@ async function beginLong(node: TestDataPlane, parts: Parts | Argv): Promise<Test
     !(parts instanceof Argv) && parts.some((part) => `${part}`.startsWith(`${TAGS[1]}`)) ? REACH : undefined;
   for (;;) {
     const reply = new ReplyWriter(testMemory);
-    const outcome = reach ? shard.executeAcross(call, reply, reach) : shard.execute(call.command, call.argv, reply);
-    if (outcome !== "miss") {
+    const outcome = reach ? shard.executeAcross({ ...call, table: reach }, reply) : shard.execute(call, reply);
+    if (typeof outcome === "string") {
       expect(outcome).toBe("long");
       const beginLong = () => shard.beginLong(call.command, call.argv, reach);
       return new TestRun(
@@ -94,7 +102,7 @@ async function beginLong(node: TestDataPlane, parts: Parts | Argv): Promise<Test
         call.argv,
       );
     }
-    await shard.loaded();
+    await outcome.loaded;
   }
 }
 

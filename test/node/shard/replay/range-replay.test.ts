@@ -7,6 +7,7 @@ import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { retryMisses } from "../../../support/storage/test-run.ts";
 
 const ranges = new KeyRanges(["t", "", "g"].map((key) => Buffer.from(key)));
 const REACH = { slots: 3, ranges, hasOrderedKeys: true, isTogether: true };
@@ -21,7 +22,7 @@ test("commands over several ranges are replayed after a crash, each key into its
     .map((argv) => ({ argv, command: commandNamed(argv.text(0)) }));
   const { shard } = node.replica(0);
   for (const step of batch) {
-    while (shard.executeAll([step], new ReplyWriter(testMemory), REACH) === "miss") await shard.loaded();
+    await retryMisses(() => shard.executeAll({ steps: [step], table: REACH }, new ReplyWriter(testMemory)));
   }
   await node.endTurn();
   const recovered = await lead(await node.die(1));

@@ -8,6 +8,7 @@ import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import { budget, hangLimitMs, seeds } from "../../../support/random-budget.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { retryMisses } from "../../../support/storage/test-run.ts";
 
 type Parts = (string | number)[];
 
@@ -46,7 +47,9 @@ async function execLasting(node: TestDataPlane, commands: Parts[], { slots = SLO
   }
   await between();
   const reply = new ReplyWriter(testMemory);
-  const outcome = held.commitIn(replies.buf.subarray(0, replies.length), () => shard.executeAll(batch, reply, reach));
+  const outcome = held.commitIn(replies.buf.subarray(0, replies.length), () =>
+    shard.executeAll({ steps: batch, table: reach }, reply),
+  );
   expect(outcome).toBe("done");
   held.release();
   await node.endTurn();
@@ -58,13 +61,10 @@ async function exec(node: TestDataPlane, slots: number, commands: Parts[]): Prom
   const batch = batchOf(commands);
   const { shard } = node.replica(0);
   const reply = new ReplyWriter(testMemory);
-  for (;;) {
-    const outcome = shard.executeAll(batch, reply, { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true });
-    if (outcome === "done") break;
-    if (outcome === "long") return execLasting(node, commands, { slots });
-    expect([outcome, shard.refusal]).toEqual(["miss", undefined]);
-    await shard.loaded();
-  }
+  const table = { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true };
+  const outcome = await retryMisses(() => shard.executeAll({ steps: batch, table }, reply));
+  if (outcome === "long") return execLasting(node, commands, { slots });
+  expect([outcome, shard.refusal]).toEqual(["done", undefined]);
   await node.endTurn();
   return reply.buf.toString("latin1", 0, reply.length);
 }
@@ -228,19 +228,6 @@ test("a transaction uses one timestamp, which is not earlier than the time of an
     ["PEXPIRETIME", key],
   ]);
   expect(await exec(node, SLOTS, commands)).toBe(`+OK\r\n:${WALL_MS + 60_005}\r\n`.repeat(2));
-});
-
-test("a read on a former leader waits for its own records to load, not for those of an earlier transaction", async () => {
-  const replica = (await lead(SLOTS)).replica(0);
-  const argv = Argv.of("MGET", "a", "b");
-  const step = { argv, command: registry.resolve(argv) as DataCommand };
-  replica.shard.executeAll([step], new ReplyWriter(testMemory), {
-    ...hashLayout(SLOTS),
-    hasOrderedKeys: false,
-    isTogether: false,
-  });
-  replica.becomeFollower(replica.term);
-  expect(replica.shard.loaded()).toBe(replica.shard.data.loaded());
 });
 
 test("a multi-slot MSET or DEL is logged as one command per slot, not one per key", async () => {

@@ -89,8 +89,9 @@ export class ConsistentClients {
 
   /** Wraps the shard to record which leader executes each write, and in which term. */
   watch(node: NodeProcess, shard: SlotShard): void {
-    shard.execute = (command, argv, reply) => {
-      const outcome = SlotShard.prototype.execute.call(shard, command, argv, reply);
+    shard.execute = (request, reply) => {
+      const { argv } = request;
+      const outcome = SlotShard.prototype.execute.call(shard, request, reply);
       const write = outcome === "done" && argv.count === 3 ? this.#history.writes.get(argv.text(2)) : undefined;
       if (write !== undefined) write.executedBy = `${node.machine.host} ${shard.log.leadTerm}`;
       return outcome;
