@@ -359,7 +359,6 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       ["create", "secrets"],
       ["delete", "persistentvolumeclaims"],
       ["create", "pods:eviction"],
-      ["create", "events.k8s.io/events"],
       ["create", "events"],
       // The operator creates pods and PVCs only as dry runs.
       ["create", "pods"],

@@ -290,7 +290,7 @@ rules:
     resources: [pods/eviction]
     verbs: [create]
   # Events use the core API, because events.k8s.io rejects the timestamps that older tools sort by.
-  - apiGroups: ["", events.k8s.io]
+  - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]
 ---
