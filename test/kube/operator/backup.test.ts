@@ -85,6 +85,30 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
   const health = (place: OperatorPlace, status: string, reason: string) =>
     place.until("pikaclusters", "demo", { type: "BackupHealthy", status, reason });
 
+  test("suspending a cluster whose version is too old stops its archiver too, and changes no pod template", async () => {
+    const place = await restrictedPlace();
+    const account = await OperatorAccount.create(place);
+    const first = await place.operator({ credentials: account.credentials });
+    await place.apply([credentials("first"), cluster({ backup: ARCHIVE }), table()]);
+    await place.ready("pikaclusters", "demo");
+    await nextPod(place, "archiver");
+    await first.stop();
+    await place.api.patch(`${place.path(API, "pikaclusters", "demo")}/status`, { status: { version: "0.6.0" } });
+    const listWorkloads = async () => {
+      const lists = ["statefulsets", "deployments"].map((plural) =>
+        place.api.list<KubeObject & { spec: { replicas: number } }>(place.path("apps/v1", plural)),
+      );
+      return (await Promise.all(lists)).flat().map(({ spec }) => spec);
+    };
+    const before = await listWorkloads();
+    expect(before.map(({ replicas }) => replicas)).toEqual([1, 1, 1, 1]);
+
+    await place.operator({ credentials: account.credentials });
+    await place.edit("pikaclusters", "demo", { spec: { suspend: true, backup: { retentionDays: 3 } } });
+    await place.until("pikaclusters", "demo", { type: "Stalled", status: "True", reason: "VersionTooOld" });
+    await expect.poll(listWorkloads).toEqual(before.map((spec) => ({ ...spec, replicas: 0 })));
+  });
+
   test("spec.backup starts an archiver, which keeps a named backup for as long as its PikaBackup exists", async () => {
     const place = await restrictedPlace();
     const account = await OperatorAccount.create(place);

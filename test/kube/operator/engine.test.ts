@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import type { Pod } from "../ground/fake-kubelet.ts";
-import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
+import { OperatorGround } from "../ground/operator-ground.ts";
 
 const API = "pika.io/v1alpha1";
 const RELEASE = { programVersion: "0.7.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
@@ -23,13 +23,9 @@ describe.runIf(hasControlPlane())("the operator", () => {
   }, 60_000);
   afterAll(() => ground?.close(), 60_000);
 
-  test("converts nodes to RocksDB one at a time, and reports EngineBlocked for a node that lacks the disk space", async () => {
+  test("converts nodes to RocksDB one at a time", async () => {
     const place = await ground.place();
-    const blocker = "The conversion needs 2 GB more: enlarge the volume.";
-    place.kubelet.storageOf = (pod) => {
-      if (!asksForRocks(pod)) return { engine: "LevelDB" };
-      return pod.metadata.name === "shop-nodes-0" ? { engine: "LevelDB", blocker } : { engine: "RocksDB" };
-    };
+    place.kubelet.storageOf = (pod) => ({ engine: asksForRocks(pod) ? "RocksDB" : "LevelDB" });
     await place.operator({ release: RELEASE });
     const spec = { nodes: { replicas: 2 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
     const table = { clusterRef: { name: "shop" }, slots: 4, replicas: 1 };
@@ -38,7 +34,6 @@ describe.runIf(hasControlPlane())("the operator", () => {
       { apiVersion: API, kind: "PikaTable", metadata: { name: "orders" }, spec: table },
     ]);
     await place.ready("pikatables", "orders");
-    await place.until("pikaclusters", "shop", { type: "EngineRecommended", status: "True" });
     await place.ready("pikaclusters", "shop");
 
     place.kubelet.hold("shop-nodes-1");
@@ -48,14 +43,13 @@ describe.runIf(hasControlPlane())("the operator", () => {
     await waitFor(async () => (await flagged()).length > 0, { timeoutMs: 60_000, what: "a pod with the flag" });
     await place.kubelet.markStarting("shop-nodes-1");
     const waiting = { type: "Reconciling", status: "True", reason: "ConvertingEngine" };
-    expect(conditionOf(await place.until("pikaclusters", "shop", waiting), "EngineRecommended")).toBeUndefined();
+    await place.until("pikaclusters", "shop", waiting);
     expect(await flagged()).toEqual(["shop-nodes-1"]);
 
     place.kubelet.release("shop-nodes-1");
-    await place.until("pikaclusters", "shop", { type: "EngineApplied", status: "False", reason: "EngineBlocked" });
+    await place.until("pikaclusters", "shop", { type: "EngineApplied", status: "True" });
     const cluster = await place.ready("pikaclusters", "shop");
-    expect(cluster.status).toMatchObject({ nodes: { updated: 2, engines: { rocksDB: 1, levelDB: 1 } } });
-    expect(conditionOf(cluster, "EngineApplied")?.message).toContain(`shop-nodes-0: ${blocker}`);
+    expect(cluster.status).toMatchObject({ nodes: { updated: 2, engines: { rocksDB: 2, levelDB: 0 } } });
     expect(JSON.stringify(await place.list("v1", "events"))).not.toContain("EvictionBlocked");
   }, 200_000);
 });

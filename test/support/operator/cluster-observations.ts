@@ -79,8 +79,11 @@ export function withFindings<View extends ManagerView | TablesView>(
   const diagnosis = diagnose({ status, nodes, tables, backups: [], previous, reported: [], holdersOf });
   return {
     ...view,
-    status: { ...status, findings: status.findings ?? diagnosis.ofCluster() },
-    tables: tables.map((table) => ({ ...table, findings: table.findings ?? diagnosis.ofTable(table) })),
+    status: { ...status, findings: status.findings.length > 0 ? status.findings : diagnosis.ofCluster() },
+    tables: tables.map((table) => ({
+      ...table,
+      findings: table.findings?.length ? table.findings : diagnosis.ofTable(table),
+    })),
   };
 }
 
@@ -155,7 +158,17 @@ export function tableWith(slots: TableReply["slots"], over: Partial<TableReply> 
     passwordHashes: [],
   };
   const isReady = slots.withLeader === slots.total && slots.underReplicated === 0;
-  const table = { id: 1, name: "orders", owner: "o", generation: 1, spec, replicas: 2, keys: 0, bytes: 0, notes: [] };
+  const table = {
+    id: 1,
+    name: "orders",
+    owner: "o",
+    generation: 1,
+    spec,
+    replicas: 2,
+    keys: 0,
+    bytes: 0,
+    findings: [],
+  };
   return { ...table, slots, isReady, ...over } as TableReply;
 }
 
@@ -184,7 +197,7 @@ export function leads(
       tables: { total: 1, ready: 1 },
       slots,
       isReady: true,
-      notes: [],
+      findings: [],
       ...status,
     } as StatusReply,
     cluster: {

@@ -42,7 +42,7 @@ export class Reconciles {
   next(over: Partial<ClusterObservation>): string[] {
     const pods = [...readyPods("etcd", 3), ...readyPods("manager", 3), ...readyPods("node", 3)];
     const manager = over.manager && withFindings(over.manager, this.#findings);
-    if (manager?.kind === "Leads") this.#findings = manager.status.findings ?? [];
+    if (manager?.kind === "Leads") this.#findings = manager.status.findings;
     const seen = observe(this.spec, { pods, ...over, ...(manager && { manager }) });
     const before = this.status;
     const observation = { ...seen, live: { ...seen.live, status: before } };

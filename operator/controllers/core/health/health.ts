@@ -24,14 +24,14 @@ const MAX_LINES = 8;
 export function healthOfCluster(observation: ClusterObservation): Health {
   const { manager } = observation;
   if (manager.kind === "Unavailable") return [];
-  const { findings = [] } = manager.status;
+  const { findings } = manager.status;
   return route(findBlockedSet(observation, "node") ? awaitPods(findings) : findings, "PikaCluster");
 }
 
 /** Returns the table's findings, or an empty list while the managers do not report the table. */
 export function healthOfTable({ cluster, manager }: TableObservation, known: TableReply | undefined): Health {
   if (manager.kind === "Unavailable" || known === undefined) return [];
-  const { findings = [] } = known;
+  const { findings } = known;
   return route(arePodsBlocked(cluster?.status?.conditions) ? awaitPods(findings) : findings, "PikaTable");
 }
 

@@ -53,7 +53,7 @@ const plan = (spec: object, scene?: Scene) => planTable(see(spec, scene), hashPa
 function store(spec: object, standby?: StandbyStatus): TableReply {
   const { desired } = plan(spec);
   const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
-  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, notes: [] };
+  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, findings: [] };
   return { ...rest, ...desired, spec: { ...desired?.spec, slots: 8 }, standby } as unknown as TableReply;
 }
 

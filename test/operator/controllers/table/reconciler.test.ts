@@ -202,7 +202,7 @@ test("quota and user changes each emit one event, and only after the managers ha
     keys: 0,
     bytes: 0,
     isReady: true,
-    notes: [],
+    findings: [],
   } as unknown as TableReply;
   const changes = () => it.messages.filter((text) => /^\w+Changed/.test(text));
   it.known[0] = { ...table, spec: { ...table.spec, users: [{ name: "old", rules: "on", passwordHashes: ["1"] }] } };

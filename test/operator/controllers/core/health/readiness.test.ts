@@ -113,7 +113,7 @@ describe("a table that was ready", () => {
       nowMs: NOW_MS,
     };
     const { desired } = planTable(observation, hashPassword);
-    const known = { name: "orders", ...desired, replicas: 2, isReady: false, notes: [], ...over } as TableReply;
+    const known = { name: "orders", ...desired, replicas: 2, isReady: false, findings: [], ...over } as TableReply;
     const spec = tableSpec.parse({ ...given, ...edit });
     const { blocker } = planTable(
       { ...observation, spec, manager: withFindings({ ...manager, tables: [known] }) },

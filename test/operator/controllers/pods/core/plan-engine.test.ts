@@ -1,6 +1,7 @@
 /** Tests `spec.nodes.storage.engine` over consecutive reconciles: the pods' command-line flag, the rollout and the status. */
 
 import { describe, expect, test } from "vitest";
+import type { Finding } from "../../../../../node/meta/api/findings-api.ts";
 import type { NodeLoad } from "../../../../../node/meta/api/manager-api.ts";
 import type { EngineReport } from "../../../../../node/meta/reports/engine-report.ts";
 import type {
@@ -9,6 +10,7 @@ import type {
   StatefulSet,
 } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { lastConvertedMs } from "../../../../../operator/controllers/status/core/engine-status.ts";
+import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { ENGINE, INPUT_HASH } from "../../../../../operator/resources/child-names.ts";
 import { inputHash } from "../../../../../operator/resources/pod-inputs.ts";
 import { leads, memberReply, NOW_MS, readyPods } from "../../../../support/operator/cluster-observations.ts";
@@ -25,6 +27,17 @@ function clusterWith(engine?: string, version = "0.7.0"): Reconciles {
   return cluster;
 }
 
+/** The findings of a manager of 0.7.0. Later managers have no rules for engines. */
+function findEngineFindings(reports: readonly (EngineReport | null)[]): Finding[] {
+  const blocked = reports.flatMap((report, i) => {
+    const name = `demo-nodes-${i}`;
+    const details = { title: "", text: `${name}: ${report?.blocker}`, remedy: "restart it", nodes: [name] };
+    return report?.blocker ? makeFinding("EngineBlocked", details) : [];
+  });
+  const older = makeFinding("OlderEngine", { title: "", text: "some nodes use LevelDB" });
+  return reports.includes(LEVEL) ? [...blocked, older] : blocked;
+}
+
 /** @param reports each node's engine report, or null for a node that has never reported to the manager. */
 function managerOf(...reports: (EngineReport | null)[]): ClusterObservation["manager"] {
   const members = reports.map((storage, i) =>
@@ -33,7 +46,7 @@ function managerOf(...reports: (EngineReport | null)[]): ClusterObservation["man
       load: storage && ({ diskBytes: 1, tables: [], storage } as unknown as NodeLoad),
     }),
   );
-  return leads(3, { featureLevel: 7, members });
+  return leads(3, { featureLevel: 7, members, findings: findEngineFindings(reports) });
 }
 
 function nodeSetOf({ plan }: Reconciles): StatefulSet {
@@ -205,7 +218,7 @@ describe("a node that converts its storage engine", () => {
 
 test("each blocker of an engine conversion adds a line to EngineApplied and one Warning event", () => {
   const cluster = clusterWith("RocksDB");
-  const full = { ...LEVEL, blocker: "The volume lacks 2 GB: enlarge it." };
+  const full = { ...LEVEL, blocker: "The volume lacks 2 GB: enlarge it" };
   const warnings = (manager: ClusterObservation["manager"]): string[] =>
     cluster.next({ manager }).filter((event) => event.startsWith("Warning"));
   expect(warnings(managerOf(LEVEL, LEVEL, full))).toEqual(["Warning EngineBlocked"]);
@@ -225,7 +238,7 @@ test("EngineRecommended suggests RocksDB, unless the spec sets a storage engine"
   const ready = cluster.states("Ready");
   cluster.next({ manager: managerOf(LEVEL, LEVEL, ROCKS) });
   expect(cluster.states("Ready")).toEqual(ready);
-  expect(cluster.message("EngineRecommended")).toMatch(/2 of 3 nodes.*checksums.*spec\.nodes\.storage\.engine/);
+  expect(cluster.message("EngineRecommended")).toMatch(/some nodes use LevelDB/);
   cluster.spec = clusterWith("LevelDB").spec;
   cluster.next({ manager: NONE_READY });
   expect(cluster.states("EngineRecommended")).toEqual([undefined]);

@@ -31,6 +31,6 @@ test.each([
   ["InsufficientCapacity", { spec, misplaced: 0 }, blocked("TooFewZones")],
   ["InsufficientCapacity", { spec, misplaced: 0, isReady: false }, blocked("TooFewNodes")],
 ])("the Placed condition gets its reason from the table's state at the managers: %s for %j", (reason, over, moves) => {
-  const known = { name: "t", spec: {}, isReady: true, notes: [], ...over } as unknown as TableReply;
+  const known = { name: "t", spec: {}, isReady: true, findings: [], ...over } as unknown as TableReply;
   expect(judgePlaced(known, moves)[0]?.reason).toBe(reason);
 });

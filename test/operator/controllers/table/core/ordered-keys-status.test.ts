@@ -53,7 +53,7 @@ function store(spec: object, percent?: number): TableReply {
   const total = desired?.spec.slots;
   const slots = { total, withLeader: total, underReplicated: 0, lost: 0 };
   const index = percent !== undefined && { orderedKeys: { isReady: percent === 100, percent } };
-  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, notes: [] };
+  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, findings: [] };
   return { ...rest, ...desired, ...index } as unknown as TableReply;
 }
 

@@ -211,7 +211,7 @@ test("a table is sent to the manager once, with its password hash and a request 
     replicas: 2,
     slots,
     isReady: true,
-    notes: [],
+    findings: [],
   } as unknown as TableReply;
   const observation = observeTable(spec, {
     password: { k: base64("p") },
@@ -305,7 +305,7 @@ test("a table with a single replica reports AvailabilityAtRisk even while it is 
       replicas,
       slots,
       isReady: true,
-      notes: [] as string[],
+      findings: [] as TableReply["findings"],
     } as TableReply;
     const now = observeTable({}, { manager: managerWith([known]) });
     return tableStatusOf(now, plan(now)).conditions?.find(({ type }) => type === "AvailabilityAtRisk")?.reason;
@@ -334,7 +334,15 @@ test("a table reports a change of its consistency mode, or the loss of a majorit
   const { desired } = plan(observation);
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
   const reconcile = (over: Partial<TableReply>) => {
-    const known = { name: "orders", ...desired, replicas: 3, slots, isReady: true, notes: [], ...over } as TableReply;
+    const known = {
+      name: "orders",
+      ...desired,
+      replicas: 3,
+      slots,
+      isReady: true,
+      findings: [],
+      ...over,
+    } as TableReply;
     const now: TableObservation = {
       ...observation,
       manager: managerWith([known]),
@@ -369,7 +377,7 @@ test("the status updates the count of migrating slots only when moves begin or e
       replicas: 2,
       slots,
       isReady: true,
-      notes: [] as string[],
+      findings: [] as TableReply["findings"],
     } as TableReply;
     const now: TableObservation = {
       ...observation,
@@ -394,7 +402,7 @@ test("a Together table that nearly fills its leader's disk emits one event, and 
       spec: { slots: 64 },
       replicas: 2,
       slots,
-      notes: [],
+      findings: [],
       isTogether: true,
       bytes: 6e9,
       ...table,
@@ -454,7 +462,7 @@ test("a node's full disk makes a table unready only if that node leads slots of 
     replicas: 2,
     slots,
     isReady: true,
-    notes: [] as string[],
+    findings: [] as TableReply["findings"],
   };
   const reasonsWithLeaderOf = (table: number) => {
     const load = { tables: [[table, 0, 0]], disk: { state: "Full" } } as unknown as NodeReply["load"];

@@ -74,7 +74,7 @@ const conditionOf = (observation: TableObservation, type: string) =>
 /** Returns the managers' reply for the table once they have stored the spec that the operator sends. */
 function store(observation: TableObservation, over: Partial<TableReply> = {}): TableReply {
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
-  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, notes: [] };
+  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, findings: [] };
   return { ...rest, ...plan(observation).desired, ...over } as TableReply;
 }
 

@@ -44,7 +44,7 @@ const conditionOf = ({ conditions }: TableStatus, type = "ReadOnly") => conditio
 /** Returns the managers' reply for the table once they have stored `spec`. */
 function store(spec: object, state?: ReadOnlyStatus["state"]): TableReply {
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
-  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, notes: [] };
+  const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, findings: [] };
   const readOnly = state && { state, waitsFor: "demo-nodes-1" };
   return { ...rest, ...plan(see(spec)).desired, readOnly } as unknown as TableReply;
 }
