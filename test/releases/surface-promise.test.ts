@@ -21,7 +21,7 @@ test("nothing has left that the previous release had", () => {
 });
 
 test("each listed break is one", () => {
-  expect(broken).toEqual(expect.arrayContaining(accepted));
+  expect(broken).toEqual(expect.arrayContaining([...accepted]));
 });
 
 test.each([

@@ -18,6 +18,7 @@ const PLANS = Array.from({ length: 500 }, (_, seed) => drawPlan(seed));
 const NOT_EDITED: Readonly<Record<string, RegExp>> = {
   "the API server refuses a change":
     /^(clusterRef|tableName|slots|distribution|splitKeys|keyCount|restore|nodes\.storage\.storageClassName)\b/,
+  "nodes use RocksDB with or without it": /^nodes\.storage\.engine$/,
   "local processes have no claims to replace": /^nodes\.storage\.replaceWith\b/,
   "a standby is not among the tables that steps edit": /^replicaOf\b/,
   "a restore needs one archive for the whole seed":

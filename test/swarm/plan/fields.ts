@@ -116,7 +116,7 @@ export const CLUSTER_FIELDS: readonly Field[] = [
     edits: 0,
     draw: () => ({ storageClassName: "fast", size: "10Gi" }),
   },
-  { path: "nodes.storage.engine", share: 0.5, draw: oneOf("RocksDB") },
+  { path: "nodes.storage.engine", share: 0.5, edits: 0, draw: oneOf("RocksDB") },
   { path: "nodes.storage.onScaleIn", share: 0.5, draw: oneOf("Retain", "Delete") },
   { path: "nodes.config.fsync", share: 0.6, edits: 2, draw: oneOf("always", "everysec", "no") },
   { path: "nodes.config.cacheBytes", share: 0.5, edits: 0, draw: oneOf("4Mi", "32Mi") },
