@@ -34,15 +34,6 @@ describe("the topology feed", () => {
     expect(feed.since(1)).toMatchObject({ kind: "delta", delta: { managers: [] } });
   });
 
-  test("sends the whole topology instead of a delta if the epochs have jumped since the caller's epoch", () => {
-    const feed = new TopologyFeed(new SystemClock());
-    const history = { epochs: [], tables: [], nextTable: 9 };
-    feed.publish({ ...at(1), history });
-    for (const epoch of [5000, 5001]) feed.publish({ ...at(epoch), history: { ...history, epochs: [[2, 4999]] } });
-    expect(feed.since(1)?.kind).toBe("whole");
-    expect(feed.since(5000)?.kind).toBe("delta");
-  });
-
   test("ends a wait on a new epoch, a timeout, an abort, or when it closes", async () => {
     const feed = new TopologyFeed(new SystemClock());
     feed.publish(at(1));

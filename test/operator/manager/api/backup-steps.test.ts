@@ -24,7 +24,7 @@ test("a backup request is idempotent, and keeps its state across manager electio
   for (let i = 0; i < 2; i++) expect(await create(cluster, NIGHTLY)).toMatchObject({ state: "pending", isHeld: false });
   expect(cluster.play.state.epoch).toBe(epoch);
   await cluster.play.elect();
-  expect((await cluster.report()).wanted).toEqual([{ ...NIGHTLY, isHeld: false }]);
+  expect((await cluster.report()).wanted).toEqual([{ ...NIGHTLY, isHeld: false, lacksMoment: true }]);
   await cluster.report({ backups: [READY] });
   await cluster.play.pass(600);
   await cluster.play.elect();
@@ -54,6 +54,7 @@ test("a backup request is refused with the reason if backups are off, a table is
 
 test("a backup request fails only once every archiver has given up on it, and its name can then be reused", async () => {
   const cluster = await ScriptedBackup.start({});
+  await cluster.report();
   await create(cluster, NIGHTLY);
   await cluster.report({ backups: [{ ...NIGHTLY, state: "pending" }] });
   await cluster.play.pass(50);

@@ -1,7 +1,4 @@
-/**
- * Tests the monitoring data that managers serve without querying a node.
- * Scripted nodes act as version 0.2.0, which answers no queries, unless they are started with machines.
- */
+/** Tests the monitoring data that managers serve when no node answers their queries. */
 
 import { expect, test } from "vitest";
 import { liveReplySchema, slotsReplySchema } from "../../../../node/meta/api/insight-api.ts";
@@ -18,7 +15,7 @@ test("a killed node shows as down after its peers' next heartbeats, or within tw
     await play.pass(withinMs);
     const { nodes, missing } = liveReplySchema.parse(await play.get("/v1/live"));
     expect(nodes.map(({ state }) => state)).toEqual(["down", "up", "up"].slice(0, count));
-    expect(missing.map(({ reason }) => reason)).toEqual(["down", "tooOld", "tooOld"].slice(0, count));
+    expect(missing.map(({ reason }) => reason)).toEqual(["down", "silent", "silent"].slice(0, count));
   }
 });
 

@@ -11,7 +11,7 @@ import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const X = { id: "1", name: "x" };
 
-/** Starts two nodes at feature level 4. Each node reports its `index` as its log position, and node 1's clock is behind. */
+/** Starts two nodes. Each node reports its `index` as its log position, and node 1's clock is behind. */
 async function start(spec = {}) {
   const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2 }));
   const { play } = cluster;

@@ -477,7 +477,7 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
     for (const number of [1, 2]) play.node(number).followerState = REPLICA_CATCHING_UP;
     await play.pass(5000);
     expect([marksOf(play), play.leads[0], play.isBarred(0)]).toEqual([["joining"], count, false]);
-    expect(notesOf(tableOf(play))[0]).toContain("waits for their former leader (demo-nodes-0)");
+    expect(notesOf(tableOf(play)).join()).toContain("waits for their former leader (demo-nodes-0)");
     await resolve(play);
     await play.pass(3000);
     expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);

@@ -5,7 +5,7 @@ import { clusterWith, registerRequest } from "../../../support/managers/cluster-
 
 /** Builds a cluster of two nodes with the given maximum feature levels. If `hold` is set, the spec pins that level. */
 function cluster(levels: readonly [number, number], hold?: number) {
-  let state = clusterWith(["", ""]);
+  let state = withLevel(clusterWith(["", ""]), 1);
   for (const [number, maxFeatureLevel] of levels.entries()) {
     state = recordStart(state, registerRequest(number, { maxFeatureLevel, startId: "7".repeat(32) }));
   }
@@ -27,5 +27,5 @@ test("the feature level never falls, and does not rise while no node or no manag
   expect(reachableLevel(risen, [5])).toBe(3);
   expect(reachableLevel(withLevel(cluster([1, 4]), 3), [5])).toBe(3);
   expect(reachableLevel(cluster([3, 4]), [])).toBe(1);
-  expect(reachableLevel(clusterWith([]), [5])).toBe(1);
+  expect(reachableLevel(withLevel(clusterWith([]), 1), [5])).toBe(1);
 });

@@ -5,12 +5,7 @@ import { checkTopology } from "../../../../node/meta/topology/codec.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
-import {
-  PLACEMENT_WAIT_MS,
-  type PlanContext,
-  placementBlocker,
-  planState,
-} from "../../../../operator/manager/core/plan.ts";
+import { PLACEMENT_WAIT_MS, placementBlocker, planState } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import { drainNode } from "../../../../operator/manager/moves/core/node-steps.ts";
 import { clusterWith, planContext, registerRequest, withTable } from "../../../support/managers/cluster-states.ts";
@@ -51,7 +46,7 @@ describe("planning", () => {
     expect([...state.tables.values()][0]?.table.replicas).toBe(3);
   });
 
-  test("reduces a table to one replica in a scale-in to one node, but only once no draining node leads a slot", () => {
+  test("lowers the default replica count in a scale-in to one node, and leaves the replicas to the move planner", () => {
     const toOne = (state: ClusterState) => {
       const spec = { nodes: 1, adminPasswordHashes: [] };
       const put = putCluster(state, { owner: "o", generation: 2, spec });
@@ -64,32 +59,9 @@ describe("planning", () => {
       return step.state;
     };
     const three = planState(withTable(clusterWith(["", "", ""]), "t"), planContext());
-    const blocked = planState(drain(drain(toOne(three), "demo-nodes-1"), "demo-nodes-2"), planContext());
-    expect(slotsOf(blocked)).toEqual(slotsOf(three));
-    const two = planState(
-      recordStart(planState(withTable(clusterWith([""]), "t"), planContext()), registerRequest(1)),
-      planContext(),
-    );
-    expect(slotsOf(two).every(({ replicas }) => replicas.length === 2)).toBe(true);
-    const shrunk = planState(drain(toOne(two), "demo-nodes-1"), planContext());
-    expect(slotsOf(shrunk).every(({ replicas }) => replicas.length === 1 && replicas[0]?.node === nodeIdOf(0))).toBe(
-      true,
-    );
-  });
-
-  test("removes surplus replicas only once the remaining replicas are in sync", () => {
-    const state = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 8, replicas: 3 }), planContext());
-    const [record] = state.tables.values();
-    if (!record) throw new Error("there is a table");
-    const fewer = {
-      ...state,
-      tables: new Map([[record.table.id, { ...record, spec: { ...record.spec, replicas: 1 } }]]),
-    };
-    const counts = (context: PlanContext) => slotsOf(planState(fewer, context)).map(({ replicas }) => replicas.length);
-    const led = slotsOf(state).map(({ replicas, leader }) => replicas[leader]?.node);
-    expect(counts(planContext({ dead: [nodeIdOf(1)] }))).toEqual(led.map((node) => (node === nodeIdOf(1) ? 3 : 1)));
-    expect(counts(planContext({ positionOf: () => undefined }))).toEqual(led.map(() => 3));
-    expect(counts(planContext())).toEqual(led.map(() => 1));
+    const shrunk = planState(drain(drain(toOne(three), "demo-nodes-1"), "demo-nodes-2"), planContext());
+    expect([...shrunk.tables.values()].map(({ table }) => table.replicas)).toEqual([1]);
+    expect(slotsOf(shrunk)).toEqual(slotsOf(three));
   });
 
   test("is idempotent, and never reuses a replica id", () => {

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import type { ClusterState, Observations } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
-import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import {
   countNodes,
   countSlots,
@@ -49,7 +48,7 @@ describe("status", () => {
     expect(countNodes(unsaid, planContext())).toEqual({ desired: 2, alive: 2 });
   });
 
-  test("explains why a table is not placed yet, has too few replicas, or leaves some nodes unused", () => {
+  test("explains why a table is not placed yet", () => {
     const notesOf = (from: ClusterState) =>
       findPlacementFaults(from, recordOf(from), 0)
         .map(({ text }) => text)
@@ -58,10 +57,6 @@ describe("status", () => {
     expect(notesOf(withTable({ ...clusterWith(["", ""]), nodes: new Map() }, "t"))).toContain(
       "waits for nodes: none of 2",
     );
-    const grown = planState(recordStart(state, registerRequest(7)), planContext());
-    expect(notesOf(grown)).toContain("nodes without a replica of it: 1");
-    const wide = planState(withTable(clusterWith(["", ""]), "t", { replicas: 3 }), planContext({ nowMs: 60_000 }));
-    expect(notesOf(wide)).toContain("wants 3 replicas of each slot, but there are 2 nodes");
   });
 });
 

@@ -6,6 +6,7 @@ import type { BackupStatus } from "../../../../node/meta/api/backup-api.ts";
 import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { BackupWatch } from "../../../../operator/manager/insight/backup-watch.ts";
 import { relayChange } from "../../../../operator/manager/tables/core/table-users.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
@@ -87,6 +88,7 @@ test("named backups, base copies, a failing archive and restores appear in the t
     tables: [],
     backups,
     uploadedBytes: 0,
+    maxFeatureLevel: MAX_FEATURE_LEVEL,
   });
   await play.pass(600);
   for (const action of ["begin", "abort"])

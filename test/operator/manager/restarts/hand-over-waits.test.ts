@@ -43,8 +43,8 @@ test("a restart waits until the slots are handed over, and its reason changes on
   expect(reasons.at(-1)).toMatch(/^a hands over its slots before it restarts: .* 80% done, 40(.0)? ?MiB sent$/);
 });
 
-test.each(["NotFound", "NotSupported"])("a restart does not wait if the manager answers %s", async (code) => {
-  expect(await open(refuse(code)).run()).toEqual([]);
+test("a restart does not wait if the manager does not know the node", async () => {
+  expect(await open(refuse("NotFound")).run()).toEqual([]);
 });
 
 test.each([

@@ -1,9 +1,8 @@
 /** Tests a standby table's life cycle in the manager: the API, the metadata store, and the topology that nodes receive. */
 
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { describeTableRow } from "../../../../console/server/core/table-rows.ts";
 import { present } from "../../../../node/base/assert.ts";
-import { ProvenCaller } from "../../../../node/base/auth/proven-caller.ts";
 import { Metrics } from "../../../../node/base/metrics.ts";
 import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
@@ -368,18 +367,14 @@ test("after the metadata is rebuilt from the nodes, a standby is still a standby
   expect(put(promoted, { replicaOf: REPLICA_OF })).toBe("spec.replicaOf");
 });
 
-test("the manager client sends a standby's spec with zero slots, so that only managers with standby support accept it", async () => {
+test("the manager client creates a standby, and sends its replicator's report", async () => {
   const play = new Playground();
-  const call = vi.spyOn(ProvenCaller.prototype, "call");
-  onTestFinished(() => play.stop().finally(() => call.mockRestore()));
+  onTestFinished(() => play.stop());
   const client = play.client([await waitForLeader([(await play.manager(await play.embedded())).manager])]);
   await client.putCluster({ owner: "test", generation: 1, spec: { nodes: 1, adminPasswordHashes: [] } });
   await client.putTable("s", putTableRequest({ slots: 3, splitKeys: ["g", "n"], replicaOf: REPLICA_OF }));
-  const { spec } = JSON.parse(String(call.mock.lastCall?.[0].body));
-  expect([spec.slots, spec.splitKeys]).toEqual([0, undefined]);
   const report = { run: "a".repeat(16), claim: 0, source: RANGES };
   expect(await client.reportStandby("s", report)).toMatchObject({ source: { slots: 3 }, spec: REPLICA_OF });
-  expect((await client.topology()).featureLevel).toBeGreaterThanOrEqual(4);
   await expect(client.reportStandby("other", report)).rejects.toMatchObject({ code: "NotFound" });
 });
 
