@@ -7,8 +7,6 @@ export const errorReplySchema = z.object({
     code: z.string(),
     message: z.string(),
     path: z.string().optional(),
-    /** The feature level that the field at `path` needs, if that is why it is refused. */
-    neededLevel: z.int().optional(),
     /** Distinguishes refusals that share a code. */
     reason: z.string().optional(),
   }),

@@ -85,12 +85,11 @@ export function readRefusal({ status, body }: HttpReply): OperatingError | undef
   if (status === 200) return undefined;
   const said = decodeJson(errorReplySchema, body.toString("utf8"));
   if (!said.ok) return new OperatingError("BadReply", `the manager answered HTTP ${status}`);
-  const { code, message, path, neededLevel, reason } = said.value.error;
+  const { code, message, path, reason } = said.value.error;
   return new OperatingError(code, message, {
     data: {
       path: path ?? null,
       status,
-      ...(neededLevel !== undefined && { neededLevel }),
       ...(reason !== undefined && { reason }),
     },
   });

@@ -6,8 +6,6 @@
 import { z } from "zod";
 import { countSchema, nodeIdSchema, replicaIdSchema, startIdSchema, tableIdSchema } from "../schemas.ts";
 
-/** The feature level from which nodes poll the manager for the requests (steps) of `pika verify`. */
-export const VERIFY_LEVEL = 3;
 /** How long a manager holds a node's poll. */
 export const VERIFY_POLL_MS = 10_000;
 /** The most requests (steps) of `pika verify` that may be in flight to one node. */

@@ -5,6 +5,7 @@ import type { FailoverReply } from "../../../../node/meta/api/leadership-api.ts"
 import { REPLICA_CATCHING_UP, type TableReply, type TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
+import { rowOf } from "../../../../operator/diagnosis/reasons.ts";
 import { answerTable } from "../../../../operator/manager/api/answers.ts";
 import { LEAVING_LIMIT_MS } from "../../../../operator/manager/consensus/core/mode-change.ts";
 import { ConsensusReconciler } from "../../../../operator/manager/consensus/reconciler.ts";
@@ -477,7 +478,8 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
     for (const number of [1, 2]) play.node(number).followerState = REPLICA_CATCHING_UP;
     await play.pass(5000);
     expect([marksOf(play), play.leads[0], play.isBarred(0)]).toEqual([["joining"], count, false]);
-    expect(notesOf(tableOf(play)).join()).toContain("waits for their former leader (demo-nodes-0)");
+    const findings = tableOf(play).findings.filter(({ reason }) => rowOf(reason)?.about === "table");
+    expect(notesOf({ findings })[0]).toContain("waits for their former leader (demo-nodes-0)");
     await resolve(play);
     await play.pass(3000);
     expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);
