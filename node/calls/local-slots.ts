@@ -105,8 +105,8 @@ export class LocalSlots {
     return this.#pace?.origin;
   }
 
-  get isDiskSlow(): boolean {
-    return this.#deps.executors.isDiskSlow === true;
+  get isDiskRemote(): boolean {
+    return this.#deps.executors.isDiskRemote === true;
   }
 
   attempt(call: SlotCall, pace: Pace, reply: ReplyWriter): Attempt {

@@ -519,7 +519,7 @@ export class OpenCall implements AskedCall, SharedRead {
   #loadKeysFirst(): boolean {
     const { call } = this;
     const { local } = this.lane.world;
-    if (isWide(call) && local.isDiskSlow) this.#loads ??= local.openLoads(call);
+    if (isWide(call) && local.isDiskRemote) this.#loads ??= local.openLoads(call);
     if (!this.#loads?.hasKeysLeft) return false;
     this.#retryAfter(this.#loads.loadKeys());
     return true;

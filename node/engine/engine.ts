@@ -121,7 +121,7 @@ export interface EngineStats {
   readonly flushes: number;
   readonly flushedBytes: number;
   readonly isReadAsynchronous: boolean;
-  /** Whether reads wait in the queue because the disk is slow. */
+  /** Whether reads wait in the queue because the disk is congested. */
   readonly hasReadBacklog: boolean;
   /** How many pieces of ordered indexes were read since the start. `indexPieceBytes` is the size of the pieces still in memory. */
   readonly indexReads: number;
@@ -477,7 +477,7 @@ export class Engine {
   }
 
   /** Whether the database is open, and its reads are too slow for the command thread. */
-  get isDiskSlow(): boolean {
+  get isDiskRemote(): boolean {
     return this.#reads.mode.isAsynchronous && this.#reads.pauseEnd === undefined;
   }
 

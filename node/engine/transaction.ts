@@ -87,9 +87,9 @@ export const WALK_PAGES = 256;
 /** Lets a command find out by probes what it will read, so that those reads overlap. transactions/loads.ts explains probes. */
 export interface TransactionLoads {
   readonly isProbing: boolean;
-  /** Whether the command runs in steps, and has met uncached data on a slow disk. Only then may it call `prefetch`. */
+  /** Whether the command runs in steps, and has met uncached data on a remote disk. Only then may it call `prefetch`. */
   readonly isPrefetching: boolean;
-  /** Whether the running step has waited for a slow disk. Work that makes many reads between two pauses must then stop early. */
+  /** Whether the running step has waited for a remote disk. Work that makes many reads between two pauses must then stop early. */
   readonly hasStepBlocked: boolean;
   /** How many pages one walk of the command may load ahead. */
   readonly walkPageLimit: number;

@@ -199,7 +199,7 @@ export interface Executors {
   /** Returns the total time in which the table's commands have read from the database on the command thread. */
   blockedReadMsOf?(table: TableId): number;
   /** Whether reads from the database are too slow for the command thread. */
-  readonly isDiskSlow?: boolean;
+  readonly isDiskRemote?: boolean;
   /** Calls `listener` when a replica may have begun to serve: it is ready, its fence is lifted, or the lease is back. */
   onServing(listener: () => void): () => void;
   /**

@@ -90,8 +90,8 @@ export class Shards implements Executors {
     return this.#node.deps.diskReadCount?.() ?? 0;
   }
 
-  get isDiskSlow(): boolean {
-    return this.#node.loads.isDiskSlow;
+  get isDiskRemote(): boolean {
+    return this.#node.loads.isDiskRemote;
   }
 
   onServing(listener: () => void): () => void {

@@ -240,8 +240,8 @@ export class SlotData {
   }
 
   /** Whether uncached reads go to the thread pool because they are slow. */
-  get isDiskSlow(): boolean {
-    return this.#engine.isDiskSlow;
+  get isDiskRemote(): boolean {
+    return this.#engine.isDiskRemote;
   }
 
   /**

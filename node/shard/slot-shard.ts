@@ -281,12 +281,12 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return outcome;
   }
 
-  /** Whether a script or EXEC has missed so often on a slow disk that it should hold its table, where a miss does not restart it. */
+  /** Whether a script or EXEC has missed so often on a remote disk that it should hold its table, where a miss does not restart it. */
   #shouldHoldTable({ batch, mayBlock, loads }: RunRequest): boolean {
     const hasMissedOften = loads?.hasMissedOften ?? this.missCount >= MAX_MISSES;
     return (
       hasMissedOften &&
-      this.node.loads.isDiskSlow &&
+      this.node.loads.isDiskRemote &&
       (!mayBlock || batch[0]?.command.traits.includes("script") === true)
     );
   }
@@ -294,7 +294,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   /** After an EXEC has missed although its records were loaded, loads pages for its commands from `from` on. */
   #readPagesAhead({ batch, reach, loads }: RunRequest, from: number, reply: ReplyWriter): Promise<void>[] {
     const { node } = this;
-    if (loads === undefined || loads.hasKeysLeft || !node.loads.isDiskSlow) return [];
+    if (loads === undefined || loads.hasKeysLeft || !node.loads.isDiskRemote) return [];
     const slots = { layout: reach, dataOf: node.ledDataOf(this.table), reply, loads: loads.carried };
     return readPagesAhead(node, batch.slice(from, from + STEPS_AHEAD), slots);
   }

@@ -1,4 +1,4 @@
-/** Starts nodes with an empty cache, on a slow disk that holds the data set of data.ts. */
+/** Starts nodes with an empty cache, on a remote disk that holds the data set of data.ts. */
 
 import { createHash } from "node:crypto";
 import { expect, onTestFinished } from "vitest";
@@ -14,7 +14,7 @@ import { LiveNode } from "../support/nodes/live-node.ts";
 import type { ScriptedTopology } from "../support/nodes/scripted-topology.ts";
 import { createDataPlane, runAtLeader, type TestDisk } from "../support/storage/test-data-plane.ts";
 import { expandEach, fillCommands } from "./data.ts";
-import { type DiskUse, SlowDisk } from "./slow-disk.ts";
+import { type DiskUse, RemoteDisk } from "./remote-disk.ts";
 
 export interface Shape {
   readonly slots: number;
@@ -28,25 +28,25 @@ export interface Shape {
 }
 
 export const USUAL_SHAPE: Shape = { slots: 1, cacheBytes: 16 * 1024 * 1024 };
-/** After this many reads, a node has noticed that its disk is slow. */
+/** After this many reads, a node has noticed that its disk is remote. */
 const FIRST_READS = 8;
 
 const filledDisks = new Map<string, Promise<TestDisk>>();
 
 export class ColdNode {
-  readonly disk: SlowDisk;
+  readonly disk: RemoteDisk;
   readonly node: LiveNode;
   readonly client: RespClient;
   readonly #shape: Shape;
 
-  private constructor(disk: SlowDisk, node: LiveNode, shape: Shape) {
+  private constructor(disk: RemoteDisk, node: LiveNode, shape: Shape) {
     this.disk = disk;
     this.node = node;
     this.client = new RespClient(node.port);
     this.#shape = shape;
   }
 
-  /** Starts a node with a cold cache, which has already noticed that its disk is slow. The node is stopped when the test ends. */
+  /** Starts a node with a cold cache, which has already noticed that its disk is remote. The node is stopped when the test ends. */
   static async open(shape = USUAL_SHAPE): Promise<ColdNode> {
     const cold = await ColdNode.#start(await ColdNode.#copyDisk(shape), shape);
     onTestFinished(() => cold.#stop());
@@ -55,7 +55,7 @@ export class ColdNode {
     return cold;
   }
 
-  /** Like `open`, but disk reads take no time. The node's results serve as the reference for those on a slow disk. */
+  /** Like `open`, but disk reads take no time. The node's results serve as the reference for those on a remote disk. */
   static async openFast(slots: number): Promise<ColdNode> {
     const shape = { ...USUAL_SHAPE, slots };
     const fast = await ColdNode.#start(Object.assign(await ColdNode.#copyDisk(shape), { isFast: true }), shape);
@@ -63,19 +63,19 @@ export class ColdNode {
     return fast;
   }
 
-  static async #start(disk: SlowDisk, shape: Shape): Promise<ColdNode> {
+  static async #start(disk: RemoteDisk, shape: Shape): Promise<ColdNode> {
     const options = { ...shape, disk, clock: disk.clock, server: { slowLogMicros: -1 } };
     return new ColdNode(disk, await disk.run(LiveNode.start(options)), shape);
   }
 
-  static async #copyDisk({ slots, fill = fillCommands }: Shape): Promise<SlowDisk> {
-    return new SlowDisk(
+  static async #copyDisk({ slots, fill = fillCommands }: Shape): Promise<RemoteDisk> {
+    return new RemoteDisk(
       await filledDisks.getOrInsertComputed(`${fill.name} ${slots}`, () => ColdNode.#fill(slots, fill())),
     );
   }
 
   static async #fill(slots: number, commands: readonly Command[]): Promise<TestDisk> {
-    const cold = await ColdNode.#start(new SlowDisk(), { slots, cacheBytes: 16 * USUAL_SHAPE.cacheBytes });
+    const cold = await ColdNode.#start(new RemoteDisk(), { slots, cacheBytes: 16 * USUAL_SHAPE.cacheBytes });
     await cold.ask(...commands);
     // Keep the binlog short, because every test that copies this disk has to recover the binlog at startup.
     cold.releaseLog();
@@ -140,7 +140,7 @@ export class ColdNode {
   }
 }
 
-async function hashData(plane: DataPlane, disk: SlowDisk, keys: readonly Buffer[]): Promise<string> {
+async function hashData(plane: DataPlane, disk: RemoteDisk, keys: readonly Buffer[]): Promise<string> {
   const hash = createHash("sha1");
   disk.isFast = true;
   for (const replica of plane.replicas.all()) {

@@ -24,7 +24,7 @@ import {
 import { ColdNode, type Shape, USUAL_SHAPE } from "./cold-node.ts";
 import { expand, expandEach, SCRIPTS, TTL_SECONDS } from "./data.ts";
 import { findListedCalls } from "./exceptions.ts";
-import { MAX_BLOCKED_MS } from "./slow-disk.ts";
+import { MAX_BLOCKED_MS } from "./remote-disk.ts";
 
 const registry = new CommandRegistry([...dataCommands, ...sessionCommands]);
 const ALL_CASES = [...HEAVY_CASES, ...LIGHT_CASES, ...READLESS_CASES];

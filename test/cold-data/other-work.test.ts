@@ -1,5 +1,5 @@
 /**
- * Checks how long work other than single commands blocks the command thread on a slow disk: WATCH, blocking commands, expiry,
+ * Checks how long work other than single commands blocks the command thread on a remote disk: WATCH, blocking commands, expiry,
  * eviction, replication and the binlog.
  */
 
@@ -20,7 +20,7 @@ import { TABLE } from "../support/storage/test-log.ts";
 import { ColdNode, USUAL_SHAPE } from "./cold-node.ts";
 import { ELEMENTS, expand, expandEach, MANY, TTL_SECONDS } from "./data.ts";
 import { findListedCalls } from "./exceptions.ts";
-import { type DiskUse, MAX_BLOCKED_MS } from "./slow-disk.ts";
+import { type DiskUse, MAX_BLOCKED_MS } from "./remote-disk.ts";
 
 function expectNoBlocking({ readCount, blockedMs, fileCalls }: DiskUse, leastReads: number): void {
   expect.soft(readCount, "reads").toBeGreaterThanOrEqual(leastReads);

@@ -7,7 +7,7 @@ import { describe, expect, test } from "vitest";
 import type { Command } from "../support/clients/resp-client.ts";
 import { ColdNode, type Shape } from "./cold-node.ts";
 import { expand, expandEach } from "./data.ts";
-import { CALL_MS, type DiskUse, MAX_BLOCKED_MS } from "./slow-disk.ts";
+import { CALL_MS, type DiskUse, MAX_BLOCKED_MS } from "./remote-disk.ts";
 
 const MIB = 1024 * 1024;
 /** The number of elements in a large collection. At 200 bytes each, they fill about 700 leaf pages. */

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { ColdNode } from "./cold-node.ts";
 import { expand } from "./data.ts";
-import { CALL_MS } from "./slow-disk.ts";
+import { CALL_MS } from "./remote-disk.ts";
 
 /** A script with 200 reads that each depend on the previous one, so it takes at least 200 times CALL_MS. */
 const CHAIN = expand("EVAL <chain> 0");

@@ -235,7 +235,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "base/steps: SHORT_PAUSES * PAUSE_BYTES / ELEMENT_BYTES",
     "base/steps: SHORT_PAUSES * PAUSE_BYTES",
   ],
-  "it pauses only for a slow disk": ["stepped-run: MAX_RESTARTS"],
+  "it pauses only for a remote disk": ["stepped-run: MAX_RESTARTS"],
 
   // Waits for the disk
   "each next uncached page": ["MAX_MS_PER_ENTRY", "slot-data: MAX_MISSES"],

@@ -1,5 +1,5 @@
 /**
- * Tells a slow disk from a lack of CPU. A read's duration includes its threads' waits for a core, and small jobs would make that
+ * Tells a congested disk from a lack of CPU. A read's duration includes its threads' waits for a core, and small jobs would make that
  * lack worse. So while the command thread waits for a core, reads count only for the time that the device reports.
  * They are not used otherwise, because they omit waits above the device, such as a cgroup's limit on IOPS.
  */

@@ -4,7 +4,7 @@
  * Each operation of a sync, an iterator or an urgent read waits for all jobs at the device. So the pool runs only as many jobs as
  * the disk completes in QUEUE_MS. Beside background work that reads ranges, it runs few enough to leave that work its share.
  *
- * On a disk that is merely distant, fewer jobs only lower the rate. So a limit is on trial, in windows of the pool's busy time:
+ * On a disk that is merely remote, fewer jobs only lower the rate. So a limit is on trial, in windows of the pool's busy time:
  *
  *   open ─► trial ─► held ─► doubled ─► trial …      A trial fails if its rate is far below that of the window before it.
  *     ▲───────┘ failed                               Each failure in a row makes the pause before the next trial longer.
@@ -27,7 +27,7 @@ export interface FinishedJob {
   /** When the pool was last without a job. */
   readonly busySinceMs: number;
   /** Whether the pool's reads wait for the disk, as opposed to a busy command thread. */
-  readonly isDiskSlow: boolean;
+  readonly isCongested: boolean;
   /** The share of the disk that the range reads in progress should get, or 0 if there are none. */
   readonly rangeShare: number;
 }
@@ -51,7 +51,7 @@ export class DiskDepth {
   #lastEndMs = Number.NEGATIVE_INFINITY;
   #lastRate = 0;
 
-  noteJob({ diskMs, endMs, busySinceMs, isDiskSlow, rangeShare }: FinishedJob): void {
+  noteJob({ diskMs, endMs, busySinceMs, isCongested, rangeShare }: FinishedJob): void {
     const window = this.#window;
     window.jobCount++;
     window.jobMs += diskMs;
@@ -61,16 +61,16 @@ export class DiskDepth {
     window.rangeShare = Math.min(MOST_RANGE_SHARE, Math.max(window.rangeShare, rangeShare));
     if (window.busyMs < WINDOW_MS) return;
     this.#window = new Window();
-    this.#endWindow(window, isDiskSlow);
+    this.#endWindow(window, isCongested);
   }
 
-  #endWindow({ jobCount, jobMs, busyMs, besideRangeCount, rangeShare }: Window, isDiskSlow: boolean): void {
+  #endWindow({ jobCount, jobMs, busyMs, besideRangeCount, rangeShare }: Window, isCongested: boolean): void {
     const [rate, rateBefore] = [jobCount / busyMs, this.#lastRate];
     this.#lastRate = rate;
     const share = 2 * besideRangeCount > jobCount ? rangeShare : 0;
     const isOpen = this.#phase === "open";
-    const isQueued = isDiskSlow && jobMs / jobCount > (isOpen ? QUEUE_MS : QUEUE_MS / 2);
-    const isWanted = isQueued || (share > 0 && (isDiskSlow || !isOpen));
+    const isQueued = isCongested && jobMs / jobCount > (isOpen ? QUEUE_MS : QUEUE_MS / 2);
+    const isWanted = isQueued || (share > 0 && (isCongested || !isOpen));
     const limit = Math.min(Math.max(LEAST_JOBS, Math.ceil(rate * QUEUE_MS)), Math.round((1 - share) / share));
     if (this.#phase === "trial" && rate < LEAST_YIELD * (1 - share) * rateBefore) {
       this.#open(this.#nextPauseCount);

@@ -6,7 +6,8 @@
  *   about 100 µs (local SSD)   thread pool if several reads are pending at once, and otherwise main thread
  *   about 1 ms (cloud disk)    thread pool, because blocking reads would cap the node at a thousand reads a second
  *
- * Jobs of the thread pool are timed too. While they are slow, each job has one key, and no read blocks to probe the disk.
+ * A disk is *remote* while its reads take over 0.2 ms, so that all of them go to the thread pool (`isAsynchronous`).
+ * It is also *congested* while the pool needs over 2 ms for each key. Each job then has one key, and no read blocks as a probe.
  */
 
 /**
@@ -36,19 +37,19 @@ const MAX_SAMPLE_US = 2000;
 const STALLED_READ = { fromUs: 20_000, countedUs: 4000 };
 /** The cap on samples of the thread pool's latency. */
 const MAX_POOL_SAMPLE_US = 16_000;
-/** How long a job should take at most on a slow disk. Its first key waits for its last, and no other read can overtake it. */
+/** How long a job should take at most on a remote disk. Its first key waits for its last, and no other read can overtake it. */
 const JOB_US = 2000;
 /** Jobs may take this long while each thread has that many reads waiting. Those reads wait anyway, and larger jobs save CPU. */
 const BACKLOG_JOB_US = 10_000;
 export const MAX_JOB_KEYS = 128;
-/** The most keys in all jobs together. If a fast disk turns slow, a new read waits for that many once. */
+/** The most keys in all jobs together. If a fast disk becomes congested, a new read waits for that many once. */
 const MAX_POOL_KEYS = 448;
-/** After a blocking read of at least `fromMs` on a slow disk, probes pause for `factor` times as long, up to `mostMs`. */
+/** After a blocking read of at least `fromMs` on a remote disk, probes pause for `factor` times as long, up to `mostMs`. */
 const PROBE_PAUSE = { fromMs: 0.5, factor: 500, mostMs: 2000 };
 /**
  * While the thread pool is reading too, only this share of a synchronous read's latency counts towards the mean.
  * The read may have queued behind the pool's reads, on a disk that serves one read at a time.
- * Counting that wait would make the disk look slow, and keep reads on the pool forever.
+ * Counting that wait would make the disk look remote, and keep reads on the pool forever.
  */
 const QUEUED_SHARE = 1 / 4;
 const FAST_JOB_KEYS = 6;
@@ -87,15 +88,15 @@ export function nextReadMode(mode: ReadMode, sampleUs: number, { isPoolBusy = fa
   const fullAverageUs = mode.fullAverageUs + (Math.min(sampleUs, MAX_SAMPLE_US) - mode.fullAverageUs) * WEIGHT;
   const diskShare = mode.diskShare + (Number(sampleUs > slowUs) - mode.diskShare) * WEIGHT;
   const limitUs = mode.isAsynchronous ? SYNCHRONOUS_BELOW_US : ASYNCHRONOUS_ABOVE_US;
-  const isSlow = averageUs > limitUs || isPoolSlow(mode);
+  const isRemote = averageUs > limitUs || isCongested(mode);
   const next = {
-    isAsynchronous: isSlow && mode.isAsynchronous,
+    isAsynchronous: isRemote && mode.isAsynchronous,
     averageUs,
     fullAverageUs,
     diskShare,
     poolUs: mode.poolUs,
   };
-  return isSlow ? toAsynchronous(next, sampleUs) : next;
+  return isRemote ? toAsynchronous(next, sampleUs) : next;
 }
 
 /** Returns the read mode, updated with the time `sampleUs` that a job of the thread pool took for each key. */
@@ -109,27 +110,27 @@ export function afterPoolRead(mode: ReadMode, sampleUs: number): ReadMode {
 export function toAsynchronous(mode: ReadMode, lastSampleUs: number): ReadMode {
   if (mode.isAsynchronous) return mode;
   const averageUs = Math.max(mode.averageUs, ASYNCHRONOUS_ABOVE_US);
-  // The pool may have had no job since the disk became slow, so its first jobs are sized by the last blocking read.
+  // The pool may have had no job since the disk became remote, so its first jobs are sized by the last blocking read.
   return { ...mode, isAsynchronous: true, averageUs, poolUs: Math.min(lastSampleUs, MAX_POOL_SAMPLE_US) };
 }
 
-/** Whether the thread pool's own reads show that the disk is slow or saturated. */
-export function isPoolSlow({ poolUs }: ReadMode): boolean {
+/** Whether the thread pool's own reads take over JOB_US for each key. */
+export function isCongested({ poolUs }: ReadMode): boolean {
   return poolUs > JOB_US;
 }
 
 /** Whether both the blocking reads and the pool's jobs have been slower than those of a local disk. */
-export function isRemote({ isAsynchronous, poolUs }: ReadMode): boolean {
+export function isSurelyRemote({ isAsynchronous, poolUs }: ReadMode): boolean {
   return isAsynchronous && poolUs > ASYNCHRONOUS_ABOVE_US;
 }
 
 /** Returns for how long no probe may follow a blocking read that took `elapsedMs`. */
 export function probePauseMs(mode: ReadMode, elapsedMs: number): number {
   const { fromMs, factor, mostMs } = PROBE_PAUSE;
-  return isRemote(mode) && elapsedMs >= fromMs ? Math.min(mostMs, factor * elapsedMs) : 0;
+  return isSurelyRemote(mode) && elapsedMs >= fromMs ? Math.min(mostMs, factor * elapsedMs) : 0;
 }
 
-/** Whether the disk is slow enough that simultaneous reads should run in parallel on the thread pool. */
+/** Whether reads wait for the disk so often that simultaneous reads should run in parallel on the thread pool. */
 export function shouldOverlap({ isAsynchronous, diskShare }: ReadMode): boolean {
   return isAsynchronous || diskShare > OVERLAP_FROM_SHARE;
 }
@@ -143,13 +144,13 @@ export function shouldOverlap({ isAsynchronous, diskShare }: ReadMode): boolean 
  */
 export function keysPerPoolRead(mode: ReadMode, gatheringUs: number): number {
   const fitting = Math.floor((TICK_PER_GATHERING * gatheringUs) / Math.max(DISK_READ_US, mode.fullAverageUs));
-  return Math.max(isRemote(mode) ? 1 : FAST_JOB_KEYS, Math.min(BUSY_JOB_KEYS, fitting));
+  return Math.max(isSurelyRemote(mode) ? 1 : FAST_JOB_KEYS, Math.min(BUSY_JOB_KEYS, fitting));
 }
 
 /** Returns the most keys for each of `jobCount` concurrent jobs. This limit takes precedence over `keysPerPoolRead`. */
 export function mostKeysPerPoolRead(mode: ReadMode, jobCount: number, waitingCount: number): number {
-  if (isPoolSlow(mode)) return 1;
+  if (isCongested(mode)) return 1;
   const backlogKeys = Math.min(waitingCount / jobCount, BACKLOG_JOB_US / mode.poolUs);
   const fitting = Math.min(MAX_JOB_KEYS, MAX_POOL_KEYS / jobCount, Math.max(JOB_US / mode.poolUs, backlogKeys));
-  return Math.max(isRemote(mode) ? 1 : BUSY_JOB_KEYS, Math.floor(fitting));
+  return Math.max(isSurelyRemote(mode) ? 1 : BUSY_JOB_KEYS, Math.floor(fitting));
 }

@@ -12,8 +12,8 @@ import {
   afterPoolRead,
   BUSY_JOB_KEYS,
   FIRST_READ_MODE,
-  isPoolSlow,
-  isRemote,
+  isCongested,
+  isSurelyRemote,
   keysPerPoolRead,
   mostKeysPerPoolRead,
   nextReadMode,
@@ -80,9 +80,9 @@ export class ReadScheduler<Read extends ScheduledRead> {
     this.#read = read;
   }
 
-  /** Whether reads wait in the queue because the disk is slow. */
+  /** Whether reads wait in the queue because the disk is congested. */
   get isBacklogged(): boolean {
-    return this.#waitingCount > 0 && this.#inFlightCount > 0 && isPoolSlow(this.mode);
+    return this.#waitingCount > 0 && this.#inFlightCount > 0 && isCongested(this.mode);
   }
 
   /** Queues a new read. See `ReadQueue.add` for `group`. */
@@ -103,7 +103,7 @@ export class ReadScheduler<Read extends ScheduledRead> {
 
   /** Counts a miss that would go to the pool, and returns whether it should be read on this thread instead, as a probe. */
   takeProbe(): boolean {
-    if (++this.#missCount % PROBE_EVERY !== 0 || isPoolSlow(this.mode)) return false;
+    if (++this.#missCount % PROBE_EVERY !== 0 || isCongested(this.mode)) return false;
     return this.#clock.monotonicMs() >= this.#nextProbeMs;
   }
 
@@ -179,7 +179,7 @@ export class ReadScheduler<Read extends ScheduledRead> {
   }
 
   async #run(job: readonly Read[], startMs: number): Promise<void> {
-    const isTimed = this.#jobCount++ % TIMED_EVERY === 0 || isRemote(this.mode);
+    const isTimed = this.#jobCount++ % TIMED_EVERY === 0 || isSurelyRemote(this.mode);
     // A busy thread sees a result late. If the result is there at the thread's next poll, the delay says nothing about the disk.
     let hasPolled = false;
     if (isTimed) {
@@ -200,7 +200,7 @@ export class ReadScheduler<Read extends ScheduledRead> {
       diskMs,
       endMs: nowMs,
       busySinceMs: this.#busySinceMs,
-      isDiskSlow: isPoolSlow(this.mode),
+      isCongested: isCongested(this.mode),
       rangeShare: this.#rangeShareAt(nowMs),
     });
     this.#inFlightCount--;

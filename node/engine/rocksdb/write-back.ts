@@ -3,7 +3,7 @@
  * RocksDB syncs a file only at its end. On a cloud volume, every read then waits behind tens of megabytes of writes.
  *
  * Invariants
- * 1. One sync runs at a time, on the thread pool, so a slow disk delays neither the store's thread nor more than one pool thread.
+ * 1. One sync runs at a time, on the thread pool, so a long sync delays neither the store's thread nor more than one pool thread.
  * 2. Durability does not depend on these syncs. Linux reports a write error to each descriptor, so RocksDB's own sync still sees it.
  */
 

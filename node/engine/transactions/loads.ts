@@ -4,7 +4,7 @@
  *
  * A *probe* runs a lookup ahead of time. Its first uncached read ends it, and is added to a load instead of blocking the thread.
  * - A command that runs in one go probes after a MISS. The probed entries are loaded together with the missed one.
- * - A command in steps cannot start again after a MISS, so its own uncached reads block. After the first such read on a slow disk,
+ * - A command in steps cannot start again after a MISS, so its own uncached reads block. After the first such read on a remote disk,
  *   it probes before it reads, and shard/long-runs/prefetcher.ts loads the entries between two steps.
  *
  * Invariants
@@ -31,7 +31,7 @@ export interface Load {
 
 /** What one command in steps has reported about its reads. */
 export interface PrefetchState {
-  /** How many reads of the command have blocked on a slow disk. */
+  /** How many reads of the command have blocked on a remote disk. */
   slowReadCount: number;
   /** How many trees the command walks side by side. */
   walkCount: number;
@@ -127,7 +127,7 @@ export class Loads implements TransactionLoads {
     load.reads = reads;
   }
 
-  /** Reports a read that blocks on a slow disk. */
+  /** Reports a read that blocks on a remote disk. */
   noteSlowRead(): void {
     if (this.#step === undefined) return;
     this.#step.slowReadCount++;

@@ -26,7 +26,7 @@ export class InsightAgent implements Service {
   readonly #stopping = new AbortController();
   /**
    * The managers' questions that are being answered now. A repeat of such a question is skipped, so that work does not pile up on
-   * a slow disk.
+   * a remote disk.
    */
   readonly #answering = new Map<string, Promise<void>>();
   #polling: Promise<void> | undefined;

@@ -11,7 +11,7 @@ import type { Candidate } from "../../shard/sampling/core/large-keys.ts";
 import { planDraw, type Stratum } from "./core/draw-plan.ts";
 import { measureKey, type SurveyWorld } from "./key-survey.ts";
 
-/** The time limit for sampling. On a slow disk, it ends the sampling early. */
+/** The time limit for sampling. On a remote disk, it ends the sampling early. */
 const LIMIT_MS = 1000;
 /** The limit on the total length of the key names in one sample. If the names are long, the sample has fewer keys. */
 const MAX_KEY_BYTES = 1024 * 1024;

@@ -26,7 +26,7 @@ import type { SlotShard } from "../../shard/slot-shard.ts";
 
 /**
  * The limits for one sample: records in total (approximate), records per slot, slots, and time.
- * A slow disk ends the sampling early.
+ * A remote disk ends the sampling early.
  */
 const DRAW = { records: 2048, slotRecords: 1024, slots: 256, limitMs: 400 };
 /** How often a record is loaded at most. A retry is needed if the cache evicts the record before it is read. */

@@ -8,7 +8,7 @@ export const readReportSchema = z.object({
   hitPercent: z.number().min(0).optional(),
   /** The mean number of reads in progress. */
   inFlight: z.number().min(0),
-  /** The share of the time in which further reads waited in the node's queue for a slow disk. */
+  /** The share of the time in which further reads waited in the node's queue for a congested disk. */
   backlogPercent: countSchema.optional(),
   /** The work with the largest share of the reads' time. `kind` is a key of WORK_KINDS, possibly of a later release. */
   main: z.object({ kind: z.string().max(64), table: tableIdSchema.optional(), percent: countSchema }).optional(),

@@ -169,7 +169,7 @@ export class DraftedWrite {
 
   /** Starts loading pages for later slices. Neighbouring elements share their pages, so each slice alone may miss only one. */
   #readAhead(draft: ValueDraft, nowMs: number): void {
-    if (this.#hasRehearsed || !this.#data.isDiskSlow) return;
+    if (this.#hasRehearsed || !this.#data.isDiskRemote) return;
     this.#hasRehearsed = true;
     const tx = draft.begin(nowMs, this.#loads);
     try {

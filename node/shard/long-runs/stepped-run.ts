@@ -9,7 +9,7 @@
  * 1. The reply and the effect are as if the command had run atomically at the time of the last step.
  * 2. If one of its keys changes or expires meanwhile, the run is refused without effect, and the caller restarts it. After
  *    MAX_RESTARTS, the run stops yielding to other commands, so it always ends.
- *    It still pauses when staged pieces pile up in memory, and for a slow disk as long as its restarts get further.
+ *    It still pauses when staged pieces pile up in memory, and for a remote disk as long as its restarts get further.
  */
 
 import type { Argv } from "../../base/argv.ts";

@@ -48,7 +48,7 @@ export interface LoadRequest {
 interface NodeLoadsDeps {
   readonly clock: Clock;
   readonly account: TimeAccount;
-  readonly engine: Pick<Engine, "isDiskSlow" | "openPins">;
+  readonly engine: Pick<Engine, "isDiskRemote" | "openPins">;
 }
 
 /** The state that all CallLoads of a node share. */
@@ -64,8 +64,8 @@ export class NodeLoads {
     this.deps = deps;
   }
 
-  get isDiskSlow(): boolean {
-    return this.deps.engine.isDiskSlow;
+  get isDiskRemote(): boolean {
+    return this.deps.engine.isDiskRemote;
   }
 
   /** The result must be closed. */
@@ -110,7 +110,7 @@ export class CallLoads {
 
   /** False if the next attempt must read synchronously. On a fast disk, that is cheaper than many attempts. */
   get mayMiss(): boolean {
-    return this.#fruitlessCount < MAX_MISSES && (!this.hasMissedOften || this.#node.isDiskSlow);
+    return this.#fruitlessCount < MAX_MISSES && (!this.hasMissedOften || this.#node.isDiskRemote);
   }
 
   /** Whether the attempts keep missing data that could not be known ahead. */

@@ -1,6 +1,6 @@
 /**
  * Finds a command's uncached data by executing it without effect. A lasting transaction cannot undo half of a write, so the write
- * itself must read synchronously. On a slow disk, dry runs come first, until one of them has no miss.
+ * itself must read synchronously. On a remote disk, dry runs come first, until one of them has no miss.
  */
 
 import { Prng } from "../../base/prng.ts";

@@ -1,4 +1,4 @@
-/** Loads the data of a lasting transaction on a slow disk, for one command at a time. Held tables and their replays use it. */
+/** Loads the data of a lasting transaction on a remote disk, for one command at a time. Held tables and their replays use it. */
 
 import { nextTurn } from "../../base/clock.ts";
 import { Loads } from "../../engine/transactions/loads.ts";
@@ -22,7 +22,7 @@ export class LastingLoads {
 
   /** Whether the current command should be attempted in a way that may miss. */
   get mayMiss(): boolean {
-    return this.#loads?.mayMiss ?? this.#node.isDiskSlow;
+    return this.#loads?.mayMiss ?? this.#node.isDiskRemote;
   }
 
   /**

@@ -60,9 +60,9 @@ export class EntryLoads {
     return this.#loads?.hasKeysLeft ? this.#loads.loadKeys() : this.#loads?.noteMiss();
   }
 
-  /** On a slow disk, loads the keys of an entry that will be replayed in steps. Returns undefined if that is not needed. */
+  /** On a remote disk, loads the keys of an entry that will be replayed in steps. Returns undefined if that is not needed. */
   loadLong(slot: LoadingSlot, long: LongEntry | LongBatch): Promise<void> | undefined {
-    if (this.#loads !== undefined || !this.#node.loads.isDiskSlow) return undefined;
+    if (this.#loads !== undefined || !this.#node.loads.isDiskRemote) return undefined;
     if ("command" in long && long.command.hasOneKey) return undefined;
     this.#loads = this.#open(slot, long);
     return this.#loads.loadKeys();

@@ -1,4 +1,4 @@
-/** Starts the disk reads of an EXEC's later commands, so that they overlap on a slow disk. */
+/** Starts the disk reads of an EXEC's later commands, so that they overlap on a remote disk. */
 
 import { beginShortTry, endShortTry } from "../../commands/steps/in-steps.ts";
 import { needOf } from "../../commands/table/command.ts";

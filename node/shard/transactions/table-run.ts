@@ -230,7 +230,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     // Drop an unfinished walk of the previous step. A script may have been killed in the middle of it.
     if (index !== this.stepIndex) this.#walk = undefined;
     this.stepIndex = index;
-    if (this.#node.loads.isDiskSlow) {
+    if (this.#node.loads.isDiskRemote) {
       const steps = batch.slice(Math.max(index + 1, this.#readAheadIndex), index + STEPS_AHEAD);
       this.#readAheadIndex = index + STEPS_AHEAD;
       readRecordsAhead(steps, { layout: this.reach, dataOf: this.#node.ledDataOf(this.#home.log.table) });
@@ -297,7 +297,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     return this.runIn(slot >= 0 ? slot : this.#home.log.slot, step, reply);
   }
 
-  /** Runs a command of a `LastingRun` on a slow disk. @throws UNFINISHED, without any effect, if its data must be loaded first. */
+  /** Runs a command of a `LastingRun` on a remote disk. @throws UNFINISHED, without any effect, if its data must be loaded first. */
   #runWhenLoaded(slot: number, step: BatchStep, reply: ReplyWriter): typeof BLOCK | void {
     if (!step.command.isWrite) return this.#readOrPause(step, reply, () => this.#runOnKeys(slot, step, reply));
     if (!(slot >= 0 && isInMemory(step, this.#enter(slot).slot.data)) && mayReadMuch(step)) {

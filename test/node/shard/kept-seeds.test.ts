@@ -34,7 +34,7 @@ async function countTries(node: TestDataPlane, ...commands: readonly (readonly (
   return { outcome: "endless", count: MAX_TRIES };
 }
 
-/** Returns a restarted node with an empty cache and a slow disk. Its slot has 3,000 strings and a large set. */
+/** Returns a restarted node with an empty cache and a remote disk. Its slot has 3,000 strings and a large set. */
 async function startUncached(): Promise<TestDataPlane> {
   const first = await new TestDataPlane(new TestDisk(), { cacheBytes: 8 * 1024 * 1024 }).lead(1);
   for (let i = 0; i < 3000; i++) await first.run(0, "SET", `key ${i}`, i);

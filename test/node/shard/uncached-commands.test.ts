@@ -19,7 +19,7 @@ function runIn(node: TestDataPlane, database: number, ...parts: string[]): Promi
   return node.run(0, ...parts);
 }
 
-/** Starts a node with a small, empty cache, which has already detected that its disk is slow. */
+/** Starts a node with a small, empty cache, which has already detected that its disk is remote. */
 async function startCold(): Promise<TestDataPlane> {
   const options = { cacheBytes: 64 * 1024, segmentBytes: 1_000_000 };
   const before = await new TestDataPlane(new TestDisk(), options).lead(1);

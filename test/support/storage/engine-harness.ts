@@ -94,8 +94,8 @@ export class EngineHarness implements TransactionHarness {
     return await EngineHarness.open({ ...options, store: this.store });
   }
 
-  /** Flushes and restarts. Returns a new harness whose engine has already found its disk slow, and so reads asynchronously. */
-  async restartOnSlowDisk(): Promise<EngineHarness> {
+  /** Flushes and restarts. Returns a new harness whose engine has already found its disk remote, and so reads asynchronously. */
+  async restartOnRemoteDisk(): Promise<EngineHarness> {
     await this.engine.flusher.flushAll();
     const harness = await this.crash();
     harness.slowReads(1000);

@@ -77,7 +77,7 @@ export class SweptSlot {
     await this.crash();
   }
 
-  /** Makes the disk slow, and lets the engine notice that. */
+  /** Makes the disk remote, and lets the engine notice that. */
   async slowDown(): Promise<void> {
     this.harness.slowReads(1000);
     for (let i = 0; !this.engine.stats.isReadAsynchronous; i++) await this.harness.run((tx) => sizeOf(tx, `none${i}`));

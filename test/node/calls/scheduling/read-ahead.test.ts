@@ -1,4 +1,4 @@
-/** Tests how often commands wait for a slow disk. Reads that are in flight together count as one round of waiting. */
+/** Tests how often commands wait for a remote disk. Reads that are in flight together count as one round of waiting. */
 
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -10,7 +10,7 @@ import { TestDisk } from "../../../support/storage/test-data-plane.ts";
 const KEYS = Array.from({ length: 20 }, (_, i) => `{tag} ${i}`);
 const still = new Int32Array(new SharedArrayBuffer(4));
 
-/** Starts a node whose keys are on disk but not cached, and that has already detected that its disk is slow. */
+/** Starts a node whose keys are on disk but not cached, and that has already detected that its disk is remote. */
 async function startCold(slots: number) {
   const disk = new TestDisk();
   const node = await LiveNode.start({ slots, cacheBytes: 1024 * 1024, disk });
@@ -26,7 +26,7 @@ async function startCold(slots: number) {
     if (i % 20 === 0) await redis.save();
   }
   disk.store.faults.onReadSync = () => Atomics.wait(still, 0, 0, 2);
-  // Read evicted keys until the node detects the slow disk. Missing keys would not do, because they need no disk read.
+  // Read evicted keys until the node detects the remote disk. Missing keys would not do, because they need no disk read.
   for (let i = 0; !node.plane.engine.stats.isReadAsynchronous; i++) await redis.get(`filler ${i % 400}`);
   const rounds = { count: 0, inFlight: 0 };
   const { getMany } = disk.store;

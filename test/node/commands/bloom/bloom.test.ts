@@ -140,7 +140,7 @@ test("a large filter stores only the pages that its items touch, and loads them 
   expect(stored.space.sizeBytes).toBeLessThan(3 * 4096);
   await run(stored, "bf.madd", ...items(200));
   expect(stored.space.sizeBytes).toSatisfy((size: number) => size > 195 * 4096 && size < 220 * 4096);
-  const cold = await stored.restartOnSlowDisk();
+  const cold = await stored.restartOnRemoteDisk();
   onTestFinished(() => cold.close());
   const before = cold.missCount;
   expect(await run(cold, "bf.madd", ...items(201))).toBe(`*201\r\n${":0\r\n".repeat(200)}:1\r\n`);

@@ -33,7 +33,7 @@ function run(harness: EngineHarness, command: Command): Promise<string> {
 async function runCold(fill: readonly Command[], command: Command, check: Command) {
   const [warm, stored] = [await EngineHarness.open(), await EngineHarness.open()];
   for (const harness of [warm, stored]) for (const one of fill) await run(harness, one);
-  const cold = await stored.restartOnSlowDisk();
+  const cold = await stored.restartOnRemoteDisk();
   onTestFinished(() => Promise.all([warm.close(), cold.close()]).then(() => undefined));
   const before = { waits: cold.missCount, entries: cold.engine.stats.cacheEntries };
   expect(await run(cold, command)).toBe(await run(warm, command));

@@ -39,7 +39,7 @@ test.each([
   for (const way of ["cached", "on this thread", "earlier", "on the pool"]) {
     let harness = await EngineHarness.open();
     await flushedBy(harness, ELEMENTS);
-    if (way !== "cached") harness = await (way === "on the pool" ? harness.restartOnSlowDisk() : harness.crash());
+    if (way !== "cached") harness = await (way === "on the pool" ? harness.restartOnRemoteDisk() : harness.crash());
     if (way === "earlier") await harness.run((tx) => readText(tx, "k"));
     expect(await flushedBy(harness, elements), way).toBeLessThan(600);
     await expectStored(harness, elements);
@@ -78,7 +78,7 @@ test("an edit of a large record is stored intact even if an earlier, failed dele
 test("a two-step read of a large record succeeds if the database is reopened between the steps", async () => {
   const first = await EngineHarness.open();
   await flushedBy(first, ELEMENTS);
-  const harness = await first.restartOnSlowDisk();
+  const harness = await first.restartOnRemoteDisk();
   const { store, engine } = harness;
   const getMany = store.getMany.bind(store);
   store.faults.beforeOpen = () => nextTurn().then(nextTurn).then(nextTurn);

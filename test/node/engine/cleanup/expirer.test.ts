@@ -327,7 +327,7 @@ test("each expired key is reported exactly once, even with writes and flushes du
   });
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (drawn) => {
-      const harness = await (await openWithKeys(80)).restartOnSlowDisk();
+      const harness = await (await openWithKeys(80)).restartOnRemoteDisk();
       const { engine, space, store } = harness;
       const model = new Map(Array.from({ length: 80 }, (_, i) => [`0 k${i}`, 1000 + i]));
       engine.expirer.listeners.push((_space, database, key) => {

@@ -131,7 +131,7 @@ test("a scan of one numbered database reads no records of the others", async () 
   const first = await EngineHarness.open();
   for (const database of [0, 2]) await fill(first, database, 300);
   await fill(first, 1, 3);
-  const harness = await first.restartOnSlowDisk();
+  const harness = await first.restartOnRemoteDisk();
   const iterate = vi.spyOn(harness.store, "iterate");
   expect(await countOf(harness, 1)).toEqual([5, 1, 5]);
   expect(iterate).toHaveBeenCalledOnce();

@@ -25,7 +25,7 @@ const INDEX_EVENTS = [
 ];
 type IndexEvent = (typeof INDEX_EVENTS)[number];
 
-/** A store that simulates a slow disk: each range read returns at most two entries. */
+/** A store that simulates a remote disk: each range read returns at most two entries. */
 class ShortReads extends MemoryStore {
   override readRanges(reads: readonly RangeRead[]): ReturnType<MemoryStore["readRanges"]> {
     return super.readRanges(reads.map((read) => ({ ...read, limit: 2 })));

@@ -31,7 +31,7 @@ test("a descheduled thread does not move reads to the thread pool, but a second 
   expect(after(after(once, 6, 10), 50_000, 1).isAsynchronous).toBe(true);
 });
 
-test("reads return to the main thread if their latency comes from a busy pool, but not if the disk is slow", () => {
+test("reads return to the main thread if their latency comes from a busy pool, but not if the disk is remote", () => {
   const beside = (sampleUs: number) =>
     Array.from({ length: 200 }).reduce<ReadMode>(
       (mode) => nextReadMode(mode, sampleUs, { isPoolBusy: true }),

@@ -93,7 +93,7 @@ test("a scan that expects 1,000 records loads them all at its first cache miss",
 test("a record from the thread pool counts as one miss and no hit, also if it was read ahead", async () => {
   const first = await EngineHarness.open();
   for (const key of ["a", "b"]) await first.run((tx) => writeText(tx, key, "1"));
-  const harness = await first.restartOnSlowDisk();
+  const harness = await first.restartOnRemoteDisk();
   const { hits, misses } = harness.engine.measureCacheUse();
   harness.engine.readAhead({
     space: harness.space,

@@ -230,7 +230,7 @@ test("reads return to the command thread when the disk is fast again", async () 
   expect(reads.mode.isAsynchronous).toBe(false);
 });
 
-test("a busy command thread is not taken for a slow disk", async () => {
+test("a busy command thread is not taken for a congested disk", async () => {
   const { one, disk, clock, reads, loadMany } = await openDisk();
   Object.assign(disk, { iops: 1e6, latencyMs: 0 });
   void loadMany(one, 2000);

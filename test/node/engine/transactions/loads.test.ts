@@ -85,7 +85,7 @@ test.each([
   "ZUNION 12 zset 10[ none:# ] members",
   "ZREMRANGEBYRANK zset 5 700",
   "XACKDEL stream g IDS 790 790[ # ]",
-])("a slow disk changes no reply, event, count or data of %s", async (line) => {
+])("a remote disk changes no reply, event, count or data of %s", async (line) => {
   const { command, argv } = callOf(expand(line));
   for (const isStepped of steppingOf(command) || isLongWrite(command, argv) ? [false, true] : [false]) {
     const expected = await observe(line, { readMs: 0, isStepped });

@@ -127,7 +127,7 @@ test("an uncached 3 MB string is read with one cache miss per tree level", async
     tree.append(Buffer.alloc(length, "x"), 0, length);
     tree.writeDescriptor(descriptor, 0);
   });
-  const harness = await before.restartOnSlowDisk();
+  const harness = await before.restartOnRemoteDisk();
   const { misses } = harness.engine.stats;
   const bytes = await harness.run((tx) => {
     const tree = new ByteTree();

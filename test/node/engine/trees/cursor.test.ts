@@ -21,7 +21,7 @@ test.each([
     for (let i = 0; i < count; i++) tree.insert(i, element, 0, element.length);
     tree.writeDescriptor(descriptor, 0);
   });
-  const harness = await before.restartOnSlowDisk();
+  const harness = await before.restartOnRemoteDisk();
   const { misses } = harness.engine.stats;
   const walked = await harness.run((tx) => {
     const tree = new ListTree();

@@ -177,7 +177,7 @@ test("a follower applies a large entry over several ticks", async () => {
   expect(await stateOf(follower)).toEqual(await stateOf(leader));
 });
 
-test("on a slow disk, a long write waits for uncached pages and then completes", async () => {
+test("on a remote disk, a long write waits for uncached pages and then completes", async () => {
   const first = await start();
   await first.node.run(0, "SADD", "k", ...members(0));
   await first.node.plane.stop();

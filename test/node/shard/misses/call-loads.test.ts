@@ -1,7 +1,7 @@
 /** Tests commands on many uncached keys whose values exceed the cache, on a disk that is slow in virtual time. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { MAX_BLOCKED_MS, SlowDisk } from "../../../cold-data/slow-disk.ts";
+import { MAX_BLOCKED_MS, RemoteDisk } from "../../../cold-data/remote-disk.ts";
 import { type Command, RespClient } from "../../../support/clients/resp-client.ts";
 import { LiveNode } from "../../../support/nodes/live-node.ts";
 
@@ -13,7 +13,7 @@ const READ_MS = 10;
 /** A script whose many cache misses make it too slow for its first, unsliced attempt. It then runs the command in ARGV. */
 const LONG_SCRIPT = "for i = 1, 50 do redis.call('get', 'none:' .. i) end return redis.call(unpack(ARGV))";
 
-async function startOn(disk: SlowDisk, options: { slots: number; cacheBytes: number }) {
+async function startOn(disk: RemoteDisk, options: { slots: number; cacheBytes: number }) {
   const node = await disk.run(LiveNode.start({ ...options, disk, clock: disk.clock, server: { slowLogMicros: -1 } }));
   const [client, other] = [new RespClient(node.port), new RespClient(node.port)];
   const ask = async (...commands: Command[]) => (await disk.run(client.askAll(commands))).at(-1);
@@ -26,13 +26,13 @@ async function startOn(disk: SlowDisk, options: { slots: number; cacheBytes: num
 }
 
 async function startCold(slots: number) {
-  const filler = await startOn(new SlowDisk(), { slots, cacheBytes: 64 * 1024 * 1024 });
+  const filler = await startOn(new RemoteDisk(), { slots, cacheBytes: 64 * 1024 * 1024 });
   const pairs = KEYS.flatMap((key, i) => [key, VALUES[i] as string]);
   await filler.ask(["MSET", ...pairs], ["HSET", "hash", ...pairs]);
   await filler.stop();
-  const cold = await startOn(new SlowDisk(filler.disk), { slots, cacheBytes: 256 * 1024 });
+  const cold = await startOn(new RemoteDisk(filler.disk), { slots, cacheBytes: 256 * 1024 });
   onTestFinished(cold.stop);
-  for (let i = 0; !cold.engine.isDiskSlow; i++) await cold.ask(["GET", `spare:${i}`]);
+  for (let i = 0; !cold.engine.isDiskRemote; i++) await cold.ask(["GET", `spare:${i}`]);
   cold.disk.takeUse();
   return cold;
 }
@@ -85,7 +85,7 @@ test("a DEL stays atomic and ends while another client reads, writes and flushes
 });
 
 test("PFMERGE and PFCOUNT in steps keep their registers apart", async () => {
-  const { disk, client, other, ask, stop } = await startOn(new SlowDisk(), { slots: 4, cacheBytes: 256 * 1024 });
+  const { disk, client, other, ask, stop } = await startOn(new RemoteDisk(), { slots: 4, cacheBytes: 256 * 1024 });
   onTestFinished(stop);
   const elementsOf = (count: number) => Array.from({ length: count }, (_, i) => `${count}:${i}`);
   await ask(["PFADD", "a", ...elementsOf(3000)], ["PFADD", "b", ...elementsOf(4000)], "PFADD c x y z");

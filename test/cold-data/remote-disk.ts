@@ -25,7 +25,7 @@ export interface DiskUse {
   readonly fileCalls: Set<string>;
 }
 
-export class SlowDisk extends TestDisk {
+export class RemoteDisk extends TestDisk {
   readonly clock = new VirtualClock();
   #use: DiskUse = { readCount: 0, blockedMs: 0, busyMs: 0, fileCalls: new Set() };
   /** While true, disk calls take no time and are not counted. */
