@@ -8,6 +8,7 @@
  * 3. A slot whose reader has reached the in-memory tail has no cursor. Without cursors, the loader frees its memory and its timer.
  */
 
+import { assert } from "../base/assert.ts";
 import { type Clock, nextTurn, type Timer } from "../base/clock.ts";
 import type { WorkingMemory } from "../resp/working-memory.ts";
 import { planConvoys } from "./convoys.ts";
@@ -75,6 +76,7 @@ export class LogLoader {
 
   /** Records where a read has stopped. If the record there is not in memory, the cursor's `loaded` says when to read again. */
   move(reader: object, log: SlotLog, { stop, whenAhead }: { stop: ReadStop; whenAhead: WhenAhead }): ReadCursor {
+    assert(!this.isStopped, "no wait begins after `stop`, because nothing would end it");
     const { cursors } = this.#readers.getOrInsertComputed(reader, () => ({
       cursors: new Map(),
       pacedBytes: Number.NEGATIVE_INFINITY,
@@ -176,6 +178,7 @@ export class LogLoader {
     const shareBytes = Math.floor(this.window.limitBytes / (2 * this.#readers.size));
     const strideBytes = Math.max(STRIDE.leastBytes, Math.min(STRIDE.mostBytes, shareBytes));
     const plans = [...this.#readers].map(([key, reader]) => {
+      assert(reader.cursors.size > 0, "a reader without cursors is removed, so that the loader can become idle");
       const all = [...reader.cursors.values()].sort((a, b) => a.position - b.position);
       return { key, reader, all, ...planConvoys(all, { nowMs, leadBytes: strideBytes }) };
     });

@@ -124,11 +124,15 @@ export class LogWindow {
 
   #read(extent: Extent): Piece {
     const { files, onSettled } = this.#deps;
+    assert(extent.end <= extent.segment.sizeBytes, "a piece holds only written bytes");
+    assert(!this.#pieces.some((other) => overlaps(other, extent)), "pieces do not overlap");
     const buf = Buffer.allocUnsafeSlow(extent.end - extent.start);
     const piece: Piece = { ...extent, buf, view: viewOf(buf), isLoaded: false };
     this.#pieces.push(piece);
     this.sizeBytes += buf.length;
     this.loadingCount++;
+    const isWithinLimits = this.sizeBytes <= this.limitBytes && this.#pieces.length <= MAX_PIECES;
+    assert(isWithinLimits || this.loadingCount === this.#pieces.length, "only loading pieces exceed the limits");
     const settle = (readBytes: number): void => {
       this.loadingCount--;
       piece.isLoaded = readBytes === buf.length;
@@ -145,6 +149,10 @@ export class LogWindow {
     this.sizeBytes -= piece.buf.length;
     this.#lastFound = undefined;
   }
+}
+
+function overlaps(one: Extent, other: Extent): boolean {
+  return one.segment === other.segment && one.start < other.end && other.start < one.end;
 }
 
 function contains(extent: Extent, segment: Segment, offset: number): boolean {

@@ -8,6 +8,7 @@
  * 3. At most MAX_SPLIT_MESSAGES messages are partly written, and at most one of them is huge. The receiver holds their parts.
  */
 
+import { assert } from "../base/assert.ts";
 import { DEFAULT_WEIGHT } from "../meta/tables/table-priority.ts";
 import type { FrameWriter } from "../wire/frame.ts";
 import { type PiecedMessage, PieceQueue } from "./piece-queue.ts";
@@ -99,6 +100,8 @@ export class BulkQueue {
     if (isComplete === (split === "none")) return;
     flow.split = isComplete ? "none" : firstBytes > HUGE_BYTES ? "huge" : "plain";
     this.#splitCount += isComplete ? -1 : 1;
+    assert(this.#splitCount <= MAX_SPLIT_MESSAGES, "few messages are partly written");
+    assert(flow.split !== "huge" || !this.#hasHugeSplit, "at most one huge message is partly written");
     if (split === "huge" || flow.split === "huge") this.#hasHugeSplit = !isComplete;
     // End the turn after a huge message, or the table's next one would shut out those of the other tables again.
     if (split === "huge") flow.creditBytes = Math.min(0, flow.creditBytes);

@@ -8,6 +8,7 @@
  * 3. Wrong sizes cost only work. ScanJoin rejects each reply that does not continue the page.
  */
 
+import { assert } from "../../base/assert.ts";
 import { ROUND_RECORDS, ROUND_SLOTS, type ScanJoin, type SlotQuestion } from "./scan-join.ts";
 
 /** The most slots whose sizes a call fetches first. Most calls end within them. Later fetches take up to ROUND_SLOTS. */
@@ -49,6 +50,8 @@ export class ScanRounds {
   /** Returns the requests of the next round. The first one continues the page. */
   next(): readonly SlotQuestion[] {
     const { questions } = this.#plan();
+    const recordCount = questions.reduce((sum, { slot, count }) => sum + Math.min(this.sizes.get(slot) ?? 0, count), 0);
+    assert(questions.length <= 1 || recordCount <= ROUND_RECORDS, "a round reads one slot, or few records");
     return questions.length > 0 ? questions : [{ slot: this.#join.slot, count: this.#join.missingCount }];
   }
 

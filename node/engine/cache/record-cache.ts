@@ -92,7 +92,10 @@ export class RecordCache {
   readonly index: ByteIndex;
   readonly dirty: DirtyTracker;
   readonly readers: PageReaders;
-  readonly pins = new Pins();
+  readonly pins = new Pins(
+    ({ space, pageFlag, hash, key }) =>
+      this.index.findLoaded({ generation: space.generation, pageFlag, hash, key }) !== 0,
+  );
   evictionCount = 0;
   /** The cache's current size limit. elastic-cache.ts adjusts it to the memory that is available. */
   limitBytes: number;
@@ -367,6 +370,7 @@ export class RecordCache {
     { buf, keyStart, keyEnd, valueStart, valueEnd }: EntryView,
     { generation, hash, flags }: { readonly generation: Generation; readonly hash: number; readonly flags: number },
   ): void {
+    assert(this.index.find(generation, hash, buf, keyStart, keyEnd) === 0, "a warmed record replaces no entry");
     const [keyBytes, length] = [keyEnd - keyStart, valueEnd - valueStart];
     const made = this.slab.allocate(itemBytes(keyBytes, length, 0));
     this.#writeHeader(made, { generation, hash, flags: flags | keyBytes, length });

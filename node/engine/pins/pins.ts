@@ -4,10 +4,11 @@
  *
  * Invariants
  * 1. A copy is valid only while its entry is not cached. Every write enters the cache, and every departure replaces the copy.
- * 2. The copies of whole values take at most `limitBytes`. Beyond that, a record leaves only its header, and a page nothing.
+ * 2. No whole value is copied once such copies take `limitBytes`. A record then leaves only its header, and a page nothing.
  */
 
 import { getHeapStatistics } from "node:v8";
+import { assert } from "../../base/assert.ts";
 import { copyOfRange } from "../../base/bytes/bytes.ts";
 import {
   ENTRY_HEADER_BYTES,
@@ -76,6 +77,11 @@ export class Pins {
   readonly #byHash = new Map<number, Pin>();
   #copiedBytes = 0;
   #heapBytes = 0;
+  readonly #isCached: (entry: EntryName) => boolean;
+
+  constructor(isCached: (entry: EntryName) => boolean) {
+    this.#isCached = isCached;
+  }
 
   /** Whether further values may be lost although they are pinned. */
   get isFull(): boolean {
@@ -98,11 +104,13 @@ export class Pins {
   }
 
   release(pin: Pin): void {
+    assert(pin.holderCount > 0, "a pin is released only by its holders");
     this.holdCount--;
     if (--pin.holderCount > 0) return;
     this.#dropCopy(pin);
     this.count--;
     this.#heapBytes -= PIN_BYTES + pin.key.length;
+    assert(this.count > 0 || this.#copiedBytes + this.#heapBytes === 0, "without pins, no memory is counted");
     let before = this.#byHash.get(pin.mixed) as Pin;
     if (before !== pin) {
       while (before.next !== pin) before = before.next as Pin;
@@ -115,6 +123,7 @@ export class Pins {
   findCopy(entry: EntryName, needsValue: boolean): PinnedCopy | undefined {
     const pin = this.#find(entry);
     if (pin?.copy === undefined) return undefined;
+    assert(!this.#isCached(entry), "a copy is used only while its entry is not cached");
     const { copy, sizeBytes } = pin;
     if (needsValue && copy.length < sizeBytes) return undefined;
     if (typeof copy !== "string") return { value: copy, sizeBytes, pin };
@@ -123,6 +132,7 @@ export class Pins {
 
   /** Gives the pin of an uncached long record the header in that record's stored head, unless it has a copy. */
   copyHead(pin: Pin, head: Buffer): void {
+    assert(pin.holderCount > 0 && pin.pageFlag === 0, "only the pin of a record gets a header");
     if (pin.copy !== undefined) return;
     pin.copy = headerOfHead(head).toString("latin1");
     pin.sizeBytes = wholeRecordBytes(head, 0, head.length);
@@ -155,6 +165,7 @@ export class Pins {
   }
 
   #copy(pin: Pin, buf: Buffer, start: number): void {
+    assert(pin.copy === undefined, "a departure from the cache replaces the copy");
     const { sizeBytes } = pin;
     const isRecord = pin.pageFlag === 0;
     // A record in tree form is short, and deleting it needs its descriptors.

@@ -10,7 +10,7 @@
  * 4. A read may be added several times. It is taken once, from the place that is reached first.
  */
 
-import { present } from "../../base/assert.ts";
+import { assert, present } from "../../base/assert.ts";
 import { BoundedQueue } from "../../base/bounded-queue.ts";
 import { chooseNext, Share } from "../../base/time/fair-share.ts";
 import { MAX_JOB_KEYS } from "./read-mode.ts";
@@ -82,6 +82,7 @@ class Side<Read extends QueuedRead> {
         flow.isListed = false;
         this.flows.splice(this.flows.indexOf(flow), 1);
       } else {
+        assert(!read.isTaken, "a read is taken once");
         read.isTaken = true;
         reads.push(read);
         flow.share.charge(READ_COST / flow.reader.weight);
@@ -111,6 +112,7 @@ export class ReadQueue<Read extends QueuedRead> {
 
   /** Takes up to `count` reads of one side for a job. The result is empty only if no read waits. */
   take(count: number, maintenanceShare: number): Read[] {
+    assert(maintenanceShare > 0 && maintenanceShare < 1, "both sides have a share");
     for (;;) {
       const side = chooseNext(this.#sides, hasFlows);
       if (side === undefined) return [];

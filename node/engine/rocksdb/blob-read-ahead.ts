@@ -8,6 +8,7 @@
  * 3. The advice is withdrawn after that work, because the kernel mistakes some random reads for sequential ones.
  */
 
+import { assert } from "../../base/assert.ts";
 import { type Clock, every, type Timer } from "../../base/clock.ts";
 import type { AdviseBlobs } from "./blob-advice.ts";
 
@@ -61,6 +62,7 @@ export class BlobReadAhead {
     if (clock.monotonicMs() < this.#nextAdviceMs) return;
     this.#nextAdviceMs = Number.POSITIVE_INFINITY;
     const count = await advise(isOn).catch(() => undefined);
+    assert(this.#nextAdviceMs === Number.POSITIVE_INFINITY, "rounds of advice never overlap");
     // After a failure, some files may still be read ahead.
     this.#isOn = isOn || count === undefined;
     this.#nextAdviceMs = clock.monotonicMs() + (count === undefined ? LINGER_MS : count * PAUSE_MS_PER_DESCRIPTOR);

@@ -8,6 +8,7 @@
  * 3. The walk marks no entry as used. It may miss or repeat an entry that the cache adds or moves meanwhile.
  */
 
+import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/bytes/byte-writer.ts";
 import { hash32 } from "../../base/bytes/hash.ts";
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
@@ -135,12 +136,14 @@ export class HotWalk {
     const start = out.length;
     let count = 0;
     for (const ref of refs) {
+      const flags = cache.flagsOf(ref);
       cache.viewKey(ref, views.key);
       cache.peek(ref, views.value);
+      assert(cache.flagsOf(ref) === flags, "the walk marks no entry as used");
       const database = this.#databaseOf(space, ref);
       if (database === NO_DATABASE || database >= DATABASE_COUNT || !isPortable(views.value.buf, views.value.start))
         continue;
-      writeWarmRecord(out, { database, isUsed: isUsed(cache.flagsOf(ref)) }, views);
+      writeWarmRecord(out, { database, isUsed: isUsed(flags) }, views);
       count++;
     }
     const position = { index: space.appliedIndex, term: space.appliedTerm, crc: space.appliedCrc };

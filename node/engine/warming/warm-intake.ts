@@ -11,6 +11,7 @@
  * A sample of the accepted records is compared with the database all the same.
  */
 
+import { assert } from "../../base/assert.ts";
 import type { ByteReader } from "../../base/bytes/byte-reader.ts";
 import type { EntryView } from "../../base/bytes/entry-view.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -105,7 +106,7 @@ export class WarmIntake {
   /** Handles one record. Returns false, without any effect, if the record needs room first. */
   #accept(offer: WarmOffer, { database, isUsed, entry }: WarmRecord, mark: number): boolean {
     const { cache } = this.#deps;
-    const { space } = offer;
+    const { space, position } = offer;
     const { buf, keyStart, keyEnd, valueStart } = entry;
     const hash = findHash(space, database, entry);
     if (hash === undefined || !isPortable(buf, valueStart) || isRecordExpired(buf, valueStart, space.nowMs)) {
@@ -120,6 +121,12 @@ export class WarmIntake {
       return true;
     }
     if (!this.#room.hasRoom) return false;
+    const storedIndex = space.flushed.applied.index;
+    const isInRange = storedIndex <= position.index && position.index <= space.appliedIndex;
+    assert(isInRange, "the record was read between the stored and the applied index");
+    assert(space.remappedIndex <= storedIndex, "the stored slot has the same databases");
+    assert(!space.isInDoubt, "no failed batch may still appear");
+    assert(!space.isComplete, "a complete slot stores no uncached record");
     cache.insertWarmed(entry, { generation: space.generation, hash, flags });
     if (this.counts.accepted++ % this.checkEvery === 0)
       offer.checks.push(this.#check(space, { database, entry, hash }));

@@ -15,6 +15,7 @@
  * 3. Small messages count towards the rate, but do not fill the window, so they cannot starve large and bulk messages.
  */
 
+import { assert } from "../../base/assert.ts";
 import { PART_BYTES } from "../../wire/frame.ts";
 
 /** The window of a new link, and of a fast link with a short round trip. A link with a smaller window is called narrow. */
@@ -131,7 +132,9 @@ export class LinkWindow {
 
   /** Whether a part of a large or bulk message may be written now. */
   admitsPart(nowMs: number): boolean {
-    if (this.isEmptying(nowMs) || this.#heldBytes >= this.sizeBytes) return false;
+    const isFull = this.#heldBytes >= this.sizeBytes;
+    assert(!isFull || this.#marks.length > 0 || this.isMarkDue(), "a full window has a Mark unanswered or due");
+    if (isFull || this.isEmptying(nowMs)) return false;
     return this.#heldBytes < BASE_WINDOW_BYTES || this.#shared.hasRoom;
   }
 
@@ -230,6 +233,10 @@ export class LinkWindow {
     const halfBytes = Math.max(tripMs > NARROW_FLIGHT_MS ? MIN_WINDOW_BYTES : BASE_WINDOW_BYTES, this.sizeBytes / 2);
     const leastBytes = tripMs > longMs ? Math.min(this.sizeBytes, halfBytes) : this.sizeBytes;
     this.sizeBytes = Math.floor(Math.min(MAX_WINDOW_BYTES, Math.max(leastBytes, wantedBytes)));
+    assert(
+      this.sizeBytes >= MIN_WINDOW_BYTES && this.sizeBytes <= MAX_WINDOW_BYTES,
+      "the window stays within its limits",
+    );
   }
 
   #addMarked(changeBytes: number): void {

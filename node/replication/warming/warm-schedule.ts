@@ -7,6 +7,8 @@
  * 3. Under heavy writes it stops pausing, because their replay evicts the records that the successor has received.
  */
 
+import { assert } from "../../base/assert.ts";
+
 const RESERVE_MS = 30_000;
 const LEAST_BYTES_PER_MS = 4000;
 const MOST_WRITTEN_SHARE = 1 / 16;
@@ -35,6 +37,7 @@ export class WarmSchedule {
 
   /** Returns the longest pause after a batch. */
   pauseMs(nowMs: number, { share, writtenShare, sizeBytes }: WarmProgress): number {
+    assert(share <= 1, "no pause reaches into the reserve before the deadline");
     if (writtenShare > MOST_WRITTEN_SHARE) return 0;
     const spanMs = Math.max(0, this.#deadlineMs - RESERVE_MS - this.#startMs);
     const leadMs = this.#startMs + share * spanMs - nowMs;

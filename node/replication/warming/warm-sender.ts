@@ -7,6 +7,7 @@
  * 3. `run` ends by itself, and never rejects because of the receiver or the link. The hand-over then starts colder.
  */
 
+import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Pace } from "../../base/time/pace.ts";
 import { weightOf } from "../../meta/tables/table-priority.ts";
@@ -141,6 +142,10 @@ export class WarmSender {
     const { slots } = batch;
     if (slots.length === 0) return;
     const [id, message] = [nextId(), { order: this.#order, slots }];
+    assert(
+      this.#inFlight.size === 0 || this.#inFlightBytes < this.#allowedBytes,
+      "a further batch needs room in the window",
+    );
     this.#inFlight.set(id, batch);
     this.#inFlightBytes += sizeOf(batch);
     this.sentBytes += sizeOf(batch);

@@ -9,6 +9,7 @@
  * Invariant: the attempts end. A miss either makes progress, which the number of pins limits, or counts towards MAX_MISSES.
  */
 
+import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { Pace } from "../../base/time/pace.ts";
 import type { TimeAccount } from "../../base/time/time-account.ts";
@@ -124,6 +125,7 @@ export class CallLoads {
 
   /** Runs one attempt. After a MISS, `work` must start the load of the missed data before it returns. */
   attempt<Result>(work: () => Result): Result {
+    assert(!this.#isClosed, "closed loads make no attempt, because nothing would release its pins");
     const node = this.#node;
     const { missedCount } = this.#pins;
     const fromMs = node.deps.clock.monotonicMs();

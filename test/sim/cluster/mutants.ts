@@ -37,6 +37,18 @@ function inIntake(...edits: Patch["edits"]): Mutant {
   return { file, edits, foundBy: /^wrong warmed record/, story: "warming" };
 }
 
+const WITHOUT_RANGE_ASSERTION = withoutAssertion(
+  'assert(isInRange, "the record was read between the stored and the applied index");',
+);
+const WITHOUT_ENTRY_ASSERTION: Patch = {
+  file: "node/engine/cache/record-cache.ts",
+  edits: [
+    withoutAssertion(
+      'assert(this.index.find(generation, hash, buf, keyStart, keyEnd) === 0, "a warmed record replaces no entry");',
+    ),
+  ],
+};
+
 export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "skip-failover-fence": {
     file: "operator/manager/failover/core/failover.ts",
@@ -346,11 +358,22 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "ordered",
   },
   "warm-from-other-log": inIntake(['if (!isInLog(position)) return "late";', ""]),
-  "warm-before-stored-index": inIntake(['if (position.index < storedIndex) return "late";', ""]),
-  "warm-after-applied-index": inIntake(['if (position.index > space.appliedIndex) return "early";', ""]),
-  "warm-cached-key": { ...inIntake(["cached !== 0", "false"]), foundBy: /^second cache entry/ },
+  "warm-before-stored-index": inIntake(
+    ['if (position.index < storedIndex) return "late";', ""],
+    WITHOUT_RANGE_ASSERTION,
+  ),
+  "warm-after-applied-index": inIntake(
+    ['if (position.index > space.appliedIndex) return "early";', ""],
+    WITHOUT_RANGE_ASSERTION,
+  ),
+  "warm-cached-key": {
+    ...inIntake(["cached !== 0", "false"]),
+    also: WITHOUT_ENTRY_ASSERTION,
+    foundBy: /^second cache entry/,
+  },
   "warm-over-tombstone": {
     ...inIntake(["cached !== 0", `cached !== 0 && (cache.flagsOf(cached) & ${FLAG_ABSENT}) === 0`]),
+    also: WITHOUT_ENTRY_ASSERTION,
     foundBy: /^second cache entry/,
   },
   "warm-tree": { ...inIntake(["!isRecordTree(buf, start) && ", ""]), file: PORTABLE_RECORDS },
@@ -363,7 +386,10 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     also: { file: PORTABLE_RECORDS, edits: [[" && !hasFieldExpiries(buf, start)", ""]] },
   },
   "warm-expired-record": inIntake([" || isRecordExpired(buf, valueStart, space.nowMs)", ""]),
-  "warm-remapped-database": inIntake(['if (space.remappedIndex > storedIndex) return "late";', ""]),
+  "warm-remapped-database": inIntake(
+    ['if (space.remappedIndex > storedIndex) return "late";', ""],
+    withoutAssertion('assert(space.remappedIndex <= storedIndex, "the stored slot has the same databases");'),
+  ),
 };
 
 /**
