@@ -29,6 +29,8 @@ const findHeat: Rule = ({ nodes }) =>
   );
 
 test("a new finding reason reaches the manager's API, pika status, the console, conditions, events and the docs", async () => {
+  const cluster = new Reconciles();
+  cluster.next({ manager: leads(3) });
   Object.assign(REASONS, { NodeTooHot: ROW });
   (SHARED_RULES as Rule[]).push(findHeat);
   onTestFinished(() => {
@@ -58,8 +60,6 @@ test("a new finding reason reaches the manager's API, pika status, the console, 
   const page = diagnoseCluster({ status, nodes, tables, moves: [], backups: [], live: undefined }, LOCAL);
   expect(page.health).toEqual({ level: "warning", sentence: "demo-nodes-0 is too hot." });
 
-  const cluster = new Reconciles();
-  cluster.next({ manager: leads(3, { findings: [] }) });
   expect(cluster.next({ manager: leads(3, { findings: status.findings }) })).toEqual(["Warning NodeTooHot"]);
   expect(cluster.message("Degraded")).toContain("`kubectl pika drain demo-nodes-0");
 
