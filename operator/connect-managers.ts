@@ -12,11 +12,11 @@ import type { ManagerAccess } from "./cli/cluster-flags.ts";
 import { ManagerClient, type ManagerClientOptions } from "./manager/api/client.ts";
 
 /** Creates a client of the managers' API for CLI commands. */
-export function connectManagers(access: ManagerAccess, clock: Clock): ManagerClient {
+export function connectManagers(access: ManagerAccess, clock: Clock, { refusesOldCluster = true } = {}): ManagerClient {
   const secrets = readCredential(access);
   const tls = readTls(access);
   const options = { managers: access.urls, ...secrets, ...(tls && { tls }) };
-  return new ManagerClient({ ...options, caller: "cli", refusesOldCluster: true }, clock);
+  return new ManagerClient({ ...options, caller: "cli", refusesOldCluster }, clock);
 }
 
 type Credential = Pick<ManagerClientOptions, "secret" | "rereadSecret" | "readOnlyCause">;

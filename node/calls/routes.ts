@@ -22,7 +22,7 @@ import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
  * Polling checks their deadlines, and retries a peer that refused a call without a new epoch.
  */
 const RECHECK_MS = 50;
-/** How long a call waits for a leader in a cluster without failover. This is long enough for the leader's process to restart. */
+/** How long a call waits for a leader on a standalone node, whose topology has no leases. */
 const RESTART_WAIT_MS = 5_000;
 /**
  * The time allowed for a failover after the failure is detected.

@@ -1,7 +1,5 @@
 /** Constants for the expiry of hash fields, shared by nodes and `pika import`. Times are milliseconds since 1970. */
 
-/** The feature level that introduced field expiries. An older node could not read a hash that has them. */
-export const FIELD_EXPIRY_LEVEL = 3;
 /** The latest expiry that can be stored. */
 export const MAX_FIELD_EXPIRY_MS = 2 ** 48 - 1;
 /** The latest field expiry that commands accept, as in Redis. It is in the year 4199. */

@@ -59,7 +59,7 @@ const MAX_RESERVE_FACTOR = 64;
 const SPARE_BYTES = 128 * 1024;
 
 /** The number of arguments that a command may always have. The limit is higher if `commandLimit.bytes / ARGUMENT_BYTES` is higher. */
-export const LEAST_ARGUMENT_LIMIT = 1024 * 1024;
+const LEAST_ARGUMENT_LIMIT = 1024 * 1024;
 const ARGUMENT_BYTES = 16;
 
 /** A command that is being dropped. */

@@ -41,7 +41,11 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "UNAUTHENTICATED_LIMITS.bulkBytes",
     "output: LINGER_MS * MAX_LINGER_COUNT",
   ],
-  "arguments of a command": ["decoder: ARGUMENT_BYTES", "LEAST_ARGUMENT_LIMIT", "UNAUTHENTICATED_LIMITS.argumentCount"],
+  "arguments of a command": [
+    "decoder: ARGUMENT_BYTES",
+    "decoder: LEAST_ARGUMENT_LIMIT",
+    "UNAUTHENTICATED_LIMITS.argumentCount",
+  ],
   "inline command": ["FULL_LIMITS.inlineBytes"],
   "`client-query-buffer-limit`": ["memory: MAX_COMMAND_BYTES"],
   "for the memory to read it": ["admission: LARGE_BYTES", "admission: ROOM_WAIT_MS", "admission: MAX_WAIT_MS"],
@@ -86,7 +90,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "whose table is within its share": ["STARVING_MS", "MIN_STALLED_BYTES"],
 
   // Waiting
-  "wait for a leader, or": ["routes: FAILOVER_WAIT_MS", "routes: RESTART_WAIT_MS", "FAILOVER_LEVEL", "routes: HOLD_MS"],
+  "wait for a leader, or": ["routes: FAILOVER_WAIT_MS", "routes: HOLD_MS"],
   "for missing followers": ["FOLLOWERS_WAIT_MS"],
 
   // Time of each table

@@ -3,8 +3,6 @@
  * Invariants: a change is atomic; printing and then parsing gives the same rules; no error message contains a password.
  */
 
-import { MODULE_TYPES_LEVEL } from "../module-types.ts";
-import { PATTERN_DELETE_LEVEL } from "../protocol-version.ts";
 import { MAX_RULES_LENGTH, type TableUser } from "../tables/table-users.ts";
 import { SYNTAX_FAULT } from "./rule-targets.ts";
 import { applySelectorRule, createSelector, lowerAscii, printSelector, type Selector, splitWords } from "./selector.ts";
@@ -82,28 +80,6 @@ export function applyUserRules(
 export function parseStoredRules(stored: string): UserRules {
   const draft = { rules: createRules(), hashes: new Set<string>(), isStored: true };
   return applyWords(draft, splitWords(stored)) === undefined ? draft.rules : createRules();
-}
-
-/** Commands that an ACL rule may name only from feature level `level` on, because older releases refuse the rule. */
-export interface LaterCommands {
-  readonly name: string;
-  readonly level: number;
-  readonly rule: RegExp;
-}
-
-/** The commands that ACL rules may name only from a certain feature level on, sorted by descending level. */
-export const LATER_COMMANDS: readonly LaterCommands[] = [
-  { name: "PKPATTERNMATCHDEL", level: PATTERN_DELETE_LEVEL, rule: /^\(?[+-]pkpatternmatchdel\b/i },
-  {
-    name: "JSON or Bloom filter commands",
-    level: MODULE_TYPES_LEVEL,
-    rule: /^\(?[+-](?:@(?:json|bloom)\)?$|(?:json|bf)\.)/i,
-  },
-];
-
-/** Whether any of the ACL `rules` names one of the given `LaterCommands` or their category, as `+json.get` and `+@json` do. */
-export function namesCommands(rules: string, { rule }: LaterCommands): boolean {
-  return splitWords(rules).some((word) => rule.test(word));
 }
 
 /** The flags, as ACL GETUSER lists them. */

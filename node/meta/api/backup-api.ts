@@ -119,7 +119,7 @@ const wantedBackupSchema = z.object({
   moment: backupMomentSchema.optional(),
   /**
    * Set while the manager has yet to record the backup's log positions in `moment`.
-   * The archiver must wait, and not choose a time itself.
+   * Only an archiver of 0.7.0 reads it, which would otherwise choose a time itself.
    */
   lacksMoment: z.literal(true).optional(),
 });

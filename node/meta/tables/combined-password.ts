@@ -6,12 +6,6 @@
  * No login contains `~`, but the password may: `pika~orders_app~a~b` is the user `orders_app` with the password `a~b`.
  */
 
-/**
- * The feature level from which every node understands combined passwords.
- * An older node would treat one as a plain password, and log the client in to the table `default` if that has no password.
- */
-export const COMBINED_PASSWORD_LEVEL = 6;
-
 const SEPARATOR = "~";
 const MARKER = `pika${SEPARATOR}`;
 

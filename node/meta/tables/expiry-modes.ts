@@ -10,9 +10,6 @@ export type ExpiryMode = (typeof EXPIRY_MODES)[number];
 /** How a manifest spells each mode. */
 export const EXPIRY_MODE_NAMES = { keep: "Keep", shift: "Shift", drop: "Drop" } as const;
 
-/** The feature level from which a promotion can count, shift and drop expiries. */
-export const RETIMING_LEVEL = 5;
-
 /** Counts the keys and hash fields that the mode `keep` omits, because they have expired since the restored moment. */
 export interface ExpiredCounts {
   readonly keyCount: number;

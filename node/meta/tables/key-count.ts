@@ -3,9 +3,6 @@
  * The choice is made when the table is created, and never changes, because it decides how the table's slots are stored.
  */
 
-/** The feature level that brought `keyCount: Approximate`. */
-export const KEY_COUNT_LEVEL = 7;
-
 export const KEY_COUNTS = ["Exact", "Approximate"] as const;
 export type KeyCount = (typeof KEY_COUNTS)[number];
 

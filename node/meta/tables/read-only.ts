@@ -4,9 +4,6 @@ import { z } from "zod";
 import { countSchema } from "../schemas.ts";
 import type { TopologyTable } from "../topology/topology.ts";
 
-/** The feature level that brought `readOnly`. */
-export const READ_ONLY_LEVEL = 4;
-
 /**
  * Whether the table refuses writes, because it is a standby or `readOnly`.
  * `readOnly` does not apply during a restore, so that the restore can finish. Other clients are locked out meanwhile.

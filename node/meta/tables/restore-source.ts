@@ -5,8 +5,6 @@
 
 import { z } from "zod";
 
-/** The feature level from which the managers store a restore's source. */
-export const RESTORE_SOURCE_LEVEL = 4;
 const MAX_FIELDS = 16;
 
 /** Maps the field names of `spec.restore` to their values. The managers only compare the values. */

@@ -3,9 +3,6 @@
  * Pure. People write split keys as text, and keys compare as the unsigned bytes of their UTF-8 form.
  */
 
-/** The feature level that brought `orderedKeys` and `distribution: Range`. */
-export const ORDERED_KEYS_LEVEL = 3;
-
 export const MAX_SPLIT_KEYS = 1023;
 export const MAX_SPLIT_KEY_BYTES = 256;
 

@@ -1,8 +1,5 @@
 /** The types that describe how far a standby's slot has followed its source. Nodes store this state, and the replicator reads it. */
 
-/** The feature level from which a table can be a standby. */
-export const STANDBY_LEVEL = 4;
-
 /**
  * What a topology says about a standby. Both states refuse writes.
  * - `filling`: a slot has no data yet, so reads are refused too.

@@ -1,8 +1,5 @@
 /** A table's priority, and the weight that it gives the table when tables compete for a node's thread. Pure. */
 
-/** The feature level that brought priorities. */
-export const PRIORITY_LEVEL = 4;
-
 export const TABLE_PRIORITIES = ["Low", "Normal", "High"] as const;
 export type TablePriority = (typeof TABLE_PRIORITIES)[number];
 

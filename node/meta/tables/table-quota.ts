@@ -1,10 +1,5 @@
 /** The limits of a table. Size and commands are limited for the whole cluster, and connections at each node. Pure. */
 
-/** The feature level that brought quotas and eviction. */
-export const QUOTA_LEVEL = 3;
-/** The feature level that brought `maxConnections`. */
-export const CONNECTION_LIMIT_LEVEL = 4;
-
 /** Redis's names for `maxmemory-policy`. */
 export const EVICTION_POLICIES = [
   "noeviction",

@@ -1,10 +1,5 @@
 /** The users of a table, and their login names. Declared users come from the spec, and dynamic users from ACL SETUSER. Pure. */
 
-/** The feature level that brought users. */
-export const USERS_LEVEL = 3;
-/** The feature level that introduced a user's `readFrom`. */
-export const READ_FROM_LEVEL = 6;
-
 /** Declared and dynamic users each have their own limit, so that ACL SETUSER cannot block a change of the spec. */
 export const MAX_USERS_OF_KIND = 128;
 export const MAX_USERS_OF_TABLE = 2 * MAX_USERS_OF_KIND;
@@ -47,11 +42,6 @@ export function listDeclared(users: readonly TableUser[] = []): TableUser[] {
 
 export function listDynamic(users: readonly TableUser[] = []): TableUser[] {
   return users.filter(({ isDeclared }) => !isDeclared);
-}
-
-/** Returns the users without their `readFrom` field, which a cluster below `READ_FROM_LEVEL` cannot store. */
-export function withoutReadFrom(users: readonly TableUser[]): TableUser[] {
-  return users.map(({ readFrom: _readFrom, ...user }) => user);
 }
 
 /** Returns the users in the topology's form: sorted by name, or undefined if there are none. */

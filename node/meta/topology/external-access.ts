@@ -7,9 +7,6 @@ import { z } from "zod";
 import { hostSchema, MAX_NODES, nodeNameSchema, portSchema } from "../schemas.ts";
 import type { TopologyExternal } from "./topology.ts";
 
-/** The feature level from which the topology has external addresses. An older node would drop them when it stores the topology. */
-export const EXTERNAL_ACCESS_LEVEL = 3;
-
 const addressSchema = z.object({ host: hostSchema, port: portSchema });
 export type ClientAddress = z.infer<typeof addressSchema>;
 

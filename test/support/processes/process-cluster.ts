@@ -325,8 +325,9 @@ export class ProcessCluster {
   ask<T>(question: (client: ManagerClient) => Promise<T>): Promise<T> {
     const { httpUrl, certificates } = this.manager;
     const tls = certificates === undefined ? {} : { innerTlsDir: certificates.path };
-    const client = connectManagers({ urls: [httpUrl], secretFile: this.secretFile, ...tls }, this.#clock);
-    return askManagers(client, question);
+    const access = { urls: [httpUrl], secretFile: this.secretFile, ...tls };
+    // A new cluster of the previous release is at feature level 1 until its nodes have registered.
+    return askManagers(connectManagers(access, this.#clock, { refusesOldCluster: false }), question);
   }
 
   /** Pauses or continues these members. */

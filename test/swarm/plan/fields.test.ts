@@ -12,7 +12,8 @@ import { drawPlan, type Plan, RESTORED_TABLE, setupsOf } from "./plan.ts";
 import { renderManifests, type Setup, type Spec, valueAt, withField, withSpec } from "./setup.ts";
 import { STANDBY_TABLE } from "./standby-plan.ts";
 
-const PLANS = Array.from({ length: 500 }, (_, seed) => drawPlan(seed));
+/** A rare field is edited in about one plan of 150, so fewer plans could miss it by chance. */
+const PLANS = Array.from({ length: 1200 }, (_, seed) => drawPlan(seed));
 
 /** The fields that the swarm never edits. Each key is a reason, and its pattern matches the paths that it applies to. */
 const NOT_EDITED: Readonly<Record<string, RegExp>> = {
