@@ -25,7 +25,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import { Child } from "../control-plane/child.ts";
 import { ControlPlane } from "../control-plane/control-plane.ts";
 import { KubeApi, type KubeObject } from "../control-plane/kube-api.ts";
-import { buildImage } from "../images/images.ts";
+import { buildImage, buildReleasedImage, type ReleasedImage } from "../images/images.ts";
 import type { IMAGES } from "../images/layout.ts";
 import { programPath } from "../tool-cache.ts";
 import { processesOf, removeCgroup } from "./cgroups.ts";
@@ -62,6 +62,7 @@ const clock = new SystemClock();
 export interface ClusterOptions {
   /** The images to import in addition to the pause image. The image `program` needs `make build` first. */
   readonly images?: readonly Exclude<keyof typeof IMAGES, "pause">[];
+  readonly releasedImage?: ReleasedImage | undefined;
 }
 
 interface NodeObject extends KubeObject {
@@ -181,6 +182,7 @@ export class Cluster {
     mkdirSync(cniFolder);
     writeFileSync(join(cniFolder, "10-bridge.conflist"), JSON.stringify(bridgeNetwork()));
     const archives = (["pause", ...(this.#options.images ?? [])] as const).map((key) => buildImage(key, this.#folder));
+    if (this.#options.releasedImage) archives.push(buildReleasedImage(this.#options.releasedImage, this.#folder));
     await Promise.all(
       NODES.map(async ({ name, zone, address }) => {
         const folder = join(this.#folder, name);

@@ -35,14 +35,10 @@ interface Image {
   readonly fill: (root: string) => void;
 }
 
-const images: Readonly<Record<keyof typeof IMAGES, Image>> = {
-  pause: {
-    name: IMAGES.pause,
-    entrypoint: ["/pause"],
-    fill: (root) => copyFileSync(programPath("pause"), join(root, "pause")),
-  },
-  program: {
-    name: IMAGES.program,
+/** @param checkout a folder with dist/, package-lock.json and node_modules. */
+function programImage(name: string, checkout: string): Image {
+  return {
+    name,
     entrypoint: PROGRAM_LAYOUT.entrypoint,
     environment: PROGRAM_LAYOUT.environment,
     user: USER,
@@ -53,14 +49,23 @@ const images: Readonly<Record<keyof typeof IMAGES, Image>> = {
       chmodSync(join(root, path), 0o755);
       putAccounts(root);
       const app = join(root, PROGRAM_LAYOUT.program);
-      if (!existsSync(join(ROOT, "dist/bin/pika-start.js"))) throw new Error("there is no dist/: run make build");
-      cpSync(join(ROOT, "dist"), app, { recursive: true });
+      if (!existsSync(join(checkout, "dist/bin/pika-start.js"))) throw new Error("there is no dist/: run make build");
+      cpSync(join(checkout, "dist"), app, { recursive: true });
       const filter = (path: string) => !FOREIGN_PREBUILD.test(path);
-      for (const folder of productionPackages()) {
-        cpSync(join(ROOT, folder), join(app, folder), { recursive: true, dereference: true, filter });
+      for (const folder of productionPackages(checkout)) {
+        cpSync(join(checkout, folder), join(app, folder), { recursive: true, dereference: true, filter });
       }
     },
+  };
+}
+
+const images: Readonly<Record<keyof typeof IMAGES, Image>> = {
+  pause: {
+    name: IMAGES.pause,
+    entrypoint: ["/pause"],
+    fill: (root) => copyFileSync(programPath("pause"), join(root, "pause")),
   },
+  program: programImage(IMAGES.program, ROOT),
   etcd: {
     name: IMAGES.etcd,
     entrypoint: ["/usr/local/bin/etcd"],
@@ -81,11 +86,25 @@ export function fillRoot(key: keyof typeof IMAGES, root: string): void {
 
 /** Writes an image's archive into the folder, and returns the archive's path. */
 export function buildImage(key: keyof typeof IMAGES, folder: string): string {
-  const image = images[key];
+  return writeArchive(images[key], key, folder);
+}
+
+/** The program of an earlier release, bundled in the folder `checkout`, and the name of its image. */
+export interface ReleasedImage {
+  readonly name: string;
+  readonly checkout: string;
+}
+
+/** Like `buildImage`, for the program of an earlier release. */
+export function buildReleasedImage({ name, checkout }: ReleasedImage, folder: string): string {
+  return writeArchive(programImage(name, checkout), "released", folder);
+}
+
+function writeArchive(image: Image, key: string, folder: string): string {
   const work = join(folder, `image-${key}`);
   const root = join(work, "root");
   for (const path of ["tmp", "dev", "proc", "sys", "etc"]) mkdirSync(join(root, path), { recursive: true });
-  fillRoot(key, root);
+  image.fill(root);
   const layer = join(work, "layer.tar");
   const fixed = ["--sort=name", "--mtime=@0", "--owner=0", "--group=0", "--numeric-owner"];
   execFileSync("tar", [...fixed, "-C", root, "-cf", layer, "."]);
@@ -133,14 +152,14 @@ function putAccounts(root: string): void {
   writeFileSync(join(root, "etc/nsswitch.conf"), "hosts: files dns\n");
 }
 
-/** Returns the folders of the production dependencies, relative to the repository root. Node's own package is omitted. */
-function productionPackages(): string[] {
-  const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
+/** Returns the folders of the production dependencies, relative to the checkout. Node's own package is omitted. */
+function productionPackages(checkout: string): string[] {
+  const { packages } = JSON.parse(readFileSync(join(checkout, "package-lock.json"), "utf8")) as {
     readonly packages: Readonly<Record<string, { readonly dev?: boolean; readonly devOptional?: boolean }>>;
   };
   return (
     Object.entries(packages)
-      .filter(([path, { dev, devOptional }]) => path !== "" && !dev && !devOptional && existsSync(join(ROOT, path)))
+      .filter(([path, { dev, devOptional }]) => path !== "" && !dev && !devOptional && existsSync(join(checkout, path)))
       .map(([path]) => relative("", path))
       // The image has its own copy of the Node binary, and type declarations are not needed at run time.
       .filter((path) => !/^node_modules\/(node-bin-|@types\/)/.test(path))

@@ -10,6 +10,7 @@ import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { CHART } from "../../chart/helm.ts";
 import { Cluster } from "../cluster/cluster.ts";
+import type { ReleasedImage } from "../images/images.ts";
 import { IMAGES } from "../images/layout.ts";
 import { programPath } from "../tool-cache.ts";
 
@@ -37,8 +38,8 @@ export class Stage {
   }
 
   /** Starts a test cluster even if KUBECONFIG is set. Use it for tests that inject node faults. */
-  static async openOwn(): Promise<OwnStage> {
-    const cluster = new Cluster({ images: ["program", "etcd"] });
+  static async openOwn(releasedImage?: ReleasedImage): Promise<OwnStage> {
+    const cluster = new Cluster({ images: ["program", "etcd"], releasedImage });
     try {
       await cluster.start();
     } catch (error) {
